@@ -1,7 +1,7 @@
-//! Formats operations, given by their index in the history, for display.
+//! Formats the operations of a history for timelines and counterexamples.
 //!
-//! An `Access` is the part of an operation that concerns one key: an atomic batch has several, and
-//! any other operation has one. A `Symbol` is an interned key, value or client name.
+//! The functions take an operation's index in the history. The crate's documentation defines
+//! *batch* and *access*.
 
 use super::history::{Access, History, Input, Output};
 use super::symbol::Symbol;
@@ -12,6 +12,7 @@ use alloc::vec::Vec;
 /// Longer values are truncated at the front, since appended values differ at the end.
 const MAX_VALUE_CHARS: usize = 40;
 
+/// Whether an access names its key. A timeline of a single key has no need to repeat it.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum KeyDisplay {
     Omit,
@@ -30,9 +31,10 @@ impl History {
     pub fn format_return(&self, op_index: u32) -> String {
         let Some(operation) = self.operations.get(op_index as usize) else { return String::new() };
         // A successful batch has no result of its own; each of its accesses has one.
-        match operation.is_batch() && operation.output == Output::Done {
-            true => self.join_accesses(op_index, |access, _| self.format_output(access.output)),
-            false => self.format_output(operation.output),
+        if operation.is_batch() && operation.output == Output::Done {
+            self.join_accesses(op_index, |access, _| self.format_output(access.output))
+        } else {
+            self.format_output(operation.output)
         }
     }
 
@@ -49,6 +51,7 @@ impl History {
         self.format_operation_as(op_index, KeyDisplay::Show)
     }
 
+    /// Formats call and result together. A batch shows its keys regardless of `key_display`.
     fn format_operation_as(&self, op_index: u32, key_display: KeyDisplay) -> String {
         let Some(operation) = self.operations.get(op_index as usize) else { return String::new() };
         if operation.is_batch() {
@@ -145,12 +148,15 @@ impl History {
         }
     }
 
+    /// The name of the client that called the operation.
     #[must_use]
     pub fn client_name(&self, op_index: u32) -> &str {
         let client = self.operations.get(op_index as usize).map_or(0, |operation| operation.client);
         self.symbols.text(self.clients.get(client as usize).copied().unwrap_or_default())
     }
 
+    /// The text of a key or value, shortened to `MAX_VALUE_CHARS`. The empty string is shown as
+    /// `""`.
     #[must_use]
     pub fn format_value(&self, symbol: Symbol) -> String {
         let text = self.symbols.display(symbol);

@@ -1,8 +1,11 @@
-//! Histories of client calls and returns: the input of the linearizability checker.
+//! Histories of client calls and returns, which are the input of the linearizability checker.
+//!
+//! `HistoryRecorder` builds them. The crate's documentation defines the terms.
 
 use super::symbol::{Symbol, SymbolTable};
 use alloc::vec::Vec;
 
+/// The request that a client makes of a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Input {
     Get,
@@ -36,27 +39,27 @@ pub struct Access {
     pub output: Output,
 }
 
+/// The result that a client received.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Output {
     /// Indeterminate: the operation may take effect at any time after its call, or never.
     Unknown,
+    /// A write succeeded.
     Done,
     /// The value read by a get, or the unexpected value that made a compare-and-set fail.
     Found(Symbol),
     /// The version and value read.
-    FoundVersioned {
-        version: u32,
-        value: Symbol,
-    },
+    FoundVersioned { version: u32, value: Symbol },
     /// The comparison failed and nothing was written.
     Mismatch,
     /// Definitely had no effect.
     Failed,
 }
 
-/// Return time of an *open* operation: one that never returned, so its outcome is unknown.
+/// The return time of an open operation. It is later than any other time.
 pub const OPEN: u32 = u32::MAX;
 
+/// One call by a client, together with its return.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Operation {
     /// Index into `History::clients`.
@@ -76,6 +79,7 @@ pub struct Operation {
     pub return_ref: u32,
 }
 
+/// The operations of all clients of one store.
 #[derive(Clone, Debug, Default)]
 pub struct History {
     /// In call order.
@@ -98,18 +102,19 @@ impl History {
     /// whereas a `Get` sees the batch's earlier writes.
     pub fn accesses_of(&self, operation: &Operation) -> impl Iterator<Item = Access> + '_ {
         let Operation { key, input, output, .. } = *operation;
-        let (offset, len) = match input {
-            Input::Batch { offset, len } => (offset as usize, len as usize),
-            _ => (0, 0),
+        // One of the two parts is always empty. Chaining them gives a single iterator type.
+        let (single, batch) = match input {
+            Input::Batch { offset, len } => {
+                let range = offset as usize..offset as usize + len as usize;
+                (None, self.accesses.get(range).unwrap_or_default())
+            }
+            _ => (Some(Access { key, input, output }), &[][..]),
         };
-        let batch = self.accesses.get(offset..offset + len).unwrap_or_default();
-        let is_single = !matches!(input, Input::Batch { .. });
-        let has_outputs = !matches!(output, Output::Unknown | Output::Failed);
-        let batch_accesses = batch.iter().map(move |access| match has_outputs {
-            true => *access,
-            false => Access { output, ..*access },
-        });
-        is_single.then_some(Access { key, input, output }).into_iter().chain(batch_accesses)
+        let has_outputs = operation.was_executed();
+        let batch_accesses = batch
+            .iter()
+            .map(move |access| if has_outputs { *access } else { Access { output, ..*access } });
+        single.into_iter().chain(batch_accesses)
     }
 
     /// Whether any response depends on a stored value. A history without one, such as a history of

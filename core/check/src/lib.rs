@@ -4,6 +4,25 @@
 //! Invariant: checkers only observe. A violation is returned as data and never stops a run. Every
 //! checker has a test with a history that it must reject.
 //!
+//! # Terms
+//!
+//! - A *history* records the operations of all clients. An operation consists of a *call* and,
+//!   usually, a *return*. Operations are identified by their index in the history.
+//! - *Logical time* is the position of a call or return among all calls and returns. *Real-time
+//!   order* puts one operation before another if it returned before the other was called.
+//! - An operation is *completed* if its client learned the outcome. Otherwise it is *open*, or
+//!   *indeterminate*: it may take effect at any time after its call, or never. Its return time is
+//!   then [`OPEN`], which is later than any other time.
+//! - A *failed* operation is known to have had no effect. A compare-and-set (CAS) whose comparison
+//!   was false has not failed in this sense, because its result says something about the key.
+//! - A *batch* is an atomic operation that consists of several *accesses*, each to one key. Any
+//!   other operation is a single access.
+//! - A *blind write* replaces a value without reading it.
+//! - Keys, values and client names are interned as [`Symbol`]s. The symbol [`ABSENT`] is the value
+//!   of a key that does not exist.
+//!
+//! The modules [`linear`] and [`isolation`] define the terms of their algorithms.
+//!
 //! # Example
 //!
 //! A read that misses a completed write is not linearizable:
@@ -41,6 +60,6 @@ pub mod symbol;
 
 pub use history::{Access, History, Input, OPEN, Operation, Output};
 pub use linear::{Budget, LinearizabilityChecker, ModelKind, Verdict, Violation};
-pub use monitor::{Decision, PropertyMonitor, TemporalOperator};
+pub use monitor::{Decision, PropertyMonitor, TemporalOperator, TracePosition};
 pub use record::{HistoryError, HistoryRecorder};
 pub use symbol::{ABSENT, Symbol, SymbolTable};

@@ -1,9 +1,16 @@
-//! Sequential specifications, used to replay and validate linearizations.
+//! Sequential specifications, which say how a store with a single copy behaves.
 //!
-//! Keys and values are interned as `Symbol`s. `Output::Failed` means that an operation had no
-//! effect, `Mismatch` that its comparison was false, and `Unknown` (indeterminate) that it got no
-//! reply. An indeterminate operation takes effect if a linearization includes it. A *batch* is an
-//! atomic operation with several *accesses*, each to one key.
+//! Linearizability asks for an order of the operations that such a store could have executed. A
+//! `Model` decides this one step at a time: given a key's state and an operation with its result,
+//! it returns the next state, or rejects the result. For example, `put 1` leads from any state to
+//! `1`, where `get` may return 1 but not 2.
+//!
+//! `replay` applies a whole order in this way. Tests use it to validate the orders that the checker
+//! finds, and views use the models to show the value after each operation. The search itself uses a
+//! faster encoding of the same rules (`linear::key_history`).
+//!
+//! An indeterminate operation takes effect if the order includes it. The crate's documentation
+//! defines the terms.
 
 use super::history::{History, Input, Operation, Output};
 use super::symbol::{Symbol, SymbolTable};
@@ -12,6 +19,7 @@ use alloc::string::String;
 
 /// The sequential specification of one key.
 pub trait Model {
+    /// Everything about a key that later operations can observe.
     type State: Clone + Eq;
 
     /// The initial state, given the key's initial value.
@@ -26,6 +34,7 @@ pub trait Model {
         symbols: &SymbolTable,
     ) -> Option<Self::State>;
 
+    /// Whether the model has this kind of operation at all.
     fn supports_input(&self, input: Input) -> bool;
 }
 
@@ -41,6 +50,15 @@ pub struct KvEntry;
 /// A key whose version counts its writes: versioned get and conditional put.
 #[derive(Clone, Copy, Debug)]
 pub struct VersionedEntry;
+
+/// The state of a `VersionedEntry`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct VersionedValue {
+    /// The number of writes so far.
+    pub version: u32,
+    /// `None` if the key does not exist.
+    pub value: Option<String>,
+}
 
 /// The text of an interned value; `None` for `ABSENT`, the value of a missing key.
 fn resolve(symbols: &SymbolTable, symbol: Symbol) -> Option<String> {
@@ -142,11 +160,10 @@ impl Model for Register {
 }
 
 impl Model for VersionedEntry {
-    /// The version and the value.
-    type State = (u32, Option<String>);
+    type State = VersionedValue;
 
     fn initial_state(&self, initial_value: Option<&str>) -> Self::State {
-        (0, initial_value.map(String::from))
+        VersionedValue { version: 0, value: initial_value.map(String::from) }
     }
 
     fn step(
@@ -156,25 +173,24 @@ impl Model for VersionedEntry {
         output: Output,
         symbols: &SymbolTable,
     ) -> Option<Self::State> {
-        let (version, current) = state;
+        let after_put = |value: Symbol| VersionedValue {
+            version: state.version + 1,
+            value: resolve(symbols, value),
+        };
         match (input, output) {
             (_, Output::Failed) | (Input::Get, Output::Unknown) => Some(state.clone()),
-            (Input::Get, Output::FoundVersioned { version: op_version, value: found }) => {
-                (op_version == *version && *current == resolve(symbols, found))
-                    .then(|| state.clone())
+            (Input::Get, Output::FoundVersioned { version, value }) => {
+                let is_current = version == state.version && resolve(symbols, value) == state.value;
+                is_current.then(|| state.clone())
             }
-            (Input::PutIfVersion { version: op_version, value: new_value }, Output::Done) => {
-                (op_version == *version).then(|| (version + 1, resolve(symbols, new_value)))
+            (Input::PutIfVersion { version, value }, Output::Done) => {
+                (version == state.version).then(|| after_put(value))
             }
-            (Input::PutIfVersion { version: op_version, .. }, Output::Mismatch) => {
-                (op_version != *version).then(|| state.clone())
+            (Input::PutIfVersion { version, .. }, Output::Mismatch) => {
+                (version != state.version).then(|| state.clone())
             }
-            (Input::PutIfVersion { version: op_version, value: new_value }, Output::Unknown) => {
-                Some(if op_version == *version {
-                    (version + 1, resolve(symbols, new_value))
-                } else {
-                    state.clone()
-                })
+            (Input::PutIfVersion { version, value }, Output::Unknown) => {
+                Some(if version == state.version { after_put(value) } else { state.clone() })
             }
             _ => None,
         }
@@ -185,7 +201,7 @@ impl Model for VersionedEntry {
     }
 }
 
-/// Keys without an entry are in the initial state.
+/// The state of a whole store. Keys without an entry are in the initial state.
 pub type KeyStates<S> = BTreeMap<Symbol, S>;
 
 /// Applies an operation. Returns `None` if its output is illegal.

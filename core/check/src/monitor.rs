@@ -1,11 +1,22 @@
-//! Monitors temporal properties over a finite run.
+//! Monitors temporal properties, such as "always" and "eventually", over a finite run.
+//!
+//! The runtime evaluates the predicate of an `expect` statement as events occur and reports each
+//! value to a `PropertyMonitor`. The monitor does not keep the values. To decide any operator, it
+//! suffices to remember when the predicate was first true, when it was first false, and when it
+//! last changed.
+//!
+//! For example, suppose that a predicate is true at 1s, false at 5s and true again from 9s on.
+//! `Sometimes` is decided at 1s and holds. `Always` is decided at 5s and fails. `Eventually` has to
+//! wait for the end of the run, and holds unless its deadline was before 9s.
 
 use shardlab_base::{Duration, Time};
 
 /// Specifies when a predicate must hold.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TemporalOperator {
+    /// When the run ends.
     AtEnd,
+    /// Whenever it is observed.
     Always,
     /// At least once.
     Sometimes,
@@ -14,8 +25,13 @@ pub enum TemporalOperator {
     Eventually(Option<Duration>),
 }
 
-/// A point in a run: the time and sequence number of a trace event.
-type TracePosition = (Time, u32);
+/// A point in a run, given by a trace event.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct TracePosition {
+    pub time: Time,
+    /// The event's sequence number.
+    pub seq: u32,
+}
 
 /// Tracks one predicate through a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -25,6 +41,7 @@ pub struct PropertyMonitor {
     has_samples: bool,
     first_true: Option<TracePosition>,
     first_false: Option<TracePosition>,
+    /// Where the predicate took its present value.
     last_change: TracePosition,
     last_fault: Time,
 }
@@ -47,7 +64,7 @@ impl PropertyMonitor {
             has_samples: false,
             first_true: None,
             first_false: None,
-            last_change: (Time::ZERO, 0),
+            last_change: TracePosition { time: Time::ZERO, seq: 0 },
             last_fault: Time::ZERO,
         }
     }
@@ -57,19 +74,21 @@ impl PropertyMonitor {
         self.operator
     }
 
+    /// Notes a fault, from which the deadline of `Eventually` is counted anew.
     pub fn record_fault(&mut self, at: Time) {
         self.last_fault = at;
     }
 
     /// Records the predicate's value after event `seq`.
     pub fn observe(&mut self, at: Time, seq: u32, holds: bool) {
+        let position = TracePosition { time: at, seq };
         if !self.has_samples || self.holds_now != holds {
-            self.last_change = (at, seq);
+            self.last_change = position;
         }
         self.has_samples = true;
         self.holds_now = holds;
         let first = if holds { &mut self.first_true } else { &mut self.first_false };
-        first.get_or_insert((at, seq));
+        first.get_or_insert(position);
     }
 
     #[must_use]
@@ -81,7 +100,7 @@ impl PropertyMonitor {
     #[must_use]
     pub fn is_late(&self) -> bool {
         let TemporalOperator::Eventually(Some(limit)) = self.operator else { return false };
-        let (true_since, _) = self.last_change;
+        let true_since = self.last_change.time;
         self.holds_now && true_since > self.last_fault + limit
     }
 
@@ -98,10 +117,13 @@ impl PropertyMonitor {
         self.has_samples
     }
 
-    /// The verdict, if already decided. Always `Some` once the run has ended.
+    /// The verdict, if it is already decided. `ended` is the end of the run, or `None` while the
+    /// run continues. A run that has ended always has a verdict.
     #[must_use]
     pub fn decision(&self, ended: Option<TracePosition>) -> Option<Decision> {
-        let decided = |holds: bool, (at, seq): TracePosition| Some(Decision { holds, at, seq });
+        let decided = |holds: bool, event: TracePosition| {
+            Some(Decision { holds, at: event.time, seq: event.seq })
+        };
         match self.operator {
             TemporalOperator::AtEnd => ended.and_then(|end| decided(self.holds_now, end)),
             TemporalOperator::Always => match self.first_false {
@@ -114,10 +136,10 @@ impl PropertyMonitor {
             },
             TemporalOperator::Eventually(_) => {
                 let end = ended?;
-                match self.holds_now {
-                    true if self.is_late() => decided(false, self.last_change),
-                    true => decided(true, self.last_change),
-                    false => decided(false, end),
+                if self.holds_now {
+                    decided(!self.is_late(), self.last_change)
+                } else {
+                    decided(false, end)
                 }
             }
         }
@@ -135,7 +157,8 @@ mod tests {
         for (at, holds) in samples {
             monitor.observe(Time(*at), *at as u32, *holds);
         }
-        monitor.decision(Some((Time(100), 100))).is_some_and(|decision| decision.holds)
+        let end = TracePosition { time: Time(100), seq: 100 };
+        monitor.decision(Some(end)).is_some_and(|decision| decision.holds)
     }
 
     #[test]

@@ -1,8 +1,9 @@
-//! Builds a well-formed history from calls and returns.
+//! Builds a well-formed history from calls and returns, which the file readers report one by one.
 //!
-//! A call is *pending* while its client awaits the return. An operation is *open* while its outcome
-//! is unknown; its return time is then `OPEN`.
-//! The two differ after a timeout: the client moves on, but the operation may still take effect.
+//! In a well-formed history, each client has at most one call at a time, and each return fits its
+//! call. A call is *pending* while its client awaits the return. That differs from being *open*
+//! (see the crate's documentation) after a timeout: the client moves on, but the operation may
+//! still take effect.
 
 use super::history::{Access, History, Input, OPEN, Operation, Output};
 use super::symbol::{Symbol, SymbolTable};
@@ -11,33 +12,37 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
 
+/// The reason why a call or return cannot be recorded.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum HistoryError {
     /// The client already has a pending call, with this `call_ref`.
-    CallPending {
-        client: String,
-        call_ref: u32,
-    },
+    CallPending { client: String, call_ref: u32 },
     /// A return without a matching call.
-    NoPendingCall {
-        client: String,
-    },
+    NoPendingCall { client: String },
     /// The output is not valid for the named operation.
-    OutputMismatch {
-        client: String,
-        operation: &'static str,
-    },
+    OutputMismatch { client: String, operation: &'static str },
+    /// The history already has `MAX_OPERATIONS` operations.
     TooManyOperations,
 }
 
+/// Bounds the memory that an imported history can occupy.
 pub const MAX_OPERATIONS: usize = 2_000_000;
 
+/// The request for which a client awaits a return.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PendingCall {
+    pub key: Symbol,
+    pub input: Input,
+}
+
+/// A history under construction. Calls and returns must be recorded in the order of their occurrence.
 #[derive(Clone, Debug, Default)]
 pub struct HistoryRecorder {
     history: History,
+    /// Holds nothing but client names, so that their symbols number the clients consecutively.
     client_names: SymbolTable,
-    /// Per client: one plus the index of its pending operation, or 0 if there is none.
-    pending_by_client: Vec<u32>,
+    /// For each client, the index of its pending operation.
+    pending_by_client: Vec<Option<u32>>,
     /// A logical clock that ticks at each call and at each return with a known outcome.
     time: u32,
 }
@@ -90,7 +95,7 @@ impl HistoryRecorder {
             return_ref: call_ref,
         });
         self.time += 1;
-        self.pending_by_client[client as usize] = operation + 1;
+        self.pending_by_client[client as usize] = Some(operation);
         Ok(operation)
     }
 
@@ -115,8 +120,9 @@ impl HistoryRecorder {
         Ok(operation)
     }
 
+    /// The accesses of the client's pending call, which must be a batch.
     pub fn pending_batch(&mut self, client: &str) -> Result<&[Access], HistoryError> {
-        let (_, input) = self.pending_call(client)?;
+        let input = self.pending_call(client)?.input;
         let Input::Batch { offset, len: count } = input else {
             return Err(HistoryError::OutputMismatch {
                 client: String::from(client),
@@ -135,12 +141,10 @@ impl HistoryRecorder {
         return_ref: u32,
     ) -> Result<u32, HistoryError> {
         let accesses = self.pending_batch(client)?;
+        let mut results = accesses.iter().zip(outputs);
         let valid = accesses.len() == outputs.len()
-            && accesses
-                .iter()
-                .zip(outputs)
-                .all(|(access, output)| is_valid_output(access.input, *output));
-        let (_, input) = self.pending_call(client)?;
+            && results.all(|(access, output)| is_valid_output(access.input, *output));
+        let input = self.pending_call(client)?.input;
         let Input::Batch { offset, .. } = input else {
             // Not reached: `pending_batch` has already rejected any other input.
             return self.complete(client, Output::Done, return_ref);
@@ -157,16 +161,17 @@ impl HistoryRecorder {
         self.complete(client, Output::Done, return_ref)
     }
 
-    pub fn pending_call(&mut self, client: &str) -> Result<(Symbol, Input), HistoryError> {
+    pub fn pending_call(&mut self, client: &str) -> Result<PendingCall, HistoryError> {
         let client = self.client_index(client);
         let pending_index = self
             .pending_operation(client)
             .ok_or_else(|| HistoryError::NoPendingCall { client: self.client_name(client) })?;
         let operation = &self.history.operations[pending_index as usize];
-        Ok((operation.key, operation.input))
+        Ok(PendingCall { key: operation.key, input: operation.input })
     }
 
-    /// Records a return. `Output::Unknown` frees the client but leaves the operation open.
+    /// Records a return, and returns the operation's index. `Output::Unknown` frees the client but
+    /// leaves the operation open.
     pub fn complete(
         &mut self,
         client: &str,
@@ -177,7 +182,7 @@ impl HistoryRecorder {
         let pending_index = self
             .pending_operation(client)
             .ok_or_else(|| HistoryError::NoPendingCall { client: self.client_name(client) })?;
-        self.pending_by_client[client as usize] = 0;
+        self.pending_by_client[client as usize] = None;
         self.set_output(pending_index, output, return_ref)?;
         Ok(pending_index)
     }
@@ -207,7 +212,7 @@ impl HistoryRecorder {
         Ok(())
     }
 
-    /// Pending calls remain open.
+    /// Ends the recording. Calls that are still pending remain open.
     #[must_use]
     pub fn into_history(self) -> History {
         self.history
@@ -218,11 +223,12 @@ impl HistoryRecorder {
         &self.history
     }
 
+    /// The client's index in `History::clients`. A new client is added.
     fn client_index(&mut self, name: &str) -> u32 {
         // Symbol 0 is reserved for the absent value, so interned names start at 1.
         let index = self.client_names.intern(name).0 - 1;
         if index as usize == self.pending_by_client.len() {
-            self.pending_by_client.push(0);
+            self.pending_by_client.push(None);
             let symbol = self.history.symbols.intern(name);
             self.history.clients.push(symbol);
         }
@@ -230,7 +236,7 @@ impl HistoryRecorder {
     }
 
     fn pending_operation(&self, client: u32) -> Option<u32> {
-        self.pending_by_client[client as usize].checked_sub(1)
+        self.pending_by_client[client as usize]
     }
 
     fn client_name(&self, client: u32) -> String {
@@ -253,6 +259,7 @@ fn is_valid_output(input: Input, output: Output) -> bool {
 }
 
 impl Input {
+    /// The operation's keyword, for messages.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {

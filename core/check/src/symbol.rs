@@ -1,4 +1,8 @@
 //! String interning for keys, values and client names.
+//!
+//! A history repeats the same strings many times, and the checkers mostly test them for equality.
+//! Each distinct string is therefore stored once and represented by a small number, its `Symbol`.
+//! Symbols are consecutive, so they also serve as indexes into vectors.
 
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -11,45 +15,53 @@ pub struct Symbol(pub u32);
 /// The value of a missing key; distinct from the empty string.
 pub const ABSENT: Symbol = Symbol(0);
 
+/// Marks an unused slot of the hash table. No string interns to `ABSENT`, so it is never an entry.
+const FREE: Symbol = ABSENT;
+const INITIAL_SLOTS: usize = 64;
+
+/// Maps strings to symbols and back.
 #[derive(Clone, Debug)]
 pub struct SymbolTable {
     /// All interned strings, concatenated.
     text: String,
     /// Each symbol's end offset in `text`.
     ends: Vec<u32>,
-    /// Open addressing: symbol plus one, or 0 if free. The length is a power of two.
-    table: Vec<u32>,
+    /// A hash table of the symbols, keyed by their text, with linear probing. Its length is a power
+    /// of two, and it doubles when it is half full.
+    table: Vec<Symbol>,
 }
 
 impl Default for SymbolTable {
     fn default() -> Self {
-        // `ABSENT` is not in the hash table, so no string interns to it.
-        Self { text: String::new(), ends: alloc::vec![0], table: alloc::vec![0; 64] }
+        // The one entry of `ends` belongs to `ABSENT`, whose text is empty.
+        Self { text: String::new(), ends: alloc::vec![0], table: alloc::vec![FREE; INITIAL_SLOTS] }
     }
 }
 
 impl SymbolTable {
+    /// The symbol for `text`, which is added if it is new.
     pub fn intern(&mut self, text: &str) -> Symbol {
         let mut slot = self.slot(text);
-        if self.table[slot] > 0 {
-            return Symbol(self.table[slot] - 1);
+        if self.table[slot] != FREE {
+            return self.table[slot];
         }
         if self.ends.len() * 2 > self.table.len() {
             self.grow();
             slot = self.slot(text);
         }
+        let symbol = Symbol(self.ends.len() as u32);
         self.text.push_str(text);
         self.ends.push(self.text.len() as u32);
-        self.table[slot] = self.ends.len() as u32;
-        Symbol(self.ends.len() as u32 - 1)
+        self.table[slot] = symbol;
+        symbol
     }
 
     /// Resolves a symbol; `ABSENT` gives the empty string.
     #[must_use]
     pub fn text(&self, symbol: Symbol) -> &str {
         let index = symbol.0 as usize;
-        let start =
-            index.checked_sub(1).and_then(|previous| self.ends.get(previous)).copied().unwrap_or(0);
+        let previous_end = index.checked_sub(1).and_then(|previous| self.ends.get(previous));
+        let start = previous_end.copied().unwrap_or(0);
         let end = self.ends.get(index).copied().unwrap_or(start);
         self.text.get(start as usize..end as usize).unwrap_or_default()
     }
@@ -82,17 +94,17 @@ impl SymbolTable {
     fn slot(&self, text: &str) -> usize {
         let mask = self.table.len() - 1;
         let mut slot = StableHasher::of(text) as usize & mask;
-        while self.table[slot] > 0 && self.text(Symbol(self.table[slot] - 1)) != text {
+        while self.table[slot] != FREE && self.text(self.table[slot]) != text {
             slot = (slot + 1) & mask;
         }
         slot
     }
 
     fn grow(&mut self) {
-        self.table = alloc::vec![0; self.table.len() * 2];
+        self.table = alloc::vec![FREE; self.table.len() * 2];
         for index in 1..self.ends.len() as u32 {
             let slot = self.slot(self.text(Symbol(index)));
-            self.table[slot] = index + 1;
+            self.table[slot] = Symbol(index);
         }
     }
 }

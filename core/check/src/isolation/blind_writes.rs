@@ -1,10 +1,21 @@
-//! Orders *blind* register writes, whose transactions did not read the version that they replaced.
+//! Decides isolation levels when blind writes leave the version order open.
 //!
-//! A level holds if some version order has no forbidden cycle, which is NP-complete to decide
-//! (Papadimitriou, 1979). A level is therefore refuted by edges that every permitted order has,
-//! confirmed by exhibiting one order, or left undecided.
+//! If T1 and T2 both write `x` without reading it, the history does not say which version came
+//! first, and each order gives a different graph. A level holds if some version order has no
+//! forbidden cycle, which is NP-complete to decide (Papadimitriou, 1979). Each level therefore
+//! starts as undecided, and three methods try to settle it:
+//!
+//! - One complete order without a forbidden cycle *confirms* the level. A few likely orders are
+//!   tried, such as the order of the commits, and so is a search for a linearization.
+//! - A forbidden cycle among edges that every permitted order has *refutes* it. For example, if T2
+//!   read some write of T1, then T2's version of `x` must be the later one, since the opposite
+//!   order would itself be a forbidden cycle.
+//! - A small history has few enough orders to try them all.
+//!
+//! The parent module defines the terms.
 
-use super::graph::{DependencyGraph, EdgeKind, EdgeKinds, Evidence};
+use super::class::ExtraOrder;
+use super::graph::{DependencyGraph, EdgeKind, EdgeKinds, Witness};
 use super::level::{LEVELS, Level, allows};
 use super::{Anomaly, IsolationReport, MicroOp, TxnHistory, TxnOutcome, cycle};
 use crate::{ABSENT, Access, Budget, History, Input, Operation, Output, Symbol};
@@ -14,16 +25,16 @@ use alloc::vec::Vec;
 
 /// Edges traversed per inference pass, shared among all writes.
 const INFERENCE_WORK: usize = 4_000_000;
+/// Even in a huge history, each write may look this far for its successors.
 const MIN_WORK_PER_WRITE: usize = 64;
 /// Later writers recorded per write. More distant ones usually follow by transitivity.
 const MAX_SUCCESSORS: usize = 8;
 /// All version orders are tried if their number times the transaction count is at most this.
 const ENUMERATION_WORK: usize = 50_000;
+/// The budget of the linearizability checker, in its units of work.
 const LINEARIZATION_WORK: u64 = 20_000_000;
 
-/// For each of `cycle::ORDERS`, a level that forbids cycles of those edges with `ww` and `wr`.
-const INFERENCE_LEVELS: [Level; 3] =
-    ["read-committed", "strong-session-snapshot-isolation", "strong-snapshot-isolation"];
+/// The edges along which information flows. Every level from read committed up forbids their cycles.
 const FLOW_EDGES: EdgeKinds = EdgeKinds::WW.union(EdgeKinds::WR);
 
 /// A register whose reads do not determine its version order. The unread end of a list counts as a
@@ -31,13 +42,14 @@ const FLOW_EDGES: EdgeKinds = EdgeKinds::WW.union(EdgeKinds::WR);
 #[derive(Clone, Debug)]
 pub(super) struct Register {
     pub(super) key: Symbol,
-    /// The committed writers, each with the transactions that read its version.
-    pub(super) versions: BTreeMap<u32, Vec<(u32, Evidence)>>,
+    /// For each committed writer, the reads of its version.
+    pub(super) versions: BTreeMap<u32, Vec<Witness>>,
 }
 
 /// For each register, its writers from first to last.
 type VersionOrder = Vec<Vec<u32>>;
 
+/// A history with the dependencies that are known and the registers whose order is not.
 pub(super) struct BlindWrites<'a> {
     pub(super) history: &'a TxnHistory,
     pub(super) graph: &'a DependencyGraph,
@@ -45,14 +57,16 @@ pub(super) struct BlindWrites<'a> {
 }
 
 impl Register {
+    /// Adds the edges that follow if the version of `later` comes after that of `earlier`.
     fn add_succession(&self, graph: &mut DependencyGraph, earlier: u32, later: u32) {
-        graph.add_edge((earlier, later), EdgeKind::Ww, self.key, ABSENT);
-        for (reader, read) in &self.versions[&earlier] {
-            graph.add_edge_with_evidence((*reader, later), EdgeKind::Rw, *read);
+        graph.add_edge(earlier, later, EdgeKind::Ww, self.key, ABSENT);
+        for read in &self.versions[&earlier] {
+            graph.add_edge_with_evidence(read.txn, later, EdgeKind::Rw, read.evidence);
         }
     }
 
-    /// The nearest other writers that `writer` reaches by edges of `kinds`.
+    /// The nearest other writers that `writer` reaches by edges of `kinds`, found by a
+    /// breadth-first search of at most `work` edges.
     fn successors(
         &self,
         graph: &DependencyGraph,
@@ -62,13 +76,16 @@ impl Register {
     ) -> Vec<u32> {
         let (mut seen, mut queue) = (BTreeSet::from([writer]), VecDeque::from([writer]));
         let mut found = Vec::new();
-        while let Some(node) = queue.pop_front().filter(|_| found.len() < MAX_SUCCESSORS) {
+        while found.len() < MAX_SUCCESSORS
+            && let Some(node) = queue.pop_front()
+        {
             for edge in graph.edges[graph.out_edges(node)].iter().take(work) {
                 work -= 1;
                 if kinds.contains(edge.kind) && seen.insert(edge.to) {
-                    match self.versions.contains_key(&edge.to) {
-                        true => found.push(edge.to),
-                        false => queue.push_back(edge.to),
+                    if self.versions.contains_key(&edge.to) {
+                        found.push(edge.to);
+                    } else {
+                        queue.push_back(edge.to);
                     }
                 }
             }
@@ -81,13 +98,14 @@ impl BlindWrites<'_> {
     /// Refutes or confirms the levels that `report` does not yet rule out.
     pub(super) fn decide(&self, report: &mut IsolationReport) {
         report.undecided = LEVELS.into_iter().filter(|level| report.allows(level)).collect();
+        // Most databases install versions in the order of their commits.
         let transactions = &self.history.transactions;
         self.try_order(&self.sorted_by(|txn| transactions[txn].return_time), report);
         if report.undecided.is_empty() {
             return;
         }
-        for (order, level) in INFERENCE_LEVELS.into_iter().enumerate() {
-            if report.allows(level) {
+        for order in ExtraOrder::ALL {
+            if report.allows(inference_level(order)) {
                 self.infer(order, report);
             }
         }
@@ -99,16 +117,18 @@ impl BlindWrites<'_> {
             let heights = self.graph.heights(kinds);
             self.try_order(&self.sorted_by(|txn| u32::MAX - heights[txn]), report);
         }
+        // Strict serializability implies every other level.
         if report.undecided.contains(&"strict-serializable") && self.is_linearizable() {
             report.undecided.clear();
         }
         self.enumerate(report);
     }
 
-    /// A writer that depends on another, or follows it in the given order, wrote the later version.
-    fn infer(&self, order: usize, report: &mut IsolationReport) {
-        let kinds = FLOW_EDGES.union(cycle::ORDERS[order]);
-        let writes: usize = self.registers.iter().map(|it| it.versions.len()).sum();
+    /// Looks for cycles that every permitted version order has. A writer that depends on another,
+    /// or follows it in `order`, must have written the later version.
+    fn infer(&self, order: ExtraOrder, report: &mut IsolationReport) {
+        let kinds = FLOW_EDGES.union(order.edges());
+        let writes: usize = self.registers.iter().map(|register| register.versions.len()).sum();
         let work = (INFERENCE_WORK / writes).max(MIN_WORK_PER_WRITE);
         let mut graph = self.graph.clone();
         for register in self.registers {
@@ -123,6 +143,8 @@ impl BlindWrites<'_> {
         cycle::find_from(order, self.history, &graph, &mut report.anomalies);
     }
 
+    /// The version order in which each register's writers are sorted by `key`, a function of the
+    /// transaction's index.
     fn sorted_by(&self, key: impl Fn(usize) -> u32) -> VersionOrder {
         let sort = |register: &Register| {
             let mut writers: Vec<u32> = register.versions.keys().copied().collect();
@@ -139,10 +161,14 @@ impl BlindWrites<'_> {
         order: &VersionOrder,
         report: &mut IsolationReport,
     ) -> Option<Vec<Anomaly>> {
-        report.undecided.first()?;
+        if report.undecided.is_empty() {
+            return None;
+        }
         let mut graph = self.graph.clone();
         for (register, writers) in self.registers.iter().zip(order) {
-            writers.windows(2).for_each(|it| register.add_succession(&mut graph, it[0], it[1]));
+            for pair in writers.windows(2) {
+                register.add_succession(&mut graph, pair[0], pair[1]);
+            }
         }
         graph.build_index();
         let mut anomalies = Vec::new();
@@ -152,16 +178,24 @@ impl BlindWrites<'_> {
     }
 
     /// Tries every version order of a small history, and refutes the levels that none confirms.
-    fn enumerate(&self, report: &mut IsolationReport) -> Option<()> {
-        let mut factors = self.registers.iter().flat_map(|it| 1..=it.versions.len());
+    fn enumerate(&self, report: &mut IsolationReport) {
+        // The number of orders is the product of the factorials of the registers' writer counts.
+        let mut factors = self.registers.iter().flat_map(|register| 1..=register.versions.len());
         let limit = ENUMERATION_WORK / self.history.transactions.len();
-        let count = factors.try_fold(1, usize::checked_mul).filter(|count| *count <= limit)?;
+        let order_count = factors.try_fold(1, usize::checked_mul);
+        let Some(order_count) = order_count.filter(|count| *count <= limit) else { return };
+
+        // Keep the first anomaly of each name that any order shows.
         let mut examples = BTreeMap::new();
-        for index in 0..count {
-            for anomaly in self.try_order(&self.nth_order(index), report)? {
+        for index in 0..order_count {
+            let Some(anomalies) = self.try_order(&self.nth_order(index), report) else { return };
+            for anomaly in anomalies {
                 examples.entry(anomaly.name).or_insert(anomaly);
             }
         }
+
+        // The levels that are still undecided fail in every order. Report examples that show this,
+        // but none that would also condemn a level that some order has confirmed.
         for mut example in examples.into_values() {
             let refutes = |level: &Level| !allows(core::slice::from_ref(&example), level);
             let is_confirmed = |level: &Level| report.verdict(level) == Some(true);
@@ -171,14 +205,15 @@ impl BlindWrites<'_> {
                 report.undecided.retain(|level| !refutes(level));
                 let remark = "every other order of the writes also has a cycle";
                 example.description += &["; ", remark].concat();
-                example.cycle.last_mut()?.reasons.push(remark.into());
+                let Some(last_step) = example.cycle.last_mut() else { return };
+                last_step.reasons.push(remark.into());
                 report.anomalies.push(example);
             }
         }
-        Some(())
     }
 
-    /// Reads `index` as the choices of a Fisher-Yates shuffle of each register's writers.
+    /// Numbers all version orders from zero, by reading `index` as the choices of a Fisher-Yates
+    /// shuffle of each register's writers.
     fn nth_order(&self, mut index: usize) -> VersionOrder {
         let mut order = self.sorted_by(|txn| txn as u32);
         for writers in &mut order {
@@ -193,17 +228,27 @@ impl BlindWrites<'_> {
     /// Strict serializability is linearizability with each transaction as one operation.
     fn is_linearizable(&self) -> bool {
         let budget = Budget { work: LINEARIZATION_WORK, ..Budget::default() };
-        as_batches(self.history)
-            .and_then(|it| LinearizabilityChecker::new(it.into(), ModelKind::Register, budget).ok())
-            .is_some_and(|mut checker| checker.decide() == Verdict::Linearizable)
+        let Some(batches) = as_batches(self.history) else { return false };
+        let checker = LinearizabilityChecker::new(batches.into(), ModelKind::Register, budget);
+        checker.is_ok_and(|mut checker| checker.decide() == Verdict::Linearizable)
     }
 }
 
-/// `None` if the history also has lists.
+/// The weakest level that forbids cycles of `FLOW_EDGES` and `order`. Inferences from those edges
+/// are valid for this level and the stronger ones.
+fn inference_level(order: ExtraOrder) -> Level {
+    match order {
+        ExtraOrder::None => "read-committed",
+        ExtraOrder::Session => "strong-session-snapshot-isolation",
+        ExtraOrder::RealTime => "strong-snapshot-isolation",
+    }
+}
+
+/// The history with each transaction as one batch, or `None` if it also has lists.
 fn as_batches(history: &TxnHistory) -> Option<History> {
     let mut batches =
         History { symbols: history.symbols.clone(), initial_value: ABSENT, ..History::default() };
-    for txn in history.transactions.iter().filter(|it| !it.accesses.is_empty()) {
+    for txn in history.transactions.iter().filter(|txn| !txn.accesses.is_empty()) {
         let (output, return_time) = match txn.outcome {
             TxnOutcome::Committed => (Output::Done, txn.return_time),
             TxnOutcome::Unknown => (Output::Unknown, crate::OPEN),
@@ -232,6 +277,6 @@ fn as_batches(history: &TxnHistory) -> Option<History> {
             batches.accesses.push(Access { key: access.key(), input, output });
         }
     }
-    batches.operations.sort_by_key(|it| it.call_time);
+    batches.operations.sort_by_key(|operation| operation.call_time);
     Some(batches)
 }

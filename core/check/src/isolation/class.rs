@@ -1,35 +1,72 @@
-//! Classification of dependency cycles (Adya, 1999), with Elle's names.
+//! The classes of dependency cycles (Adya, 1999), with Elle's names.
 //!
-//! An edge is a write dependency (`ww`), a read dependency (`wr`) or an anti-dependency (`rw`).
+//! Weaker isolation levels tolerate some cycles, so the checker must know which kinds a history
+//! has. Adya distinguishes them mainly by their anti-dependencies. For example, write skew is a
+//! cycle of two adjacent `rw` edges, which snapshot isolation allows, whereas read skew has one
+//! `rw` and one `wr` edge, which it forbids. This module describes each class as data, and `cycle`
+//! searches for them. The parent module defines the kinds of edge.
 //!
-//! - G0: only `ww` edges.
-//! - G1c: `ww` and `wr` edges.
-//! - G-single: exactly one `rw`.
-//! - G-nonadjacent: several `rw`, no two adjacent.
-//! - G2: several `rw`, two of them adjacent. Adya's G2 also covers the previous two classes.
-//! - G-cursor: one `rw`, otherwise `ww`, all on one key.
-//! - G-monotonic: one `rw`; a statement misses a write that an earlier statement depends on.
-//! - G-MSR (monotonic snapshot read): the same within one statement, which therefore did not read
+//! - G0 has only `ww` edges.
+//! - G1c has `ww` and `wr` edges.
+//! - G-single has exactly one `rw`.
+//! - G-nonadjacent has several `rw`, but no two in a row.
+//! - G2 has two `rw` in a row. Adya's G2 also covers the previous two classes.
+//! - G-cursor is a G-single whose other edges are `ww`, all on one key.
+//! - G-monotonic is a G-single in which a statement misses a write that an earlier statement of its
+//!   transaction depends on.
+//! - G-MSR (monotonic snapshot read) is the same within one statement, which therefore did not read
 //!   a snapshot.
 //!
-//! The suffix `-item` marks cycles without predicate edges; `-process` and `-realtime` mark those
-//! that need session or real-time order.
-//! A predicate edge is an `rw` from a predicate read to a write that changes what it matches.
+//! The suffix `-item` marks cycles without predicate edges. The suffixes `-process` and `-realtime`
+//! mark those that need session or real-time order.
 //!
 //! Adya's G-monotonic also counts overwritten versions as observed. We count only reads, because a
 //! history does not record when a buffered write was installed.
 
 use super::graph::{EdgeKind, EdgeKinds};
 
+/// The order that a search respects in addition to the data edges, from weakest to strongest.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum ExtraOrder {
+    None,
+    Session,
+    /// Subsumes session order.
+    RealTime,
+}
+
+impl ExtraOrder {
+    pub(super) const ALL: [Self; 3] = [Self::None, Self::Session, Self::RealTime];
+
+    pub(super) fn edges(self) -> EdgeKinds {
+        match self {
+            Self::None => EdgeKinds::NONE,
+            Self::Session => EdgeKinds::PROCESS,
+            Self::RealTime => EdgeKinds::REALTIME,
+        }
+    }
+}
+
+/// A pattern of edges that makes a cycle an anomaly of a certain name.
 pub(super) struct CycleClass {
-    /// Anomaly names: with data edges only, with session order, with real-time order.
-    /// An empty name means that the variant is not searched for.
-    pub(super) names: [&'static str; 3],
+    /// The anomaly's name for each `ExtraOrder`. An empty name means that the variant is not
+    /// searched for.
+    names: [&'static str; 3],
     /// Kind of the required first edge.
     pub(super) first_edge: EdgeKind,
     /// Kinds allowed for the remaining edges.
     pub(super) other_edges: EdgeKinds,
     pub(super) shape: CycleShape,
+}
+
+impl CycleClass {
+    /// The anomaly's name if its cycle needs `order`, or `None` if that variant is not searched for.
+    pub(super) fn name(&self, order: ExtraOrder) -> Option<&'static str> {
+        Some(self.names[order as usize]).filter(|name| !name.is_empty())
+    }
+
+    pub(super) fn needs_predicate_edge(&self) -> bool {
+        self.first_edge == EdgeKind::PredicateRw || self.shape == CycleShape::AdjacentPredicate
+    }
 }
 
 /// Arrangement of a cycle's anti-dependencies (`rw`), including predicate ones.
@@ -56,6 +93,7 @@ pub(super) enum CycleShape {
 }
 
 impl CycleShape {
+    /// Whether every cycle of this shape is also a G-single.
     pub(super) fn refines_g_single(self) -> bool {
         matches!(self, Self::SingleKey | Self::EarlierRead | Self::SameRead)
     }
@@ -65,6 +103,8 @@ const WW_WR: EdgeKinds = EdgeKinds::WW.union(EdgeKinds::WR);
 /// All edges except session and real-time order.
 pub(super) const DATA_EDGES: EdgeKinds = WW_WR.union(EdgeKinds::RW).union(EdgeKinds::PREDICATE_RW);
 
+/// The classes in the order of the search. Special cases and the catch-all come after the classes
+/// whose results decide whether they are searched for.
 pub(super) const CLASSES: [CycleClass; 15] = [
     CycleClass {
         names: ["G0", "G0-process", "G0-realtime"],

@@ -1,25 +1,25 @@
-//! Cycle detection by breadth-first search within strongly connected components, smallest component
-//! first. Reports one short cycle per anomaly class.
+//! Finds one short cycle of each class in the dependency graph.
 //!
-//! The search runs over (node, path state) pairs. The path state is a small automaton that enforces
-//! the class's `CycleShape`, its arrangement of anti-dependencies (`rw`); `CycleShape::Any` adds no
-//! constraint. *Hubs* are synthetic nodes that stand for many-to-many dependencies between
-//! transactions. As in Elle, *process* edges are session order.
+//! Knowing that the graph has a cycle is not enough, because the violated levels depend on its
+//! class (see `class`), and a person can follow only a short one. For each class, the search
+//! therefore takes each edge that may begin such a cycle and looks for a path back to the edge's
+//! source, breadth first. It stays within one strongly connected component, and tries the smallest
+//! component first.
 //!
-//! An anomaly *class* specifies the kind of a cycle's first edge, the kinds of its other edges, and
-//! its shape. `NonAdjacent` has several `rw` but no two in a row. `Adjacent` starts with two `rw`,
-//! and in `AdjacentPredicate` the second comes from a predicate read. `Remaining` is any
-//! other cycle through a predicate read, so that every cycle has a class. The other shapes are
-//! special cases of Adya's G-single (exactly one `rw`). In `SingleKey`, all edges are on one key.
-//! In `EarlierRead` and `SameRead`, a transaction misses one write (the `rw`) although it observes
-//! a write that depends on it (the closing `wr`), in an earlier or in the same statement.
+//! Some classes constrain the arrangement of the `rw` edges, so whether a path may continue depends
+//! on how it got to a node. The search therefore visits pairs of a node and a *path state*, which
+//! is the state of a small automaton. For example, a G-nonadjacent cycle starts with an `rw` edge
+//! in state `AFTER_RW`, where no `rw` may follow. A `wr` edge clears that bit, a second `rw` then
+//! sets it again along with `SECOND_RW`, and after one more `wr` the cycle may close.
+//!
+//! The parent module defines the kinds of edge and *hub*.
 
 use super::Anomaly;
-use super::class::{CLASSES, CycleShape, DATA_EDGES};
+use super::class::{CLASSES, CycleClass, CycleShape, DATA_EDGES, ExtraOrder};
 use super::display::describe_cycle;
 use super::graph::{DependencyGraph, Edge, EdgeKind, EdgeKinds};
 use super::history::TxnHistory;
-use super::level::{Level, allows};
+use super::level::allows;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
@@ -34,82 +34,50 @@ const PATH_STATES: usize = 4;
 /// Edges traversed before the search gives up.
 const MAX_WORK: u64 = 200_000_000;
 
-/// The weakest isolation level that forbids a cycle with session edges (first row) or real-time
-/// edges (second row). The second column is for two adjacent `rw`, which snapshot isolation allows.
-const WEAKEST_FORBIDDING_LEVELS: [[Level; 2]; 2] = [
-    ["strong-session-snapshot-isolation", "strong-session-serializable"],
-    ["strong-snapshot-isolation", "strict-serializable"],
-];
-
-/// The orders that a level may impose besides data dependencies.
-pub(super) const ORDERS: [EdgeKinds; 3] =
-    [EdgeKinds::NONE, EdgeKinds::PROCESS, EdgeKinds::REALTIME];
-
 /// Appends at most one anomaly per class to `anomalies`. Returns true if the work limit was hit.
 pub(super) fn find(
     history: &TxnHistory,
     graph: &DependencyGraph,
     anomalies: &mut Vec<Anomaly>,
 ) -> bool {
-    find_from(0, history, graph, anomalies)
+    find_from(ExtraOrder::None, history, graph, anomalies)
 }
 
-/// Like `find`, for a graph with data edges that were inferred from `ORDERS[first_order]`.
+/// Like `find`, for a graph with data edges that were inferred from `first_order`. Its cycles say
+/// nothing about levels that do not respect that order, so the weaker orders are skipped.
 pub(super) fn find_from(
-    first_order: usize,
+    first_order: ExtraOrder,
     history: &TxnHistory,
     graph: &DependencyGraph,
     anomalies: &mut Vec<Anomaly>,
 ) -> bool {
     let all_edges = DATA_EDGES.union(EdgeKinds::PROCESS).union(EdgeKinds::REALTIME);
-    let mut work = 0;
     if !graph.has_cycle(all_edges) {
         return false;
     }
     let has_predicate_edges = graph.edges.iter().any(|edge| edge.kind == EdgeKind::PredicateRw);
-    // Search with data edges only, then with session order, then with real-time order (which
-    // subsumes it). `class.names` has one anomaly name for each; an empty name skips the search.
-    for (order_index, order_edges) in ORDERS.into_iter().enumerate().skip(first_order) {
+    let mut work = 0;
+    for order in ExtraOrder::ALL.into_iter().filter(|order| *order >= first_order) {
         for class in &CLASSES {
-            let needs_predicate = class.first_edge == EdgeKind::PredicateRw
-                || class.shape == CycleShape::AdjacentPredicate;
-            let already_reported =
-                anomalies.iter().any(|anomaly| anomaly.name == class.names[order_index]);
-            if class.names[order_index].is_empty()
-                || already_reported
-                || needs_predicate && !has_predicate_edges
-            {
+            let Some(name) = class.name(order) else { continue };
+            let is_reported = anomalies.iter().any(|anomaly| anomaly.name == name);
+            let lacks_edges = class.needs_predicate_edge() && !has_predicate_edges;
+            if is_reported || lacks_edges || !is_worth_searching(class, order, anomalies) {
                 continue;
             }
-            // A special case of G-single can exist only if G-single itself was found.
-            let is_g_single = |it: &Anomaly| matches!(it.name, "G-single" | "G-single-item");
-            if class.shape.refines_g_single() && !anomalies.iter().any(is_g_single) {
-                continue;
-            }
-            // A session or real-time cycle adds nothing if the level that forbids it is already
-            // violated. The search with data edges only (index 0) is never skipped for this.
-            let levels = order_index.checked_sub(1).map(|order| WEAKEST_FORBIDDING_LEVELS[order]);
-            let level_column =
-                usize::from(matches!(class.shape, CycleShape::Adjacent | CycleShape::Remaining));
-            if levels.is_some_and(|levels| !allows(anomalies, levels[level_column])) {
-                continue;
-            }
-            // The catch-all class would otherwise repeat a cycle that has a more precise name.
-            if class.shape == CycleShape::Remaining && !allows(anomalies, "serializable") {
-                continue;
-            }
-            let kinds = class.other_edges.union(order_edges);
-            let scc_kinds = match class.first_edge {
+            let kinds = class.other_edges.union(order.edges());
+            // The components must also contain the cycle's first edge.
+            let component_kinds = match class.first_edge {
                 EdgeKind::Rw => kinds.union(EdgeKinds::RW),
                 EdgeKind::PredicateRw => kinds.union(EdgeKinds::PREDICATE_RW),
                 _ => kinds,
             };
             let mut search = CycleSearch::new(graph, kinds, class.shape);
-            for component in graph.cyclic_components(scc_kinds) {
+            for component in graph.cyclic_components(component_kinds) {
                 if let Some(cycle) =
                     search.find_in_component(&component, class.first_edge, &mut work)
                 {
-                    anomalies.push(describe_cycle(history, class.names[order_index], &cycle));
+                    anomalies.push(describe_cycle(history, name, &cycle));
                     break;
                 }
                 if work > MAX_WORK {
@@ -121,6 +89,46 @@ pub(super) fn find_from(
     false
 }
 
+/// Whether a cycle of this class and order could add anything to the anomalies found so far.
+fn is_worth_searching(class: &CycleClass, order: ExtraOrder, found: &[Anomaly]) -> bool {
+    // A special case of G-single can exist only if G-single itself was found.
+    let is_g_single = |anomaly: &Anomaly| matches!(anomaly.name, "G-single" | "G-single-item");
+    if class.shape.refines_g_single() && !found.iter().any(is_g_single) {
+        return false;
+    }
+    // The catch-all class would otherwise repeat a cycle that has a more precise name.
+    if class.shape == CycleShape::Remaining && !allows(found, "serializable") {
+        return false;
+    }
+    // A session or real-time cycle adds nothing if the weakest level that forbids it is already
+    // violated. Snapshot isolation allows two adjacent `rw`, so those take a serializable level.
+    let has_adjacent_rw = matches!(class.shape, CycleShape::Adjacent | CycleShape::Remaining);
+    let forbidding_level = match order {
+        ExtraOrder::None => return true,
+        ExtraOrder::Session if has_adjacent_rw => "strong-session-serializable",
+        ExtraOrder::Session => "strong-session-snapshot-isolation",
+        ExtraOrder::RealTime if has_adjacent_rw => "strict-serializable",
+        ExtraOrder::RealTime => "strong-snapshot-isolation",
+    };
+    allows(found, forbidding_level)
+}
+
+/// A node together with the path state in which the search has reached it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Position {
+    node: u32,
+    state: u8,
+}
+
+/// How the search first reached a `Position`.
+#[derive(Clone, Copy, Default)]
+struct Arrival {
+    edge_index: u32,
+    /// The path state at the edge's source.
+    previous_state: u8,
+}
+
+/// The search for a cycle of one class. Its tables are reused for all starting edges.
 struct CycleSearch<'g> {
     graph: &'g DependencyGraph,
     /// The kinds of edge that may follow the first one.
@@ -128,12 +136,13 @@ struct CycleSearch<'g> {
     shape: CycleShape,
     /// Generation of the last visit, by node and path state.
     visited: Vec<[u32; PATH_STATES]>,
-    /// (incoming edge index, previous path state), by node and path state.
-    predecessor: Vec<[(u32, u8); PATH_STATES]>,
+    /// Indexed by node and path state.
+    arrivals: Vec<[Arrival; PATH_STATES]>,
     /// Incremented for each search, so that `visited` never needs clearing.
     generation: u32,
-    /// Component ID by node.
+    /// For each node, the ID of the last component that contained it.
     component: Vec<u32>,
+    /// The ID of the component being searched.
     current_component_id: u32,
     /// By node, the rank of its strongly connected component in reverse topological order, so no
     /// edge of `kinds` leads to a greater height. A node lower than the start of the cycle cannot
@@ -149,7 +158,7 @@ impl<'g> CycleSearch<'g> {
             kinds,
             shape,
             visited: alloc::vec![[0; PATH_STATES]; nodes],
-            predecessor: alloc::vec![[(0, 0); PATH_STATES]; nodes],
+            arrivals: alloc::vec![[Arrival::default(); PATH_STATES]; nodes],
             generation: 0,
             component: alloc::vec![0; nodes],
             current_component_id: 0,
@@ -218,10 +227,8 @@ impl<'g> CycleSearch<'g> {
     fn accepts(&self, state: u8, first: Edge, last: Edge) -> bool {
         // Two statements of the transaction that starts the cycle: one observes a write (`last`),
         // and one misses a write (`first`).
-        let statements = last
-            .statement_index()
-            .zip(first.statement_index())
-            .filter(|_| last.kind == EdgeKind::Wr);
+        let observing_read = last.statement_index().filter(|_| last.kind == EdgeKind::Wr);
+        let statements = observing_read.zip(first.statement_index());
         match self.shape {
             CycleShape::Any | CycleShape::Remaining | CycleShape::SingleKey => true,
             CycleShape::EarlierRead => {
@@ -245,18 +252,19 @@ impl<'g> CycleSearch<'g> {
             CycleShape::NonAdjacent | CycleShape::Adjacent | CycleShape::AdjacentPredicate
         );
         let start_state = if tracks_adjacency { AFTER_RW } else { 0 };
-        let mut queue = VecDeque::from([(first.to, start_state)]);
+        let start = Position { node: first.to, state: start_state };
+        let mut queue = VecDeque::from([start]);
         self.visited[first.to as usize][start_state as usize] = self.generation;
-        while let Some((node, state)) = queue.pop_front() {
-            // A hub must not make a transaction depend on itself.
-            let came_from =
-                graph.is_hub(node).then(|| match (node, state) == (first.to, start_state) {
-                    true => first.from,
-                    false => {
-                        let (incoming_edge, _) = self.predecessor[node as usize][state as usize];
-                        graph.edges[incoming_edge as usize].from
-                    }
-                });
+        while let Some(position) = queue.pop_front() {
+            let Position { node, state } = position;
+            // A hub must not make a transaction depend on itself, so note who entered it.
+            let came_from = graph.is_hub(node).then(|| {
+                if position == start {
+                    first.from
+                } else {
+                    graph.edges[self.arrival(position).edge_index as usize].from
+                }
+            });
             for edge_index in graph.out_edges(node) {
                 *work += 1;
                 let edge = graph.edges[edge_index];
@@ -275,40 +283,43 @@ impl<'g> CycleSearch<'g> {
                     // Skip a cycle that enters a hub and leaves it straight back to the start.
                     // Lost updates, in which transactions overwrite the version that they all
                     // read, are reported separately.
-                    if node == first.to && graph.is_hub(node)
-                        || !self.accepts(next_state, first, edge)
-                    {
+                    let is_hub_loop = node == first.to && graph.is_hub(node);
+                    if is_hub_loop || !self.accepts(next_state, first, edge) {
                         continue;
                     }
-                    return Some(self.reconstruct_path(first, start_state, (node, state), edge));
+                    return Some(self.reconstruct_path(first, start, position, edge));
                 }
                 let visited = &mut self.visited[edge.to as usize][next_state as usize];
                 if *visited != self.generation {
                     *visited = self.generation;
-                    self.predecessor[edge.to as usize][next_state as usize] =
-                        (edge_index as u32, state);
-                    queue.push_back((edge.to, next_state));
+                    self.arrivals[edge.to as usize][next_state as usize] =
+                        Arrival { edge_index: edge_index as u32, previous_state: state };
+                    queue.push_back(Position { node: edge.to, state: next_state });
                 }
             }
         }
         None
     }
 
-    /// Follows predecessors back from `end`, a (node, path state) pair.
+    fn arrival(&self, position: Position) -> Arrival {
+        self.arrivals[position.node as usize][position.state as usize]
+    }
+
+    /// The cycle that consists of `first`, the path found from `start` to `end`, and `last`.
     fn reconstruct_path(
         &self,
         first: Edge,
-        start_state: u8,
-        end: (u32, u8),
+        start: Position,
+        end: Position,
         last: Edge,
     ) -> Vec<Edge> {
-        let (mut node, mut state) = end;
         let mut edges = Vec::from([last]);
-        while (node, state) != (first.to, start_state) {
-            let (edge_index, previous_state) = self.predecessor[node as usize][state as usize];
-            let edge = self.graph.edges[edge_index as usize];
+        let mut position = end;
+        while position != start {
+            let arrival = self.arrival(position);
+            let edge = self.graph.edges[arrival.edge_index as usize];
             edges.push(edge);
-            (node, state) = (edge.from, previous_state);
+            position = Position { node: edge.from, state: arrival.previous_state };
         }
         edges.push(first);
         edges.reverse();

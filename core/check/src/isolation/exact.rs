@@ -1,14 +1,18 @@
 //! Isolation checking with a known version order, including predicate reads (Adya, 1999).
 //!
-//! The engine reports which versions each statement saw and in which order versions were written,
-//! so nothing is inferred. A write that makes a row match an earlier predicate read is a predicate
-//! anti-dependency (a phantom).
+//! The database reports in which order versions were written and which of them each statement saw,
+//! so nothing has to be inferred. A version is *installed* if it is the last one of its key that a
+//! committed transaction wrote, or the initial one. Consecutive installed versions give the `ww`
+//! edges. A read gives a `wr` edge from the writer of the version that it saw, and an `rw` edge to
+//! the writer of the next one.
 //!
-//! Edges are write-write (`ww`), write-read (`wr`) or read-write (`rw`) dependencies. The
-//! `premise_txn` of an `rw` edge is the writer of the version that was read.
+//! A statement also learns something about the rows that it does not return: that they do not
+//! match. It depends only on the writes that change this. For example, let T1 select the rows with
+//! `value > 10` while `x` is 5. A later write of `x = 7` creates no edge, but a write of `x = 20`
+//! is a phantom and gets a predicate `rw` edge from T1.
 //!
-//! Keys and values are interned as `Symbol`s. A version is *installed* if it is the last one of its
-//! key that a committed transaction wrote, or the initial one.
+//! Dirty reads and lost updates are reported directly, and `cycle` finds the other anomalies. The
+//! parent module defines the terms.
 
 use super::graph::{DependencyGraph, EdgeKind, Evidence};
 use super::{
@@ -25,6 +29,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::cell::Cell;
 
+/// One write of a key, whether or not its transaction committed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Version {
     /// Transaction index; `None` for the initial version.
@@ -54,7 +59,14 @@ pub struct StatementRead<F> {
     pub uses_values: bool,
 }
 
-/// A committed transaction's final version of a key.
+impl<F: Fn(Symbol, Symbol) -> bool> StatementRead<F> {
+    /// Whether a row exists and satisfies the predicate.
+    fn matches(&self, key: Symbol, value: Symbol) -> bool {
+        value != ABSENT && (self.predicate)(key, value)
+    }
+}
+
+/// A committed transaction's final version of a key, or the initial version.
 #[derive(Clone, Copy, Debug)]
 struct InstalledVersion {
     writer: Option<u32>,
@@ -62,10 +74,38 @@ struct InstalledVersion {
     number: u64,
 }
 
-/// A key's versions in order. The flag in `all` marks each writer's final version.
+/// An element of `VersionChain::all`.
+#[derive(Clone, Copy, Debug)]
+struct ChainEntry {
+    version: Version,
+    /// Whether this is its writer's last retained version of the key.
+    is_final: bool,
+}
+
+/// The place of a read in its key's version order.
+#[derive(Clone, Copy)]
+struct ReadPosition<'c> {
+    /// The installed versions up to the one that was seen.
+    past: &'c [InstalledVersion],
+    /// The version that was seen, if it is intermediate or uncommitted and so not in `past`.
+    uninstalled: Option<InstalledVersion>,
+    /// The installed versions after the one that was seen.
+    future: &'c [InstalledVersion],
+}
+
+/// `overwriter` read `key` before `victim` wrote it, and then replaced that write. The derived
+/// order picks the one to report.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct LostUpdate {
+    key: Symbol,
+    victim: u32,
+    overwriter: u32,
+}
+
+/// A key's versions, oldest first.
 #[derive(Clone, Debug, Default)]
 struct VersionChain {
-    all: Vec<(Version, bool)>,
+    all: Vec<ChainEntry>,
     installed: Vec<InstalledVersion>,
     /// Where the last search of `all` ended.
     all_hint: Cell<usize>,
@@ -76,6 +116,7 @@ struct VersionChain {
 /// Like `partition_point`, but starts at the previous result: reads arrive roughly in version
 /// order.
 fn galloping_search<T>(items: &[T], hint: &Cell<usize>, is_before: impl Fn(&T) -> bool) -> usize {
+    // Widen a range around the hint in doubling steps until it contains the point, then bisect it.
     let (mut low, mut high, mut stride) = (hint.get(), hint.get(), 1);
     while low > 0 && !is_before(&items[low - 1]) {
         (low, stride) = (low.saturating_sub(stride), stride * 2);
@@ -88,20 +129,22 @@ fn galloping_search<T>(items: &[T], hint: &Cell<usize>, is_before: impl Fn(&T) -
 }
 
 impl VersionChain {
-    /// The version with this number, and whether it is its writer's final one.
-    fn find(&self, number: u64) -> Option<(Version, bool)> {
-        let index = galloping_search(&self.all, &self.all_hint, |(it, _)| it.number < number);
-        self.all.get(index).filter(|(it, _)| it.number == number).copied()
+    fn find(&self, number: u64) -> Option<ChainEntry> {
+        let index =
+            galloping_search(&self.all, &self.all_hint, |entry| entry.version.number < number);
+        self.all.get(index).filter(|entry| entry.version.number == number).copied()
     }
 
     /// Counts the installed versions with a lower number.
     fn installed_before(&self, number: u64) -> usize {
-        galloping_search(&self.installed, &self.installed_hint, |it| it.number < number)
+        galloping_search(&self.installed, &self.installed_hint, |version| version.number < number)
     }
 }
 
+/// The dependencies and anomalies that `check_exact` has found so far.
 struct ExactChecker<'h> {
     history: &'h TxnHistory,
+    /// The `Rc` lets a check hold on to a chain while it adds edges.
     versions: BTreeMap<Symbol, Rc<VersionChain>>,
     graph: DependencyGraph,
     anomalies: Vec<Anomaly>,
@@ -132,7 +175,7 @@ pub fn check_exact<F: Fn(Symbol, Symbol) -> bool>(
     checker.check_lost_updates(versions, statements);
     // Add session-order and real-time edges if any transaction has a known return time. `OPEN`
     // stands for an unknown one.
-    if history.transactions.iter().any(|it| it.return_time != OPEN) {
+    if history.transactions.iter().any(|txn| txn.return_time != OPEN) {
         checker.graph.add_session_and_real_time_edges(&history.transactions, |index| {
             history.transactions[index].outcome == TxnOutcome::Committed
         });
@@ -141,10 +184,11 @@ pub fn check_exact<F: Fn(Symbol, Symbol) -> bool>(
     let (graph, mut anomalies) = (checker.graph, checker.anomalies);
     let hit_work_limit = cycle::find(history, &graph, &mut anomalies);
     let committed_count =
-        history.transactions.iter().filter(|it| it.outcome == TxnOutcome::Committed).count();
+        history.transactions.iter().filter(|txn| txn.outcome == TxnOutcome::Committed).count();
     IsolationReport { anomalies, committed_count, hit_work_limit, undecided: Vec::new() }
 }
 
+/// Sorts each key's versions and determines which of them are installed.
 fn version_chains(
     history: &TxnHistory,
     versions: &[Version],
@@ -172,7 +216,7 @@ fn version_chains(
                 let Version { writer, value, number, .. } = version;
                 chain.installed.push(InstalledVersion { writer, value, number });
             }
-            chain.all.push((version, is_final));
+            chain.all.push(ChainEntry { version, is_final });
         }
         chain.all.reverse();
         chain.installed.reverse();
@@ -181,6 +225,7 @@ fn version_chains(
     keys.into_iter().map(chain).collect()
 }
 
+/// The initial version, which has no writer, counts as committed.
 fn is_committed(history: &TxnHistory, writer: Option<u32>) -> bool {
     let outcome = |writer: u32| {
         history.transactions.get(writer as usize).map(|transaction| transaction.outcome)
@@ -197,42 +242,40 @@ impl ExactChecker<'_> {
         self.history.transactions.get(txn as usize).map_or_else(String::new, Transaction::name)
     }
 
+    /// Adds an edge, unless one of its ends is the missing writer of an initial version.
     fn add_dependency(
         &mut self,
-        (from, to): (Option<u32>, Option<u32>),
+        from: Option<u32>,
+        to: Option<u32>,
         kind: EdgeKind,
         evidence: Evidence,
     ) {
         if let (Some(from), Some(to)) = (from, to) {
-            self.graph.add_edge_with_evidence((from, to), kind, evidence);
+            self.graph.add_edge_with_evidence(from, to, kind, evidence);
         }
     }
 
-    /// Records an anomaly, unless one with this name is already recorded. Its only edge is a `wr`
-    /// edge on `key`; `from` and `to` are both the reader if there is no writer to point to.
-    fn report(
+    /// Records a forbidden read, unless an anomaly with this name is already recorded. Its only
+    /// edge is the `wr` edge on `key`. If there is no writer to point to, `writer` is the reader.
+    fn report_read(
         &mut self,
         name: &'static str,
-        (key, [from, to]): (Symbol, [u32; 2]),
+        key: Symbol,
+        writer: u32,
+        reader: u32,
         description: String,
     ) {
-        if !self.anomalies.iter().any(|it| it.name == name) {
-            let key = String::from(self.history.symbols.display(key));
-            let edge = DependencyEdge {
-                from,
-                to,
-                kind: DependencyKind::WriteRead,
-                key,
-                value: String::new(),
-                premise_txn: None,
-            };
-            self.anomalies.push(Anomaly {
-                name,
-                description,
-                cycle: Vec::new(),
-                edges: [edge].into(),
-            });
+        if !self.anomalies.iter().any(|anomaly| anomaly.name == name) {
+            let edges =
+                Vec::from([self.plain_edge(writer, reader, DependencyKind::WriteRead, key)]);
+            self.anomalies.push(Anomaly { name, description, cycle: Vec::new(), edges });
         }
+    }
+
+    /// An edge of an anomaly that is found without the cycle search.
+    fn plain_edge(&self, from: u32, to: u32, kind: DependencyKind, key: Symbol) -> DependencyEdge {
+        let key = String::from(self.history.symbols.display(key));
+        DependencyEdge { from, to, kind, key, value: String::new(), premise_txn: None }
     }
 
     fn add_ww_edges(&mut self) {
@@ -240,12 +283,13 @@ impl ExactChecker<'_> {
         for (key, chain) in versions.iter() {
             for pair in chain.installed.windows(2) {
                 if let (Some(from), Some(to)) = (pair[0].writer, pair[1].writer) {
-                    graph.add_edge((from, to), EdgeKind::Ww, *key, pair[1].value);
+                    graph.add_edge(from, to, EdgeKind::Ww, *key, pair[1].value);
                 }
             }
         }
     }
 
+    /// Checks a statement's read of each key that it covers.
     fn check_read<F: Fn(Symbol, Symbol) -> bool>(&mut self, statement: &StatementRead<F>) {
         let all_keys: Vec<Symbol>;
         let keys = match &statement.keys {
@@ -255,27 +299,27 @@ impl ExactChecker<'_> {
                 &all_keys
             }
         };
-        let mut seen = Cow::from(&statement.visible);
-        if !seen.is_sorted() {
-            seen.to_mut().sort();
+        let mut visible = Cow::from(&statement.visible);
+        if !visible.is_sorted() {
+            visible.to_mut().sort();
         }
         for key in keys.iter().copied() {
             let Some(chain) = self.versions.get(&key).cloned() else { continue };
-            let seen = &seen[seen.partition_point(|(seen_key, _)| *seen_key < key)..];
-            let seen =
-                seen.iter().take_while(|(seen_key, _)| *seen_key == key).map(|(_, number)| *number);
-            let newest = seen.clone().max();
+            let from_key = &visible[visible.partition_point(|(other, _)| *other < key)..];
+            let of_key = from_key.iter().take_while(|(other, _)| *other == key);
+            let numbers = of_key.map(|(_, number)| *number);
+            let newest = numbers.clone().max();
             // If a row is deleted after a transaction's snapshot and the transaction reinserts the
             // key, it sees both the old row and its own. Both versions are checked.
-            let is_older_match = |number: &u64| {
-                let is_match =
-                    |it: &Version| it.value != ABSENT && (statement.predicate)(key, it.value);
-                Some(*number) != newest && chain.find(*number).is_some_and(|(it, _)| is_match(&it))
-            };
-            let older_matches: Vec<u64> = seen.filter(is_older_match).collect();
-            for seen in older_matches.into_iter().map(Some).chain([newest]) {
-                self.check_key_read(statement, (key, &chain), seen);
+            for older in numbers.filter(|number| Some(*number) != newest) {
+                if chain
+                    .find(older)
+                    .is_some_and(|entry| statement.matches(key, entry.version.value))
+                {
+                    self.check_key_read(statement, key, &chain, Some(older));
+                }
             }
+            self.check_key_read(statement, key, &chain, newest);
         }
     }
 
@@ -283,98 +327,92 @@ impl ExactChecker<'_> {
     fn check_key_read<F: Fn(Symbol, Symbol) -> bool>(
         &mut self,
         statement: &StatementRead<F>,
-        (key, chain): (Symbol, &VersionChain),
+        key: Symbol,
+        chain: &VersionChain,
         seen: Option<u64>,
     ) {
-        let is_match = |value: Symbol| value != ABSENT && (statement.predicate)(key, value);
-        let installed = &chain.installed;
-        let (version, is_final) = match seen.and_then(|seen| chain.find(seen)) {
-            Some((version, is_final)) => (Some(version), is_final || version.writer.is_none()),
-            None => (None, true),
+        let entry = seen.and_then(|number| chain.find(number));
+        let Some(ChainEntry { version, is_final }) = entry else {
+            self.check_missing_row(statement, key, chain);
+            let position = ReadPosition { past: &[], uninstalled: None, future: &chain.installed };
+            self.add_read_edges(statement, key, position);
+            return;
         };
-        // A read by key observes the row whatever its value; a scan observes only matching rows.
-        let is_relevant = |value: Symbol| statement.keys.is_some() || is_match(value);
-        // Seeing a non-matching version that never committed is still a dirty read if the version
-        // hid a committed one that matches.
-        let hides_match = |version: &Version| {
-            let before =
-                chain.installed_before(version.number).checked_sub(1).map(|index| installed[index]);
-            !(version.is_retained && self.has_committed(version.writer))
-                && before.is_some_and(|it| is_match(it.value))
-        };
-        let other_txn_version = version.filter(|it| it.writer != Some(statement.reader));
-        if let Some(version) =
-            other_txn_version.filter(|it| is_relevant(it.value) || hides_match(it))
-        {
-            self.check_dirty_read(statement.reader, &version, is_final);
-        }
-        // Even a deleted key has a visible version, so seeing none contradicts an initial version.
-        let initial_match =
-            installed.first().filter(|it| it.writer.is_none() && is_match(it.value));
-        if version.is_none() && initial_match.is_some() {
-            let (row, reader) =
-                (self.history.symbols.display(key), self.txn_name(statement.reader));
-            let description =
-                format!("{reader} read {row} as absent, although it exists in the initial state");
-            self.report("unwritten-read", (key, [statement.reader, statement.reader]), description);
-            if statement.keys.is_none() && installed.iter().all(|it| is_match(it.value)) {
-                let description = format!(
-                    "a predicate read by {reader} missed {row}, although all of its \
-                     versions match"
-                );
-                self.report(
-                    "predicate-read-miss",
-                    (key, [statement.reader, statement.reader]),
-                    description,
-                );
-            }
-        }
-        // Reading one's own write adds no dependency.
-        if version.is_some_and(|version| version.writer == Some(statement.reader)) {
+        // Reading one's own write is never dirty and adds no dependency.
+        if version.writer == Some(statement.reader) {
             return;
         }
+
+        // A read by key observes the row whatever its value; a scan observes only matching rows.
+        let is_observed = statement.keys.is_some() || statement.matches(key, version.value);
+        // Seeing a non-matching version that never committed is still a dirty read if the version
+        // hid a committed one that matches.
+        let hides_match = || {
+            let is_durable = version.is_retained && self.has_committed(version.writer);
+            let earlier = &chain.installed[..chain.installed_before(version.number)];
+            !is_durable && earlier.last().is_some_and(|hidden| statement.matches(key, hidden.value))
+        };
+        if is_observed || hides_match() {
+            self.check_dirty_read(statement.reader, &version, is_final);
+        }
+
         // Intermediate and rolled-back versions fall between installed ones.
-        let next = version.map_or(0, |version| chain.installed_before(version.number + 1));
-        let (past, future) = installed.split_at(next);
-        let uninstalled =
-            version.filter(|it| past.last().is_none_or(|last| last.number != it.number));
-        let uninstalled = uninstalled.map(|Version { writer, value, number, .. }| {
-            InstalledVersion { writer, value, number }
-        });
-        self.add_read_edges(statement, key, (past, uninstalled, future));
+        let Version { writer, value, number, .. } = version;
+        let (past, future) = chain.installed.split_at(chain.installed_before(number + 1));
+        let is_installed = past.last().is_some_and(|last| last.number == number);
+        let uninstalled = (!is_installed).then_some(InstalledVersion { writer, value, number });
+        self.add_read_edges(statement, key, ReadPosition { past, uninstalled, future });
     }
 
-    /// Orders the reader after the writer of the version it saw and before the next writer. `past`
-    /// and `future` are the installed versions up to and after the one seen; `uninstalled` is the
-    /// version seen if it was intermediate or rolled back.
+    /// Checks a statement that saw no version of `key`. Even a deleted key has a visible version, so
+    /// that contradicts an initial version which the statement would have returned.
+    fn check_missing_row<F: Fn(Symbol, Symbol) -> bool>(
+        &mut self,
+        statement: &StatementRead<F>,
+        key: Symbol,
+        chain: &VersionChain,
+    ) {
+        let is_match = |version: &InstalledVersion| statement.matches(key, version.value);
+        let initial = chain.installed.first().filter(|version| version.writer.is_none());
+        if !initial.is_some_and(is_match) {
+            return;
+        }
+        let txn = statement.reader;
+        let (row, reader) = (self.history.symbols.display(key), self.txn_name(txn));
+        let description =
+            format!("{reader} read {row} as absent, although it exists in the initial state");
+        self.report_read("unwritten-read", key, txn, txn, description);
+        if statement.keys.is_none() && chain.installed.iter().all(is_match) {
+            let description = format!(
+                "a predicate read by {reader} missed {row}, although all of its versions match"
+            );
+            self.report_read("predicate-read-miss", key, txn, txn, description);
+        }
+    }
+
+    /// Orders the reader after the writer of the version that it saw and before the next writer.
     fn add_read_edges<F: Fn(Symbol, Symbol) -> bool>(
         &mut self,
         statement: &StatementRead<F>,
         key: Symbol,
-        (past, uninstalled, future): (
-            &[InstalledVersion],
-            Option<InstalledVersion>,
-            &[InstalledVersion],
-        ),
+        position: ReadPosition<'_>,
     ) {
+        let ReadPosition { past, uninstalled, future } = position;
         let reader = Some(statement.reader);
-        let is_match =
-            |it: &InstalledVersion| it.value != ABSENT && (statement.predicate)(key, it.value);
-        let (seen, statement_index) = (
-            uninstalled.as_ref().or(past.last()),
-            self.statement_counts[statement.reader as usize] as usize,
-        );
+        let is_match = |version: &InstalledVersion| statement.matches(key, version.value);
+        let seen = uninstalled.as_ref().or(past.last());
+        let statement_index = self.statement_counts[statement.reader as usize] as usize;
         let evidence = |value| Evidence {
             key,
             value,
             statement_index,
-            premise_txn: seen.and_then(|it| it.writer),
+            premise_txn: seen.and_then(|version| version.writer),
         };
         let seen_match = seen.filter(|seen| is_match(seen));
         if let Some(seen) = seen_match.filter(|_| statement.uses_values) {
-            self.add_dependency((seen.writer, reader), EdgeKind::Wr, evidence(seen.value));
+            self.add_dependency(seen.writer, reader, EdgeKind::Wr, evidence(seen.value));
             if let Some(next) = future.first() {
-                self.add_dependency((reader, next.writer), EdgeKind::Rw, evidence(seen.value));
+                self.add_dependency(reader, next.writer, EdgeKind::Rw, evidence(seen.value));
             }
             return;
         }
@@ -388,10 +426,10 @@ impl ExactChecker<'_> {
             pairs.find(|(_, before)| has_other_result(before)).map(|(after, _)| after);
         let insert = seen_match.map(|seen| past.first().unwrap_or(seen));
         if let Some(change) = last_change.or(insert) {
-            self.add_dependency((change.writer, reader), EdgeKind::Wr, evidence(change.value));
+            self.add_dependency(change.writer, reader, EdgeKind::Wr, evidence(change.value));
         }
         if let Some(next) = future.iter().find(|version| has_other_result(version)) {
-            self.add_dependency((reader, next.writer), EdgeKind::PredicateRw, evidence(next.value));
+            self.add_dependency(reader, next.writer, EdgeKind::PredicateRw, evidence(next.value));
         }
     }
 
@@ -401,82 +439,76 @@ impl ExactChecker<'_> {
         let symbols = &self.history.symbols;
         let (key, value) = (symbols.display(version.key), symbols.display(version.value));
         let read = format!("{} read {key} = {value}", self.txn_name(reader));
-        let wr_edge = (version.key, [writer, reader]);
-        let outcome = self.history.transactions.get(writer as usize).map(|it| it.outcome);
+
+        let outcome = self.history.transactions.get(writer as usize).map(|txn| txn.outcome);
         if outcome == Some(TxnOutcome::Aborted) || !version.is_retained {
             let description =
-                format!("{}, which {} wrote and then rolled back", read, self.txn_name(writer));
-            self.report("G1a", wr_edge, description);
+                format!("{read}, which {} wrote and then rolled back", self.txn_name(writer));
+            self.report_read("G1a", version.key, writer, reader, description);
         } else if !is_final && self.has_committed(version.writer) {
-            let description =
-                format!("{}, an intermediate write of {}", read, self.txn_name(writer));
-            self.report("G1b", wr_edge, description);
+            let description = format!("{read}, an intermediate write of {}", self.txn_name(writer));
+            self.report_read("G1b", version.key, writer, reader, description);
         }
     }
 
     /// Reports a transaction that read a key and then overwrote an intervening write.
-    fn check_lost_updates<F: Fn(Symbol, Symbol) -> bool>(
-        &mut self,
+    fn check_lost_updates<F>(&mut self, versions: &[Version], statements: &[StatementRead<F>]) {
+        let Some(LostUpdate { key, victim, overwriter }) =
+            self.find_lost_update(versions, statements)
+        else {
+            return;
+        };
+        let (victim_name, name) = (self.txn_name(victim), self.txn_name(overwriter));
+        let description = format!(
+            "{name} read {} before {victim_name} wrote it, then overwrote that write",
+            self.history.symbols.display(key)
+        );
+        let edges = Vec::from([
+            self.plain_edge(overwriter, victim, DependencyKind::ReadWrite, key),
+            self.plain_edge(victim, overwriter, DependencyKind::WriteWrite, key),
+        ]);
+        self.anomalies.push(Anomaly { name: "lost-update", description, cycle: Vec::new(), edges });
+    }
+
+    /// Looks for a read by key that is followed, in the version order, by another transaction's
+    /// write and then by the reader's own.
+    fn find_lost_update<F>(
+        &self,
         versions: &[Version],
         statements: &[StatementRead<F>],
-    ) {
-        // (key, overwritten transaction, overwriting transaction).
-        let mut lost_update: Option<(Symbol, u32, u32)> = None;
+    ) -> Option<LostUpdate> {
         // Each transaction's highest version number bounds the search for its write.
         let mut max_versions = alloc::vec![0; self.history.transactions.len()];
         for version in versions {
-            if let Some(max_version) =
-                version.writer.and_then(|writer| max_versions.get_mut(writer as usize))
+            if let Some(writer) = version.writer
+                && let Some(max_version) = max_versions.get_mut(writer as usize)
             {
                 *max_version = version.number.max(*max_version);
             }
         }
+        let mut smallest: Option<LostUpdate> = None;
         for statement in statements.iter().filter(|read| read.keys.is_some() && read.uses_values) {
-            let max_version = max_versions.get(statement.reader as usize).copied().unwrap_or(0);
-            for (key, number) in
+            let reader = statement.reader;
+            let max_version = max_versions.get(reader as usize).copied().unwrap_or(0);
+            for &(key, number) in
                 statement.visible.iter().filter(|(_, number)| *number < max_version)
             {
-                let Some(chain) = self.versions.get(key) else { continue };
-                let later = chain.installed[chain.installed_before(number + 1)..].windows(2);
-                let own_write = later
-                    .take_while(|pair| pair[1].number <= max_version)
-                    .find(|pair| pair[1].writer == Some(statement.reader));
+                let Some(chain) = self.versions.get(&key) else { continue };
+                // Among the later versions, find the reader's own and the one that it replaced.
+                let later = &chain.installed[chain.installed_before(number + 1)..];
+                let mut pairs = later.windows(2).take_while(|pair| pair[1].number <= max_version);
+                let overwrite = pairs.find(|pair| pair[1].writer == Some(reader));
                 // A read of one's own write, later rolled back to a savepoint, depends on no one.
-                if let Some(other) = own_write.and_then(|pair| pair[0].writer)
-                    && let Some((seen, _)) = chain.find(*number)
+                if let Some(victim) = overwrite.and_then(|pair| pair[0].writer)
+                    && let Some(ChainEntry { version: seen, .. }) = chain.find(number)
                     && seen.value != ABSENT
-                    && seen.writer != Some(statement.reader)
+                    && seen.writer != Some(reader)
                 {
-                    lost_update =
-                        lost_update.into_iter().chain([(*key, other, statement.reader)]).min();
+                    let found = LostUpdate { key, victim, overwriter: reader };
+                    smallest = Some(smallest.map_or(found, |smallest| smallest.min(found)));
                 }
             }
         }
-        if let Some((key, other, writer)) = lost_update {
-            let (other_name, name) = (self.txn_name(other), self.txn_name(writer));
-            let description = format!(
-                "{name} read {} before {other_name} wrote it, then overwrote that write",
-                self.history.symbols.display(key)
-            );
-            let key = String::from(self.history.symbols.display(key));
-            let edges = [
-                (writer, other, DependencyKind::ReadWrite),
-                (other, writer, DependencyKind::WriteWrite),
-            ];
-            let edges = edges.map(|(from, to, kind)| DependencyEdge {
-                from,
-                to,
-                kind,
-                key: key.clone(),
-                value: String::new(),
-                premise_txn: None,
-            });
-            self.anomalies.push(Anomaly {
-                name: "lost-update",
-                description,
-                cycle: Vec::new(),
-                edges: edges.into(),
-            });
-        }
+        smallest
     }
 }

@@ -1,7 +1,13 @@
-//! The transaction dependency graph. Synthetic hub nodes represent many-to-many dependencies with a
-//! linear number of edges: each source points to the hub, and the hub to each target.
+//! The graph of dependencies between transactions, and its strongly connected components.
 //!
-//! A `Symbol` is an interned key, value or client name.
+//! `versions` and `exact` add the edges and call `build_index`, after which `cycle` can search the
+//! graph. Every cycle lies within one strongly connected component, and Tarjan's algorithm finds
+//! those in linear time, so a history without cycles is cheap to check.
+//!
+//! Some dependencies relate many transactions to many others. For example, if 1,000 transactions
+//! end before 1,000 others begin, real-time order has a million edges. A hub represents them with
+//! 2,000: each source points to the hub, and the hub to each target. The parent module defines the
+//! other terms.
 
 use super::history::{Transaction, TxnOutcome};
 use crate::history::OPEN;
@@ -9,6 +15,7 @@ use crate::symbol::{ABSENT, Symbol};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
+/// The reason why an edge's source must precede its target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum EdgeKind {
     /// The target overwrote the source's write.
@@ -97,7 +104,31 @@ pub(super) struct Evidence {
     pub(super) premise_txn: Option<u32>,
 }
 
-/// Nodes `0..transaction_count` are transactions; the rest are hubs.
+/// A transaction from which edges may start, with the evidence for them.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Witness {
+    pub(super) txn: u32,
+    pub(super) evidence: Evidence,
+}
+
+/// The call or return of a transaction. The derived order is by time. At equal times, calls come
+/// first, so that the transactions count as concurrent.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct TxnEvent {
+    time: u32,
+    is_return: bool,
+    txn: u32,
+}
+
+/// The order in which the transactions are tried as roots of a depth-first search.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum RootOrder {
+    EarliestFirst,
+    /// Most edges point to later transactions, so this order keeps the search shallow.
+    LatestFirst,
+}
+
+/// The dependencies of a history. Nodes `0..transaction_count` are transactions; the rest are hubs.
 #[derive(Clone, Debug, Default)]
 pub(super) struct DependencyGraph {
     pub(super) transaction_count: u32,
@@ -108,6 +139,7 @@ pub(super) struct DependencyGraph {
 }
 
 impl DependencyGraph {
+    /// A graph without edges.
     pub(super) fn new(transaction_count: u32) -> Self {
         Self { transaction_count, node_count: transaction_count, ..Self::default() }
     }
@@ -119,44 +151,37 @@ impl DependencyGraph {
 
     pub(super) fn add_edge(
         &mut self,
-        endpoints: (u32, u32),
+        from: u32,
+        to: u32,
         kind: EdgeKind,
         key: Symbol,
         value: Symbol,
     ) {
-        self.add_edge_with_evidence(
-            endpoints,
-            kind,
-            Evidence {
-                key,
-                value,
-                statement_index: usize::from(UNKNOWN_STATEMENT),
-                premise_txn: None,
-            },
-        );
+        let statement_index = usize::from(UNKNOWN_STATEMENT);
+        let evidence = Evidence { key, value, statement_index, premise_txn: None };
+        self.add_edge_with_evidence(from, to, kind, evidence);
     }
 
+    /// Adds an edge, unless it would make a transaction depend on itself.
     pub(super) fn add_edge_with_evidence(
         &mut self,
-        (from, to): (u32, u32),
+        from: u32,
+        to: u32,
         kind: EdgeKind,
         evidence: Evidence,
     ) {
-        if from != to {
-            let (statement_index, premise_txn) = (
-                u16::try_from(evidence.statement_index).unwrap_or(UNKNOWN_STATEMENT),
-                evidence.premise_txn.unwrap_or(NO_PREMISE_TXN),
-            );
-            self.edges.push(Edge {
-                from,
-                to,
-                kind,
-                key: evidence.key,
-                value: evidence.value,
-                statement_index,
-                premise_txn,
-            });
+        if from == to {
+            return;
         }
+        self.edges.push(Edge {
+            from,
+            to,
+            kind,
+            key: evidence.key,
+            value: evidence.value,
+            statement_index: u16::try_from(evidence.statement_index).unwrap_or(UNKNOWN_STATEMENT),
+            premise_txn: evidence.premise_txn.unwrap_or(NO_PREMISE_TXN),
+        });
     }
 
     /// Adds session and real-time edges between the included transactions.
@@ -166,19 +191,18 @@ impl DependencyGraph {
         include: impl Fn(usize) -> bool,
     ) {
         let mut last_by_client: BTreeMap<Symbol, u32> = BTreeMap::new();
-        // (time, is return, transaction index).
-        let mut events: Vec<(u32, bool, u32)> = Vec::new();
+        let mut events: Vec<TxnEvent> = Vec::new();
         for (txn, transaction) in (0..).zip(transactions) {
             if !include(txn as usize) {
                 continue;
             }
-            events.push((transaction.call_time, false, txn));
+            events.push(TxnEvent { time: transaction.call_time, is_return: false, txn });
             if let Some(previous) = last_by_client.get(&transaction.client) {
-                self.add_edge((*previous, txn), EdgeKind::Process, ABSENT, ABSENT);
+                self.add_edge(*previous, txn, EdgeKind::Process, ABSENT, ABSENT);
             }
-            // A return time of `OPEN` means that the transaction never returned.
+            // Only an acknowledged commit precedes anything. Any other may take effect later.
             if transaction.return_time != OPEN && transaction.outcome == TxnOutcome::Committed {
-                events.push((transaction.return_time, true, txn));
+                events.push(TxnEvent { time: transaction.return_time, is_return: true, txn });
                 last_by_client.insert(transaction.client, txn);
             }
         }
@@ -186,7 +210,7 @@ impl DependencyGraph {
         // Time is a chain of hubs: each commit points to the next hub, and each hub to the
         // transactions that begin after it.
         let (mut ended, mut time_hub): (Vec<u32>, Option<u32>) = (Vec::new(), None);
-        for (_, is_return, txn) in events {
+        for TxnEvent { is_return, txn, .. } in events {
             if is_return {
                 ended.push(txn);
                 continue;
@@ -194,15 +218,15 @@ impl DependencyGraph {
             if !ended.is_empty() {
                 let next_hub = self.add_hub();
                 if let Some(previous) = time_hub {
-                    self.add_edge((previous, next_hub), EdgeKind::FromHub, ABSENT, ABSENT);
+                    self.add_edge(previous, next_hub, EdgeKind::FromHub, ABSENT, ABSENT);
                 }
                 for previous in ended.drain(..) {
-                    self.add_edge((previous, next_hub), EdgeKind::Realtime, ABSENT, ABSENT);
+                    self.add_edge(previous, next_hub, EdgeKind::Realtime, ABSENT, ABSENT);
                 }
                 time_hub = Some(next_hub);
             }
             if let Some(time_hub) = time_hub {
-                self.add_edge((time_hub, txn), EdgeKind::FromHub, ABSENT, ABSENT);
+                self.add_edge(time_hub, txn, EdgeKind::FromHub, ABSENT, ABSENT);
             }
         }
     }
@@ -211,7 +235,8 @@ impl DependencyGraph {
         node >= self.transaction_count
     }
 
-    /// Counting-sorts the edges by source node.
+    /// Sorts the edges by source node, with a counting sort. This must follow the last added edge
+    /// and precede any search.
     pub(super) fn build_index(&mut self) {
         // Counts are stored two slots to the right. After the prefix sum, slot `n + 1` is the write
         // cursor of node `n`, which ends at the start of node `n + 1`.
@@ -231,7 +256,7 @@ impl DependencyGraph {
         self.edges = sorted;
     }
 
-    /// A range of indexes into `edges`.
+    /// The edges that leave `node`, as a range of indexes into `edges`.
     pub(super) fn out_edges(&self, node: u32) -> core::ops::Range<usize> {
         self.edge_offsets[node as usize] as usize..self.edge_offsets[node as usize + 1] as usize
     }
@@ -239,8 +264,7 @@ impl DependencyGraph {
     /// Strongly connected components with at least two transactions, smallest first.
     pub(super) fn cyclic_components(&self, kinds: EdgeKinds) -> Vec<Vec<u32>> {
         let mut components = Vec::new();
-        let latest_first = false;
-        self.for_each_scc(kinds, latest_first, &mut |nodes| {
+        self.for_each_scc(kinds, RootOrder::EarliestFirst, &mut |nodes| {
             if self.is_cyclic(nodes) {
                 components.push(nodes.to_vec());
             }
@@ -249,16 +273,18 @@ impl DependencyGraph {
         components
     }
 
+    /// Whether a component contains a cycle between transactions. A single transaction that reaches
+    /// itself through a hub is none.
     fn is_cyclic(&self, nodes: &[u32]) -> bool {
-        nodes.iter().filter(|it| !self.is_hub(**it)).count() > 1
+        nodes.iter().filter(|node| !self.is_hub(**node)).count() > 1
     }
 
-    /// Most edges point to later transactions, so starting at the last one keeps the search
-    /// shallow.
+    /// Whether edges of these kinds form a cycle between transactions.
     pub(super) fn has_cycle(&self, kinds: EdgeKinds) -> bool {
         let mut found = false;
-        let latest_first = true;
-        self.for_each_scc(kinds, latest_first, &mut |nodes| found |= self.is_cyclic(nodes));
+        self.for_each_scc(kinds, RootOrder::LatestFirst, &mut |nodes| {
+            found |= self.is_cyclic(nodes)
+        });
         found
     }
 
@@ -267,18 +293,20 @@ impl DependencyGraph {
     /// Later transactions tend to be lower.
     pub(super) fn heights(&self, kinds: EdgeKinds) -> Vec<u32> {
         let (mut heights, mut height) = (alloc::vec![0; self.node_count as usize], 0);
-        let latest_first = true;
-        self.for_each_scc(kinds, latest_first, &mut |nodes| {
+        self.for_each_scc(kinds, RootOrder::LatestFirst, &mut |nodes| {
             nodes.iter().for_each(|node| heights[*node as usize] = height);
             height += 1;
         });
         heights
     }
 
-    /// Visits strongly connected components in reverse topological order (Tarjan, 1972; iterative).
-    /// `latest_first` tries the transactions as search roots in descending instead of ascending
-    /// order.
-    fn for_each_scc(&self, kinds: EdgeKinds, latest_first: bool, visit: &mut dyn FnMut(&[u32])) {
+    /// Visits the strongly connected components in reverse topological order (Tarjan, 1972). A
+    /// depth-first search numbers the nodes as it discovers them. A node's *lowlink* is the lowest
+    /// number that it is known to reach among the nodes still on `stack`. A node whose lowlink is
+    /// its own number when its edges are exhausted is the root of a component, which consists of
+    /// that node and those above it on `stack`. The search is iterative, since a path can be as
+    /// long as the history.
+    fn for_each_scc(&self, kinds: EdgeKinds, root_order: RootOrder, visit: &mut dyn FnMut(&[u32])) {
         const UNSEEN: u32 = u32::MAX;
         let count = self.node_count as usize;
         let (mut discovery, mut lowlink) = (alloc::vec![UNSEEN; count], alloc::vec![0_u32; count]);
@@ -287,7 +315,7 @@ impl DependencyGraph {
         let (mut stack, mut path): (Vec<u32>, Vec<(u32, usize)>) = (Vec::new(), Vec::new());
         let mut next_discovery = 0;
         for root in 0..self.node_count {
-            let root = if latest_first && !self.is_hub(root) {
+            let root = if root_order == RootOrder::LatestFirst && !self.is_hub(root) {
                 self.transaction_count - 1 - root
             } else {
                 root
@@ -318,6 +346,7 @@ impl DependencyGraph {
                     }
                     continue;
                 }
+                // All edges of the node are explored, so return to its parent.
                 path.pop();
                 if let Some((parent, _)) = path.last() {
                     let parent = *parent as usize;
@@ -325,8 +354,10 @@ impl DependencyGraph {
                 }
                 if lowlink[node] == discovery[node] {
                     let component_start =
-                        stack.iter().rposition(|it| *it as usize == node).unwrap_or(0);
-                    stack[component_start..].iter().for_each(|it| on_stack[*it as usize] = false);
+                        stack.iter().rposition(|member| *member as usize == node).unwrap_or(0);
+                    for member in &stack[component_start..] {
+                        on_stack[*member as usize] = false;
+                    }
                     visit(&stack[component_start..]);
                     stack.truncate(component_start);
                 }

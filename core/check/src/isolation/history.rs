@@ -1,4 +1,6 @@
-//! Transaction histories: the input of the isolation checker.
+//! Transaction histories, which are the input of the isolation checker.
+//!
+//! `reader::parse_transactions` reads them from files, and the labs build them from their traces.
 
 use crate::symbol::{Symbol, SymbolTable};
 use alloc::format;
@@ -38,6 +40,16 @@ impl MicroOp {
         }
     }
 
+    /// The elements of the list or the one value of the register that was read; `None` for a write.
+    pub(super) fn values_read(&self) -> Option<&[Symbol]> {
+        match self {
+            Self::ReadList { values, .. } => Some(values),
+            Self::ReadRegister { value, .. } => Some(core::slice::from_ref(value)),
+            Self::Append { .. } | Self::Write { .. } => None,
+        }
+    }
+
+    /// The value written or appended; `None` for a read.
     #[must_use]
     pub fn written_value(&self) -> Option<Symbol> {
         match self {
@@ -47,6 +59,7 @@ impl MicroOp {
     }
 }
 
+/// How a transaction ended, as far as its client knows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TxnOutcome {
     Committed,
@@ -55,6 +68,7 @@ pub enum TxnOutcome {
     Unknown,
 }
 
+/// One transaction as its client saw it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Transaction {
     pub client: Symbol,

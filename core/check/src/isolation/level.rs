@@ -1,13 +1,17 @@
 //! The hierarchy of isolation levels and the anomalies that each forbids.
 //!
-//! Names follow Adya (1999) and Elle. The suffixes `-process` and `-realtime` mark cycles that need
-//! a session-order or real-time edge; `-item` marks those that need no predicate read.
+//! Following Adya (1999) and Elle, a level is defined by what it forbids: its own anomalies and
+//! those of every weaker level that it implies. The levels are only partially ordered, so an
+//! anomaly may rule out several weakest ones. For example, write skew (`G2-item`) violates
+//! `repeatable-read` and therefore `serializable`, but not `snapshot-isolation`.
 //!
-//! The `G` names are phenomena in the graph of dependencies between transactions. `G0` is a cycle
-//! of writes, `G1a` an aborted read, `G1b` an intermediate read and `G1c` a cycle of writes and
-//! reads. A `G2` cycle has anti-dependencies: exactly one in `G-single`, and no two in a row in
-//! `G-nonadjacent`. `G-cursor`, `G-monotonic`, `G-MSR`, `G-SIb` and `G-SI` are the phenomena by
-//! which Adya defines the levels that forbid them below. The other names mean:
+//! `class` explains the names of cycles, such as `G0`, `G-single` and `G2-item`. The other names
+//! mean:
+//!
+//! - `G1a`: a transaction read a write of one that aborted.
+//! - `G1b`: a transaction read a write that its writer later replaced.
+//! - `G-SIb` and `G-SI`: Adya's phenomena for snapshots; see `ANOMALY_IMPLICATIONS`.
+//! - `lost-update`: a transaction overwrote a write that was made after it read the key.
 //! - `duplicate-elements`: a list contains an appended element twice.
 //! - `incompatible-order`: reads disagree on the order of a list, with each other or with a writer.
 //! - `cyclic-versions`: a key's inferred version order has a cycle.
@@ -22,7 +26,17 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 
+/// An isolation level, given by one of the names in `LEVELS`.
 pub type Level = &'static str;
+
+/// The levels that a history violates. Both lists are in the order of `LEVELS`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ViolatedLevels {
+    /// The violated levels that imply no other violated level.
+    pub weakest: Vec<Level>,
+    /// The levels that are violated because they imply one of the weakest.
+    pub stronger: Vec<Level>,
+}
 
 /// A level forbids its own anomalies and those of the weaker levels it implies.
 struct LevelDefinition {
@@ -124,10 +138,9 @@ pub const LEVELS: [Level; DEFINITIONS.len()] = {
     names
 };
 
-/// Returns the weakest violated levels, and the stronger levels that imply them.
-pub(super) fn violated_levels<'a>(
-    anomalies: impl Iterator<Item = &'a str>,
-) -> (Vec<Level>, Vec<Level>) {
+/// The levels that anomalies with these names violate. One pass suffices, because `DEFINITIONS`
+/// lists each level after those that it implies.
+pub(super) fn violated_levels<'a>(anomalies: impl Iterator<Item = &'a str>) -> ViolatedLevels {
     let names: Vec<&str> = anomalies.collect();
     let (mut weakest, mut stronger): (Vec<Level>, Vec<Level>) = (Vec::new(), Vec::new());
     for LevelDefinition { level, forbids, implies } in &DEFINITIONS {
@@ -138,12 +151,13 @@ pub(super) fn violated_levels<'a>(
             weakest.push(level);
         }
     }
-    (weakest, stronger)
+    ViolatedLevels { weakest, stronger }
 }
 
 /// Whether none of `anomalies` violates `level`.
 pub(super) fn allows(anomalies: &[super::Anomaly], level: Level) -> bool {
-    let (weakest, stronger) = violated_levels(anomalies.iter().map(|anomaly| anomaly.name));
+    let ViolatedLevels { weakest, stronger } =
+        violated_levels(anomalies.iter().map(|anomaly| anomaly.name));
     !weakest.contains(&level) && !stronger.contains(&level)
 }
 
@@ -151,10 +165,10 @@ pub(super) fn allows(anomalies: &[super::Anomaly], level: Level) -> bool {
 #[must_use]
 pub fn weakest(violated: &[Level]) -> Vec<Level> {
     let is_violated = |level: &Level| violated.contains(level);
-    let definitions = DEFINITIONS
-        .iter()
-        .filter(|it| is_violated(&it.level) && !it.implies.iter().any(is_violated));
-    definitions.map(|it| it.level).collect()
+    let is_minimal = |definition: &&LevelDefinition| {
+        is_violated(&definition.level) && !definition.implies.iter().any(is_violated)
+    };
+    DEFINITIONS.iter().filter(is_minimal).map(|definition| definition.level).collect()
 }
 
 /// Elle's anomaly implication graph, extended with Adya's special cases of G-single. A history that
@@ -188,18 +202,18 @@ const ANOMALY_IMPLICATIONS: [(&str, &[&str]); 18] = [
 /// The more general anomalies that `anomaly` implies, nearest first.
 #[must_use]
 pub fn implied_anomalies(anomaly: &str) -> Vec<String> {
-    let order_suffix =
-        ["-process", "-realtime"].into_iter().find(|it| anomaly.ends_with(it)).unwrap_or("");
-    let mut closure = Vec::from([&anomaly[..anomaly.len() - order_suffix.len()]]);
+    // The table has only the plain names, so the suffix is taken off and put back at the end.
+    let mut suffixes = ["-process", "-realtime"].into_iter();
+    let order_suffix = suffixes.find(|suffix| anomaly.ends_with(suffix)).unwrap_or("");
+    let plain_name = &anomaly[..anomaly.len() - order_suffix.len()];
+    // A breadth-first search of the table, with `closure` as its queue.
+    let mut closure = Vec::from([plain_name]);
     let mut index = 0;
     while let Some(name) = closure.get(index).copied() {
-        for next in ANOMALY_IMPLICATIONS
-            .iter()
-            .filter(|(premise, _)| *premise == name)
-            .flat_map(|(_, next)| *next)
-        {
-            if !closure.contains(next) {
-                closure.push(next);
+        let entries = ANOMALY_IMPLICATIONS.iter().filter(|(premise, _)| *premise == name);
+        for implied in entries.flat_map(|(_, implied)| *implied) {
+            if !closure.contains(implied) {
+                closure.push(implied);
             }
         }
         index += 1;

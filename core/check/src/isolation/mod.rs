@@ -1,15 +1,36 @@
-//! Isolation checker after Elle (Kingsbury and Alvaro, 2020), with the anomaly names of Adya
+//! The isolation checker, after Elle (Kingsbury and Alvaro, 2020), with the anomaly names of Adya
 //! (1999).
 //!
-//! Infers each key's version order from reads, builds a dependency graph (`ww`, `wr`, `rw`, session
-//! and real-time edges), classifies its cycles and maps them to violated levels.
+//! Searching for a serial order of the transactions would be expensive. The checker instead builds
+//! a graph in which an edge says that one transaction must precede another. A cycle means that no
+//! serial order exists, and the kinds of its edges tell which isolation levels forbid it. For
+//! example, if T1 reads `x` and writes `y` while T2 reads `y` and writes `x`, and neither sees the
+//! other's write, then each must precede the other. This write skew violates serializability, but
+//! not snapshot isolation.
 //!
-//! A list read reveals the order of all earlier appends. Register versions are ordered where a
-//! writer read the previous one, and otherwise by `blind_writes`, which may leave levels undecided.
-//! Appends that no read contains are blind writes too.
-//! `check_exact` takes a known version order instead and also handles predicate reads.
+//! The edges depend on the order of each key's versions. `check` infers that order from the reads
+//! (`versions`), and `blind_writes` deals with what they leave open. `check_exact` is given the
+//! order by the database instead, and also handles predicate reads. Both then search the graph
+//! (`cycle`) for each class of cycle (`class`), and `level` maps the anomalies to the violated
+//! levels. The work is linear for acyclic histories and bounded otherwise.
 //!
-//! Work is linear for acyclic histories and bounded otherwise.
+//! # Terms
+//!
+//! - A key holds a *register*, whose value a write replaces, or a *list*, to which transactions
+//!   append. Its *version order* is the order in which the writes to it took effect.
+//! - There is a *write dependency* (`ww`) from T1 to T2 if T2 overwrote T1's version, a *read
+//!   dependency* (`wr`) if T2 read it, and an *anti-dependency* (`rw`) if T2 overwrote a version
+//!   that T1 read.
+//! - A *predicate* `rw` leads from a query to a later write that changes which rows match it (a
+//!   phantom). Other `rw` edges are *item* anti-dependencies. All of these are *data edges*.
+//! - Some levels also respect *session order*, the order of one client's transactions, or real-time
+//!   order. Elle calls a session a *process*.
+//! - The *premise* of an inferred edge is a third transaction on which the inference rests. For
+//!   `rw`, it is the writer of the version read. For `ww`, it is the reader that reveals the order.
+//! - A *hub* is a graph node that is no transaction. It stands for the edges from each of its
+//!   predecessors to each of its successors.
+//!
+//! Transactions are identified by their index in the history.
 
 mod blind_writes;
 mod class;
@@ -23,11 +44,12 @@ mod versions;
 
 pub use exact::{StatementRead, Version, check_exact};
 pub use history::{MicroOp, Transaction, TxnHistory, TxnOutcome};
-pub use level::{LEVELS, Level, implied_anomalies, weakest};
+pub use level::{LEVELS, Level, ViolatedLevels, implied_anomalies, weakest};
 
 use alloc::string::String;
 use alloc::vec::Vec;
 
+/// One occurrence of a phenomenon that some isolation level forbids.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Anomaly {
     /// For example `G-single-item`.
@@ -53,6 +75,7 @@ pub struct CycleStep {
     pub reasons: Vec<String>,
 }
 
+/// The reason why one transaction must precede another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
 pub enum DependencyKind {
     /// Write dependency (`ww`).
@@ -95,9 +118,10 @@ impl DependencyEdge {
     /// The `wr` and `ww` edges from which an anti-dependency is derived.
     #[must_use]
     pub fn premises(&self) -> Option<[Self; 2]> {
-        let from = self.premise_txn.filter(|_| {
-            matches!(self.kind, DependencyKind::ReadWrite | DependencyKind::PredicateReadWrite)
-        })?;
+        if !matches!(self.kind, DependencyKind::ReadWrite | DependencyKind::PredicateReadWrite) {
+            return None;
+        }
+        let from = self.premise_txn?;
         let edge = |to, kind| Self {
             from,
             to,
@@ -113,6 +137,7 @@ impl DependencyEdge {
     }
 }
 
+/// The result of checking a history. It answers for all isolation levels at once.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct IsolationReport {
     /// At most one of each kind.
@@ -127,10 +152,9 @@ pub struct IsolationReport {
 }
 
 impl IsolationReport {
-    /// Returns the weakest violated levels, and all stronger levels, which are violated as a
-    /// result.
+    /// The levels that the anomalies rule out.
     #[must_use]
-    pub fn violated_levels(&self) -> (Vec<Level>, Vec<Level>) {
+    pub fn violated_levels(&self) -> ViolatedLevels {
         level::violated_levels(self.anomalies.iter().map(|anomaly| anomaly.name))
     }
 
@@ -161,7 +185,7 @@ pub fn check(history: &TxnHistory) -> IsolationReport {
     let committed_count = inferred.committed_count;
     let mut report =
         IsolationReport { anomalies, committed_count, hit_work_limit, undecided: Vec::new() };
-    let mut unordered = inferred.unordered;
+    let mut unordered = inferred.unordered_registers;
     // Appends that nobody read fit into any serial order. Cursor stability, monotonic view and
     // some levels above them tolerate certain cycles, however, and every order of the appends may
     // turn one of those into a forbidden cycle. Neither of the two levels implies the other.

@@ -144,7 +144,7 @@ fn detects_each_anomaly_and_violated_level() {
     ] {
         let report = check_history(lines, is_list_append);
         assert!(anomaly_names(&report).contains(&anomaly), "{lines:?}: {report:?}");
-        let (weakest_violated, _) = report.violated_levels();
+        let weakest_violated = report.violated_levels().weakest;
         assert!(weakest_violated.contains(&weakest), "{lines:?}: {weakest_violated:?}");
     }
     // On lists, a lost update is also reported as G2-item.
@@ -187,7 +187,7 @@ fn distinguishes_session_and_realtime_order() {
 /// Tries every serial order of the committed transactions, respecting real time if `strict`.
 fn is_serializable(history: &TxnHistory, strict: bool) -> bool {
     let transactions: Vec<&Transaction> =
-        history.transactions.iter().filter(|it| it.outcome == TxnOutcome::Committed).collect();
+        history.transactions.iter().filter(|txn| txn.outcome == TxnOutcome::Committed).collect();
     fn search(
         transactions: &[&Transaction],
         executed_mask: u32,
@@ -355,7 +355,7 @@ fn inferred_edges_report_premises() {
     assert_eq!(cycle[1].reasons, ["order inferred from T4's read of 1"]);
     // An anti-dependency's premises are the `wr` and `ww` edges that imply it. Their endpoints are
     // zero-based: T1 to T3, and T1 to T2.
-    let endpoints = edges[0].premises().map(|both| both.map(|it| (it.from, it.to)));
+    let endpoints = edges[0].premises().map(|both| both.map(|edge| (edge.from, edge.to)));
     assert_eq!((endpoints, edges[1].premises()), (Some([(0, 2), (0, 1)]), None));
     let report = check_history(&["- ok w1:1", "- ok r1:1 w1:2 w2:1", "- ok r1:1 r2:1"], REGISTERS);
     assert_eq!(report.anomalies[0].cycle[0].reasons, cycle[0].reasons);
@@ -430,7 +430,7 @@ fn blind_writes_are_ordered_as_far_as_the_level_permits() {
     ] {
         let report = check_history(lines, REGISTERS);
         assert_eq!(
-            [satisfied, violated].map(|it| report.verdict(it)),
+            [satisfied, violated].map(|level| report.verdict(level)),
             [Some(true), Some(false)],
             "{report:?}"
         );
@@ -443,8 +443,8 @@ fn too_many_version_orders_leave_a_level_undecided() {
     let mut lines = Vec::from(["- ok w1:1 w2:1", "- ok w1:2 w2:2", "- ok r1:1 r2:2"]);
     lines.extend(noise.iter().map(String::as_str));
     let report = check_history(&lines, REGISTERS);
-    let verdicts =
-        ["read-committed", "serializable", "strict-serializable"].map(|it| report.verdict(it));
+    let verdicts = ["read-committed", "serializable", "strict-serializable"]
+        .map(|level| report.verdict(level));
     assert_eq!(verdicts, [Some(true), None, Some(false)]);
 }
 

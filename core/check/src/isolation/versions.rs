@@ -1,12 +1,14 @@
-//! Infers version orders and dependencies from reads, and detects the anomalies that need no cycle
-//! search, as in Elle (Kingsbury and Alvaro, 2020). A *hub* is a synthetic graph node that stands
-//! for all edges between two sets of transactions.
+//! Infers the dependencies between transactions from the values that they read, as Elle does
+//! (Kingsbury and Alvaro, 2020).
 //!
-//! An edge's `Evidence` is the read that proves it. Its `premise_txn` is the transaction that the
-//! proof relies on: the writer of the value read or, for a ww edge, the reader that saw the order.
+//! Clients see neither versions nor their order. But if each value is written to a key only once, a
+//! value identifies its writer. For example, if T3 reads `x = 7` and only T1 wrote 7 to `x`, there
+//! is a `wr` edge from T1 to T3. T1 must then also have committed, even if its client never learned
+//! that.
 //!
-//! `ABSENT` is the value of a key that has not been written. Graph edges refer to transactions by
-//! their index in the history.
+//! This module indexes the writes and infers such commits. `reads` then reports the reads that are
+//! wrong in themselves, and `lists` and `registers` infer the version orders and the edges. The
+//! parent module defines the terms.
 
 mod lists;
 mod reads;
@@ -15,33 +17,49 @@ mod registers;
 use super::Anomaly;
 use super::blind_writes::Register;
 use super::graph::DependencyGraph;
-use super::history::{MicroOp, Transaction, TxnHistory, TxnOutcome};
+use super::history::{Transaction, TxnHistory, TxnOutcome};
 use crate::symbol::Symbol;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
+/// Everything that the reads of a history reveal.
 #[derive(Clone, Debug, Default)]
 pub(super) struct InferredDependencies {
     pub(super) graph: DependencyGraph,
+    /// The anomalies that need no cycle search.
     pub(super) anomalies: Vec<Anomaly>,
+    /// Includes the inferred commits.
     pub(super) committed_count: usize,
-    pub(super) unordered: Vec<Register>,
+    /// The registers whose version order remains open.
+    pub(super) unordered_registers: Vec<Register>,
     /// The lists with several unobserved appenders, whose order no read reveals.
     pub(super) unordered_lists: Vec<Register>,
     /// Whether a list read has no place in the version order, because an append was rolled back.
     pub(super) has_unplaced_dirty_read: bool,
 }
 
-/// A write is intermediate if its transaction writes the key again.
+/// The origin of a value.
 #[derive(Clone, Copy, Debug)]
 struct Write {
     txn: u32,
     /// The position among the accesses of its transaction.
     statement_index: usize,
+    /// Whether the transaction writes the key again.
     is_intermediate: bool,
 }
 
+/// A transaction that read a version of a key and also wrote the key. The derived order brings
+/// the updates of one version together.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct ReadModifyWrite {
+    key: Symbol,
+    /// Identifies the version read: a list's length, or the symbol of a register's value.
+    version: u32,
+    txn: u32,
+}
+
+/// The state that the steps of the inference share.
 struct Analyzer<'h> {
     history: &'h TxnHistory,
     /// Indexed by key: each value written to it, with its writer, sorted by value.
@@ -53,59 +71,52 @@ struct Analyzer<'h> {
     has_unplaced_dirty_read: bool,
 }
 
-pub(super) fn infer_dependencies(history: &TxnHistory) -> InferredDependencies {
-    let count = history.transactions.len();
-    let mut writes: Vec<Vec<_>> = Vec::new();
+/// Builds `Analyzer::writes`.
+fn index_writes(history: &TxnHistory) -> Vec<Vec<(Symbol, Write)>> {
+    let mut writes: Vec<Vec<(Symbol, Write)>> = Vec::new();
     for (txn, transaction) in (0..).zip(&history.transactions) {
-        let is_final_write = |key: Symbol, index: usize| {
-            !transaction.accesses[index + 1..]
-                .iter()
-                .any(|it| it.key() == key && it.written_value().is_some())
-        };
-        for (index, access) in transaction.accesses.iter().enumerate() {
-            if let Some(value) = access.written_value() {
-                let key = access.key().0 as usize;
-                writes.resize(writes.len().max(key + 1), Vec::new());
-                writes[key].push((
-                    value,
-                    Write {
-                        txn,
-                        statement_index: index,
-                        is_intermediate: !is_final_write(access.key(), index),
-                    },
-                ));
-            }
+        for (statement_index, access) in transaction.accesses.iter().enumerate() {
+            let Some(value) = access.written_value() else { continue };
+            let key = access.key();
+            let mut later = transaction.accesses[statement_index + 1..].iter();
+            let is_intermediate =
+                later.any(|other| other.key() == key && other.written_value().is_some());
+            let key_index = key.0 as usize;
+            writes.resize(writes.len().max(key_index + 1), Vec::new());
+            writes[key_index].push((value, Write { txn, statement_index, is_intermediate }));
         }
     }
     for key_writes in &mut writes {
         key_writes.sort_by_key(|(value, _)| *value);
     }
+    writes
+}
+
+/// Builds the dependency graph, ready for searching, and reports the anomalies met on the way.
+pub(super) fn infer_dependencies(history: &TxnHistory) -> InferredDependencies {
+    let transactions = &history.transactions;
     let mut analyzer = Analyzer {
         history,
-        writes,
-        committed: history
-            .transactions
-            .iter()
-            .map(|it| it.outcome == TxnOutcome::Committed)
-            .collect(),
-        graph: DependencyGraph::new(count as u32),
+        writes: index_writes(history),
+        committed: transactions.iter().map(|txn| txn.outcome == TxnOutcome::Committed).collect(),
+        graph: DependencyGraph::new(transactions.len() as u32),
         anomalies: Vec::new(),
         has_unplaced_dirty_read: false,
     };
     analyzer.infer_commits();
     analyzer.check_transactions();
     let unordered_lists = analyzer.infer_list_edges();
-    let unordered = analyzer.infer_register_edges();
+    let unordered_registers = analyzer.infer_register_edges();
     analyzer.graph.add_session_and_real_time_edges(&history.transactions, |txn_index| {
         analyzer.committed[txn_index]
     });
     analyzer.graph.build_index();
-    let committed_count = analyzer.committed.iter().filter(|it| **it).count();
+    let committed_count = analyzer.committed.iter().filter(|is_committed| **is_committed).count();
     InferredDependencies {
         graph: analyzer.graph,
         anomalies: analyzer.anomalies,
         committed_count,
-        unordered,
+        unordered_registers,
         unordered_lists,
         has_unplaced_dirty_read: analyzer.has_unplaced_dirty_read,
     }
@@ -118,21 +129,23 @@ impl<'h> Analyzer<'h> {
         &self,
     ) -> impl Iterator<Item = (u32, &'h Transaction)> + use<'_, 'h> {
         let transactions = (0..).zip(&self.history.transactions);
-        transactions.filter(|(txn_index, it)| {
-            it.outcome == TxnOutcome::Committed && self.committed[*txn_index as usize]
+        transactions.filter(|(txn_index, transaction)| {
+            transaction.outcome == TxnOutcome::Committed && self.committed[*txn_index as usize]
         })
     }
 
+    /// The write of `value` to `key`, or `None` if no transaction made one.
     fn writer(&self, key: Symbol, value: Symbol) -> Option<Write> {
         let writes = self.writes.get(key.0 as usize)?;
-        writes
-            .get(writes.partition_point(|(written_value, _)| *written_value < value))
-            .filter(|(written_value, _)| *written_value == value)
-            .map(|(_, write)| *write)
+        let index = writes.partition_point(|(written, _)| *written < value);
+        let (written, write) = *writes.get(index)?;
+        (written == value).then_some(write)
     }
 
+    /// Records an anomaly, unless one with this name is already recorded. The description is built
+    /// only if it is needed.
     fn report_once(&mut self, name: &'static str, description: impl FnOnce(&Self) -> String) {
-        if !self.anomalies.iter().any(|it| it.name == name) {
+        if !self.anomalies.iter().any(|anomaly| anomaly.name == name) {
             let description = description(self);
             self.anomalies.push(Anomaly {
                 name,
@@ -144,10 +157,8 @@ impl<'h> Analyzer<'h> {
     }
 
     fn txn_name(&self, transaction: u32) -> String {
-        format!(
-            "T{}",
-            self.history.transactions.get(transaction as usize).map_or(0, |it| it.display_id)
-        )
+        let txn = self.history.transactions.get(transaction as usize);
+        format!("T{}", txn.map_or(0, |txn| txn.display_id))
     }
 
     fn symbol(&self, symbol: Symbol) -> &str {
@@ -159,11 +170,8 @@ impl<'h> Analyzer<'h> {
         let mut observed = Vec::new();
         for (_, transaction) in self.acknowledged_transactions() {
             for access in &transaction.accesses {
-                let (key, values) = match access {
-                    MicroOp::ReadList { key, values } => (*key, values.as_slice()),
-                    MicroOp::ReadRegister { key, value } => (*key, core::slice::from_ref(value)),
-                    MicroOp::Append { .. } | MicroOp::Write { .. } => continue,
-                };
+                let Some(values) = access.values_read() else { continue };
+                let key = access.key();
                 observed.extend(values.iter().filter_map(|value| self.writer(key, *value)));
             }
         }
@@ -173,31 +181,32 @@ impl<'h> Analyzer<'h> {
         }
     }
 
-    /// Finds a committed version that was built on an aborted one.
+    /// Reports a committed version that was built on an aborted one.
     fn check_dirty_update(&mut self, key: Symbol, previous_writer: u32, next_writer: u32) {
         if self.history.transactions[previous_writer as usize].outcome == TxnOutcome::Aborted
             && self.committed[next_writer as usize]
         {
             self.report_once("dirty-update", |this| {
-                let (previous_writer, next_writer) = (this.txn_name(previous_writer), this.txn_name(next_writer));
-                format!("{next_writer} updated a version of {} written by {previous_writer}, which aborted", this.symbol(key))
+                let (previous, next) = (this.txn_name(previous_writer), this.txn_name(next_writer));
+                let key = this.symbol(key);
+                format!("{next} updated a version of {key} written by {previous}, which aborted")
             });
         }
     }
 
     /// Reports two transactions that read the same version and both wrote the key.
-    /// Each update is ((key, version read), transaction index).
-    /// A version is identified by a list's length or by the symbol of a register's value.
-    fn check_lost_updates(&mut self, mut updates: Vec<((Symbol, u32), u32)>) {
+    fn check_lost_updates(&mut self, mut updates: Vec<ReadModifyWrite>) {
         updates.sort();
         updates.dedup();
-        let conflict = updates.windows(2).find(|pair| pair[0].0 == pair[1].0);
-        if let Some(&[((key, _), first_txn), (_, second_txn)]) = conflict {
+        let version_read = |update: ReadModifyWrite| (update.key, update.version);
+        let conflict =
+            updates.windows(2).find(|pair| version_read(pair[0]) == version_read(pair[1]));
+        if let Some(&[first, second]) = conflict {
             self.report_once("lost-update", |this| {
-                let (first_txn, second_txn) = (this.txn_name(first_txn), this.txn_name(second_txn));
+                let key = this.symbol(first.key);
+                let (first, second) = (this.txn_name(first.txn), this.txn_name(second.txn));
                 format!(
-                    "{first_txn} and {second_txn} both read the same version of {} and then wrote it",
-                    this.symbol(key)
+                    "{first} and {second} both read the same version of {key} and then wrote it"
                 )
             });
         }

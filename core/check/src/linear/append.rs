@@ -1,16 +1,18 @@
 //! Rewrites appends into more constrained effects before the search.
 //!
-//! If only one append can have produced an observed value, the key's prior value must have been
-//! that value without the suffix. The append is then *bound*: it becomes a `CompareAndSwap` from
-//! the prior value to the observed one, and the same reasoning is applied to the prior value. An
-//! append whose text occurs in no observed value becomes `Set(UNOBSERVED)`. All others remain
-//! *unbound*.
+//! An append is legal in every state, so the search would have to try concurrent appends in every
+//! order. Yet a later read usually reveals the order. If only one append can have produced an
+//! observed value, the key's prior value must have been that value without the suffix. The append
+//! is then *bound*: it becomes a `CompareAndSwap` from the prior value to the observed one, and the
+//! same reasoning is applied to the prior value. An append whose text occurs in no observed value
+//! becomes `Set(UNOBSERVED)`. All others remain *unbound*.
 //!
-//! A state is a value of the key, and `space` numbers the states. `UNOBSERVED` stands for every
-//! value that is not a prefix of an observed one: no further appends can make it match a read. An
-//! operation *requires* the state that it read or compared against, and `consumer_counts` counts the
-//! completed operations that require each state. An *open* operation never returned. A *class* is a
-//! group of operations with the same effect.
+//! For example, let `put a`, `append b`, `append c` and `append d` overlap with a read of `acb`.
+//! Only `append b` fits the end of that value, so it leads from `ac` to `acb`. Likewise, `append c`
+//! leads from `a` to `ac`. Nothing read a `d`, so `append d` leaves the key in a state that no read
+//! matches.
+//!
+//! The parent module defines the terms.
 
 use super::key_history::{Effect, KeyHistory, OpenOp};
 use super::space::{StateId, UNOBSERVED};
@@ -20,34 +22,61 @@ use alloc::vec::Vec;
 /// The analysis is skipped if it needs more suffix lookups than this.
 const MAX_WORK: usize = 20_000_000;
 
-/// Maps appended texts to the operations that append them.
+/// Maps appended texts to their *appenders*: the positions of the appends in a list of effects.
 #[derive(Clone, Debug, Default)]
-pub(super) struct AppendIndex {
-    /// Sorted texts, each with its offset in `appenders`.
-    texts: Vec<(Symbol, u32)>,
-    /// The IDs given to `new` (operation or class indexes), grouped by text.
+struct AppendIndex {
+    /// The distinct texts, in alphabetical order.
+    texts: Vec<AppendedText>,
+    /// Grouped by text.
     appenders: Vec<u32>,
-    /// Distinct text lengths.
+    /// The distinct lengths of the texts, in ascending order.
     lengths: Vec<usize>,
 }
 
+#[derive(Clone, Copy, Debug)]
+struct AppendedText {
+    symbol: Symbol,
+    /// The offset in `AppendIndex::appenders` at which this text's group starts.
+    first_appender: usize,
+}
+
+/// One way in which an append could have produced some value.
+#[derive(Clone, Copy, Debug)]
+struct SuffixMatch<'a> {
+    appender: u32,
+    /// The value before the append.
+    prefix: &'a str,
+}
+
+/// The append that must have produced some state.
+struct Binding {
+    appender: usize,
+    prior_state: StateId,
+}
+
+/// A class of appends and a state that it may produce. The derived order sorts by class.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct AppendProducer {
+    pub(super) class: u32,
+    pub(super) state: StateId,
+}
+
 impl AppendIndex {
-    /// Indexes the appends among (effect, ID) pairs.
-    pub(super) fn new(effects: impl Iterator<Item = (Effect, u32)>, symbols: &SymbolTable) -> Self {
+    fn new(effects: &[Effect], symbols: &SymbolTable) -> Self {
         let text = |symbol: Symbol| symbols.text(symbol);
         let mut appends: Vec<(Symbol, u32)> = Vec::new();
-        for (effect, appender) in effects {
-            if let Effect::Append(suffix) = effect {
+        for (effect, appender) in effects.iter().zip(0..) {
+            if let Effect::Append(suffix) = *effect {
                 appends.push((suffix, appender));
             }
         }
         appends.sort_by_key(|&(suffix, appender)| (text(suffix), appender));
         let mut append_index = Self::default();
-        for (index, (symbol, appender)) in (0..).zip(appends) {
+        for (index, (symbol, appender)) in appends.into_iter().enumerate() {
             // Compare texts, not symbols: two symbols have an empty text, namely the empty string
             // and `ABSENT`, the value of a missing key.
-            if append_index.texts.last().is_none_or(|(last, _)| text(*last) != text(symbol)) {
-                append_index.texts.push((symbol, index));
+            if append_index.texts.last().is_none_or(|last| text(last.symbol) != text(symbol)) {
+                append_index.texts.push(AppendedText { symbol, first_appender: index });
                 append_index.lengths.push(text(symbol).len());
             }
             append_index.appenders.push(appender);
@@ -62,43 +91,44 @@ impl AppendIndex {
         values.saturating_mul(self.lengths.len())
     }
 
-    /// The appenders of each suffix of `text`, with the remaining prefix. Empty appends match only
-    /// the empty string, which they produce from an absent key.
+    /// The appends whose text is a suffix of `text`. Empty appends match only the empty string,
+    /// which they produce from an absent key.
     fn suffix_matches<'a>(
         &self,
         text: &'a str,
         symbols: &SymbolTable,
-    ) -> impl Iterator<Item = (u32, &'a str)> {
+    ) -> impl Iterator<Item = SuffixMatch<'a>> {
         let min_len = text.len().min(1);
         let lengths =
             self.lengths.iter().filter(move |length| (min_len..=text.len()).contains(*length));
         lengths.flat_map(move |length| {
             let (prefix, suffix) = text.split_at_checked(text.len() - length).unwrap_or((text, ""));
-            let appender =
+            let appenders =
                 self.find(suffix, symbols).map_or(&[][..], |index| self.appenders_at(index));
-            appender.iter().map(move |appender| (*appender, prefix))
+            appenders.iter().map(move |&appender| SuffixMatch { appender, prefix })
         })
     }
 
+    /// The index of `suffix` in `texts`.
     fn find(&self, suffix: &str, symbols: &SymbolTable) -> Option<usize> {
-        let index = self.texts.partition_point(|(symbol, _)| symbols.text(*symbol) < suffix);
-        self.texts.get(index).filter(|(symbol, _)| symbols.text(*symbol) == suffix).map(|_| index)
+        self.texts.binary_search_by_key(&suffix, |text| symbols.text(text.symbol)).ok()
     }
 
+    /// The appenders of `texts[index]`.
     fn appenders_at(&self, index: usize) -> &[u32] {
-        let end = self.texts.get(index + 1).map_or(self.appenders.len(), |(_, end)| *end as usize);
-        let (_, start) = self.texts[index];
-        &self.appenders[start as usize..end]
+        let end =
+            self.texts.get(index + 1).map_or(self.appenders.len(), |next| next.first_appender);
+        &self.appenders[self.texts[index].first_appender..end]
     }
 }
 
 impl KeyHistory {
-    /// Sorted pairs of an append class and a required state that it may produce.
-    /// The search uses them to prune branches in which a required state has no producer left. If
-    /// they cost too much to compute, clearing `producers_known` disables that pruning.
-    pub(super) fn append_producers(&mut self, symbols: &SymbolTable) -> Vec<(u32, StateId)> {
-        let appends = AppendIndex::new(self.class_effects.iter().copied().zip(0..), symbols);
-        let mut producers = Vec::new();
+    /// Lists, in sorted order, the required states that each class of appends may produce. The
+    /// search uses them to prune branches in which a required state has no producer left. If they
+    /// cost too much to compute, clearing `producers_known` disables that pruning.
+    pub(super) fn append_producers(&mut self, symbols: &SymbolTable) -> Vec<AppendProducer> {
+        let appends = AppendIndex::new(&self.class_effects, symbols);
+        let mut producers: Vec<AppendProducer> = Vec::new();
         if appends.texts.is_empty() {
             return producers;
         }
@@ -106,21 +136,20 @@ impl KeyHistory {
             self.producers_known = false;
             return producers;
         }
-        let written = self.directly_written(self.class_effects.iter());
-        for state in 0..self.consumer_counts.len() {
-            let text = self
-                .space
-                .text(state as StateId, symbols)
-                .filter(|_| self.consumer_counts[state] > 0);
-            let mut candidates =
-                text.into_iter().flat_map(|text| appends.suffix_matches(text, symbols)).peekable();
-            while let Some((class, prefix)) = candidates.next() {
+        let written = self.directly_written(&self.class_effects);
+        for state in 0..self.consumer_counts.len() as StateId {
+            if self.consumer_counts[state as usize] == 0 {
+                continue;
+            }
+            let Some(text) = self.space.text(state, symbols) else { continue };
+            let mut candidates = appends.suffix_matches(text, symbols).peekable();
+            while let Some(SuffixMatch { appender: class, prefix }) = candidates.next() {
                 // The reachability test only narrows a choice, so skip it for a sole candidate.
                 // Listing an impossible producer is safe; it merely weakens pruning.
                 let is_only_candidate = candidates.peek().is_none()
-                    && producers.last().is_none_or(|(_, it)| *it != state as StateId);
+                    && producers.last().is_none_or(|producer| producer.state != state);
                 if is_only_candidate || self.may_be_reachable(prefix, &appends, &written, symbols) {
-                    producers.push((class, state as StateId));
+                    producers.push(AppendProducer { class, state });
                 }
             }
         }
@@ -129,7 +158,7 @@ impl KeyHistory {
     }
 
     /// Marks the states produced by a `Set` or `CompareAndSwap`.
-    fn directly_written<'a>(&self, effects: impl Iterator<Item = &'a Effect>) -> Vec<bool> {
+    fn directly_written(&self, effects: &[Effect]) -> Vec<bool> {
         let mut written = alloc::vec![false; self.space.len()];
         for effect in effects {
             if let Effect::Set(to) | Effect::CompareAndSwap { to, .. } = effect {
@@ -147,11 +176,11 @@ impl KeyHistory {
         written: &[bool],
         symbols: &SymbolTable,
     ) -> bool {
-        text.is_empty() || appends.suffix_matches(text, symbols).next().is_some() || {
-            let state = self.space.prefix_state(text, symbols);
-            state == self.initial_state
-                || written.get(state as usize).is_some_and(|written| *written)
+        if text.is_empty() || appends.suffix_matches(text, symbols).next().is_some() {
+            return true;
         }
+        let state = self.space.prefix_state(text, symbols);
+        state == self.initial_state || written.get(state as usize) == Some(&true)
     }
 
     /// The only append that can produce `to`, and its prior state. `to` must not be written
@@ -160,90 +189,120 @@ impl KeyHistory {
         &mut self,
         to: StateId,
         effects: &[Effect],
-        (appends, written): (&AppendIndex, &[bool]),
+        appends: &AppendIndex,
+        written: &[bool],
         symbols: &SymbolTable,
-    ) -> Option<(usize, StateId)> {
+    ) -> Option<Binding> {
         let text = self.space.text(to, symbols)?;
-        let is_unbound =
-            |(appender, _): &(u32, &str)| matches!(effects[*appender as usize], Effect::Append(_));
-        let mut candidates = appends.suffix_matches(text, symbols).filter(is_unbound);
-        let mut candidate = candidates.next()?;
+        let matches = appends.suffix_matches(text, symbols);
+        let mut candidates = matches.filter(|candidate| is_unbound(effects, candidate.appender));
+        let mut chosen = candidates.next()?;
         if let Some(second) = candidates.next() {
-            let mut feasible = [candidate, second].into_iter().chain(candidates);
-            let mut feasible = feasible
-                .by_ref()
-                .filter(|&(_, prefix)| self.may_be_reachable(prefix, appends, written, symbols));
-            candidate = feasible.next()?;
+            // Several appends fit, so rule out those whose prior value nothing can produce.
+            let all = [chosen, second].into_iter().chain(candidates);
+            let mut feasible = all.filter(|candidate| {
+                self.may_be_reachable(candidate.prefix, appends, written, symbols)
+            });
+            chosen = feasible.next()?;
             if feasible.next().is_some() {
                 return None;
             }
         }
-        let (appender, prefix) = candidate;
         // An empty prefix leaves two possible prior states: an absent key and the empty string.
-        (!prefix.is_empty()).then(|| (appender as usize, self.space.prefix_state(prefix, symbols)))
+        if chosen.prefix.is_empty() {
+            return None;
+        }
+        let prior_state = self.space.prefix_state(chosen.prefix, symbols);
+        Some(Binding { appender: chosen.appender as usize, prior_state })
     }
 
     /// Applies the rewrites in the module documentation. Returns true if unbound appends remain.
-    pub(super) fn bind_appends(&mut self, open: &mut [OpenOp], symbols: &SymbolTable) -> bool {
-        let mut effects: Vec<Effect> = self.effects.clone();
-        effects.extend(open.iter().map(|(_, _, effect)| *effect));
-        let appends = AppendIndex::new(effects.iter().copied().zip(0..), symbols);
+    pub(super) fn bind_appends(&mut self, open_ops: &mut [OpenOp], symbols: &SymbolTable) -> bool {
+        let mut effects: Vec<Effect> = self.all_effects(open_ops).collect();
+        let appends = AppendIndex::new(&effects, symbols);
         if appends.lookup_count(self.space.len()) > MAX_WORK {
             return true;
         }
-        let written = self.directly_written(effects.iter());
+        self.bind_observed_appends(&mut effects, &appends, symbols);
+        let any_unbound = self.rewrite_unobserved_appends(&mut effects, &appends, symbols);
+        let open_effects = effects.split_off(self.effects.len());
+        for (open_op, effect) in open_ops.iter_mut().zip(open_effects) {
+            open_op.effect = effect;
+        }
+        self.effects = effects;
+        any_unbound
+    }
+
+    /// Walks backwards from each required state, binding appends for as long as they are unique.
+    fn bind_observed_appends(
+        &mut self,
+        effects: &mut [Effect],
+        appends: &AppendIndex,
+        symbols: &SymbolTable,
+    ) {
+        let written = self.directly_written(effects);
         // States for which no appender is sought: written directly, initial or already visited.
         let mut resolved = written.clone();
         resolved[self.initial_state as usize] = true;
         let required: Vec<StateId> =
             self.effects.iter().filter_map(|effect| effect.required_state()).collect();
         for mut to in required {
-            while !core::mem::replace(&mut resolved[to as usize], true) {
-                let Some((index, from)) =
-                    self.unique_appender(to, &effects, (&appends, &written), symbols)
+            while !resolved[to as usize] {
+                resolved[to as usize] = true;
+                let Some(binding) = self.unique_appender(to, effects, appends, &written, symbols)
                 else {
                     break;
                 };
-                effects[index] = Effect::CompareAndSwap { from, to };
+                effects[binding.appender] =
+                    Effect::CompareAndSwap { from: binding.prior_state, to };
+                // The prior state may have been interned only now.
                 resolved.resize(self.space.len(), false);
-                to = from;
+                to = binding.prior_state;
             }
         }
-        let is_unbound =
-            |appender: &&u32| matches!(effects[**appender as usize], Effect::Append(_));
+    }
+
+    /// Turns the unbound appends whose text occurs in no observed value into `Set(UNOBSERVED)`.
+    /// Returns true if other unbound appends remain.
+    fn rewrite_unobserved_appends(
+        &self,
+        effects: &mut [Effect],
+        appends: &AppendIndex,
+        symbols: &SymbolTable,
+    ) -> bool {
         let max_suffix_len = appends.lengths.last().copied().unwrap_or(0);
         // Observed values share long prefixes, so search only the part that each one adds.
         // Fragments overlap by the longest appended text, so that no occurrence is cut in two.
         let fragments = self.space.distinct_suffixes(symbols, max_suffix_len);
-        let mut unobserved = Vec::new();
         let mut any_unbound = false;
-        for index in 0..appends.texts.len() {
-            let (symbol, _) = appends.texts[index];
-            let text = symbols.text(symbol).as_bytes();
-            // Assume that these appends are unobserved, and retract that if their text occurs.
-            let previous_len = unobserved.len();
-            unobserved.extend(appends.appenders_at(index).iter().filter(is_unbound).copied());
-            let occurs = |fragment: &&[u8]| {
-                let mut windows = fragment.windows(text.len().max(1));
-                windows.any(|window| window.first() == text.first() && window == text)
-            };
-            if unobserved.len() > previous_len && (text.is_empty() || fragments.iter().any(occurs))
-            {
-                unobserved.truncate(previous_len);
+        for (index, appended) in appends.texts.iter().enumerate() {
+            let appenders = appends.appenders_at(index);
+            if !appenders.iter().any(|appender| is_unbound(effects, *appender)) {
+                continue;
+            }
+            let text = symbols.text(appended.symbol).as_bytes();
+            if text.is_empty() || fragments.iter().any(|fragment| occurs_in(text, fragment)) {
                 any_unbound = true;
+                continue;
+            }
+            for appender in appenders {
+                if is_unbound(effects, *appender) {
+                    effects[*appender as usize] = Effect::Set(UNOBSERVED);
+                }
             }
         }
-        for index in unobserved {
-            effects[index as usize] = Effect::Set(UNOBSERVED);
-        }
-        for (effect, (_, _, open_effect)) in
-            effects.split_off(self.effects.len()).into_iter().zip(open)
-        {
-            *open_effect = effect;
-        }
-        self.effects = effects;
         any_unbound
     }
+}
+
+fn is_unbound(effects: &[Effect], appender: u32) -> bool {
+    matches!(effects[appender as usize], Effect::Append(_))
+}
+
+/// Whether `text`, which must not be empty, is a substring of `fragment`.
+fn occurs_in(text: &[u8], fragment: &[u8]) -> bool {
+    // Testing the first byte avoids most of the calls that compare whole slices.
+    fragment.windows(text.len()).any(|window| window.first() == text.first() && window == text)
 }
 
 #[cfg(test)]

@@ -1,13 +1,22 @@
-//! Explains a violation: bisects for the first non-linearizable return, linearizes the prefix
-//! before it, then shrinks the history to a minimal counterexample.
+//! Explains why a history is not linearizable.
 //!
-//! Each step runs a *probe*: a linearizability search of a prefix or subset of the history. Work is
-//! counted in operation visits. An *open* operation is one that has not returned.
+//! A failed search shows only that no order of perhaps thousands of operations works. A person
+//! needs to know which result was wrong and which few operations prove it. The explainer finds both
+//! with *probes*, which are searches of parts of the history:
+//!
+//! 1. A history that is not linearizable stays so as more operations return. Bisecting over the
+//!    returns therefore finds the first one that makes it so. That operation is the *culprit*.
+//! 2. One probe linearizes the history up to the return before the culprit's.
+//! 3. Further probes remove the operations that the violation does not need (see `shrink`).
+//!
+//! For example, a stale read in a long history is its culprit, and the counterexample consists of
+//! that read, the write that it saw and the later write that it missed. The parent module defines
+//! the other terms.
 
 use super::PartitionSearch;
 use super::search::SearchOutcome;
 use super::shrink::Shrinker;
-use crate::history::{History, OPEN, Output};
+use crate::history::{History, Output};
 use crate::symbol::Symbol;
 use alloc::vec::Vec;
 
@@ -33,20 +42,35 @@ pub struct Violation {
 #[derive(Clone, Debug)]
 pub(super) struct Explainer {
     violation: Violation,
+    /// The operations that the failed search covered.
     operations: Vec<u32>,
-    /// Sorted (return time, operation). Invariant: the history is linearizable if cut off after its
-    /// first `low` returns, but not after its first `high`.
-    returns: Vec<(u32, u32)>,
+    /// In order of time.
+    returns: Vec<Return>,
+    /// The history is linearizable if it is cut off after this many returns.
     low: usize,
+    /// The history is not linearizable if it is cut off after this many returns.
     high: usize,
     phase: Phase,
-    /// The probe in progress. A "partition" is a set of keys that is checked independently.
+    /// The probe in progress.
     search: Option<PartitionSearch>,
     /// Memory limit of each probe.
     max_memory_words: usize,
     work: u64,
     /// A shrink probe exceeded its budget, so the result may not be minimal.
     inconclusive: bool,
+}
+
+/// The return of an operation. The derived order is by time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Return {
+    time: u32,
+    operation: u32,
+}
+
+/// The part of the history that a probe searches.
+struct Probe {
+    operations: Vec<u32>,
+    cutoff_time: u32,
 }
 
 #[derive(Clone, Debug)]
@@ -73,18 +97,19 @@ impl Explainer {
         operations: &[u32],
         max_memory_words: usize,
     ) -> Self {
-        let operation = |op_index: u32| &history.operations[op_index as usize];
-        // A failed operation had no effect, so it cannot be the culprit.
-        let returned = operations.iter().filter(|op_index| {
-            operation(**op_index).return_time != OPEN
-                && operation(**op_index).output != Output::Failed
-        });
-        let mut returns: Vec<(u32, u32)> =
-            returned.map(|op_index| (operation(*op_index).return_time, *op_index)).collect();
+        let mut returns = Vec::new();
+        for &op_index in operations {
+            let operation = &history.operations[op_index as usize];
+            // A failed operation had no effect, so it cannot be the culprit.
+            if !operation.is_open() && operation.output != Output::Failed {
+                returns.push(Return { time: operation.return_time, operation: op_index });
+            }
+        }
         returns.sort();
+        // This is already a valid explanation, which the probes then narrow.
         let violation = Violation {
             keys: keys.to_vec(),
-            culprit: returns.last().map_or(0, |(_, op_index)| *op_index),
+            culprit: returns.last().map_or(0, |last| last.operation),
             prefix_linearization: Vec::new(),
             counterexample: operations.to_vec(),
             is_minimal: false,
@@ -116,6 +141,7 @@ impl Explainer {
         self.work
     }
 
+    /// Runs probes for about `work_budget` units.
     pub(super) fn advance(&mut self, history: &History, work_budget: u64) {
         let work_limit = self.work.saturating_add(work_budget);
         while self.work < work_limit && !self.is_done() {
@@ -134,42 +160,36 @@ impl Explainer {
             let linearization =
                 (outcome == Some(SearchOutcome::Linearizable)).then(|| search.linearization());
             self.search = None;
-            self.inconclusive |= !matches!(
-                outcome,
-                Some(SearchOutcome::Linearizable | SearchOutcome::NotLinearizable)
-            ) && matches!(self.phase, Phase::Shrink(_));
-            self.finish_probe(
-                history,
-                outcome == Some(SearchOutcome::NotLinearizable),
-                linearization,
-            );
+            let violated = outcome == Some(SearchOutcome::NotLinearizable);
+            let is_decided = violated || linearization.is_some();
+            self.inconclusive |= !is_decided && matches!(self.phase, Phase::Shrink(_));
+            self.finish_probe(history, violated, linearization);
         }
     }
 
     /// Returns false if it advanced the phase instead of starting a search.
     fn start_probe(&mut self, history: &History) -> bool {
         let exhausted = self.work >= MAX_WORK;
-        // A probe is a set of operations and the time at which their history is cut off.
         let probe = match &mut self.phase {
             Phase::Bisect if self.high - self.low > 1 && !exhausted => {
-                let (cutoff_time, _) = self.returns[(self.low + self.high) / 2 - 1];
-                Some((self.operations.clone(), cutoff_time))
+                let cutoff_time = self.returns[(self.low + self.high) / 2 - 1].time;
+                Some(Probe { operations: self.operations.clone(), cutoff_time })
             }
             Phase::Bisect => {
-                (_, self.violation.culprit) = self.returns[self.high - 1];
+                self.violation.culprit = self.returns[self.high - 1].operation;
                 self.phase = Phase::FindPrefix;
                 None
             }
             Phase::FindPrefix => {
                 // The culprit is at index `high - 1`; cut off at the return before it.
                 let cutoff_time =
-                    self.high.checked_sub(2).map_or(0, |previous| self.returns[previous].0);
-                Some((self.operations.clone(), cutoff_time))
+                    self.high.checked_sub(2).map_or(0, |previous| self.returns[previous].time);
+                Some(Probe { operations: self.operations.clone(), cutoff_time })
             }
             Phase::Shrink(shrinker) => {
-                let (cutoff_time, _) = self.returns[self.high - 1];
+                let cutoff_time = self.returns[self.high - 1].time;
                 match shrinker.next_candidate(history).filter(|_| !exhausted) {
-                    Some(candidate) => Some((candidate, cutoff_time)),
+                    Some(operations) => Some(Probe { operations, cutoff_time }),
                     None => {
                         self.violation.is_minimal = !exhausted && !self.inconclusive;
                         self.phase = Phase::Done;
@@ -179,7 +199,7 @@ impl Explainer {
             }
             Phase::Done => None,
         };
-        let Some((operations, cutoff_time)) = probe else { return false };
+        let Some(Probe { operations, cutoff_time }) = probe else { return false };
         self.work += operations.len() as u64;
         let keys = &self.violation.keys;
         self.search = Some(PartitionSearch::new(
@@ -192,6 +212,8 @@ impl Explainer {
         true
     }
 
+    /// Applies a probe's result to the current phase. A probe that ran out of budget has neither
+    /// `violated` set nor a `linearization`.
     fn finish_probe(&mut self, history: &History, violated: bool, linearization: Option<Vec<u32>>) {
         match &mut self.phase {
             Phase::Bisect => {
@@ -204,7 +226,7 @@ impl Explainer {
             }
             Phase::FindPrefix => {
                 self.violation.prefix_linearization = linearization.unwrap_or_default();
-                let (cutoff_time, _) = self.returns[self.high - 1];
+                let cutoff_time = self.returns[self.high - 1].time;
                 let Violation { keys, culprit, .. } = &self.violation;
                 let shrinker =
                     Shrinker::new(history, keys, &self.operations, cutoff_time, *culprit);

@@ -1,17 +1,20 @@
 //! Compiles one key's operations into state transitions for the search.
 //!
-//! - An *open* operation has not returned: it may take effect at any time after its call, or never.
-//! - A *class* is a set of operations with the same `Effect`.
-//! - A state's *consumers* are legal only in that state; its *producers* may result in it.
-//! - A *dead write* stores a value that no remaining operation observes.
-//! - `UNOBSERVED` is the one state for all values that no operation observes (see `space`).
-//! - `MISSING` is the state of an absent key.
-//! - A *batch* is one atomic operation with several accesses.
-//! - A *negative read*, such as a failed CAS, observes only that the key lacks some value.
+//! The search considers each operation many times, so it should not compare strings or interpret
+//! inputs and outputs. Each operation is therefore reduced beforehand to an `Effect` on the key's
+//! numbered states (see `space`). For example, `put a` becomes `Set(a)`, a `get` that returned `a`
+//! becomes `Expect(a)`, and a successful CAS from `a` to `b` becomes `CompareAndSwap` from `a` to
+//! `b`. The accesses of a batch are composed into one effect: `get = a` followed by `put b` is that
+//! same `CompareAndSwap`.
+//!
+//! Compilation has two steps. `compile_completed` computes the effects and sets the open operations
+//! aside, so that the caller can drop those that no result depends on. `finish` then forms the
+//! classes and counts each state's consumers and producers, with which the search prunes. The
+//! parent module defines the terms.
 
-use super::rows::OperationTable;
+use super::rows::{OpenCall, OperationTable};
 use super::space::{MISSING, StateId, StateSpace, UNOBSERVED};
-use crate::history::{Access, History, Input, OPEN, Output};
+use crate::history::{Access, History, Input, OPEN, Operation, Output};
 use crate::symbol::Symbol;
 use alloc::vec::Vec;
 
@@ -65,11 +68,26 @@ impl Effect {
     }
 }
 
-/// `(is_comparison, effect)` of one access. A comparison (CAS) sees the state before the batch.
-type BatchStep = (bool, Effect);
+/// One of several accesses that a batch makes to the key.
+#[derive(Clone, Copy, Debug)]
+struct BatchStep {
+    /// Whether the access is a CAS. It then sees the state before the batch instead of the batch's earlier writes.
+    is_comparison: bool,
+    effect: Effect,
+}
 
-/// An operation without a return: history index, call time and effect.
-pub(super) type OpenOp = (u32, u32, Effect);
+/// An open operation with its effect on the key.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct OpenOp {
+    pub(super) call: OpenCall,
+    pub(super) effect: Effect,
+}
+
+/// The result of `KeyHistory::compile_completed`, which awaits `KeyHistory::finish`.
+pub(super) struct PartialKeyHistory {
+    pub(super) key_history: KeyHistory,
+    pub(super) open_ops: Vec<OpenOp>,
+}
 
 /// One key's operations. Each completed operation has a row, in call order.
 #[derive(Clone, Debug)]
@@ -84,6 +102,7 @@ pub(super) struct KeyHistory {
     sequences: Vec<Vec<BatchStep>>,
     /// Start of each class's entries in `produced_states`.
     produced_offsets: Vec<u32>,
+    /// The states that each class may produce, concatenated.
     produced_states: Vec<StateId>,
     /// Per state, the number of completed operations that require it.
     pub(super) consumer_counts: Vec<u32>,
@@ -110,10 +129,10 @@ impl KeyHistory {
         operations: &[u32],
         cutoff_time: u32,
     ) -> Self {
-        let (mut key_history, mut open_ops) =
+        let PartialKeyHistory { mut key_history, mut open_ops } =
             Self::compile_completed(history, key, operations, cutoff_time);
         let is_enabling = key_history.enabling_states(&open_ops);
-        open_ops.retain(|(_, _, effect)| !key_history.can_omit(*effect, &is_enabling));
+        open_ops.retain(|open_op| !key_history.can_omit(open_op.effect, &is_enabling));
         key_history.finish(&open_ops, history);
         key_history
     }
@@ -124,17 +143,16 @@ impl KeyHistory {
         key: Symbol,
         operations: &[u32],
         cutoff_time: u32,
-    ) -> (Self, Vec<OpenOp>) {
+    ) -> PartialKeyHistory {
         let symbols = &history.symbols;
-        let truncate = |index: &u32| {
-            let mut operation = history.operations[*index as usize];
-            if operation.return_time > cutoff_time && operation.output != Output::Failed {
-                (operation.return_time, operation.output) = (OPEN, Output::Unknown);
-            }
-            (operation.call_time <= cutoff_time && operation.output != Output::Failed)
-                .then_some((*index, operation))
+        let operations_until_cutoff = || {
+            operations.iter().filter_map(|index| {
+                let operation = cut_off(history.operations[*index as usize], cutoff_time)?;
+                Some((*index, operation))
+            })
         };
-        let operations_until_cutoff = || operations.iter().filter_map(truncate);
+
+        // The state space depends on which values are observed, so a first pass collects them.
         let versioned = operations_until_cutoff().any(|(_, operation)| {
             matches!(operation.input, Input::PutIfVersion { .. })
                 || matches!(operation.output, Output::FoundVersioned { .. })
@@ -169,51 +187,56 @@ impl KeyHistory {
             has_appends,
             space: StateSpace::new(observed, symbols),
         };
-        key_history.initial_state = match versioned {
-            true => key_history.space.versioned_state(/* version */ 0, history.initial_value),
-            false => key_history.space.value_state(history.initial_value, symbols),
+        key_history.initial_state = if versioned {
+            key_history.space.versioned_state(/* version */ 0, history.initial_value)
+        } else {
+            key_history.space.value_state(history.initial_value, symbols)
         };
+
+        // The second pass computes the effects.
         let mut open_ops = Vec::new();
         for (index, operation) in operations_until_cutoff() {
             let accesses = history.accesses_of(&operation).filter(|access| access.key == key);
             let Some(effect) = key_history.net_effect(accesses, history) else { continue };
             if operation.is_open() {
-                open_ops.push((index, operation.call_time, effect));
+                let call = OpenCall { operation: index, call_time: operation.call_time };
+                open_ops.push(OpenOp { call, effect });
             } else {
                 key_history.effects.push(effect);
                 key_history.rows.push(index, operation.call_time, operation.return_time);
             }
         }
+        // The result of a `Sequence` depends on the state before it, so it may produce any state.
         key_history.producers_known = key_history.sequences.is_empty();
         // Replacing appends with exact transitions only serves to prune the search, which is
         // pointless for a sequential history with its single candidate order.
         if has_appends && key_history.producers_known && !key_history.is_sequential(&open_ops) {
             key_history.has_appends = key_history.bind_appends(&mut open_ops, symbols);
         }
-        (key_history, open_ops)
+        PartialKeyHistory { key_history, open_ops }
     }
 
     /// Adds the open operations and returns their classes.
     pub(super) fn finish(&mut self, open_ops: &[OpenOp], history: &History) -> Vec<u32> {
-        let all_effects =
-            self.effects.iter().copied().chain(open_ops.iter().map(|(_, _, effect)| *effect));
-        let open_calls = open_ops.iter().map(|(operation, call, _)| (*operation, *call));
-        let classes;
-        (self.class_effects, classes) = self.rows.classify(all_effects.collect(), open_calls);
+        let all_effects: Vec<Effect> = self.all_effects(open_ops).collect();
+        let open_calls = open_ops.iter().map(|open_op| open_op.call);
+        let classification = self.rows.classify(all_effects, open_calls);
+        self.class_effects = classification.class_effects;
         self.count_dependencies(history);
         self.find_dead_write_candidates(open_ops);
-        classes
+        classification.open_classes
     }
 
+    /// The effects of the rows, followed by those of the open operations.
+    pub(super) fn all_effects(&self, open_ops: &[OpenOp]) -> impl Iterator<Item = Effect> {
+        self.effects.iter().copied().chain(open_ops.iter().map(|open_op| open_op.effect))
+    }
+
+    /// Whether every operation returns before the next one is called.
     fn is_sequential(&self, open_ops: &[OpenOp]) -> bool {
         let next_calls = self.rows.call_times.iter().skip(1);
-        open_ops.is_empty()
-            && self
-                .rows
-                .return_times
-                .iter()
-                .zip(next_calls)
-                .all(|(return_time, call)| return_time < call)
+        let mut gaps = self.rows.return_times.iter().zip(next_calls);
+        open_ops.is_empty() && gaps.all(|(return_time, next_call)| return_time < next_call)
     }
 
     /// The combined effect of an operation's accesses; `None` if they neither write nor observe.
@@ -235,17 +258,18 @@ impl KeyHistory {
                 }
                 _ => {}
             }
-            sequence.push((is_comparison, effect));
+            sequence.push(BatchStep { is_comparison, effect });
         }
         (!sequence.is_empty()).then(|| self.compose(sequence, history))
     }
 
     /// Reduces batch steps to a simple effect where possible.
     fn compose(&mut self, sequence: Vec<BatchStep>, history: &History) -> Effect {
-        let is_write = |(_, effect): &BatchStep| !effect.is_read_only();
+        let is_write = |step: &BatchStep| !step.effect.is_read_only();
         let first_write = sequence.iter().position(is_write).unwrap_or(sequence.len());
-        let precondition = |(index, (is_comparison, effect)): (usize, &BatchStep)| {
-            effect.required_state().filter(|_| *is_comparison || index < first_write)
+        let precondition = |(index, step): (usize, &BatchStep)| {
+            let sees_prior_state = step.is_comparison || index < first_write;
+            step.effect.required_state().filter(|_| sees_prior_state)
         };
         // If a step fixes the state before the batch, running the batch from it gives the result.
         if let Some(before) = sequence.iter().enumerate().find_map(precondition) {
@@ -256,11 +280,10 @@ impl KeyHistory {
             };
         }
         // A blind write erases the prior state and earlier appends, so any start state will do.
-        let first_set = sequence.iter().position(|(_, effect)| matches!(effect, Effect::Set(_)));
-        let only_appends = |steps: &[BatchStep]| {
-            steps.iter().all(|(_, effect)| matches!(effect, Effect::Append(_)))
-        };
-        let has_comparison = sequence.iter().any(|(is_comparison, _)| *is_comparison);
+        let first_set = sequence.iter().position(|step| matches!(step.effect, Effect::Set(_)));
+        let only_appends =
+            |steps: &[BatchStep]| steps.iter().all(|step| matches!(step.effect, Effect::Append(_)));
+        let has_comparison = sequence.iter().any(|step| step.is_comparison);
         if !has_comparison && first_set.is_some_and(|index| only_appends(&sequence[..index])) {
             return self
                 .apply_sequence(&sequence, UNOBSERVED, history)
@@ -270,7 +293,7 @@ impl KeyHistory {
         Effect::Sequence(self.sequences.len() as u32 - 1)
     }
 
-    /// Returns `None` if any step is illegal.
+    /// The state after a batch that starts in `before`, or `None` if any step is illegal.
     fn apply_sequence(
         &mut self,
         sequence: &[BatchStep],
@@ -278,9 +301,10 @@ impl KeyHistory {
         history: &History,
     ) -> Option<StateId> {
         let mut state = before;
-        for (is_comparison, effect) in sequence {
+        for BatchStep { is_comparison, effect } in sequence {
             match effect {
                 Effect::CompareAndSwap { from, to } => state = (*from == before).then_some(*to)?,
+                // A comparison that was false is tested against the prior state and writes nothing.
                 effect if *is_comparison => {
                     self.step(before, *effect, history)?;
                 }
@@ -340,7 +364,7 @@ impl KeyHistory {
     /// is legal in almost any state, so all states are marked if there is one.
     pub(super) fn enabling_states(&self, open_ops: &[OpenOp]) -> Vec<bool> {
         let mut is_enabling = alloc::vec![self.has_negative_reads(); self.space.len()];
-        for effect in self.effects.iter().chain(open_ops.iter().map(|(_, _, effect)| effect)) {
+        for effect in self.all_effects(open_ops) {
             if let Some(state) = effect.required_state() {
                 is_enabling[state as usize] = true;
             }
@@ -359,11 +383,13 @@ impl KeyHistory {
         }
     }
 
-    /// With negative reads any write may matter, so none is dead.
+    /// Fills `may_be_dead`. The search tells a dead write by its value's count of consumers, so a
+    /// write is excluded if something else may depend on it: a negative read, an append that
+    /// extends the value, or an open operation that requires it.
     fn find_dead_write_candidates(&mut self, open_ops: &[OpenOp]) {
         let has_negative_reads = self.has_negative_reads();
         let mut required_by_open_op = alloc::vec![false; self.space.len()];
-        for state in open_ops.iter().filter_map(|(_, _, effect)| effect.required_state()) {
+        for state in open_ops.iter().filter_map(|open_op| open_op.effect.required_state()) {
             required_by_open_op[state as usize] = true;
         }
         let is_candidate = |effect: &Effect| match effect {
@@ -390,6 +416,12 @@ impl KeyHistory {
                 self.consumer_counts[state as usize] += 1;
             }
         }
+        self.list_produced_states(history);
+        self.count_producers();
+    }
+
+    /// Fills `produced_states` and `produced_offsets`.
+    fn list_produced_states(&mut self, history: &History) {
         let append_producers = self.append_producers(&history.symbols);
         for class in 0..self.class_effects.len() {
             self.produced_offsets.push(self.produced_states.len() as u32);
@@ -402,17 +434,20 @@ impl KeyHistory {
                     self.produced_states.push(to);
                 }
                 Effect::Append(_) => {
-                    let from = append_producers
-                        .partition_point(|(producer_class, _)| (*producer_class as usize) < class);
-                    let class_entries = append_producers[from..]
+                    let class = class as u32;
+                    let start = append_producers.partition_point(|producer| producer.class < class);
+                    let of_class = append_producers[start..]
                         .iter()
-                        .take_while(|(producer_class, _)| *producer_class as usize == class);
-                    self.produced_states.extend(class_entries.map(|(_, state)| *state));
+                        .take_while(|producer| producer.class == class);
+                    self.produced_states.extend(of_class.map(|producer| producer.state));
                 }
                 _ => {}
             }
         }
         self.produced_offsets.push(self.produced_states.len() as u32);
+    }
+    /// Fills `producer_counts` and `unobserved_exit_count`.
+    fn count_producers(&mut self) {
         self.producer_counts = alloc::vec![0; self.space.len()];
         // Open operations are stored in groups, one per class.
         let open_groups = self.rows.open_groups.iter();
@@ -442,7 +477,7 @@ impl KeyHistory {
         match effect {
             Effect::Expect(expected) => expected == state,
             Effect::ExpectNot(excluded) => excluded != state,
-            Effect::ExpectNotVersion(version) => self.space.version_of(state) != version,
+            Effect::ExpectNotVersion(version) => self.space.version_of(state) != Some(version),
             Effect::Impossible
             | Effect::Set(_)
             | Effect::CompareAndSwap { .. }
@@ -463,20 +498,34 @@ impl KeyHistory {
             Effect::Expect(expected) => (expected == state).then_some(state),
             Effect::ExpectNot(excluded) => (excluded != state).then_some(state),
             Effect::ExpectNotVersion(version) => {
-                (self.space.version_of(state) != version).then_some(state)
+                (self.space.version_of(state) != Some(version)).then_some(state)
             }
             Effect::Impossible => None,
             Effect::Set(to) => Some(to),
             Effect::CompareAndSwap { from, to } => (from == state).then_some(to),
             Effect::Append(suffix) => Some(self.space.append(state, suffix, &history.symbols)),
-            Effect::PutIfVersion { version, value } => (self.space.version_of(state) == version)
-                .then(|| self.space.versioned_state(version.saturating_add(1), value)),
+            Effect::PutIfVersion { version, value } => {
+                let is_current = self.space.version_of(state) == Some(version);
+                is_current.then(|| self.space.versioned_state(version.saturating_add(1), value))
+            }
             Effect::Sequence(index) => {
+                // The steps are moved out for the call, because applying them may intern states.
                 let sequence = core::mem::take(&mut self.sequences[index as usize]);
                 let after = self.apply_sequence(&sequence, state, history);
                 self.sequences[index as usize] = sequence;
                 after
             }
         }
+    }
+}
+/// The operation as it appears in the history cut off at `cutoff_time`. Returns `None` if it has
+/// not been called by then, or if it failed and so has no effect.
+fn cut_off(operation: Operation, cutoff_time: u32) -> Option<Operation> {
+    if operation.call_time > cutoff_time || operation.output == Output::Failed {
+        None
+    } else if operation.return_time > cutoff_time {
+        Some(Operation { return_time: OPEN, output: Output::Unknown, ..operation })
+    } else {
+        Some(operation)
     }
 }

@@ -1,30 +1,49 @@
-//! Linearizability checker: searches for a legal sequential order in which each operation takes
-//! effect between its call and its return.
+//! The linearizability checker.
 //!
-//! The algorithm is the backtracking search of Wing and Gong (1993) with the memoization of Lowe
-//! (2017). A *batch* is an atomic operation on several keys, and a *partition* is a set of keys
-//! connected by batches. Partitions are checked independently (P-compositionality; Horn and
-//! Kroening, 2015). The keys of a partition are first checked alone, a cheap necessary condition,
-//! and then together (`multi_key`).
+//! A history is linearizable if its operations can be put in an order, a *linearization*, that
+//! respects real-time order and in which every result is the one that a single copy would give. For
+//! example, if `put x 1` and `put x 2` overlap, a later `get x` may return either value. Once it
+//! has returned 1, however, the order of the puts is fixed, and no later read may return 2.
 //!
-//! Our optimizations all preserve the verdict. Names in parentheses are the submodules.
+//! The checker builds a linearization one operation at a time and backtracks when it is stuck (Wing
+//! and Gong, 1993), remembering where it has been (Lowe, 2017). Operations on different keys do not
+//! constrain each other unless a batch connects the keys, so unconnected keys are searched
+//! separately (P-compositionality; Horn and Kroening, 2015). A check has four steps:
 //!
-//! - Legal read-only operations are linearized greedily.
-//! - A set of linearized operations is stored not as a bit set, but as a prefix of the history and
-//!   the few operations in that prefix that are not yet linearized (`memo`).
-//! - Open (never returned) operations with equal effects are interchangeable, so the search only
-//!   counts those used. Having used fewer is never worse, since the rest need not take effect.
-//! - If two operations have equal effects and one was both called and completed earlier, it is
-//!   linearized first.
-//! - Values that no read or compare-and-set can tell apart share one model state (`space`).
-//! - If only one append can have produced an observed value, the value before it is known, so the
-//!   append is treated as a compare-and-set (`append`).
-//! - A value that only one operation writes is current for one contiguous interval, and such
-//!   intervals cannot overlap (`zone`).
-//! - A branch is pruned once no remaining operation can write a value that is still to be read.
+//! 1. `partition` splits the history into independent searches, which this module schedules.
+//! 2. `key_history` compiles each key's operations into transitions between numbered states, with
+//!    the help of `space`, `append` and `rows`.
+//! 3. `search` looks for a linearization. `memo`, `zone` and the models in `single_key` and
+//!    `multi_key` prune it, always in ways that preserve the verdict.
+//! 4. If there is none, `explain` and `shrink` reduce the history to a small counterexample.
 //!
 //! The problem is NP-complete. Exceeding the work or memory budget yields `Verdict::Unknown`, which
 //! must never be treated as a pass.
+//!
+//! # Terms
+//!
+//! The crate's documentation defines the terms that describe a history. The search adds these:
+//!
+//! - A *partition* is a set of keys that batches connect, with the operations on them.
+//! - A *state* is a key's value, represented by a number. All values that no operation can observe
+//!   share the state `UNOBSERVED`.
+//! - An operation's *effect* is the state transition that its input and output imply. Operations
+//!   with the same effect form a *class*.
+//! - A *row* is a completed operation, numbered in call order. The open operations of one class are
+//!   interchangeable and form a *group*.
+//! - A state's *consumers* are the completed operations that *require* it: they are legal in no
+//!   other state. Its *producers* are the operations that may result in it.
+//! - A *negative read*, such as a CAS whose comparison was false, shows only that the key did not
+//!   hold some value.
+//! - A *dead write* is a blind write of a value that no remaining operation observes.
+//! - A *configuration* is a point of the search: the set of operations that are linearized so far,
+//!   and the resulting state.
+//! - The *blocking row* of a configuration is the remaining row that returns first. No operation
+//!   that was called after that return can be linearized before it. The *target* is the state that
+//!   the blocking row requires, and a *candidate* is a class that may be linearized now.
+//! - A history *cut off* at some time lacks the later calls, and treats the operations that return
+//!   later as open.
+//! - *Work* measures the cost of a search. One unit is spent each time an operation is considered.
 
 mod append;
 mod explain;
@@ -53,7 +72,7 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::fmt;
 use explain::Explainer;
-use partition::Task;
+use partition::{Scope, Task};
 use partition_search::PartitionSearch;
 use search::SearchOutcome;
 
@@ -75,15 +94,16 @@ impl ModelKind {
     #[must_use]
     pub fn supports(self, history: &History, operation: &Operation) -> bool {
         let is_versioned = self == Self::Versioned;
-        !(is_versioned && operation.is_batch())
-            && history.accesses_of(operation).all(|access| {
-                self.supports_input(access.input)
-                    && match access.output {
-                        Output::FoundVersioned { .. } => is_versioned,
-                        Output::Found(_) => !is_versioned,
-                        _ => true,
-                    }
-            })
+        if is_versioned && operation.is_batch() {
+            return false;
+        }
+        let supports_output = |output: Output| match output {
+            Output::FoundVersioned { .. } => is_versioned,
+            Output::Found(_) => !is_versioned,
+            _ => true,
+        };
+        let mut accesses = history.accesses_of(operation);
+        accesses.all(|access| self.supports_input(access.input) && supports_output(access.output))
     }
 
     fn supports_input(self, input: Input) -> bool {
@@ -96,6 +116,7 @@ impl ModelKind {
     }
 }
 
+/// The resources that a check may use before it gives up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Budget {
     /// Limit on work units. The search spends one each time it considers an operation.
@@ -106,10 +127,12 @@ pub struct Budget {
 
 impl Default for Budget {
     fn default() -> Self {
-        Self { work: 2_000_000_000, max_memory_words: 48 << 20 }
+        const MEMORY_BYTES: usize = 192 << 20;
+        Self { work: 2_000_000_000, max_memory_words: MEMORY_BYTES / size_of::<u32>() }
     }
 }
 
+/// The result of checking a history or one of its partitions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
     Linearizable,
@@ -132,7 +155,24 @@ impl fmt::Display for Verdict {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct UnsupportedOperation(pub u32);
 
-/// A resumable check with bounded work and memory.
+/// The effort that a check has spent so far.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SearchCost {
+    /// In the units of `Budget::work`, including the work of explaining a violation.
+    pub work: u64,
+    /// Counts only the searches that have finished.
+    pub configurations_visited: u64,
+}
+
+/// How much of a history has been checked.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct CheckProgress {
+    /// The number of operations in the partitions that have a verdict.
+    pub decided_operations: u32,
+    pub total_operations: u32,
+}
+
+/// A resumable check with bounded work and memory. The page advances it in slices, so that it stays responsive.
 #[derive(Clone, Debug)]
 pub struct LinearizabilityChecker {
     history: Rc<History>,
@@ -143,9 +183,10 @@ pub struct LinearizabilityChecker {
     /// Number of tasks that have not had a first attempt.
     untried_task_count: usize,
     work: u64,
-    /// Number of search states (linearized operations plus model state) visited.
     configurations_visited: u64,
+    /// The search for the first of `tasks`, once it has started.
     search: Option<PartitionSearch>,
+    /// Present once a violation is found.
     explainer: Option<Explainer>,
     verdict: Option<Verdict>,
 }
@@ -154,6 +195,7 @@ pub struct LinearizabilityChecker {
 const FIRST_ATTEMPT_WORK: u64 = 2_000_000;
 
 impl LinearizabilityChecker {
+    /// Prepares a check. No searching happens until `advance` or `decide` is called.
     pub fn new(
         history: Rc<History>,
         model: ModelKind,
@@ -252,21 +294,22 @@ impl LinearizabilityChecker {
         &self.history
     }
 
-    /// Work done and configurations (a state and its set of linearized operations) visited.
     #[must_use]
-    pub fn search_cost(&self) -> (u64, u64) {
-        (self.work, self.configurations_visited)
+    pub fn search_cost(&self) -> SearchCost {
+        SearchCost { work: self.work, configurations_visited: self.configurations_visited }
     }
 
-    /// The number of operations in partitions that have a verdict, and the number of all
-    /// operations.
     #[must_use]
-    pub fn progress(&self) -> (u32, u32) {
+    pub fn progress(&self) -> CheckProgress {
         let decided = self.partitions.iter().filter(|partition| partition.verdict.is_some());
         let done: usize = decided.map(|partition| partition.operations.len()).sum();
-        (done as u32, self.history.operations.len() as u32)
+        CheckProgress {
+            decided_operations: done as u32,
+            total_operations: self.history.operations.len() as u32,
+        }
     }
 
+    /// Works on the first task until it ends or the total work reaches `work_limit`.
     fn advance_search(&mut self, work_limit: u64) {
         if self.verdict.is_some() {
             return;
@@ -283,17 +326,17 @@ impl LinearizabilityChecker {
             return;
         }
         let Some(task) = self.tasks.front() else {
-            let any_undecided = self
-                .partitions
-                .iter()
-                .any(|partition| partition.verdict != Some(Verdict::Linearizable));
-            self.verdict =
-                Some(if any_undecided { Verdict::Unknown } else { Verdict::Linearizable });
+            let passes =
+                |partition: &KeyPartition| partition.verdict == Some(Verdict::Linearizable);
+            let all_pass = self.partitions.iter().all(passes);
+            self.verdict = Some(if all_pass { Verdict::Linearizable } else { Verdict::Unknown });
             return;
         };
+
+        // Start or resume the task's search.
         let (history, max_memory_words) = (&self.history, self.budget.max_memory_words);
         let search = self.search.get_or_insert_with(|| {
-            let (keys, operations) = task.scope(&self.partitions);
+            let Scope { keys, operations } = task.scope(&self.partitions);
             // `OPEN` is the largest time, so as a cutoff it keeps the whole history.
             PartitionSearch::new(history, keys, operations, OPEN, max_memory_words)
         });
@@ -303,10 +346,8 @@ impl LinearizabilityChecker {
         } else {
             u64::MAX
         };
-        let outcome = search.advance(
-            history,
-            attempt_work_left.min(work_limit.min(self.budget.work).saturating_sub(self.work)),
-        );
+        let work_left = work_limit.min(self.budget.work).saturating_sub(self.work);
+        let outcome = search.advance(history, attempt_work_left.min(work_left));
         // The extra unit ensures that `advance` terminates even if the search reports no work.
         self.work += search.work() - work_before + 1;
         let first_attempt_exhausted =
@@ -314,19 +355,26 @@ impl LinearizabilityChecker {
         if outcome.is_none() && !first_attempt_exhausted {
             return;
         }
+        // The attempt is over. A task without an outcome goes to the back of the queue.
         self.untried_task_count = self.untried_task_count.saturating_sub(1);
         let (Some(search), Some(task)) = (self.search.take(), self.tasks.pop_front()) else {
             return;
         };
-        let Some(outcome) = outcome else {
-            self.tasks.push_back(task);
-            return;
-        };
+        match outcome {
+            Some(outcome) => self.finish_task(&task, &search, outcome),
+            None => self.tasks.push_back(task),
+        }
+    }
+
+    /// Records the outcome of a task's search, and starts to explain a violation.
+    fn finish_task(&mut self, task: &Task, search: &PartitionSearch, outcome: SearchOutcome) {
         self.configurations_visited += search.configurations_visited();
-        match (outcome, &task) {
-            (SearchOutcome::NotLinearizable, task) => {
-                let (keys, operations) = task.scope(&self.partitions);
-                self.explainer = Some(Explainer::new(history, keys, operations, max_memory_words));
+        match (outcome, task) {
+            (SearchOutcome::NotLinearizable, _) => {
+                let Scope { keys, operations } = task.scope(&self.partitions);
+                let max_memory_words = self.budget.max_memory_words;
+                self.explainer =
+                    Some(Explainer::new(&self.history, keys, operations, max_memory_words));
                 self.partitions[task.partition()].verdict = Some(Verdict::NotLinearizable);
                 self.verdict = Some(Verdict::NotLinearizable);
             }

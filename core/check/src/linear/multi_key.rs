@@ -1,22 +1,16 @@
-//! The linearizability search's model of keys that are connected by atomic batches.
+//! The search's model of keys that are connected by atomic batches.
 //!
 //! Linearizability is compositional only for single-key operations. If a batch writes `x = 1` and
 //! `y = 1` while `get x = 1` precedes `get y = 0`, each key alone is linearizable, but the batch
 //! would have to be both before the first read and after the second.
 //!
-//! A state is an interned tuple of per-key states. Per-key pruning stays valid, because a
-//! linearization of all keys projects onto a linearization of each.
-//!
-//! - An *open* operation has not returned. A *row* is a completed operation's index in the
-//!   `OperationTable`.
-//! - A *class* is a set of operations with the same effect. A class of this model consists of one
-//!   per-key class for each key that it accesses.
-//! - A *dead write* stores a value that no remaining operation observes.
-//! - The *target* is the state required by the row that the search is trying to linearize.
-//! - A *candidate* is a class that may be linearized before that row, and so produce the target.
+//! This model is therefore the product of one `SingleKeyModel` per key. Its state is an interned
+//! tuple of their states, and its classes consist of one of their classes for each key accessed.
+//! Their pruning stays valid, because a linearization of all keys projects onto a linearization of
+//! each. The parent module defines the terms.
 
-use super::key_history::{KeyHistory, OpenOp};
-use super::rows::OperationTable;
+use super::key_history::{KeyHistory, PartialKeyHistory};
+use super::rows::{OpenCall, OperationTable};
 use super::search::{DeadWrite, Lookahead, SearchModel};
 use super::single_key::SingleKeyModel;
 use super::space::StateId;
@@ -25,24 +19,41 @@ use crate::symbol::Symbol;
 use alloc::vec::Vec;
 use shardlab_base::hash::mix;
 
-/// The effect of a class: (key index, per-key class) for each key that it accesses.
-type KeyEffects = Vec<(u32, u32)>;
+/// The effect of an operation on one of its keys.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct KeyEffect {
+    /// An index into `MultiKeyModel::key_models`.
+    key: usize,
+    /// A class of that key's model.
+    class: u32,
+}
 
+/// The state that the blocking row requires of one key.
+#[derive(Clone, Copy, Debug)]
+struct KeyTarget {
+    key: usize,
+    state: StateId,
+    /// False if the state is known to be neither current nor produced by any candidate.
+    is_reachable: bool,
+}
+
+const INITIAL_SLOTS: usize = 64;
+
+/// The compiled operations of a partition with several keys, and the states that the search has met.
 #[derive(Clone, Debug)]
 pub(super) struct MultiKeyModel {
     rows: OperationTable,
     key_models: Vec<SingleKeyModel>,
-    /// Indexed by class.
-    effects: Vec<KeyEffects>,
+    /// For each class, its effect on each key that it accesses.
+    effects: Vec<Vec<KeyEffect>>,
     /// Concatenated state tuples.
     key_states: Vec<StateId>,
-    /// Open-addressing index of the tuples: state ID plus one, or 0 if free.
+    /// A hash table of the tuples, with linear probing. A slot holds a state plus one, or 0 if it
+    /// is free.
     intern_table: Vec<u32>,
     /// Scratch tuple for the successor state.
     next_states: Vec<StateId>,
-    /// The states required by the earliest-returning operation that is not yet linearized, as
-    /// (key index, required state, whether that state may be reachable).
-    targets: Vec<(u32, StateId, bool)>,
+    targets: Vec<KeyTarget>,
 }
 
 impl MultiKeyModel {
@@ -53,56 +64,45 @@ impl MultiKeyModel {
         operations: &[u32],
         cutoff_time: u32,
     ) -> Self {
-        let mut sorted: Vec<(Symbol, u32)> = keys.iter().copied().zip(0..).collect();
-        sorted.sort();
-        let mut key_ops: Vec<Vec<u32>> = alloc::vec![Vec::new(); keys.len()];
-        for op_index in operations {
-            for access in history.accesses_of(&history.operations[*op_index as usize]) {
-                let index = sorted.binary_search_by_key(&access.key, |(key, _)| *key);
-                let Some((_, key)) = index.ok().and_then(|index| sorted.get(index)) else {
-                    continue;
-                };
-                let list = &mut key_ops[*key as usize];
-                if list.last() != Some(op_index) {
-                    list.push(*op_index);
-                }
-            }
-        }
-        let key_histories = keys.iter().zip(&key_ops);
-        let mut key_histories: Vec<(KeyHistory, Vec<OpenOp>)> = key_histories
+        // Compile each key's operations separately.
+        let key_operations = operations_by_key(history, keys, operations);
+        let mut partials: Vec<PartialKeyHistory> = keys
+            .iter()
+            .zip(&key_operations)
             .map(|(key, key_ops)| {
                 KeyHistory::compile_completed(history, *key, key_ops, cutoff_time)
             })
             .collect();
-        drop_omittable_open_ops(&mut key_histories);
-        // (operation, key index, class on that key).
-        let mut entries: Vec<(u32, u32, u32)> = Vec::new();
+        drop_omittable_open_ops(&mut partials);
+
+        // Collect each operation's effects from all keys, keyed by its index in the history.
+        let mut entries: Vec<(u32, KeyEffect)> = Vec::new();
         let mut key_models = Vec::new();
-        for (key, (mut key_history, open)) in (0..).zip(key_histories) {
-            // `finish` adds the remaining open operations and returns the class of each.
-            let open_classes = key_history.finish(&open, history);
-            let completed = key_history.rows.operations.iter().zip(&key_history.rows.classes);
-            entries.extend(completed.map(|(op_index, class)| (*op_index, key, *class)));
-            entries.extend(
-                open.iter()
-                    .zip(open_classes)
-                    .map(|((op_index, ..), class)| (*op_index, key, class)),
-            );
+        for (key, PartialKeyHistory { mut key_history, open_ops }) in
+            partials.into_iter().enumerate()
+        {
+            let open_classes = key_history.finish(&open_ops, history);
+            for (op_index, class) in
+                key_history.rows.operations.iter().zip(&key_history.rows.classes)
+            {
+                entries.push((*op_index, KeyEffect { key, class: *class }));
+            }
+            for (open_op, class) in open_ops.iter().zip(open_classes) {
+                entries.push((open_op.call.operation, KeyEffect { key, class }));
+            }
             key_models.push(SingleKeyModel::new(key_history));
         }
         entries.sort();
+
+        // Build the table of whole operations. `classify` expects the open ones last.
         let mut rows = OperationTable::default();
-        let (mut effects, mut open_calls, mut open_effects): (
-            Vec<KeyEffects>,
-            Vec<(u32, u32)>,
-            Vec<KeyEffects>,
-        ) = Default::default();
-        for op_entries in entries.chunk_by(|(left_op, ..), (right_op, ..)| left_op == right_op) {
-            let (op_index, ..) = op_entries[0];
+        let (mut effects, mut open_effects, mut open_calls) = (Vec::new(), Vec::new(), Vec::new());
+        for op_entries in entries.chunk_by(|(left_op, _), (right_op, _)| left_op == right_op) {
+            let (op_index, _) = op_entries[0];
             let operation = &history.operations[op_index as usize];
-            let op_effects = op_entries.iter().map(|(_, key, class)| (*key, *class)).collect();
+            let op_effects: Vec<KeyEffect> = op_entries.iter().map(|(_, effect)| *effect).collect();
             if operation.return_time == OPEN || operation.return_time > cutoff_time {
-                open_calls.push((op_index, operation.call_time));
+                open_calls.push(OpenCall { operation: op_index, call_time: operation.call_time });
                 open_effects.push(op_effects);
             } else {
                 rows.push(op_index, operation.call_time, operation.return_time);
@@ -110,18 +110,16 @@ impl MultiKeyModel {
             }
         }
         effects.append(&mut open_effects);
-        // Merge equal effects: from here on, `effects` is indexed by class instead of by operation.
-        let (effects, _) = rows.classify(effects, open_calls.into_iter());
+        let class_effects = rows.classify(effects, open_calls.into_iter()).class_effects;
+
+        let initial_states = key_models.iter().map(SearchModel::initial_state).collect();
         let mut model = Self {
             rows,
-            next_states: key_models
-                .iter()
-                .map(|key_model| key_model.key_history.initial_state)
-                .collect(),
             key_models,
-            effects,
+            effects: class_effects,
             key_states: Vec::new(),
-            intern_table: alloc::vec![0; 64],
+            intern_table: alloc::vec![0; INITIAL_SLOTS],
+            next_states: initial_states,
             targets: Vec::new(),
         };
         // The initial tuple is interned first, so it gets state ID 0.
@@ -129,6 +127,15 @@ impl MultiKeyModel {
         model
     }
 
+    /// Copies the tuple of `state` to `next_states`, where a move then changes it.
+    fn load_next(&mut self, state: StateId) {
+        let key_count = self.key_models.len();
+        self.next_states.clear();
+        self.next_states
+            .extend_from_slice(&self.key_states[state as usize * key_count..][..key_count]);
+    }
+
+    /// The state of each key in `state`.
     fn key_states(&self, state: StateId) -> &[StateId] {
         let offset = state as usize * self.key_models.len();
         &self.key_states[offset..offset + self.key_models.len()]
@@ -152,6 +159,7 @@ impl MultiKeyModel {
         let mut slot = self.slot(&self.next_states);
         let count = self.key_states.len() / self.key_models.len().max(1);
         if self.intern_table[slot] == 0 {
+            // Double the table when it is half full.
             if count * 2 >= self.intern_table.len() {
                 self.intern_table = alloc::vec![0; self.intern_table.len() * 2];
                 for state in 0..count as StateId {
@@ -166,26 +174,56 @@ impl MultiKeyModel {
         self.intern_table[slot] - 1
     }
 
-    /// Yields (model, key index, per-key class) for each key that the class accesses.
-    fn key_effects(&self, class: u32) -> impl Iterator<Item = (&SingleKeyModel, u32, u32)> {
-        let effects = self.effects[class as usize].iter();
-        effects.map(|(key, class)| (&self.key_models[*key as usize], *key, *class))
+    /// The effects of a class on the keys that it accesses.
+    fn key_effects(&self, class: u32) -> core::slice::Iter<'_, KeyEffect> {
+        self.effects[class as usize].iter()
     }
+
+    fn is_dead_write(&self, effect: KeyEffect) -> bool {
+        self.key_models[effect.key].is_dead_write(effect.class)
+    }
+
+    fn is_blind_write(&self, effect: KeyEffect) -> bool {
+        self.key_models[effect.key].overwrites(effect.class)
+    }
+}
+
+/// For each of `keys`, those of `operations` that access it.
+fn operations_by_key(history: &History, keys: &[Symbol], operations: &[u32]) -> Vec<Vec<u32>> {
+    let mut key_indexes: Vec<(Symbol, usize)> = keys.iter().copied().zip(0..).collect();
+    key_indexes.sort();
+    let mut key_operations: Vec<Vec<u32>> = alloc::vec![Vec::new(); keys.len()];
+    for op_index in operations {
+        for access in history.accesses_of(&history.operations[*op_index as usize]) {
+            let Ok(position) = key_indexes.binary_search_by_key(&access.key, |(key, _)| *key)
+            else {
+                continue;
+            };
+            let (_, key_index) = key_indexes[position];
+            // A batch may access a key several times, but is listed once.
+            if key_operations[key_index].last() != Some(op_index) {
+                key_operations[key_index].push(*op_index);
+            }
+        }
+    }
+    key_operations
 }
 
 /// Drops open operations that produce no state that another operation needs, on any key. An open
 /// operation need not take effect, so a linearization can leave these out.
-fn drop_omittable_open_ops(key_histories: &mut [(KeyHistory, Vec<OpenOp>)]) {
+fn drop_omittable_open_ops(partials: &mut [PartialKeyHistory]) {
     let mut useful_ops: Vec<u32> = Vec::new();
-    for (key_history, open) in key_histories.iter() {
-        let is_state_needed = key_history.enabling_states(open);
+    for PartialKeyHistory { key_history, open_ops } in partials.iter() {
+        let is_enabling = key_history.enabling_states(open_ops);
         let needed =
-            open.iter().filter(|(_, _, effect)| !key_history.can_omit(*effect, &is_state_needed));
-        useful_ops.extend(needed.map(|(op_index, ..)| *op_index));
+            open_ops.iter().filter(|open_op| !key_history.can_omit(open_op.effect, &is_enabling));
+        useful_ops.extend(needed.map(|open_op| open_op.call.operation));
     }
     useful_ops.sort();
-    for (_, open) in key_histories {
-        open.retain(|(op_index, ..)| useful_ops.binary_search(op_index).is_ok());
+    for partial in partials {
+        partial
+            .open_ops
+            .retain(|open_op| useful_ops.binary_search(&open_op.call.operation).is_ok());
     }
 }
 
@@ -208,111 +246,101 @@ impl SearchModel for MultiKeyModel {
     }
 
     fn is_read_only(&self, class: u32) -> bool {
-        self.key_effects(class).all(|(key_model, _, class)| key_model.is_read_only(class))
+        self.key_effects(class).all(|effect| self.key_models[effect.key].is_read_only(effect.class))
     }
 
     fn read_matches(&self, row: u32, state: StateId) -> bool {
         let key_states = self.key_states(state);
-        let mut key_effects = self.key_effects(self.rows.classes[row as usize]);
-        key_effects.all(|(key_model, key, class)| {
-            key_model.key_history.read_matches(key_model.effect(class), key_states[key as usize])
+        self.key_effects(self.rows.classes[row as usize]).all(|&KeyEffect { key, class }| {
+            let key_model = &self.key_models[key];
+            key_model.key_history.read_matches(key_model.effect(class), key_states[key])
         })
     }
 
     fn step(&mut self, state: StateId, class: u32, history: &History) -> Option<StateId> {
-        let offset = state as usize * self.key_models.len();
-        self.next_states.clear();
-        self.next_states
-            .extend_from_slice(&self.key_states[offset..offset + self.key_models.len()]);
-        for (key, class) in &self.effects[class as usize] {
-            let next = &mut self.next_states[*key as usize];
-            *next = self.key_models[*key as usize].step(*next, *class, history)?;
+        self.load_next(state);
+        for effect in &self.effects[class as usize] {
+            let before = self.next_states[effect.key];
+            self.next_states[effect.key] =
+                self.key_models[effect.key].step(before, effect.class, history)?;
         }
         Some(self.intern_next())
     }
 
     fn lookahead(&mut self, state: StateId, class: u32, history: &History) -> Option<Lookahead> {
-        let offset = state as usize * self.key_models.len();
-        self.next_states.clear();
-        self.next_states
-            .extend_from_slice(&self.key_states[offset..offset + self.key_models.len()]);
+        self.load_next(state);
         let mut changes_state = false;
-        for (key, class) in &self.effects[class as usize] {
-            let (key_model, next) =
-                (&mut self.key_models[*key as usize], &mut self.next_states[*key as usize]);
-            let after = key_model.step(*next, *class, history)?;
+        for effect in &self.effects[class as usize] {
+            let key_model = &mut self.key_models[effect.key];
+            let before = self.next_states[effect.key];
+            let after = key_model.step(before, effect.class, history)?;
             // Prune a write if real-time order requires another value to be written first.
-            if !key_model.is_read_only(*class) && !key_model.may_enter_state(after) {
+            if !key_model.is_read_only(effect.class) && !key_model.may_enter_state(after) {
                 return None;
             }
-            changes_state |= after != *next;
-            *next = after;
+            changes_state |= after != before;
+            self.next_states[effect.key] = after;
         }
-        let reached =
-            |(key, state, _): &(u32, StateId, bool)| self.next_states[*key as usize] == *state;
-        Some(Lookahead {
-            changes_state,
-            reaches_target: !self.targets.is_empty() && self.targets.iter().all(reached),
-        })
+        let is_reached = |target: &KeyTarget| self.next_states[target.key] == target.state;
+        let reaches_target = !self.targets.is_empty() && self.targets.iter().all(is_reached);
+        Some(Lookahead { changes_state, reaches_target })
     }
 
-    fn set_target(&mut self, row: u32, state: StateId) {
+    fn set_target(&mut self, blocking_row: Option<u32>, state: StateId) {
         self.targets.clear();
-        let Some(class) = self.rows.classes.get(row as usize) else { return };
-        let offset = state as usize * self.key_models.len();
-        for (key, class) in &self.effects[*class as usize] {
-            let key_model = &self.key_models[*key as usize];
-            let Some(required) = key_model.effect(*class).required_state() else { continue };
-            let reached = self.key_states[offset + *key as usize] == required;
+        let Some(row) = blocking_row else { return };
+        let row_class = self.rows.classes[row as usize];
+        for &KeyEffect { key, class } in &self.effects[row_class as usize] {
+            let key_model = &self.key_models[key];
+            let Some(required) = key_model.effect(class).required_state() else { continue };
+            let is_current = self.key_states(state)[key] == required;
             // Without knowing every operation that can produce a state, assume it is reachable.
-            self.targets.push((*key, required, reached || !key_model.key_history.producers_known));
+            let is_reachable = is_current || !key_model.key_history.producers_known;
+            self.targets.push(KeyTarget { key, state: required, is_reachable });
         }
     }
 
     fn add_candidate(&mut self, class: u32) {
-        for (key, required, reachable) in &mut self.targets {
-            let mut effects =
-                self.effects[class as usize].iter().filter(|(other_key, _)| other_key == key);
-            let produces =
-                |class: u32| self.key_models[*key as usize].key_history.producible_states(class);
-            *reachable |= effects.any(|(_, class)| produces(*class).contains(required));
+        for target in &mut self.targets {
+            let key_history = &self.key_models[target.key].key_history;
+            let produces_target = self.effects[class as usize].iter().any(|effect| {
+                effect.key == target.key
+                    && key_history.producible_states(effect.class).contains(&target.state)
+            });
+            target.is_reachable |= produces_target;
         }
     }
 
     fn is_target_reachable(&self) -> bool {
-        self.targets.iter().all(|(_, _, reachable)| *reachable)
+        self.targets.iter().all(|target| target.is_reachable)
     }
 
     fn dead_write(&self, class: u32) -> DeadWrite {
-        if !self.key_effects(class).all(|(key_model, _, class)| key_model.is_dead_write(class)) {
+        if !self.key_effects(class).all(|effect| self.is_dead_write(*effect)) {
             return DeadWrite::No;
         }
         match self.effects[class as usize].as_slice() {
-            [(key, _)] => DeadWrite::SingleKey(*key as usize),
+            [effect] => DeadWrite::SingleKey(effect.key),
             _ => DeadWrite::MultiKey,
         }
     }
 
-    /// Whether the class includes a blind write.
     fn overwrites(&self, class: u32) -> bool {
-        self.key_effects(class).any(|(key_model, _, class)| key_model.overwrites(class))
+        self.key_effects(class).any(|effect| self.is_blind_write(*effect))
     }
 
     fn is_masked_by(&self, class: u32, overwriter: u32) -> bool {
-        let is_overwritten = |key: u32| {
-            self.key_effects(overwriter).any(|(key_model, other_key, class)| {
-                other_key == key && key_model.overwrites(class)
-            })
+        let is_overwritten = |key: usize| {
+            self.key_effects(overwriter)
+                .any(|effect| effect.key == key && self.is_blind_write(*effect))
         };
         self.key_effects(class)
-            .all(|(key_model, key, class)| key_model.is_dead_write(class) && is_overwritten(key))
+            .all(|effect| self.is_dead_write(*effect) && is_overwritten(effect.key))
     }
 
-    /// Updates each key's counts of remaining operations when one is linearized or, on
-    /// backtracking, undone. `is_completed` is false for an open operation.
     fn update_counts(&mut self, class: u32, is_completed: bool, is_linearized: bool) {
-        for (key, class) in &self.effects[class as usize] {
-            self.key_models[*key as usize].update_counts(*class, is_completed, is_linearized);
+        for effect in &self.effects[class as usize] {
+            self.key_models[effect.key].update_counts(effect.class, is_completed, is_linearized);
         }
     }
 

@@ -1,6 +1,13 @@
 //! Splits a history into partitions whose linearizability can be checked independently.
 //!
-//! A *batch* is one atomic operation on several keys. A `Symbol` is an interned key.
+//! Operations on different keys do not constrain each other, and many small searches are far
+//! cheaper than one large one. A batch, however, takes effect on all of its keys at one instant, so
+//! those keys must be searched together. A union-find structure over the keys of all batches yields
+//! the partitions. For example, batches on `x, y` and on `y, z` put these three keys in one
+//! partition, while a key `w` that no batch touches has its own.
+//!
+//! Searching several keys together is expensive, so each of them is first searched alone. That
+//! cannot show the partition to be linearizable, but it finds most violations cheaply.
 
 use super::Verdict;
 use crate::history::{History, Output};
@@ -14,6 +21,7 @@ pub struct KeyPartition {
     pub keys: Vec<Symbol>,
     /// Indexes into the history, in call order.
     pub operations: Vec<u32>,
+    /// `None` until the partition has been searched.
     pub verdict: Option<Verdict>,
     /// The linearization found, as indexes into the history. An operation that never returned is
     /// included only if the results depend on it. Operations that neither change nor report a value
@@ -36,25 +44,31 @@ pub(super) enum Task {
     },
 }
 
+/// The part of a history that a task searches.
+pub(super) struct Scope<'t> {
+    pub(super) keys: &'t [Symbol],
+    /// Indexes into the history, in call order.
+    pub(super) operations: &'t [u32],
+}
+
 /// Returns the partitions, smallest first.
 pub(super) fn partitions(history: &History) -> Vec<KeyPartition> {
     let mut sets = KeyUnionFind::new(history);
     let mut partitions: Vec<KeyPartition> = Vec::new();
-    // Indexed by root key.
-    let mut partition_of = alloc::vec![usize::MAX; history.symbols.len()];
+    // For the root key of each set, the index of its partition.
+    let mut partition_of: Vec<Option<usize>> = alloc::vec![None; history.symbols.len()];
     for (operation, index) in history.operations.iter().zip(0..) {
         let root = sets.root(operation.key);
-        let partition = &mut partition_of[root.0 as usize];
-        if *partition == usize::MAX {
-            *partition = partitions.len();
+        let partition = *partition_of[root.0 as usize].get_or_insert_with(|| {
             partitions.push(KeyPartition {
                 keys: sets.component(root),
                 operations: Vec::new(),
                 verdict: None,
                 linearization: Vec::new(),
             });
-        }
-        partitions[*partition].operations.push(index);
+            partitions.len() - 1
+        });
+        partitions[partition].operations.push(index);
     }
     partitions.sort_by(|left, right| {
         (left.operations.len(), &left.keys).cmp(&(right.operations.len(), &right.keys))
@@ -88,13 +102,15 @@ impl Task {
         }
     }
 
-    /// The keys and operations to search.
-    pub(super) fn scope<'t>(&'t self, partitions: &'t [KeyPartition]) -> (&'t [Symbol], &'t [u32]) {
+    pub(super) fn scope<'t>(&'t self, partitions: &'t [KeyPartition]) -> Scope<'t> {
         match self {
             Self::WholePartition { partition } => {
-                (&partitions[*partition].keys, &partitions[*partition].operations)
+                let KeyPartition { keys, operations, .. } = &partitions[*partition];
+                Scope { keys, operations }
             }
-            Self::KeyProjection { key, operations, .. } => (core::slice::from_ref(key), operations),
+            Self::KeyProjection { key, operations, .. } => {
+                Scope { keys: core::slice::from_ref(key), operations }
+            }
         }
     }
 }
@@ -113,7 +129,9 @@ fn by_key(history: &History, operations: &[u32]) -> BTreeMap<Symbol, Vec<u32>> {
     ops_by_key
 }
 
+/// Disjoint sets of keys. Each set is a tree whose root is its smallest key.
 struct KeyUnionFind {
+    /// A root has no entry.
     parent: BTreeMap<Symbol, Symbol>,
     /// Each root's other members.
     members: BTreeMap<Symbol, Vec<Symbol>>,

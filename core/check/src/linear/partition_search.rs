@@ -1,5 +1,7 @@
-//! Searches one partition of a history for a linearization. A partition is a single key, or a set
-//! of keys connected by multi-key operations.
+//! Chooses between the single-key and the multi-key model for a search, and hides that choice from
+//! the checker and the explainer.
+//!
+//! The parent module defines *partition*, *work* and *configuration*.
 
 use super::key_history::KeyHistory;
 use super::multi_key::MultiKeyModel;
@@ -10,6 +12,8 @@ use crate::symbol::Symbol;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
+/// A resumable search for a linearization of one partition. An enum keeps the calls from the search
+/// to its model statically dispatched.
 #[derive(Clone, Debug)]
 pub(super) enum PartitionSearch {
     SingleKey(Box<Search<SingleKeyModel>>),
@@ -55,7 +59,6 @@ impl PartitionSearch {
         }
     }
 
-    /// Number of configurations (state and set of linearized operations) visited.
     pub(super) fn configurations_visited(&self) -> u64 {
         match self {
             Self::SingleKey(search) => search.configurations_visited(),

@@ -1,31 +1,67 @@
-//! Resumable backtracking search for a linearization (Wing and Gong, 1993), generic over a
-//! `SearchModel`.
+//! The backtracking search for a linearization (Wing and Gong, 1993).
 //!
-//! - A *row* is a completed operation, numbered in call order. *Open* operations never returned;
-//!   those with the same effect form a *group*.
-//! - A *class* is the set of all operations, completed or open, with the same effect.
-//! - The *frontier* is the row after the last linearized one. *Holes* are the unlinearized rows
-//!   before it.
-//! - A *dead write* writes only values that no remaining operation observes.
-//! - A *move* linearizes one row, or the next operation of one group.
-//! - A *configuration* is a state and the set of linearized operations (see `memo`).
-//! - The *target* is the state required by the unlinearized row that returns first.
-//! - *Work* is counted in operation visits.
+//! The search extends a linearization by one *move* at a time. A move linearizes a row, or the next
+//! open operation of a group. It is allowed if the operation was called before every remaining row
+//! returns, and if its result is legal in the current state. The search succeeds when no row
+//! remains, and backtracks when no move does. It keeps its own stack, so that it can be suspended.
+//!
+//! For example, let `put 1` and `put 2` overlap, followed by `get = 1`. If the search linearizes
+//! `put 1` first, then `put 2` must come next, and the read is illegal. The search backtracks,
+//! tries `put 2` first, and succeeds.
+//!
+//! Four rules avoid most of the branching without losing a linearization:
+//!
+//! - A legal read is linearized at once. It changes no state, so postponing it gains nothing.
+//! - Of two rows with the same effect, the one that was both called and completed earlier goes
+//!   first.
+//! - A dead write is linearized directly before a write that replaces it, where nothing can see it.
+//! - A configuration is abandoned if it was visited before (`memo`), or if the `SearchModel` shows
+//!   that a required state can no longer be reached.
+//!
+//! The parent module defines the terms, except for *frontier* and *hole*, which `memo` explains.
 
-use super::memo::{ConfigId, Memo, MemoInsert, hole_hash};
+use super::memo::{ConfigId, ConfigKey, Memo, MemoInsert, hole_hash};
 use super::rows::{OpenGroup, OperationTable};
 use super::space::StateId;
 use crate::history::{History, OPEN};
 use alloc::vec::Vec;
 
-// Moves are tried in ascending order of rank, then of return time.
-const RANK_REACHES_TARGET: u64 = 0;
-/// The row that returns first, which must be linearized before any operation called after that
-/// return. An open operation that reaches the target shares this rank.
-const RANK_UNBLOCKS: u64 = 1;
-const RANK_OTHER_ROW: u64 = 2;
-const RANK_OTHER_OPEN: u64 = 3;
+/// How promising a move is, from most to least. Ranks affect the speed of the search, but not its verdict.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Rank {
+    /// A row that produces the target.
+    ReachesTarget,
+    /// The blocking row itself, or an open operation that produces the target.
+    Unblocks,
+    OtherRow,
+    OtherOpen,
+}
 
+/// A move that is worth trying. The derived order is the order in which moves are tried.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct RankedMove {
+    rank: Rank,
+    return_time: u32,
+    move_id: u32,
+}
+
+/// The return of the blocking row. Only operations called before it may be linearized next.
+#[derive(Clone, Copy, Debug)]
+struct Deadline {
+    time: u32,
+    /// The blocking row, or `None` if it has not been located.
+    row: Option<u32>,
+}
+
+/// When move generation last accepted a row of some class.
+#[derive(Clone, Copy, Debug, Default)]
+struct ClassSeen {
+    round: u32,
+    /// The earliest return among the class's rows in that round.
+    return_time: u32,
+}
+
+/// How a search ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum SearchOutcome {
     Linearizable,
@@ -49,7 +85,7 @@ pub(super) struct Lookahead {
     pub(super) reaches_target: bool,
 }
 
-/// State transitions and pruning rules.
+/// The state transitions and pruning rules for one key (`single_key`) or several (`multi_key`).
 pub(super) trait SearchModel {
     fn rows(&self) -> &OperationTable;
     fn key_count(&self) -> usize;
@@ -64,9 +100,10 @@ pub(super) trait SearchModel {
     /// Previews a move for ranking. Returns `None` if the move is illegal, or writes a value while
     /// real-time order requires another value to be written first (see the `zone` module).
     fn lookahead(&mut self, state: StateId, class: u32, history: &History) -> Option<Lookahead>;
-    /// Targets the state that `row` requires.
-    fn set_target(&mut self, row: u32, state: StateId);
-    /// Records that the class may precede the target row.
+    /// Begins a round of move generation in `state`: targets the state that the blocking row
+    /// requires, and forgets the earlier candidates.
+    fn set_target(&mut self, blocking_row: Option<u32>, state: StateId);
+    /// Records that the class may be linearized before the blocking row.
     fn add_candidate(&mut self, class: u32);
     /// False if the classes passed to `add_candidate` cannot lead to the target.
     fn is_target_reachable(&self) -> bool;
@@ -75,8 +112,8 @@ pub(super) trait SearchModel {
     fn overwrites(&self, class: u32) -> bool;
     /// Whether `class` is a dead write that `overwriter` overwrites completely.
     fn is_masked_by(&self, class: u32, overwriter: u32) -> bool;
-    /// Updates the model's counts of remaining operations, which drive pruning, when an operation
-    /// is linearized or, on backtracking, undone.
+    /// Updates the model's counts of remaining operations, which drive pruning. `is_linearized` is
+    /// false when backtracking undoes the operation, and `is_completed` is false if it is open.
     fn update_counts(&mut self, class: u32, is_completed: bool, is_linearized: bool);
     /// Whether some required state can no longer be reached.
     fn is_dead_end(&self, state: StateId) -> bool;
@@ -89,12 +126,14 @@ pub(super) trait SearchModel {
 struct Frame {
     config: ConfigId,
     holes_hash: u64,
+    /// The length of `Search::trail` in this configuration.
     trail_len: u32,
     moves_start: u32,
     next_move: u32,
     moves_end: u32,
 }
 
+/// A search in progress. The fields from `frontier` to `trail` describe the current configuration.
 #[derive(Clone, Debug)]
 pub(super) struct Search<S> {
     model: S,
@@ -108,17 +147,18 @@ pub(super) struct Search<S> {
     use_counts: Vec<u32>,
     /// Moves so far. A move is a row index, or the row count plus a group index.
     trail: Vec<u32>,
+    /// The configurations on the path to the current one, from which moves remain to be tried.
     frames: Vec<Frame>,
     /// The moves to try from each frame, concatenated.
     moves: Vec<u32>,
-    /// Per class: the last round of move generation that saw it, and its earliest return then.
-    class_seen: Vec<(u32, u32)>,
+    /// Indexed by class.
+    class_seen: Vec<ClassSeen>,
     /// Per key: the last round that saw a dead write.
     dead_write_round: Vec<u32>,
     /// Number of `generate_moves` calls. Stamping entries with it avoids clearing the tables above.
     round: u32,
-    /// Scratch list of (sort key, move).
-    candidates: Vec<(u64, u32)>,
+    /// The moves of the current round. The vector is kept to reuse its allocation.
+    ranked_moves: Vec<RankedMove>,
     memo: Memo,
     work: u64,
     configurations_visited: u64,
@@ -141,10 +181,10 @@ impl<S: SearchModel> Search<S> {
             trail: Vec::new(),
             frames: Vec::new(),
             moves: Vec::new(),
-            class_seen: alloc::vec![(0, 0); class_count],
+            class_seen: alloc::vec![ClassSeen::default(); class_count],
             dead_write_round: alloc::vec![0; model.key_count()],
             round: 0,
-            candidates: Vec::new(),
+            ranked_moves: Vec::new(),
             memo: Memo::new(max_memory_words),
             work: 0,
             configurations_visited: 0,
@@ -163,7 +203,6 @@ impl<S: SearchModel> Search<S> {
         self.work
     }
 
-    /// Number of configurations visited.
     pub(super) fn configurations_visited(&self) -> u64 {
         self.configurations_visited
     }
@@ -229,7 +268,8 @@ impl<S: SearchModel> Search<S> {
         if self.model.is_dead_end(self.state) {
             return;
         }
-        let configuration = (self.frontier, self.state, &self.holes[..]);
+        let configuration =
+            ConfigKey { frontier: self.frontier, state: self.state, holes: &self.holes };
         let memory_words = self.model.memory_words();
         let inserted = self.memo.insert(
             configuration,
@@ -260,19 +300,24 @@ impl<S: SearchModel> Search<S> {
         }
     }
 
-    /// The earliest return among unlinearized rows, and its row if that is a hole (else
-    /// `u32::MAX`).
-    fn earliest_return(&self) -> (u32, u32) {
+    /// The earliest return among the remaining rows. It locates the row only if that is a hole.
+    fn deadline(&self) -> Deadline {
         let rows = self.model.rows();
-        // `rows.earliest_return[i]` is the earliest return among rows `i..`.
-        let mut min_return = (rows.earliest_return[self.frontier as usize], u32::MAX);
+        let mut deadline =
+            Deadline { time: rows.earliest_return[self.frontier as usize], row: None };
         for hole in &self.holes {
             let return_time = rows.return_times[*hole as usize];
-            if return_time < min_return.0 {
-                min_return = (return_time, *hole);
+            if return_time < deadline.time {
+                deadline = Deadline { time: return_time, row: Some(*hole) };
             }
         }
-        min_return
+        deadline
+    }
+
+    /// Whether `row` exists and was called before the deadline.
+    fn is_called_before(&self, row: u32, deadline: Deadline) -> bool {
+        let call_time = self.model.rows().call_times.get(row as usize);
+        call_time.is_some_and(|call_time| *call_time < deadline.time)
     }
 
     /// Greedily linearizes legal read-only operations; delaying them never helps. The state does
@@ -287,17 +332,12 @@ impl<S: SearchModel> Search<S> {
                 index += 1;
             }
         }
+        // Linearizing a read may move the deadline and so admit further rows.
         let mut row = self.frontier;
         loop {
-            let (min_return, _) = self.earliest_return();
+            let deadline = self.deadline();
             let first_row = row;
-            while self
-                .model
-                .rows()
-                .call_times
-                .get(row as usize)
-                .is_some_and(|call| *call < min_return)
-            {
+            while self.is_called_before(row, deadline) {
                 if self.model.read_matches(row, self.state) {
                     self.linearize(row);
                 }
@@ -320,7 +360,7 @@ impl<S: SearchModel> Search<S> {
             row != move_id && search.model.is_masked_by(class, overwriter)
         };
         loop {
-            let (min_return, _) = self.earliest_return();
+            let deadline = self.deadline();
             let trail_len = self.trail.len();
             let mut index = 0;
             while index < self.holes.len() {
@@ -332,13 +372,7 @@ impl<S: SearchModel> Search<S> {
                 }
             }
             let mut row = self.frontier;
-            while self
-                .model
-                .rows()
-                .call_times
-                .get(row as usize)
-                .is_some_and(|call| *call < min_return)
-            {
+            while self.is_called_before(row, deadline) {
                 if is_masked(self, row) {
                     self.linearize(row);
                 }
@@ -353,88 +387,93 @@ impl<S: SearchModel> Search<S> {
 
     /// Pushes the current configuration's moves, most promising first.
     fn generate_moves(&mut self, history: &History) {
-        let (min_return, mut blocking_row) = self.earliest_return();
-        let rows = self.model.rows();
-        let row_count = rows.len() as u32;
         self.round += 1;
-        let mut candidates = core::mem::take(&mut self.candidates);
-        let mut row = self.frontier;
-        while row < row_count && rows.call_times[row as usize] < min_return {
-            if rows.return_times[row as usize] == min_return {
-                blocking_row = row;
+        // The rows that may come next are the holes and those from the frontier up to `end_row`.
+        let mut deadline = self.deadline();
+        let mut end_row = self.frontier;
+        while self.is_called_before(end_row, deadline) {
+            if self.model.rows().return_times[end_row as usize] == deadline.time {
+                deadline.row = Some(end_row);
             }
-            row += 1;
+            end_row += 1;
         }
-        let new_rows = self.frontier..row;
-        // The row that returns first blocks every operation called after its return.
-        self.model.set_target(blocking_row, self.state);
-        for index in 0..self.holes.len() + new_rows.len() {
-            let row = match self.holes.get(index) {
-                Some(hole) => *hole,
-                None => new_rows.start + (index - self.holes.len()) as u32,
-            };
-            let rows = self.model.rows();
-            let (class, return_time) =
-                (rows.classes[row as usize], rows.return_times[row as usize]);
-            if self.model.is_read_only(class) {
-                continue;
-            }
-            let (seen_round, seen_return_time) = self.class_seen[class as usize];
-            // Skip a row if another of its class was called and returned no later. They have the
-            // same effect, and linearizing the more urgent one first rules out no order.
-            if seen_round == self.round && seen_return_time <= return_time {
-                continue;
-            }
-            self.class_seen[class as usize] = (self.round, return_time);
-            self.model.add_candidate(class);
-            // Trying one dead write per key suffices: `linearize_dead_writes` places the others
-            // just before it.
-            if let DeadWrite::SingleKey(key) = self.model.dead_write(class)
-                && core::mem::replace(&mut self.dead_write_round[key], self.round) == self.round
-            {
-                continue;
-            }
-            let Some(lookahead) = self.model.lookahead(self.state, class, history) else {
-                continue;
-            };
-            let rank = if lookahead.reaches_target {
-                RANK_REACHES_TARGET
-            } else if row == blocking_row {
-                RANK_UNBLOCKS
-            } else {
-                RANK_OTHER_ROW
-            };
-            candidates.push((rank << 32 | u64::from(return_time), row));
+        let new_rows = self.frontier..end_row;
+        self.work += (self.holes.len() + new_rows.len() + self.use_counts.len()) as u64;
+
+        self.model.set_target(deadline.row, self.state);
+        for index in 0..self.holes.len() {
+            self.consider_row(self.holes[index], deadline, history);
+        }
+        for row in new_rows {
+            self.consider_row(row, deadline, history);
         }
         for group in 0..self.use_counts.len() {
-            let use_count = self.use_counts[group] as usize;
-            let OpenGroup { class, ref call_times, .. } = self.model.rows().open_groups[group];
-            // A group's operations are used in call order. Its next one must have been called
-            // before the blocking row returns.
-            if call_times.get(use_count).is_none_or(|call| *call >= min_return) {
-                continue;
-            }
-            self.model.add_candidate(class);
-            // Open operations are optional. Skip one if a completed operation, which is mandatory,
-            // has the same effect, or if nothing would observe its write.
-            let (seen_round, _) = self.class_seen[class as usize];
-            if seen_round == self.round || self.model.dead_write(class) != DeadWrite::No {
-                continue;
-            }
-            let lookahead = self.model.lookahead(self.state, class, history);
-            let Some(lookahead) = lookahead.filter(|lookahead| lookahead.changes_state) else {
-                continue;
-            };
-            let rank = if lookahead.reaches_target { RANK_UNBLOCKS } else { RANK_OTHER_OPEN };
-            candidates.push((rank << 32 | u64::from(OPEN), row_count + group as u32));
+            self.consider_group(group, deadline, history);
         }
-        self.work += (self.holes.len() + new_rows.len() + self.use_counts.len()) as u64;
+
         if self.model.is_target_reachable() {
-            candidates.sort();
-            self.moves.extend(candidates.iter().map(|(_, move_id)| *move_id));
+            self.ranked_moves.sort();
+            self.moves.extend(self.ranked_moves.iter().map(|ranked| ranked.move_id));
         }
-        candidates.clear();
-        self.candidates = candidates;
+        self.ranked_moves.clear();
+    }
+
+    /// Adds the move for `row` to `ranked_moves`, unless it is illegal or redundant.
+    fn consider_row(&mut self, row: u32, deadline: Deadline, history: &History) {
+        let rows = self.model.rows();
+        let (class, return_time) = (rows.classes[row as usize], rows.return_times[row as usize]);
+        // `linearize_reads` has already taken the reads that are legal now.
+        if self.model.is_read_only(class) {
+            return;
+        }
+        // Skip a row if another of its class was called and returned no later. They have the same
+        // effect, and linearizing the more urgent one first rules out no order.
+        let seen = self.class_seen[class as usize];
+        if seen.round == self.round && seen.return_time <= return_time {
+            return;
+        }
+        self.class_seen[class as usize] = ClassSeen { round: self.round, return_time };
+        self.model.add_candidate(class);
+        // Trying one dead write per key suffices: `linearize_dead_writes` places the others just
+        // before it.
+        if let DeadWrite::SingleKey(key) = self.model.dead_write(class) {
+            if self.dead_write_round[key] == self.round {
+                return;
+            }
+            self.dead_write_round[key] = self.round;
+        }
+        let Some(lookahead) = self.model.lookahead(self.state, class, history) else { return };
+        let rank = if lookahead.reaches_target {
+            Rank::ReachesTarget
+        } else if deadline.row == Some(row) {
+            Rank::Unblocks
+        } else {
+            Rank::OtherRow
+        };
+        self.ranked_moves.push(RankedMove { rank, return_time, move_id: row });
+    }
+
+    /// Adds the move for the group's next open operation to `ranked_moves`, if it can be of use.
+    fn consider_group(&mut self, group: usize, deadline: Deadline, history: &History) {
+        let rows = self.model.rows();
+        let move_id = (rows.len() + group) as u32;
+        let OpenGroup { class, ref call_times, .. } = rows.open_groups[group];
+        // A group's operations are used in call order.
+        let next_call = call_times.get(self.use_counts[group] as usize);
+        if next_call.is_none_or(|call_time| *call_time >= deadline.time) {
+            return;
+        }
+        self.model.add_candidate(class);
+        // Open operations are optional. Skip one if a completed operation, which is mandatory, has
+        // the same effect, or if nothing would observe its write.
+        let has_equivalent_row = self.class_seen[class as usize].round == self.round;
+        if has_equivalent_row || self.model.dead_write(class) != DeadWrite::No {
+            return;
+        }
+        let lookahead = self.model.lookahead(self.state, class, history);
+        let Some(lookahead) = lookahead.filter(|lookahead| lookahead.changes_state) else { return };
+        let rank = if lookahead.reaches_target { Rank::Unblocks } else { Rank::OtherOpen };
+        self.ranked_moves.push(RankedMove { rank, return_time: OPEN, move_id });
     }
 
     /// Appends an operation to the linearization.
@@ -444,8 +483,10 @@ impl<S: SearchModel> Search<S> {
         if move_id >= row_count {
             self.use_counts[(move_id - row_count) as usize] += 1;
         } else if move_id >= self.frontier {
-            self.holes_hash = (self.frontier..move_id)
-                .fold(self.holes_hash, |holes_hash, hole| holes_hash ^ hole_hash(hole));
+            // The rows that the frontier passes over become holes.
+            for hole in self.frontier..move_id {
+                self.holes_hash ^= hole_hash(hole);
+            }
             self.holes.extend(self.frontier..move_id);
             self.frontier = move_id + 1;
         } else if let Ok(index) = self.holes.binary_search(&move_id) {
@@ -455,6 +496,7 @@ impl<S: SearchModel> Search<S> {
         self.update_counts(move_id, /* is_linearized */ true);
     }
 
+    /// Undoes the moves made since `frame`, and restores its configuration from the memo.
     fn backtrack_to(&mut self, frame: Frame) {
         if self.trail.len() == frame.trail_len as usize {
             return;
@@ -467,7 +509,7 @@ impl<S: SearchModel> Search<S> {
             }
             self.update_counts(move_id, /* is_linearized */ false);
         }
-        let (frontier, state, holes) = self.memo.read(frame.config);
+        let ConfigKey { frontier, state, holes } = self.memo.read(frame.config);
         (self.frontier, self.state, self.holes_hash) = (frontier, state, frame.holes_hash);
         self.holes.clear();
         self.holes.extend_from_slice(holes);

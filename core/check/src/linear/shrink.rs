@@ -1,31 +1,39 @@
 //! Minimizes a non-linearizable history by removing chunks of decreasing size, as in delta
 //! debugging.
 //!
-//! Invariant: a removal never introduces a violation. Read-only operations are always removable. An
-//! operation *observes* a write if it sees the written value or an extension of it, or if it is a
-//! negative or versioned read of that key. A write is removable if no remaining operation observes
-//! it, or if it was definitely overwritten before all its observers were called. The last write of
-//! an observed value is always retained, so that every read has a visible source. A batch (an
-//! operation with several accesses) must be removable on each of its keys.
+//! The shrinker proposes the history without a chunk of its operations, and the explainer checks
+//! whether the rest is still not linearizable. If so, the chunk stays out. After each pass over the
+//! history, the chunk size is halved, until no single operation can be removed.
 //!
-//! A *negative read* is a failed comparison: it observes only that the key does not hold the
-//! expected value. A *versioned read* returns or compares the key's version number. The *culprit*
-//! is the operation whose return, at `cutoff_time`, makes the history non-linearizable.
-//! An *extension* of a value results from appending to it. An *open* operation has not returned.
-//! Operations are identified by their index in `History::operations`.
+//! Removing operations blindly could create a violation that the database never committed. For
+//! example, `put 1`, `put 2`, `get = 1` shows a stale read. Without `put 1`, it is still not
+//! linearizable, but only because the read now returns a value that nobody wrote.
+//!
+//! Invariant: a removal never introduces a violation. Reads are always removable. A write is
+//! removable if no remaining operation observes it, or if it was certainly overwritten before all
+//! its observers were called. An operation *observes* a write if it sees the written value, perhaps
+//! with further appends, or if it is a negative or versioned read of that key. The last write of an
+//! observed value is always retained, so that every read has a visible source. A batch must be
+//! removable on each of its keys.
+//!
+//! The parent module defines the terms, and `explain` defines the *culprit*.
 
 use crate::history::{Access, History, Input, OPEN, Operation, Output};
 use crate::symbol::{ABSENT, Symbol};
 use alloc::vec::Vec;
 
+/// The state of a minimization. The caller alternates between `next_candidate` and `record_result`.
 #[derive(Clone, Debug)]
 pub(super) struct Shrinker {
     /// The keys being checked, sorted.
     keys: Vec<Symbol>,
+    /// The smallest set of operations known not to be linearizable, as indexes into the history.
     remaining: Vec<u32>,
     culprit: u32,
+    /// The time of the culprit's return.
     cutoff_time: u32,
     chunk_size: usize,
+    /// The position in `remaining` of the next chunk to remove.
     chunk_start: usize,
     /// Whether anything was removed since the last single-operation pass began.
     changed: bool,
@@ -73,10 +81,12 @@ impl Shrinker {
     pub(super) fn next_candidate(&mut self, history: &History) -> Option<Vec<u32>> {
         loop {
             if self.chunk_start >= self.remaining.len() {
-                if self.chunk_size == 1 && !self.changed {
-                    return None;
-                }
+                // The pass is over. Removing one operation can make another removable, so passes
+                // over single operations repeat until one changes nothing.
                 if self.chunk_size == 1 {
+                    if !self.changed {
+                        return None;
+                    }
                     self.changed = false;
                 }
                 self.chunk_start = 0;
@@ -129,9 +139,8 @@ impl Shrinker {
             let operation = self.as_of_cutoff(&history.operations[index as usize]);
             history.accesses_of(&operation).any(|access| may_write(&access))
         };
-        let chunk_ops =
-            range.rev().map(|index| self.remaining[index]).filter(|index| *index != self.culprit);
-        for index in chunk_ops {
+        let chunk = self.remaining[range].iter().copied();
+        for index in chunk.rev().filter(|index| *index != self.culprit) {
             op_accesses.clear();
             collect_accesses(index, &mut op_accesses);
             let is_needed = |write: &TimedAccess| {
@@ -156,6 +165,7 @@ impl Shrinker {
     }
 }
 
+/// An access with the times of its operation.
 struct TimedAccess {
     access: Access,
     call_time: u32,
@@ -177,11 +187,8 @@ impl TimedAccess {
                 other.call_time > self.call_time && written_value(&other.access) == value
             });
         // The time by which this write was certainly overwritten. `OPEN` is later than any time.
-        let overwritten_at = later_overwrites
-            .map(|other| other.return_time)
-            .min()
-            .filter(|_| rewritten)
-            .unwrap_or(OPEN);
+        let first_overwrite = later_overwrites.map(|other| other.return_time).min();
+        let overwritten_at = if rewritten { first_overwrite.unwrap_or(OPEN) } else { OPEN };
         same_key().any(|other| {
             other.call_time < overwritten_at && may_affect(&self.access, &other.access, history)
         })
@@ -228,7 +235,6 @@ fn may_affect(write: &Access, other: &Access, history: &History) -> bool {
     }
     let Some(written_value) = written_value(write) else { return true };
     // Appends can turn a missing key into any value, and a value into any extension of it.
-    written_value == observed
-        || written_value == ABSENT
-        || observed != ABSENT && text(observed).starts_with(text(written_value))
+    let is_extension = observed != ABSENT && text(observed).starts_with(text(written_value));
+    written_value == observed || written_value == ABSENT || is_extension
 }

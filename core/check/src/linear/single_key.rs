@@ -1,16 +1,13 @@
-//! The model of one key in the linearizability search, with the counters used for pruning.
+//! The search's model of one key, which detects dead ends early.
 //!
-//! A *state* is a value of the key; `UNOBSERVED` stands for all values that no operation observes.
-//! A state's *consumers* are the completed operations that are legal only in that state, such as
-//! reads that returned it. Its *producers* are the operations that may result in it. If
-//! `producers_known` is false, the producer counts are incomplete and cannot be used for pruning.
+//! A wrong move often shows only much later, when some read cannot be linearized. To notice it at
+//! once, the model counts each state's remaining consumers and producers. If a state other than the
+//! current one has a consumer but no producer left, the search cannot succeed from here. For
+//! example, once the only `put 1` is linearized and then overwritten, a remaining `get = 1` can
+//! never become legal.
 //!
-//! A *row* is an operation's index in the `OperationTable`, and a *class* is a set of operations
-//! with the same effect. Of the operations not yet linearized, the search considers the one that
-//! returns first; a *candidate* is a class that may be linearized before that return.
-//!
-//! A value with a single producer is current only once, so it must stay current from that write
-//! until its last consumer. That interval is its *zone*, and zones cannot overlap.
+//! The model also rejects a write that comes too early for its zone (see `zone`), and tells the
+//! search if no candidate can produce the target. The parent module defines the terms.
 
 use super::key_history::{Effect, KeyHistory};
 use super::rows::OperationTable;
@@ -20,19 +17,21 @@ use super::zone::Zones;
 use crate::history::History;
 use alloc::vec::Vec;
 
+/// A key's compiled operations, with the counters that follow the search's current configuration.
 #[derive(Clone, Debug)]
 pub(super) struct SingleKeyModel {
     pub(super) key_history: KeyHistory,
     /// Per state, the number of consumers and producers that are not yet linearized.
     remaining_consumers: Vec<u32>,
     remaining_producers: Vec<u32>,
+    /// The sum of `remaining_consumers`.
     total_consumers: u32,
     /// Remaining operations that may move the key out of the `UNOBSERVED` state.
     remaining_unobserved_exits: u32,
     /// Number of states that have consumers but no producer left.
     unproducible_count: u32,
     zones: Zones,
-    /// The state required by the earliest-returning operation that is not yet linearized.
+    /// `None` if the blocking row requires no particular state.
     target: Option<StateId>,
     /// False if `target` is known to be neither the current state nor produced by any candidate.
     target_reachable: bool,
@@ -68,22 +67,22 @@ impl SingleKeyModel {
 
     /// Whether no remaining operation observes the value that the class writes.
     pub(super) fn is_dead_write(&self, class: u32) -> bool {
+        let Effect::Set(written) = self.effect(class) else { return false };
         self.key_history.may_be_dead[class as usize]
-            && matches!(self.effect(class), Effect::Set(to) if self.remaining_consumers[to as usize] == 0)
+            && self.remaining_consumers[written as usize] == 0
     }
 
+    /// Whether the state has a remaining consumer but no remaining producer.
     fn is_unproducible(&self, state: StateId) -> bool {
         let index = state as usize;
         self.remaining_consumers.get(index).is_some_and(|consumers| *consumers > 0)
             && self.remaining_producers[index] == 0
     }
 
+    /// Brings `unproducible_count` up to date after a count of `state` has changed.
     fn update_unproducible(&mut self, state: StateId, was_unproducible: bool) {
-        match (was_unproducible, self.is_unproducible(state)) {
-            (false, true) => self.unproducible_count += 1,
-            (true, false) => self.unproducible_count -= 1,
-            _ => {}
-        }
+        self.unproducible_count += u32::from(self.is_unproducible(state));
+        self.unproducible_count -= u32::from(was_unproducible);
     }
 }
 
@@ -123,16 +122,17 @@ impl SearchModel for SingleKeyModel {
         self.zones.may_begin(next).then_some(lookahead)
     }
 
-    fn set_target(&mut self, row: u32, state: StateId) {
-        self.target =
-            self.key_history.effects.get(row as usize).and_then(|effect| effect.required_state());
+    fn set_target(&mut self, blocking_row: Option<u32>, state: StateId) {
+        let effects = &self.key_history.effects;
+        self.target = blocking_row.and_then(|row| effects[row as usize].required_state());
         self.target_reachable =
-            !self.key_history.producers_known || self.target.is_none_or(|it| it == state);
+            !self.key_history.producers_known || self.target.is_none_or(|target| target == state);
     }
 
     fn add_candidate(&mut self, class: u32) {
-        self.target_reachable |=
-            self.target.is_some_and(|it| self.key_history.producible_states(class).contains(&it));
+        self.target_reachable |= self
+            .target
+            .is_some_and(|target| self.key_history.producible_states(class).contains(&target));
     }
 
     fn is_target_reachable(&self) -> bool {
@@ -179,15 +179,13 @@ impl SearchModel for SingleKeyModel {
     }
 
     fn is_dead_end(&self, state: StateId) -> bool {
-        // The search is stuck if a consumer needs a state that nothing left can produce (the
-        // current state needs no producer), or if consumers remain but the key can never leave
-        // `UNOBSERVED`.
-        let exempt_count =
-            u32::from(self.key_history.producers_known && self.is_unproducible(state));
-        self.key_history.producers_known && self.unproducible_count > exempt_count
-            || state == UNOBSERVED
-                && self.total_consumers > 0
-                && self.remaining_unobserved_exits == 0
+        // The current state needs no producer, so it does not count.
+        let lacks_producer = self.key_history.producers_known
+            && self.unproducible_count > u32::from(self.is_unproducible(state));
+        // No consumer accepts `UNOBSERVED`, and appends alone never lead out of it.
+        let is_stuck_unobserved =
+            state == UNOBSERVED && self.total_consumers > 0 && self.remaining_unobserved_exits == 0;
+        lacks_producer || is_stuck_unobserved
     }
 
     /// Only the multi-key model allocates states that count against the search's memory limit.
@@ -196,6 +194,7 @@ impl SearchModel for SingleKeyModel {
     }
 }
 
+/// Takes an operation off a count of remaining operations, or puts it back when it is undone.
 fn adjust_count(remaining: &mut u32, is_linearized: bool) {
     if is_linearized {
         *remaining -= 1;

@@ -1,17 +1,23 @@
-//! Interns a key's states, merging those that no operation can distinguish.
+//! Numbers a key's states, merging the values that no operation can distinguish.
 //!
-//! A value is *observed* if a read returned it or a CAS compared with it. A state is a prefix of an
-//! observed value, `MISSING` or `UNOBSERVED`. Prefixes matter because appends may extend them to an
+//! Appends in different orders create very many values, and the search would treat each as a new
+//! state. Most of them make no difference. A value is *observed* if a read returned it or a CAS
+//! compared with it. Only prefixes of observed values matter, because appends may extend them to an
 //! observed value. Merging all other values into `UNOBSERVED` loses nothing: they match no read,
-//! and no append can change that. A `Symbol` is an interned string, and `ABSENT` means no value.
+//! and no append can change that. For example, if only `abc` is observed, then `a`, `ab` and `abc`
+//! are separate states, whereas `b` and `ac` are both `UNOBSERVED`.
 //!
-//! These states serve the linearizability search. A history with version-conditional writes uses
-//! *versioned* states instead: pairs of version and value, which are never merged.
+//! The observed values are kept sorted, so those with a common prefix are adjacent. A prefix is
+//! identified by the first of them and a length, and an append is a binary search.
+//!
+//! A history with version-conditional writes uses *versioned* states instead. These are pairs of
+//! version and value, and are never merged.
 
 use crate::symbol::{ABSENT, Symbol, SymbolTable};
 use alloc::vec::Vec;
 use shardlab_base::hash::mix;
 
+/// The number of a state within its `StateSpace`.
 pub(super) type StateId = u32;
 
 /// The key is absent.
@@ -24,18 +30,47 @@ const RESERVED_STATES: u32 = 2;
 /// `distinct_suffixes` compares values in blocks of this size, rounding shared prefixes down.
 const BLOCK_BYTES: usize = 16;
 
+/// The initial size of both hash tables. They use linear probing and double when half full.
+const INITIAL_SLOTS: usize = 64;
+/// Marks an unused slot of `StateSpace::table`, which never holds a reserved state.
+const FREE: StateId = MISSING;
+
+/// The meaning of a `StateId`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum State {
+    /// `MISSING` or `UNOBSERVED`.
+    Reserved,
+    /// The first `len` bytes of `observed[value_index]`, which is the first value with that prefix.
+    Prefix {
+        value_index: u32,
+        len: u32,
+    },
+    Versioned {
+        version: u32,
+        value: Symbol,
+    },
+}
+
+/// The remembered result of appending `suffix` in state `from`.
+#[derive(Clone, Copy, Debug)]
+struct CachedAppend {
+    from: StateId,
+    suffix: Symbol,
+    to: StateId,
+}
+
+/// The states of one key. They are numbered as they are first needed.
 #[derive(Clone, Debug)]
 pub(super) struct StateSpace {
-    /// Sorted by text.
+    /// The observed values, sorted by text.
     observed: Vec<Symbol>,
-    /// Indexed by `StateId`. A prefix state is (index of the first `observed` value with the
-    /// prefix, prefix length); a versioned state is (version, value symbol).
-    states: Vec<(u32, u32)>,
-    /// Open-addressing hash table from an entry of `states` to its `StateId`; 0 marks a free slot.
-    /// Reserved states are not entered.
-    table: Vec<u32>,
-    /// Open-addressing table of (state, suffix symbol, resulting state + 1); 0 marks a free slot.
-    append_cache: Vec<(u32, u32, u32)>,
+    /// Indexed by `StateId`.
+    states: Vec<State>,
+    /// A hash table from an entry of `states` to its `StateId`.
+    table: Vec<StateId>,
+    /// A hash table keyed by state and suffix. The search repeats the same appends many times.
+    append_cache: Vec<Option<CachedAppend>>,
+    /// The number of entries in `append_cache`.
     append_cache_len: usize,
 }
 
@@ -45,21 +80,22 @@ impl StateSpace {
         observed.dedup();
         observed.retain(|symbol| *symbol != ABSENT);
         observed.sort_by(|left, right| symbols.text(*left).cmp(symbols.text(*right)));
-        // Placeholder for the reserved states. Its index is out of range, so `text` returns `None`.
-        let sentinel = (u32::MAX, u32::MAX);
+
         Self {
             observed,
-            states: alloc::vec![sentinel; RESERVED_STATES as usize],
-            table: alloc::vec![0; 64],
-            append_cache: alloc::vec![(0, 0, 0); 64],
+            states: alloc::vec![State::Reserved; RESERVED_STATES as usize],
+            table: alloc::vec![FREE; INITIAL_SLOTS],
+            append_cache: alloc::vec![None; INITIAL_SLOTS],
             append_cache_len: 0,
         }
     }
 
+    /// The number of states so far.
     pub(super) fn len(&self) -> usize {
         self.states.len()
     }
 
+    /// The state of a key that holds `value`.
     pub(super) fn value_state(&mut self, value: Symbol, symbols: &SymbolTable) -> StateId {
         if value == ABSENT {
             return MISSING;
@@ -69,13 +105,13 @@ impl StateSpace {
 
     /// The state of a key that holds `text`, found by extending the empty prefix.
     pub(super) fn prefix_state(&mut self, text: &str, symbols: &SymbolTable) -> StateId {
-        self.extend_prefix(0, 0, text, symbols)
+        self.extend_prefix(/* value_index */ 0, /* len */ 0, text, symbols)
     }
 
-    /// Returns `None` for `MISSING` and `UNOBSERVED`.
+    /// The value for which a state stands, or `None` if it is not a prefix of an observed value.
     pub(super) fn text<'a>(&self, state: StateId, symbols: &'a SymbolTable) -> Option<&'a str> {
-        let (value_index, len) = self.states[state as usize];
-        symbols.text(*self.observed.get(value_index as usize)?).get(..len as usize)
+        let State::Prefix { value_index, len } = self.states[state as usize] else { return None };
+        symbols.text(self.observed[value_index as usize]).get(..len as usize)
     }
 
     /// Each observed value without the prefix that it shares with the previous one in sorted order.
@@ -99,40 +135,36 @@ impl StateSpace {
 
     /// Interns a versioned state.
     pub(super) fn versioned_state(&mut self, version: u32, value: Symbol) -> StateId {
-        self.intern((version, value.0))
+        self.intern(State::Versioned { version, value })
     }
 
-    /// Valid only for versioned states.
-    pub(super) fn version_of(&self, state: StateId) -> u32 {
-        let (version, _value) = self.states[state as usize];
-        version
+    /// Returns `None` unless the state is versioned.
+    pub(super) fn version_of(&self, state: StateId) -> Option<u32> {
+        match self.states[state as usize] {
+            State::Versioned { version, .. } => Some(version),
+            State::Reserved | State::Prefix { .. } => None,
+        }
     }
 
+    /// The state after appending `suffix` in `state`.
     pub(super) fn append(
         &mut self,
         state: StateId,
         suffix: Symbol,
         symbols: &SymbolTable,
     ) -> StateId {
-        if state == UNOBSERVED {
-            return UNOBSERVED;
-        }
         if state == MISSING {
             // Even appending `ABSENT` creates the key, with an empty value.
             return self.prefix_state(symbols.text(suffix), symbols);
         }
-        let mask = self.append_cache.len() - 1;
-        let mut slot = mix(u64::from(state) << 32 | u64::from(suffix.0)) as usize & mask;
-        loop {
-            match self.append_cache[slot] {
-                (_, _, 0) => break,
-                (from, suffix_id, to) if from == state && suffix_id == suffix.0 => return to - 1,
-                _ => slot = (slot + 1) & mask,
-            }
+        let State::Prefix { value_index, len } = self.states[state as usize] else {
+            return UNOBSERVED;
+        };
+        if let Some(cached) = self.append_cache[self.cache_slot(state, suffix)] {
+            return cached.to;
         }
-        let (value_index, len) = self.states[state as usize];
         let to = self.extend_prefix(value_index, len, symbols.text(suffix), symbols);
-        self.cache_append(state, suffix.0, to);
+        self.cache_append(CachedAppend { from: state, suffix, to });
         to
     }
 
@@ -149,7 +181,8 @@ impl StateSpace {
         let base =
             self.observed.get(value_index as usize).map_or("", |symbol| symbols.text(*symbol));
         let prefix = base.as_bytes().get(..prefix_len).unwrap_or_default();
-        // Binary search for the lower bound of the concatenation.
+        // Find the first value that does not sort before `prefix` followed by `suffix`, without
+        // building that string. If any value starts with the string, this one does.
         let sorts_before = |symbol: &Symbol| {
             let text = symbols.text(*symbol).as_bytes();
             match text.get(..prefix_len) {
@@ -164,60 +197,78 @@ impl StateSpace {
             text.starts_with(prefix) && text[prefix_len..].starts_with(suffix)
         });
         if is_prefix {
-            self.intern((index as u32, (prefix_len + suffix.len()) as u32))
+            self.intern(State::Prefix {
+                value_index: index as u32,
+                len: (prefix_len + suffix.len()) as u32,
+            })
         } else {
             UNOBSERVED
         }
     }
 
-    /// Interns an entry of `states`.
-    fn intern(&mut self, key: (u32, u32)) -> StateId {
+    /// The number of `state`, which is added if it is new.
+    fn intern(&mut self, state: State) -> StateId {
         if self.states.len() * 2 > self.table.len() {
-            let size = self.table.len() * 2;
-            self.table = alloc::vec![0; size];
-            for index in RESERVED_STATES..self.states.len() as u32 {
-                let slot = self.slot(self.states[index as usize]);
-                self.table[slot] = index;
+            self.table = alloc::vec![FREE; self.table.len() * 2];
+            for id in RESERVED_STATES..self.states.len() as StateId {
+                let slot = self.slot(self.states[id as usize]);
+                self.table[slot] = id;
             }
         }
-        let slot = self.slot(key);
-        if self.table[slot] == 0 {
-            self.table[slot] = self.states.len() as u32;
-            self.states.push(key);
+        let slot = self.slot(state);
+        if self.table[slot] == FREE {
+            self.table[slot] = self.states.len() as StateId;
+            self.states.push(state);
         }
         self.table[slot]
     }
 
-    fn slot(&self, key: (u32, u32)) -> usize {
+    /// The slot of `table` that holds `state`, or the free slot where it belongs.
+    fn slot(&self, state: State) -> usize {
+        let hash = match state {
+            State::Reserved => 0,
+            State::Prefix { value_index, len } => hash_pair(value_index, len),
+            State::Versioned { version, value } => hash_pair(version, value.0),
+        };
         let mask = self.table.len() - 1;
-        let mut slot = mix(u64::from(key.0) << 32 | u64::from(key.1)) as usize & mask;
-        while self.table[slot] > 0 && self.states[self.table[slot] as usize] != key {
+        let mut slot = hash & mask;
+        while self.table[slot] != FREE && self.states[self.table[slot] as usize] != state {
             slot = (slot + 1) & mask;
         }
         slot
     }
 
-    fn cache_append(&mut self, from: u32, suffix_id: u32, to: u32) {
+    fn cache_append(&mut self, entry: CachedAppend) {
         self.append_cache_len += 1;
         if self.append_cache_len * 2 > self.append_cache.len() {
-            let new_cache = alloc::vec![(0, 0, 0); self.append_cache.len() * 2];
+            let new_cache = alloc::vec![None; self.append_cache.len() * 2];
             let old_cache = core::mem::replace(&mut self.append_cache, new_cache);
-            for entry in old_cache.into_iter().filter(|(_, _, to)| *to > 0) {
-                self.insert_cached(entry);
+            for old_entry in old_cache.into_iter().flatten() {
+                self.insert_cached(old_entry);
             }
         }
-        self.insert_cached((from, suffix_id, to + 1));
+        self.insert_cached(entry);
     }
 
-    fn insert_cached(&mut self, entry: (u32, u32, u32)) {
+    fn insert_cached(&mut self, entry: CachedAppend) {
+        let slot = self.cache_slot(entry.from, entry.suffix);
+        self.append_cache[slot] = Some(entry);
+    }
+
+    /// The slot of `append_cache` that holds this append, or the free slot where it belongs.
+    fn cache_slot(&self, from: StateId, suffix: Symbol) -> usize {
         let mask = self.append_cache.len() - 1;
-        let (from, suffix_id, _) = entry;
-        let mut slot = mix(u64::from(from) << 32 | u64::from(suffix_id)) as usize & mask;
-        while self.append_cache[slot].2 > 0 {
+        let mut slot = hash_pair(from, suffix.0) & mask;
+        let is_other = |entry: CachedAppend| entry.from != from || entry.suffix != suffix;
+        while self.append_cache[slot].is_some_and(is_other) {
             slot = (slot + 1) & mask;
         }
-        self.append_cache[slot] = entry;
+        slot
     }
+}
+
+fn hash_pair(high: u32, low: u32) -> usize {
+    mix(u64::from(high) << 32 | u64::from(low)) as usize
 }
 
 #[cfg(test)]

@@ -1,153 +1,161 @@
-//! Zone constraints (Gibbons and Korach, *Testing Shared Memories*, 1997).
+//! Orders the values of a key by real time alone (Gibbons and Korach, *Testing Shared Memories*,
+//! 1997).
 //!
-//! A value that only one operation (its *producer*) can write is current for one contiguous
-//! interval, its *zone*. Each operation that writes or reads the value takes effect within the
-//! zone. The zone thus starts no later than their earliest return and ends no earlier than their
-//! latest call. Zones cannot overlap, so zone A must precede zone B if A's earliest return is
-//! before B's latest call. If each must precede the other, the history is not linearizable.
+//! A value with only one producer is current for one contiguous interval, its *zone*. Each
+//! operation that writes or reads the value takes effect within the zone. The zone thus starts no
+//! later than their earliest return and ends no earlier than their latest call. Zones cannot
+//! overlap, so zone A must precede zone B if A's earliest return is before B's latest call. If each
+//! must precede the other, the history is not linearizable.
 //!
-//! During the search, a zone *begins* when its producer is linearized and is *pending* until then.
-//! No zone may begin while a pending one must precede it.
+//! For example, let `put 1`, `put 2`, `get = 2` and `get = 1` run one after another. The zone of 1
+//! reaches from the first operation to the last, so the zone of 2 lies within it. This refutes the
+//! history without any search.
 //!
-//! A *state* is an interned value of the key, and its *consumers* are the operations that require
-//! it. `KeyHistory` has a *row* per completed operation; those with equal effects share a *class*.
+//! Zones also prune the search. A zone *begins* when its producer is linearized and is *pending*
+//! until then. No zone may begin while a pending one must precede it. The parent module defines the
+//! other terms.
 
 use super::key_history::KeyHistory;
 use super::space::StateId;
 use crate::history::OPEN;
 use alloc::vec::Vec;
 
+/// The zones of one key, and which of them have begun in the search's current configuration.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Zones {
-    /// Zone index by state, or `NONE`.
-    zone_of: Vec<u32>,
-    /// (earliest return, latest call) per zone, sorted by the former.
-    intervals: Vec<(u32, u32)>,
+    /// For each state, the index of its zone in `bounds`.
+    zone_of: Vec<Option<u32>>,
+    /// Sorted by earliest return.
+    bounds: Vec<Bounds>,
     /// Bit set of the zones that have not begun.
     pending: Vec<u64>,
 }
 
-const NONE: u32 = u32::MAX;
+/// The extreme times among the operations that produce or consume a state.
+#[derive(Clone, Copy, Debug)]
+struct Bounds {
+    earliest_return: u32,
+    latest_call: u32,
+}
+
+/// The number of zones per element of `Zones::pending`.
+const WORD_BITS: u32 = u64::BITS;
 
 impl Zones {
     /// Creates a zone for each state with a consumer and exactly one producer. The initial state
-    /// gets none, because it is also current before its producer runs. In `key_history`,
-    /// `producer_counts` and `consumer_counts` count operations by state. If the producer counts are
-    /// incomplete (`producers_known` is false), no zones are created.
+    /// gets none, because it is also current before its producer runs. If the producer counts are
+    /// incomplete, no zones are created.
     pub(super) fn new(key_history: &KeyHistory) -> Self {
-        let state_count = key_history.producer_counts.len();
-        // (earliest return, latest call) by state. `OPEN` is later than any real time.
-        let mut bounds = alloc::vec![(OPEN, 0); state_count];
-        let mut include = |state: StateId, call_time: u32, return_time: u32| {
-            let (min_return, max_call) = &mut bounds[state as usize];
-            (*min_return, *max_call) = ((*min_return).min(return_time), (*max_call).max(call_time));
-        };
-        for (row, effect) in key_history.effects.iter().enumerate() {
-            let (call_time, return_time) =
-                (key_history.rows.call_times[row], key_history.rows.return_times[row]);
-            for state in key_history
-                .producible_states(key_history.rows.classes[row])
-                .iter()
-                .copied()
-                .chain(effect.required_state())
-            {
-                include(state, call_time, return_time);
-            }
-        }
-        // Operations that never returned have no row and are kept in `open_groups`, by class. `OPEN` is
-        // their infinite return time.
-        for group in &key_history.rows.open_groups {
-            for state in key_history.producible_states(group.class) {
-                group.call_times.iter().for_each(|call_time| include(*state, *call_time, OPEN));
-            }
-        }
+        let state_bounds = bounds_by_state(key_history);
         let has_zone = |state: &usize| {
-            let required =
+            let is_required =
                 key_history.consumer_counts.get(*state).is_some_and(|consumers| *consumers > 0);
             key_history.producers_known
-                && required
+                && is_required
                 && key_history.producer_counts[*state] == 1
                 && *state != key_history.initial_state as usize
         };
-        let mut sorted: Vec<(u32, u32)> = (0..state_count)
-            .filter(has_zone)
-            .map(|state| (bounds[state].0, state as u32))
-            .collect();
-        sorted.sort();
-        let mut zone_of = alloc::vec![NONE; state_count];
-        for (index, (_, state)) in (0..).zip(&sorted) {
-            zone_of[*state as usize] = index;
+        let mut states: Vec<usize> = (0..state_bounds.len()).filter(has_zone).collect();
+        states.sort_by_key(|state| state_bounds[*state].earliest_return);
+
+        let mut zone_of = alloc::vec![None; state_bounds.len()];
+        let mut pending = alloc::vec![0_u64; states.len().div_ceil(WORD_BITS as usize)];
+        for (zone, state) in (0_u32..).zip(&states) {
+            zone_of[*state] = Some(zone);
+            pending[(zone / WORD_BITS) as usize] |= 1 << (zone % WORD_BITS);
         }
-        let intervals: Vec<_> = sorted.iter().map(|(_, state)| bounds[*state as usize]).collect();
-        let mut pending = alloc::vec![u64::MAX; intervals.len().div_ceil(64)];
-        if let Some(last) = pending.last_mut() {
-            // Clear the bits beyond the last zone.
-            *last >>= (64 - intervals.len() % 64) % 64;
-        }
-        Self { zone_of, intervals, pending }
+        let bounds = states.iter().map(|state| state_bounds[*state]).collect();
+        Self { zone_of, bounds, pending }
     }
 
     /// Whether two zones fit in neither order.
     pub(super) fn has_conflict(&self) -> bool {
-        // The zones that must precede a given zone form a prefix of `intervals`. There is a
-        // conflict if it must also precede the one with the latest call. The prefix may include the
-        // zone itself, so record each prefix's two latest calls, as (call time, zone index).
-        let (mut latest, mut second_latest) = ((0, NONE), (0, NONE));
-        let mut latest_calls = Vec::with_capacity(self.intervals.len());
-        for (index, (_, max_call)) in (0..).zip(&self.intervals) {
-            if *max_call >= latest.0 {
-                (latest, second_latest) = ((*max_call, index), latest);
-            } else if *max_call >= second_latest.0 {
-                second_latest = (*max_call, index);
+        // The zones that must precede a given zone form a prefix of `bounds`. There is a conflict
+        // if it must also precede the one of them with the latest call. The prefix may include the
+        // zone itself, so record for each prefix the two zones with the latest calls.
+        let latest_call = |zone: usize| self.bounds[zone].latest_call;
+        let (mut latest, mut second_latest) = (None, None);
+        let mut latest_in_prefix: Vec<[Option<usize>; 2]> = Vec::with_capacity(self.bounds.len());
+        for zone in 0..self.bounds.len() {
+            let is_later_than = |other: Option<usize>| {
+                other.is_none_or(|other| latest_call(zone) >= latest_call(other))
+            };
+            if is_later_than(latest) {
+                (latest, second_latest) = (Some(zone), latest);
+            } else if is_later_than(second_latest) {
+                second_latest = Some(zone);
             }
-            latest_calls.push((latest, second_latest));
+            latest_in_prefix.push([latest, second_latest]);
         }
-        (0..).zip(&self.intervals).any(|(index, (min_return, max_call))| {
-            let preceding_count = self.intervals.partition_point(|(other, _)| other < max_call);
-            preceding_count.checked_sub(1).is_some_and(|last| {
-                let (latest, second_latest) = latest_calls[last];
-                let (_, latest_zone) = latest;
-                let (other_call, other_zone) =
-                    if latest_zone == index { second_latest } else { latest };
-                other_zone != NONE && other_call > *min_return
-            })
+        self.bounds.iter().enumerate().any(|(zone, bounds)| {
+            let preceding_count =
+                self.bounds.partition_point(|other| other.earliest_return < bounds.latest_call);
+            let Some(last) = preceding_count.checked_sub(1) else { return false };
+            let other = latest_in_prefix[last].into_iter().flatten().find(|other| *other != zone);
+            other.is_some_and(|other| bounds.earliest_return < latest_call(other))
         })
     }
 
     /// Records that the state's producer was linearized or, on backtracking, undone.
     pub(super) fn set_begun(&mut self, state: StateId, is_linearized: bool) {
-        if let Some(index) = self.zone_of.get(state as usize).filter(|index| **index != NONE) {
-            let bit = 1 << (index % 64);
-            let word = &mut self.pending[*index as usize / 64];
-            *word = if is_linearized { *word & !bit } else { *word | bit };
-        }
+        let Some(zone) = self.zone(state) else { return };
+        let bit = 1 << (zone % WORD_BITS);
+        let word = &mut self.pending[(zone / WORD_BITS) as usize];
+        *word = if is_linearized { *word & !bit } else { *word | bit };
     }
 
     /// Whether no other pending zone must start before this state's zone ends.
     pub(super) fn may_begin(&self, state: StateId) -> bool {
-        let Some(index) = self.zone_of.get(state as usize).filter(|index| **index != NONE) else {
-            return true;
-        };
-        let (_, max_call) = self.intervals[*index as usize];
+        let Some(zone) = self.zone(state) else { return true };
+        let latest_call = self.bounds[zone as usize].latest_call;
         // Zones are sorted by earliest return, so checking the first other pending one suffices.
-        let other = self.pending().find(|other| other != index);
-        other.is_none_or(|other| {
-            let (other_min_return, _) = self.intervals[other as usize];
-            other_min_return > max_call
-        })
+        let other = self.pending().find(|other| *other != zone);
+        other.is_none_or(|other| self.bounds[other as usize].earliest_return > latest_call)
+    }
+
+    /// The state's zone. States that the search interned later have none.
+    fn zone(&self, state: StateId) -> Option<u32> {
+        self.zone_of.get(state as usize).copied().flatten()
     }
 
     /// Pending zones, by earliest return.
     fn pending(&self) -> impl Iterator<Item = u32> {
-        (0..).zip(&self.pending).flat_map(|(word_index, word)| {
+        (0_u32..).zip(&self.pending).flat_map(|(word_index, word)| {
             let mut rest = *word;
             core::iter::from_fn(move || {
                 let bit = (rest != 0).then(|| rest.trailing_zeros())?;
+                // Clear the lowest set bit.
                 rest &= rest - 1;
-                Some(64 * word_index + bit)
+                Some(WORD_BITS * word_index + bit)
             })
         })
     }
+}
+
+/// The bounds of every state, whether or not it has a zone.
+fn bounds_by_state(key_history: &KeyHistory) -> Vec<Bounds> {
+    let no_operations = Bounds { earliest_return: OPEN, latest_call: 0 };
+    let mut state_bounds = alloc::vec![no_operations; key_history.producer_counts.len()];
+    let mut include = |state: StateId, call_time: u32, return_time: u32| {
+        let bounds = &mut state_bounds[state as usize];
+        bounds.earliest_return = bounds.earliest_return.min(return_time);
+        bounds.latest_call = bounds.latest_call.max(call_time);
+    };
+    let rows = &key_history.rows;
+    for (row, effect) in key_history.effects.iter().enumerate() {
+        let produced = key_history.producible_states(rows.classes[row]);
+        for state in produced.iter().copied().chain(effect.required_state()) {
+            include(state, rows.call_times[row], rows.return_times[row]);
+        }
+    }
+    for group in &rows.open_groups {
+        for state in key_history.producible_states(group.class) {
+            for call_time in &group.call_times {
+                include(*state, *call_time, OPEN);
+            }
+        }
+    }
+    state_bounds
 }
 
 #[cfg(test)]
@@ -178,7 +186,7 @@ mod tests {
             }
         }
         if concurrent {
-            client_names.iter().zip(ops).for_each(|(name, it)| complete(&mut recorder, name, *it));
+            client_names.iter().zip(ops).for_each(|(name, op)| complete(&mut recorder, name, *op));
         }
         let operations: Vec<u32> = (0..ops.len() as u32).collect();
         let cutoff_time = OPEN;
@@ -201,7 +209,7 @@ mod tests {
     #[test]
     fn zone_waits_for_earlier_zones() {
         let mut zones = zones(&[('p', "1"), ('g', "1"), ('p', "2"), ('g', "2")], SEQUENTIAL);
-        let state = |index: u32| zones.zone_of.iter().position(|zone| *zone == index);
+        let state = |index: u32| zones.zone_of.iter().position(|zone| *zone == Some(index));
         let [first_state, second_state] =
             [0, 1].map(|index| state(index).expect("zone should have a state") as StateId);
         assert!(zones.may_begin(first_state) && !zones.may_begin(second_state));

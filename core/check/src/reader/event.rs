@@ -1,8 +1,13 @@
-//! Reads the events of a history file, whichever of the three syntaxes it has.
+//! Reads the events of a history file, whether it is EDN, JSON or Jepsen's log.
+//!
+//! The other readers call `for_each_event` and so need not know the syntax. An event is the
+//! invocation or the completion of an operation, such as `{:process 0, :type :ok, :f :read, :value
+//! 3}`. An event is refused if a field that matters would otherwise be ignored, since the verdict
+//! would then be about a different history.
 
 use super::form::Form;
 use super::operations::Function;
-use super::parser::{FormParser, Notation};
+use super::parser::{FormParser, LocatedForm, Notation};
 use super::{HistoryParseError, log};
 use alloc::format;
 use alloc::string::String;
@@ -12,6 +17,7 @@ use alloc::string::String;
 pub(super) struct Event<'f> {
     /// The line on which the event begins, 1-based.
     pub(super) line: u32,
+    /// Jepsen's term for a client.
     pub(super) process: &'f str,
     pub(super) kind: EventType,
     /// The `f` field, such as `read` or `txn`. Elle's histories may omit it.
@@ -97,10 +103,11 @@ pub(super) fn for_each_event(
 ) -> Result<u32, HistoryParseError> {
     let Some(notation) = notation_of(text) else { return log::for_each_event(text, visit) };
     let mut forms = FormParser::new(text, notation);
-    while let Some((line, form)) = forms.next()? {
-        event_from_map(line, &form)
-            .and_then(|event| event.map_or(Ok(()), &mut *visit))
-            .map_err(|message| HistoryParseError { line, message })?;
+    while let Some(LocatedForm { line, form }) = forms.next()? {
+        let locate = |message| HistoryParseError { line, message };
+        if let Some(event) = event_from_map(line, &form).map_err(locate)? {
+            visit(event).map_err(locate)?;
+        }
     }
     Ok(forms.line())
 }

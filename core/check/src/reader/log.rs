@@ -27,6 +27,7 @@ pub(super) fn for_each_event(
     text: &str,
     visit: &mut dyn FnMut(Event<'_>) -> Result<(), String>,
 ) -> Result<u32, HistoryParseError> {
+    // In a log, only the lines of these loggers count. Otherwise the file is a `history.txt`.
     let has_loggers = text.lines().any(|line| logged_message(line).is_some_and(is_event));
     let mut last_line = 1;
     for (line, content) in (1..).zip(text.lines()) {
@@ -56,6 +57,7 @@ fn is_event(message: &str) -> bool {
     process.parse::<u64>().is_ok() || EventType::parse(kind).is_ok()
 }
 
+/// Parses a message for which `is_event` holds, and visits the event unless it is the nemesis's.
 fn read_event(
     line: u32,
     message: &str,

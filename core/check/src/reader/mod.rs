@@ -76,6 +76,7 @@ pub const DEFAULT_KEY: &str = "register";
 pub const ALL_KEYS: &str = "all keys";
 
 impl Format {
+    /// Each format with the name by which users select it.
     pub const ALL: [(&'static str, Self); 5] = [
         ("etcd", Self::Etcd),
         ("porcupine-kv", Self::PorcupineKv),
@@ -89,6 +90,7 @@ impl Format {
         Self::ALL.iter().find(|(_, format)| *format == self).map_or("", |(name, _)| name)
     }
 
+    /// The specification that histories of this format are checked against.
     #[must_use]
     pub fn model(self) -> ModelKind {
         match self {
@@ -101,6 +103,7 @@ impl Format {
     pub fn detect(bytes: &[u8]) -> Result<Self, HistoryParseError> {
         let text = decode(bytes)?;
         let survey = Survey::of(text)?;
+        // A log has no notation. `Jepsen` accepts the most, so it is the fallback.
         Ok(match event::notation_of(text) {
             _ if survey.has_transactions => Self::Elle,
             Some(Notation::Edn) if survey.has_key_fields && !survey.reads_nil => Self::PorcupineKv,

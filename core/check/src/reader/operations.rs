@@ -1,11 +1,19 @@
-//! Turns events into the calls and returns that the linearizability checker reads.
+//! Turns the events of a file into the calls and returns that the linearizability checker reads.
+//!
+//! `Format::read` passes each event to an `OperationReader`. An invocation becomes a call, and the
+//! next completion by the same process becomes its return. For example, `:invoke :write [3 4]`
+//! followed by `:ok :write [3 4]` is a successful put of 4 to key 3, provided that the file's
+//! `Survey` shows that its values are `[key value]` pairs.
+//!
+//! An event that is ambiguous or contradicts its invocation is refused, because a guess could
+//! change the verdict. The parent module lists the conventions of the formats.
 
 use super::event::{Event, EventType};
 use super::form::Form;
 use super::survey::Survey;
 use super::{ALL_KEYS, DEFAULT_KEY, Format};
 use crate::history::{History, Input, Output};
-use crate::record::HistoryRecorder;
+use crate::record::{HistoryRecorder, PendingCall};
 use crate::symbol::{ABSENT, Symbol};
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -86,6 +94,7 @@ impl OperationReader {
         self.recorder.into_history()
     }
 
+    /// Adds an event to the history. An error is a message for the user, without the line number.
     pub(super) fn record(&mut self, event: &Event<'_>) -> Result<(), String> {
         let function = match (self.format, event.function) {
             (Format::Elle, _) => Function::Transaction,
@@ -133,7 +142,7 @@ impl OperationReader {
     }
 
     fn complete(&mut self, event: &Event<'_>, function: Function) -> Result<(), String> {
-        let (key, input) =
+        let PendingCall { key, input } =
             self.recorder.pending_call(event.process).map_err(|error| error.to_string())?;
         let access = self.access_of(event, function);
         if !self.matches_call(event, &access, key, input) {
@@ -206,6 +215,7 @@ impl OperationReader {
         }
     }
 
+    /// Interns the key of an access. Transactions and the single register get placeholder keys.
     fn key_of(&mut self, access: &KeyAccess<'_>) -> Symbol {
         match (access.key, access.function) {
             (Some(key), _) => key.symbol(|text| self.recorder.intern(text)),
@@ -223,15 +233,16 @@ impl OperationReader {
         key: Symbol,
         input: Input,
     ) -> bool {
-        let has_same_function = matches!(
-            (input, access.function),
-            (Input::Get, Function::Get)
-                | (Input::Put(_), Function::Put)
-                | (Input::Append(_), Function::Append)
-                | (Input::Cas { .. }, Function::Cas)
-                | (Input::Transaction(_), Function::Transaction)
-        ) || access.function == Function::Delete
-            && self.input(key, access) == Ok(input);
+        let has_same_function = match access.function {
+            Function::Get => input == Input::Get,
+            Function::Put => matches!(input, Input::Put(_)),
+            Function::Append => matches!(input, Input::Append(_)),
+            Function::Cas => matches!(input, Input::Cas { .. }),
+            Function::Transaction => matches!(input, Input::Transaction(_)),
+            // One format records a delete as a put, so compare with what the call would have become.
+            Function::Delete => self.input(key, access) == Ok(input),
+            Function::Batch => false,
+        };
         // The value of an unsuccessful completion may be an error, which repeats nothing.
         if event.kind != EventType::Ok {
             return has_same_function;
@@ -244,11 +255,13 @@ impl OperationReader {
             && (!repeats_arguments || self.input(key, access) == Ok(input))
     }
 
+    /// The request that an access makes of `key`.
     fn input(&mut self, key: Symbol, access: &KeyAccess<'_>) -> Result<Input, String> {
         Ok(match access.function {
             Function::Get => Input::Get,
             Function::Put => Input::Put(self.value(key, access.value)?),
             Function::Append => Input::Append(self.value(key, access.value)?),
+            // Porcupine's model has no absent keys, so a delete writes the empty string.
             Function::Delete if self.format == Format::PorcupineKv => {
                 Input::Put(self.value(key, &Form::Nil)?)
             }
@@ -265,6 +278,7 @@ impl OperationReader {
         })
     }
 
+    /// The result of an access whose completion has the type `ok`.
     fn successful_output(&mut self, key: Symbol, access: &KeyAccess<'_>) -> Result<Output, String> {
         match access.function {
             Function::Get | Function::Transaction => {
@@ -274,6 +288,7 @@ impl OperationReader {
         }
     }
 
+    /// The result of an access whose completion has the type `fail`.
     fn failed_output(
         &mut self,
         event: &Event<'_>,

@@ -19,15 +19,29 @@ pub(super) enum Notation {
     Json,
 }
 
+/// A top-level form and the line on which it begins.
+pub(super) struct LocatedForm<'t> {
+    pub(super) line: u32,
+    pub(super) form: Form<'t>,
+}
+
+/// An opening bracket that has not been closed yet.
+#[derive(Clone, Copy, Debug)]
+struct OpenBracket {
+    bracket: char,
+    line: u32,
+}
+
 /// Reads one form after another from a text.
 #[derive(Clone, Debug)]
 pub(super) struct FormParser<'t> {
     text: &'t str,
+    /// The number of bytes read so far.
     offset: usize,
     line: u32,
     notation: Notation,
-    /// The opening bracket and line of the top-level list that `next` has entered.
-    outer_list: Option<(char, u32)>,
+    /// The top-level list that `next` has entered.
+    outer_list: Option<OpenBracket>,
 }
 
 /// Bounds the recursion of the parser and of everything that walks a form.
@@ -52,21 +66,26 @@ impl<'t> FormParser<'t> {
 
     /// The next form and its line. A Jepsen history file may wrap its operations in one top-level
     /// list, whose elements are then returned one by one.
-    pub(super) fn next(&mut self) -> ParseResult<Option<(u32, Form<'t>)>> {
+    pub(super) fn next(&mut self) -> ParseResult<Option<LocatedForm<'t>>> {
         loop {
             self.skip_ignored(/* depth */ 0)?;
             let line = self.line;
             match (self.peek(), self.outer_list) {
                 (None, None) => return Ok(None),
-                (None, Some((open, open_line))) => return Err(self.unclosed(open, open_line)),
-                (Some(open @ ('[' | '(')), None) => self.outer_list = Some((open, line)),
-                (Some(close), Some((open, _))) if close == closing_bracket(open) => {
+                (None, Some(open)) => return Err(self.unclosed(open.bracket, open.line)),
+                (Some(bracket @ ('[' | '(')), None) => {
+                    self.outer_list = Some(OpenBracket { bracket, line });
+                }
+                (Some(close), Some(open)) if close == closing_bracket(open.bracket) => {
                     self.outer_list = None;
                 }
                 (Some(close @ (']' | ')')), _) => {
                     return Err(self.error(format!("unmatched `{close}`")));
                 }
-                (Some(_), _) => return Ok(Some((line, self.parse_form(/* depth */ 0)?))),
+                (Some(_), _) => {
+                    let form = self.parse_form(/* depth */ 0)?;
+                    return Ok(Some(LocatedForm { line, form }));
+                }
             }
             self.offset += 1;
         }
@@ -124,6 +143,8 @@ impl<'t> FormParser<'t> {
         Ok(Form::Tagged(tag, Box::new(self.parse_form(depth + 1)?)))
     }
 
+    /// Parses the forms between the bracket `open`, which is the next character, and its
+    /// counterpart.
     fn parse_sequence(&mut self, open: char, depth: usize) -> ParseResult<Vec<Form<'t>>> {
         let open_line = self.line;
         self.offset += 1;
@@ -285,6 +306,7 @@ fn closing_bracket(open: char) -> char {
     }
 }
 
+/// The form for a token without brackets or quotes.
 fn classify_token(token: &str) -> Form<'_> {
     let unsigned = token.strip_prefix(['+', '-']).unwrap_or(token);
     match token {
@@ -319,7 +341,7 @@ mod tests {
     fn parse_all(text: &str, notation: Notation) -> ParseResult<Vec<String>> {
         let mut forms = FormParser::new(text, notation);
         let mut printed = Vec::new();
-        while let Some((line, form)) = forms.next()? {
+        while let Some(LocatedForm { line, form }) = forms.next()? {
             printed.push(format!("{line} {}", form.canonical_text()));
         }
         Ok(printed)

@@ -43,6 +43,7 @@ pub fn parse_transactions(
     Ok(reader.history)
 }
 
+/// Builds a transaction history from the events of one file.
 #[derive(Default)]
 struct TransactionReader {
     is_list_append: bool,
@@ -110,6 +111,7 @@ impl TransactionReader {
     }
 }
 
+/// Parses the value of an event, which is a list of `[function key value]`.
 fn parse_micro_ops(
     ops: &Form<'_>,
     is_list_append: bool,

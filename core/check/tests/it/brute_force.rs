@@ -257,7 +257,7 @@ impl HistoryGenerator {
     fn access_indexes(&self, op_index: usize) -> Vec<Option<usize>> {
         match self.history.operations[op_index].input {
             Input::Batch { offset: first, len: count } => {
-                (first..first + count).map(|it| Some(it as usize)).collect()
+                (first..first + count).map(|index| Some(index as usize)).collect()
             }
             _ => vec![None],
         }
@@ -392,15 +392,13 @@ struct Coverage {
 
 impl Coverage {
     fn record(&mut self, history: &History) {
-        let count_if_any = |predicate: &dyn Fn(&Access) -> bool| {
-            u32::from(
-                history
-                    .operations
-                    .iter()
-                    .any(|it| history.accesses_of(it).any(|access| predicate(&access))),
-            )
-        };
-        let is_open = |it: &&Operation| it.is_open();
+        let count_if_any =
+            |predicate: &dyn Fn(&Access) -> bool| {
+                u32::from(history.operations.iter().any(|operation| {
+                    history.accesses_of(operation).any(|access| predicate(&access))
+                }))
+            };
+        let is_open = |operation: &&Operation| operation.is_open();
         let mut open = history.operations.iter().filter(is_open);
         self.open_batches += u32::from(open.clone().any(Operation::is_batch));
         self.open_ops += u32::from(open.next().is_some());
@@ -419,7 +417,7 @@ impl Coverage {
 }
 
 fn keys_of(history: &History) -> Vec<Symbol> {
-    let accesses = history.operations.iter().flat_map(|it| history.accesses_of(it));
+    let accesses = history.operations.iter().flat_map(|operation| history.accesses_of(operation));
     let mut keys: Vec<Symbol> = accesses.map(|access| access.key).collect();
     keys.sort_unstable();
     keys.dedup();
@@ -461,8 +459,8 @@ fn assert_violation(history: &History, violation: &Violation, operations: &[u32]
     let Violation { keys, culprit, prefix_linearization, counterexample, is_minimal } = violation;
     let operation_at = |operation: u32| &history.operations[operation as usize];
     let return_time = operation_at(*culprit).return_time;
-    let touches_keys = |it: &&u32| {
-        history.accesses_of(operation_at(**it)).any(|access| keys.contains(&access.key))
+    let touches_keys = |op_index: &&u32| {
+        history.accesses_of(operation_at(**op_index)).any(|access| keys.contains(&access.key))
     };
     let operations: Vec<u32> = operations.iter().filter(touches_keys).copied().collect();
     assert!(
@@ -476,7 +474,7 @@ fn assert_violation(history: &History, violation: &Violation, operations: &[u32]
     assert_linearization(history, &operations, prefix_linearization, keys, return_time - 1);
     assert!(*is_minimal && counterexample.contains(culprit), "{violation:?} of {history:?}");
     let without = |removed: u32| -> Vec<u32> {
-        counterexample.iter().copied().filter(|it| *it != removed).collect()
+        counterexample.iter().copied().filter(|op_index| *op_index != removed).collect()
     };
     assert!(
         !brute_force(history, counterexample, &keys_of(history), return_time),
@@ -484,7 +482,7 @@ fn assert_violation(history: &History, violation: &Violation, operations: &[u32]
     );
     for removed in counterexample.iter().filter(|removed| *removed != culprit) {
         let remaining = without(*removed);
-        let truncated = |it: u32| truncate(*operation_at(it), return_time);
+        let truncated = |op_index: u32| truncate(*operation_at(op_index), return_time);
         let is_write = |access: &Access| {
             access.input != Input::Get
                 && !matches!(access.output, Output::Mismatch | Output::Found(_))
@@ -554,7 +552,9 @@ fn multi_key_histories_match_brute_force() {
                 assert_violation(
                     &history,
                     violation,
-                    &partition.flat_map(|it| it.operations.clone()).collect::<Vec<_>>(),
+                    &partition
+                        .flat_map(|partition| partition.operations.clone())
+                        .collect::<Vec<_>>(),
                 );
                 let is_key_linearizable =
                     |key: &Symbol| brute_force(&history, &all_ops, &[*key], OPEN);

@@ -1,8 +1,19 @@
-//! Infers dependencies from lists.
+//! Infers version orders and dependencies from keys that hold lists.
+//!
+//! A list records its own history: each of its prefixes is an earlier version. The longest read of
+//! a list therefore gives the version order, and every other read must be a prefix of it.
+//!
+//! For example, let T1 append 1, T2 append 2 and T3 append 3, while T4 reads `[1]` and T5 reads
+//! `[1, 2]`. The longest read shows a `ww` edge from T1 to T2. T4 saw T1's version but not T2's,
+//! which gives a `wr` edge from T1 and an `rw` edge to T2. T3 is an *unobserved appender*: no read
+//! contains its element, so it comes after T2 and T5. The order among several unobserved appenders
+//! stays open, and is left to `blind_writes`.
+//!
+//! The `isolation` module defines the other terms.
 
-use super::{Analyzer, Write};
+use super::{Analyzer, ReadModifyWrite, Write};
 use crate::isolation::blind_writes::Register;
-use crate::isolation::graph::{EdgeKind, Evidence};
+use crate::isolation::graph::{EdgeKind, Evidence, Witness};
 use crate::isolation::{MicroOp, TxnOutcome};
 use crate::symbol::{ABSENT, Symbol};
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -10,126 +21,156 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-/// A transaction, with evidence of the last list element it wrote or read.
-type EdgeSource = (u32, Evidence);
+/// A read of a list by a committed transaction.
+#[derive(Clone, Copy, Default)]
+struct ListRead<'h> {
+    txn: u32,
+    statement_index: usize,
+    values: &'h [Symbol],
+}
 
-/// Transaction index, statement index and the list read.
-type ListRead<'h> = (u32, usize, &'h [Symbol]);
+/// An append by a committed transaction.
+#[derive(Clone, Copy)]
+struct Append {
+    txn: u32,
+    value: Symbol,
+}
 
-/// Every reader of a list's longest version precedes every *unobserved appender*, a transaction
-/// whose element no read contains. Above this many such edges, a hub replaces them.
+/// The accesses to one list, in the order of their transactions.
+#[derive(Default)]
+struct ListAccesses<'h> {
+    reads: Vec<ListRead<'h>>,
+    appends: Vec<Append>,
+}
+
+/// Every reader of a list's longest version precedes every unobserved appender. Above this many
+/// such edges, a hub replaces them.
 const MAX_DIRECT_EDGES: usize = 4_096;
 
 impl<'h> Analyzer<'h> {
-    /// Returns the lists that end in appends of an unknown order.
+    /// Adds the edges of all lists, and returns the lists that end in appends of an unknown order.
     pub(super) fn infer_list_edges(&mut self) -> Vec<Register> {
-        let mut reads: BTreeMap<Symbol, Vec<ListRead<'h>>> = BTreeMap::new();
-        for (txn_index, transaction) in self.acknowledged_transactions() {
-            for (statement_index, access) in transaction.accesses.iter().enumerate() {
-                if let MicroOp::ReadList { key, values } = access {
-                    reads.entry(*key).or_default().push((txn_index, statement_index, values));
-                }
-            }
-        }
-        // The reads of an inferred commit are unknown, but all of its appends took effect.
-        let mut appends: BTreeMap<Symbol, Vec<(u32, Symbol)>> = BTreeMap::new();
-        for (txn_index, transaction) in (0..).zip(&self.history.transactions) {
-            for access in &transaction.accesses {
-                if let MicroOp::Append { key, value } = access
-                    && self.committed[txn_index as usize]
-                {
-                    appends.entry(*key).or_default().push((txn_index, *value));
-                }
-            }
-        }
-        // A list that nobody read still has appends to order.
-        for key in appends.keys() {
-            reads.entry(*key).or_default();
-        }
-        let (mut read_modify_writes, mut unordered) = (Vec::new(), Vec::new());
-        for (key, reads) in reads {
-            // The longest read of a list gives its version order.
-            let longest = reads.iter().copied().max_by_key(|(.., values)| values.len());
-            let (longest_reader, statement_index, order) = longest.unwrap_or_default();
-            let order_evidence =
-                |value| Evidence { key, value, statement_index, premise_txn: Some(longest_reader) };
-            let observed: BTreeSet<Symbol> = order.iter().copied().collect();
-            if observed.len() < order.len() {
-                self.report_once("duplicate-elements", |this| {
-                    format!("list {} contains a duplicate element", this.symbol(key))
-                });
-                continue;
-            }
-            self.check_append_order(key, order);
-            self.check_append_gaps(key, &observed);
-            let writers: Vec<Option<u32>> =
-                order.iter().map(|value| self.writer(key, *value).map(|it| it.txn)).collect();
-            for (pair, value) in writers.windows(2).zip(order.get(1..).unwrap_or_default()) {
-                if let [Some(previous_writer), Some(next_writer)] = pair {
-                    self.graph.add_edge_with_evidence(
-                        (*previous_writer, *next_writer),
-                        EdgeKind::Ww,
-                        order_evidence(*value),
-                    );
-                    self.check_dirty_update(key, *previous_writer, *next_writer);
-                }
-            }
-            // Unobserved appends follow all observed ones.
-            let key_appends = appends.get(&key).map(Vec::as_slice).unwrap_or_default();
-            let mut unobserved_appenders: Vec<u32> = key_appends
-                .iter()
-                .filter(|(_, value)| !observed.contains(value))
-                .map(|(txn, _)| *txn)
-                .collect();
-            unobserved_appenders.dedup();
+        let (mut updates, mut unordered) = (Vec::new(), Vec::new());
+        for (key, accesses) in self.accesses_by_list() {
+            let unobserved_appenders = self.infer_edges_of_list(key, &accesses, &mut updates);
             if unobserved_appenders.len() > 1 {
                 let versions = unobserved_appenders.iter().map(|txn| (*txn, Vec::new())).collect();
                 unordered.push(Register { key, versions });
             }
-            let mut longest_list_readers = Vec::new();
-            for (txn_index, statement_index, values) in reads {
-                if !order.starts_with(values) {
-                    self.report_diverging_read(txn_index, key, values, order);
-                    continue;
-                }
-                // Ignore the reader's own trailing appends.
-                let is_own_write = |index: &usize| writers[*index] == Some(txn_index);
-                let version_len = (0..values.len())
-                    .rev()
-                    .find(|index| !is_own_write(index))
-                    .map_or(0, |it| it + 1);
-                let (value, premise_txn) = version_len
-                    .checked_sub(1)
-                    .map_or((ABSENT, None), |index| (values[index], writers[index]));
-                let read = Evidence { key, value, statement_index, premise_txn };
-                if let Some(writer) = premise_txn {
-                    self.graph.add_edge_with_evidence((writer, txn_index), EdgeKind::Wr, read);
-                }
-                if key_appends.binary_search_by_key(&txn_index, |(txn, _)| *txn).is_ok() {
-                    read_modify_writes.push(((key, version_len as u32), txn_index));
-                }
-                match writers.get(values.len()) {
-                    Some(Some(next)) => {
-                        self.graph.add_edge_with_evidence((txn_index, *next), EdgeKind::Rw, read);
-                    }
-                    // No transaction wrote the next element; `check_read` reports that.
-                    Some(None) => {}
-                    None => longest_list_readers.push((txn_index, read)),
+        }
+        self.check_lost_updates(updates);
+        unordered
+    }
+
+    fn accesses_by_list(&self) -> BTreeMap<Symbol, ListAccesses<'h>> {
+        let mut lists: BTreeMap<Symbol, ListAccesses<'h>> = BTreeMap::new();
+        for (txn, transaction) in self.acknowledged_transactions() {
+            for (statement_index, access) in transaction.accesses.iter().enumerate() {
+                if let MicroOp::ReadList { key, values } = access {
+                    let read = ListRead { txn, statement_index, values };
+                    lists.entry(*key).or_default().reads.push(read);
                 }
             }
-            let last_writer = writers
-                .last()
-                .copied()
-                .flatten()
-                .map(|txn| (txn, order_evidence(order[order.len() - 1])));
-            self.add_unobserved_append_edges(
-                key,
-                (last_writer, &longest_list_readers),
-                &unobserved_appenders,
-            );
         }
-        self.check_lost_updates(read_modify_writes);
-        unordered
+        // The reads of an inferred commit are unknown, but all of its appends took effect.
+        for (txn, transaction) in (0_u32..).zip(&self.history.transactions) {
+            for access in &transaction.accesses {
+                if let MicroOp::Append { key, value } = *access
+                    && self.committed[txn as usize]
+                {
+                    lists.entry(key).or_default().appends.push(Append { txn, value });
+                }
+            }
+        }
+        lists
+    }
+
+    /// Adds the edges of one list, adds its read-modify-writes to `updates`, and returns its
+    /// unobserved appenders.
+    fn infer_edges_of_list(
+        &mut self,
+        key: Symbol,
+        accesses: &ListAccesses<'_>,
+        updates: &mut Vec<ReadModifyWrite>,
+    ) -> Vec<u32> {
+        // The longest read gives the version order, unless it is itself impossible.
+        let longest = accesses.reads.iter().copied().max_by_key(|read| read.values.len());
+        let ListRead { txn: longest_reader, statement_index, values: order } =
+            longest.unwrap_or_default();
+        let observed: BTreeSet<Symbol> = order.iter().copied().collect();
+        if observed.len() < order.len() {
+            self.report_once("duplicate-elements", |this| {
+                format!("list {} contains a duplicate element", this.symbol(key))
+            });
+            return Vec::new();
+        }
+        self.check_append_order(key, order);
+        self.check_append_gaps(key, &observed);
+
+        // Each element's writer follows the writer of the previous element.
+        let order_evidence =
+            |value| Evidence { key, value, statement_index, premise_txn: Some(longest_reader) };
+        let writers: Vec<Option<u32>> =
+            order.iter().map(|value| self.writer(key, *value).map(|write| write.txn)).collect();
+        for (pair, value) in writers.windows(2).zip(order.iter().skip(1)) {
+            if let [Some(previous), Some(next)] = *pair {
+                self.graph.add_edge_with_evidence(
+                    previous,
+                    next,
+                    EdgeKind::Ww,
+                    order_evidence(*value),
+                );
+                self.check_dirty_update(key, previous, next);
+            }
+        }
+
+        // Each reader follows the writer of its version and precedes the writer of the next element.
+        let mut longest_list_readers = Vec::new();
+        for &ListRead { txn, statement_index, values } in &accesses.reads {
+            if !order.starts_with(values) {
+                self.report_diverging_read(txn, key, values, order);
+                continue;
+            }
+            // The version read ends before the reader's own trailing appends.
+            let last_index =
+                writers[..values.len()].iter().rposition(|writer| *writer != Some(txn));
+            let value = last_index.map_or(ABSENT, |index| values[index]);
+            let writer = last_index.and_then(|index| writers[index]);
+            let evidence = Evidence { key, value, statement_index, premise_txn: writer };
+            if let Some(writer) = writer {
+                self.graph.add_edge_with_evidence(writer, txn, EdgeKind::Wr, evidence);
+            }
+            if accesses.appends.binary_search_by_key(&txn, |append| append.txn).is_ok() {
+                let version = last_index.map_or(0, |index| index as u32 + 1);
+                updates.push(ReadModifyWrite { key, version, txn });
+            }
+            match writers.get(values.len()) {
+                Some(Some(next)) => {
+                    self.graph.add_edge_with_evidence(txn, *next, EdgeKind::Rw, evidence);
+                }
+                // No transaction wrote the next element; `check_read` reports that.
+                Some(None) => {}
+                None => longest_list_readers.push(Witness { txn, evidence }),
+            }
+        }
+
+        // Unobserved appends follow all observed ones.
+        let unobserved = accesses.appends.iter().filter(|append| !observed.contains(&append.value));
+        let mut unobserved_appenders: Vec<u32> = unobserved.map(|append| append.txn).collect();
+        unobserved_appenders.dedup();
+        let last_writer = match (writers.last(), order.last()) {
+            (Some(&Some(txn)), Some(&value)) => {
+                Some(Witness { txn, evidence: order_evidence(value) })
+            }
+            _ => None,
+        };
+        self.add_unobserved_append_edges(
+            key,
+            last_writer,
+            &longest_list_readers,
+            &unobserved_appenders,
+        );
+        unobserved_appenders
     }
 
     /// Orders unobserved appenders after the last observed writer and the readers of the longest
@@ -137,26 +178,26 @@ impl<'h> Analyzer<'h> {
     fn add_unobserved_append_edges(
         &mut self,
         key: Symbol,
-        (last_writer, readers): (Option<EdgeSource>, &[EdgeSource]),
+        last_writer: Option<Witness>,
+        readers: &[Witness],
         unobserved_appenders: &[u32],
     ) {
-        let sources = readers.iter().map(|(txn_index, read)| (*txn_index, *read, EdgeKind::Rw));
-        let sources =
-            sources.chain(last_writer.map(|(txn_index, read)| (txn_index, read, EdgeKind::Ww)));
+        let rw_sources = readers.iter().map(|reader| (*reader, EdgeKind::Rw));
+        let sources = rw_sources.chain(last_writer.map(|writer| (writer, EdgeKind::Ww)));
         if readers.len().saturating_mul(unobserved_appenders.len()) <= MAX_DIRECT_EDGES {
-            for (txn_index, read, kind) in sources {
-                for txn in unobserved_appenders {
-                    self.graph.add_edge_with_evidence((txn_index, *txn), kind, read);
+            for (source, kind) in sources {
+                for appender in unobserved_appenders {
+                    self.graph.add_edge_with_evidence(source.txn, *appender, kind, source.evidence);
                 }
             }
             return;
         }
         let hub = self.graph.add_hub();
-        for (txn_index, read, kind) in sources {
-            self.graph.add_edge_with_evidence((txn_index, hub), kind, read);
+        for (source, kind) in sources {
+            self.graph.add_edge_with_evidence(source.txn, hub, kind, source.evidence);
         }
         for txn in unobserved_appenders {
-            self.graph.add_edge((hub, *txn), EdgeKind::FromHub, key, /* value */ ABSENT);
+            self.graph.add_edge(hub, *txn, EdgeKind::FromHub, key, /* value */ ABSENT);
         }
     }
 
@@ -217,8 +258,9 @@ impl<'h> Analyzer<'h> {
         };
         let first_difference = values.iter().zip(order).find(|(own, other)| own != other);
         let is_dirty_read = first_difference.is_some_and(|(own, other)| {
-            may_be_rolled_back(*own) && !order.contains(own)
-                || may_be_rolled_back(*other) && !values.contains(other)
+            let own_is_dirty = may_be_rolled_back(*own) && !order.contains(own);
+            let other_is_dirty = may_be_rolled_back(*other) && !values.contains(other);
+            own_is_dirty || other_is_dirty
         });
         let (reader, list) = (self.txn_name(txn_index), String::from(self.symbol(key)));
         if is_dirty_read {

@@ -1,4 +1,11 @@
-//! Checks the values that each transaction read.
+//! Finds the reads that are anomalies in themselves, whatever the order of the transactions.
+//!
+//! Each committed transaction is replayed alone. Its own reads and writes determine what its later
+//! reads must return. For example, after it appends 3 to a list, its next read must end in 3, and
+//! after that read, the whole list is known. Every value read is also traced to its writer, which
+//! must exist, must not have aborted, and must not have replaced the value before it committed.
+//!
+//! `isolation::level` explains the names of the anomalies.
 
 use super::Analyzer;
 use crate::isolation::{MicroOp, TxnHistory, TxnOutcome};
@@ -7,52 +14,64 @@ use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::vec::Vec;
 
+/// The value that a transaction must find in a key, judging by its own earlier accesses.
+#[derive(Default)]
+struct Expected {
+    /// The elements of a list, or the one value of a register.
+    values: Vec<Symbol>,
+    /// False if the transaction has only appended, so that `values` is merely the end of the list.
+    is_complete: bool,
+}
+
+impl Expected {
+    fn exactly(values: &[Symbol]) -> Self {
+        Self { values: values.to_vec(), is_complete: true }
+    }
+
+    fn allows_list(&self, list: &[Symbol]) -> bool {
+        if self.is_complete { list == self.values.as_slice() } else { list.ends_with(&self.values) }
+    }
+}
+
 impl<'h> Analyzer<'h> {
     /// Checks each transaction's internal consistency and the origin of the values it read.
     pub(super) fn check_transactions(&mut self) {
         let transactions: Vec<_> = self.acknowledged_transactions().collect();
         for (txn_index, transaction) in transactions {
-            // Per key: the whole expected value (true), or only the suffix this transaction
-            // appended (false).
-            let mut expected_by_key: BTreeMap<Symbol, (bool, Vec<Symbol>)> = BTreeMap::new();
-            for (index, access) in transaction.accesses.iter().enumerate() {
-                self.check_future_read(txn_index, access, &transaction.accesses[index + 1..]);
-                match access {
-                    MicroOp::Append { key, value } => {
-                        expected_by_key.entry(*key).or_default().1.push(*value);
+            self.check_transaction(txn_index, &transaction.accesses);
+        }
+    }
+
+    fn check_transaction(&mut self, txn_index: u32, accesses: &[MicroOp]) {
+        let mut expected_by_key: BTreeMap<Symbol, Expected> = BTreeMap::new();
+        for (index, access) in accesses.iter().enumerate() {
+            self.check_future_read(txn_index, access, &accesses[index + 1..]);
+            let key = access.key();
+            match access {
+                MicroOp::Append { value, .. } => {
+                    expected_by_key.entry(key).or_default().values.push(*value);
+                }
+                MicroOp::Write { value, .. } => {
+                    expected_by_key.insert(key, Expected::exactly(&[*value]));
+                }
+                MicroOp::ReadList { values, .. } => {
+                    let expected = expected_by_key.insert(key, Expected::exactly(values));
+                    if expected.is_some_and(|expected| !expected.allows_list(values)) {
+                        self.report_internal_inconsistency(txn_index, key);
+                        self.check_own_appends(txn_index, index, values);
                     }
-                    MicroOp::Write { key, value } => {
-                        expected_by_key.insert(*key, (true, Vec::from([*value])));
+                    self.check_read(txn_index, key, values);
+                }
+                MicroOp::ReadRegister { value, .. } => {
+                    let expected = expected_by_key.insert(key, Expected::exactly(&[*value]));
+                    if expected.is_some_and(|expected| expected.values.last() != Some(value)) {
+                        self.report_internal_inconsistency(txn_index, key);
+                        if self.earlier_own_writes(txn_index, index).next().is_some() {
+                            self.report_missed_own_write(txn_index, key);
+                        }
                     }
-                    MicroOp::ReadList { key, values } => {
-                        if let Some((is_complete, expected)) = expected_by_key.get(key) {
-                            let consistent = if *is_complete {
-                                values == expected
-                            } else {
-                                values.ends_with(expected)
-                            };
-                            if !consistent {
-                                self.report_internal_inconsistency(txn_index, *key);
-                                self.check_own_appends(txn_index, index, values);
-                            }
-                        }
-                        expected_by_key.insert(*key, (true, values.clone()));
-                        self.check_read(txn_index, *key, values);
-                    }
-                    MicroOp::ReadRegister { key, value } => {
-                        if expected_by_key
-                            .get(key)
-                            .is_some_and(|(_, expected)| expected.last() != Some(value))
-                        {
-                            self.report_internal_inconsistency(txn_index, *key);
-                            if self.earlier_own_writes(txn_index, index).next().is_some() {
-                                self.report_missed_own_write(txn_index, *key);
-                            }
-                        }
-                        expected_by_key.insert(*key, (true, Vec::from([*value])));
-                        if *value != ABSENT {
-                            self.check_read(txn_index, *key, core::slice::from_ref(value));
-                        }
+                    if *value != ABSENT {
+                        self.check_read(txn_index, key, &[*value]);
                     }
                 }
             }
@@ -61,13 +80,10 @@ impl<'h> Analyzer<'h> {
 
     /// Reports a read of a value that the same transaction writes later.
     fn check_future_read(&mut self, txn_index: u32, read: &MicroOp, later: &[MicroOp]) {
-        let (key, values) = match read {
-            MicroOp::ReadList { key, values } => (*key, values.as_slice()),
-            MicroOp::ReadRegister { key, value } => (*key, core::slice::from_ref(value)),
-            MicroOp::Append { .. } | MicroOp::Write { .. } => return,
-        };
+        let Some(values) = read.values_read() else { return };
+        let key = read.key();
         let mut written =
-            later.iter().filter(|it| it.key() == key).filter_map(MicroOp::written_value);
+            later.iter().filter(|access| access.key() == key).filter_map(MicroOp::written_value);
         if let Some(value) = written.find(|value| *value != ABSENT && values.contains(value)) {
             self.report_once("future-read", |this| {
                 let (key, value) = (this.symbol(key), this.symbol(value));
@@ -148,6 +164,7 @@ impl<'h> Analyzer<'h> {
                     )
                 });
             } else if write.is_intermediate && index + 1 == values.len() {
+                // A list keeps its intermediate elements, so only one at the end is an anomaly.
                 self.report_once("G1b", |this| {
                     let (key, value) = (this.symbol(key), this.symbol(*value));
                     let txn = this.txn_name(write.txn);

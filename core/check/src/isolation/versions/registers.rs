@@ -1,119 +1,142 @@
-//! Infers dependencies from registers.
+//! Infers version orders and dependencies from keys that hold registers.
+//!
+//! A read of a register shows only one version, so it reveals less than a read of a list. Two rules
+//! order the versions: the initial, absent version precedes all others, and a transaction that
+//! reads a version and then writes the key creates a later one.
+//!
+//! For example, let T1 write `x = 1`, T2 read 1 and write 2, and T3 read 1. Both readers have a
+//! `wr` edge from T1. T2's read shows that its version follows T1's, which gives a `ww` edge from
+//! T1 to T2 and an `rw` edge from T3 to T2. If T2 had written without reading, the order would be
+//! open, and the register would be left to `blind_writes`.
+//!
+//! The `isolation` module defines the terms.
 
-use super::Analyzer;
+use super::{Analyzer, ReadModifyWrite};
 use crate::isolation::MicroOp;
 use crate::isolation::blind_writes::Register;
-use crate::isolation::graph::{EdgeKind, Evidence};
+use crate::isolation::graph::{EdgeKind, Evidence, Witness};
 use crate::symbol::{ABSENT, Symbol};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::vec::Vec;
 
+/// A version of a register, identified by its value.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct VersionId {
+    key: Symbol,
+    value: Symbol,
+}
+
+/// The committed transactions that read a version before they wrote its key, if they did.
+#[derive(Default)]
+struct VersionUses {
+    reads: Vec<Read>,
+    /// The transactions whose first read of the key returned this version, and which then wrote it.
+    overwriters: Vec<u32>,
+}
+
+#[derive(Clone, Copy)]
+struct Read {
+    txn: u32,
+    statement_index: usize,
+}
+
+/// A transaction's write of a register.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct KeyWrite {
+    key: Symbol,
+    txn: u32,
+}
+
 impl Analyzer<'_> {
-    /// Returns the registers whose version order remains open.
+    /// Adds the edges of all registers, and returns those whose version order remains open.
     pub(super) fn infer_register_edges(&mut self) -> Vec<Register> {
-        // Per version (key, value): the reads that precede any write of the key by the reader, as
-        // (transaction, statement index), and the readers that then wrote the key.
-        let mut readers: BTreeMap<(Symbol, Symbol), Vec<(u32, usize)>> = BTreeMap::new();
-        let mut overwriters: BTreeMap<(Symbol, Symbol), Vec<u32>> = BTreeMap::new();
         let mut registers = self.registers();
-        for (txn_index, transaction) in self.acknowledged_transactions() {
-            // Per key: the first value read, or `None` once the transaction has written the key.
-            let mut first_reads: BTreeMap<Symbol, Option<Symbol>> = BTreeMap::new();
-            for (statement_index, access) in transaction.accesses.iter().enumerate() {
-                match access {
-                    MicroOp::ReadRegister { key, value } if !first_reads.contains_key(key) => {
-                        first_reads.insert(*key, Some(*value));
-                        readers
-                            .entry((*key, *value))
-                            .or_default()
-                            .push((txn_index, statement_index));
-                    }
-                    // A repeated read before any own write.
-                    MicroOp::ReadRegister { key, value } if first_reads.get(key) != Some(&None) => {
-                        readers
-                            .entry((*key, *value))
-                            .or_default()
-                            .push((txn_index, statement_index));
-                    }
-                    MicroOp::Write { key, .. } => {
-                        if let Some(value) = first_reads.entry(*key).or_insert(None).take() {
-                            overwriters.entry((*key, value)).or_default().push(txn_index);
-                        }
-                    }
-                    _ => {}
-                }
-            }
-        }
-        let mut read_modify_writes = Vec::new();
-        let mut predecessors = BTreeMap::new();
-        for ((key, value), readers) in readers {
+        let mut updates = Vec::new();
+        // For each write, the writer of the version that it is known to have replaced.
+        let mut predecessors: BTreeMap<KeyWrite, u32> = BTreeMap::new();
+        for (VersionId { key, value }, VersionUses { reads, overwriters }) in self.version_uses() {
             let writer = self.writer(key, value).filter(|_| value != ABSENT).map(|write| write.txn);
-            let mut next_writers = overwriters.remove(&(key, value)).unwrap_or_default();
-            read_modify_writes
-                .extend(next_writers.iter().map(|txn_index| ((key, value.0), *txn_index)));
-            let read =
+            let evidence =
                 |statement_index| Evidence { key, value, statement_index, premise_txn: writer };
-            for (txn_index, statement_index) in &readers {
-                if let Some(writer) = writer {
-                    self.graph.add_edge_with_evidence(
-                        (writer, *txn_index),
-                        EdgeKind::Wr,
-                        read(*statement_index),
-                    );
-                    if let Some(reads) =
-                        registers.get_mut(&key).and_then(|it| it.versions.get_mut(&writer))
-                    {
-                        reads.push((*txn_index, read(*statement_index)));
+            for &txn in &overwriters {
+                updates.push(ReadModifyWrite { key, version: value.0, txn });
+            }
+
+            // The version's readers and overwriters follow its writer.
+            if let Some(writer) = writer {
+                let mut known_reads =
+                    registers.get_mut(&key).and_then(|register| register.versions.get_mut(&writer));
+                for &Read { txn, statement_index } in &reads {
+                    let evidence = evidence(statement_index);
+                    self.graph.add_edge_with_evidence(writer, txn, EdgeKind::Wr, evidence);
+                    if let Some(known_reads) = &mut known_reads {
+                        known_reads.push(Witness { txn, evidence });
+                    }
+                }
+                for &txn in &overwriters {
+                    // An overwriter's own read proves the order. The index of that statement is
+                    // not kept, so the evidence uses 0.
+                    let own_read = Evidence { premise_txn: Some(txn), ..evidence(0) };
+                    self.graph.add_edge_with_evidence(writer, txn, EdgeKind::Ww, own_read);
+                    self.check_dirty_update(key, writer, txn);
+                    if writer != txn {
+                        predecessors.insert(KeyWrite { key, txn }, writer);
                     }
                 }
             }
-            // An overwriter's own read proves the order. The index of that statement is not kept,
-            // so the evidence uses 0.
-            for txn_index in &next_writers {
-                if let Some(writer) = writer {
-                    self.graph.add_edge_with_evidence(
-                        (writer, *txn_index),
-                        EdgeKind::Ww,
-                        Evidence { premise_txn: Some(*txn_index), ..read(0) },
-                    );
-                    self.check_dirty_update(key, writer, *txn_index);
-                    if writer != *txn_index {
-                        predecessors.insert((key, *txn_index), writer);
-                    }
-                }
-            }
-            // Every write follows the initial, absent version.
-            if value == ABSENT
-                && let Some(register) = registers.get(&key)
-            {
-                next_writers = register.versions.keys().copied().collect();
-            }
-            if !next_writers.is_empty() {
+
+            // Its readers precede the later writers. Every write follows the initial version.
+            let later_writers: Vec<u32> = match registers.get(&key) {
+                Some(register) if value == ABSENT => register.versions.keys().copied().collect(),
+                _ => overwriters,
+            };
+            if !later_writers.is_empty() {
                 let hub = self.graph.add_hub();
-                for (txn_index, statement_index) in readers {
+                for Read { txn, statement_index } in reads {
                     self.graph.add_edge_with_evidence(
-                        (txn_index, hub),
+                        txn,
+                        hub,
                         EdgeKind::Rw,
-                        read(statement_index),
+                        evidence(statement_index),
                     );
                 }
-                for txn_index in next_writers {
-                    self.graph.add_edge((hub, txn_index), EdgeKind::FromHub, key, value);
+                for txn in later_writers {
+                    self.graph.add_edge(hub, txn, EdgeKind::FromHub, key, value);
                 }
             }
         }
         self.check_cyclic_versions(&predecessors);
-        self.check_lost_updates(read_modify_writes);
-        // The order is known only if the versions form a single chain, which has one end. A blind
-        // write starts another chain, and a lost update forks one.
-        let overwritten: BTreeSet<(Symbol, u32)> =
-            predecessors.iter().map(|((key, _), writer)| (*key, *writer)).collect();
-        registers.retain(|key, register| {
-            let writers = register.versions.keys();
-            writers.filter(|writer| !overwritten.contains(&(*key, **writer))).count() > 1
-        });
-        registers.into_values().collect()
+        self.check_lost_updates(updates);
+        unordered_registers(registers, &predecessors)
+    }
+
+    /// Groups the reads by version. A read that follows its transaction's own write of the key says
+    /// nothing about other transactions, and is left out.
+    fn version_uses(&self) -> BTreeMap<VersionId, VersionUses> {
+        let mut uses: BTreeMap<VersionId, VersionUses> = BTreeMap::new();
+        for (txn, transaction) in self.acknowledged_transactions() {
+            // Per key: the first value read, or `None` once the transaction has written the key.
+            let mut first_reads: BTreeMap<Symbol, Option<Symbol>> = BTreeMap::new();
+            for (statement_index, access) in transaction.accesses.iter().enumerate() {
+                match *access {
+                    MicroOp::ReadRegister { key, value } => {
+                        let has_written = first_reads.entry(key).or_insert(Some(value)).is_none();
+                        if !has_written {
+                            let version = uses.entry(VersionId { key, value }).or_default();
+                            version.reads.push(Read { txn, statement_index });
+                        }
+                    }
+                    MicroOp::Write { key, .. } => {
+                        if let Some(value) = first_reads.insert(key, None).flatten() {
+                            uses.entry(VersionId { key, value }).or_default().overwriters.push(txn);
+                        }
+                    }
+                    MicroOp::Append { .. } | MicroOp::ReadList { .. } => {}
+                }
+            }
+        }
+        uses
     }
 
     /// The committed writers of each register, including inferred commits.
@@ -130,30 +153,41 @@ impl Analyzer<'_> {
         registers
     }
 
-    /// Reports a cycle in a register's version order. `predecessors` maps (key, writer) to the
-    /// previous version's writer.
-    fn check_cyclic_versions(&mut self, predecessors: &BTreeMap<(Symbol, u32), u32>) {
+    /// Reports a cycle in a register's version order, by walking back from each write.
+    fn check_cyclic_versions(&mut self, predecessors: &BTreeMap<KeyWrite, u32>) {
         // Maps each visited write to the start of the walk that first reached it. A walk that ends
         // at one of its own writes has found a cycle.
-        let mut reached_from: BTreeMap<(Symbol, u32), u32> = BTreeMap::new();
-        for &(key, start) in predecessors.keys() {
-            let mut txn_index = start;
-            while let Some(next) = predecessors
-                .get(&(key, txn_index))
-                .filter(|_| !reached_from.contains_key(&(key, txn_index)))
+        let mut reached_from: BTreeMap<KeyWrite, KeyWrite> = BTreeMap::new();
+        for &start in predecessors.keys() {
+            let mut write = start;
+            while !reached_from.contains_key(&write)
+                && let Some(&previous_writer) = predecessors.get(&write)
             {
-                reached_from.insert((key, txn_index), start);
-                txn_index = *next;
+                reached_from.insert(write, start);
+                write.txn = previous_writer;
             }
-            if reached_from.get(&(key, txn_index)) == Some(&start) {
+            if reached_from.get(&write) == Some(&start) {
                 return self.report_once("cyclic-versions", |this| {
-                    format!(
-                        "the version order of {} has a cycle through the write by {}",
-                        this.symbol(key),
-                        this.txn_name(txn_index)
-                    )
+                    let (key, writer) = (this.symbol(write.key), this.txn_name(write.txn));
+                    format!("the version order of {key} has a cycle through the write by {writer}")
                 });
             }
         }
     }
+}
+
+/// The registers whose order `predecessors` leaves open. The order is known only if the versions
+/// form a single chain, which has one end. A blind write starts another chain, and a lost update
+/// forks one.
+fn unordered_registers(
+    registers: BTreeMap<Symbol, Register>,
+    predecessors: &BTreeMap<KeyWrite, u32>,
+) -> Vec<Register> {
+    let overwritten: BTreeSet<KeyWrite> =
+        predecessors.iter().map(|(write, &txn)| KeyWrite { key: write.key, txn }).collect();
+    let has_several_ends = |register: &Register| {
+        let writes = register.versions.keys().map(|&txn| KeyWrite { key: register.key, txn });
+        writes.filter(|write| !overwritten.contains(write)).count() > 1
+    };
+    registers.into_values().filter(has_several_ends).collect()
 }
