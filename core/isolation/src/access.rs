@@ -1,11 +1,11 @@
-//! Log of the versions that transactions read and wrote; input to the isolation checker.
+//! The log of the versions that transactions read and wrote, which the isolation checker examines.
 //!
 //! Not finding a row is an observation too, and it matters why the row was absent. A read that comes
 //! before the insert must precede the inserter, whereas a read that comes after a deletion must
 //! follow the deleter. The log therefore lists the tombstone of a deleted row even after garbage
 //! collection has removed it from the table.
 
-use super::{Filter, Key, Statement, TransactionId, Value};
+use super::{Filter, Key, KeyBounds, Statement, TransactionId, Value};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
@@ -16,12 +16,14 @@ pub type VersionId = u64;
 /// that row, not even whether it exists.
 pub const SKIPPED_VERSION: VersionId = VersionId::MAX;
 
+/// An entry of the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Access {
     pub txn: TransactionId,
     pub kind: AccessKind,
 }
 
+/// What a transaction did to the versions of the table.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum AccessKind {
     /// The versions visible to a statement, whether or not they matched its filter. Unlisted keys
@@ -33,7 +35,7 @@ pub enum AccessKind {
     Undo(Key, VersionId),
 }
 
-/// Records nothing until enabled.
+/// The accesses that have not been taken yet. The log records nothing until it is enabled.
 #[derive(Clone, Debug, Default)]
 pub(super) struct AccessLog {
     accesses: Option<Vec<Access>>,
@@ -65,7 +67,7 @@ impl AccessLog {
         filter: Filter,
         mut visible: Vec<(Key, VersionId)>,
     ) {
-        let (first, last) = filter.bounds();
+        let KeyBounds { first, last } = filter.bounds();
         let tombstones = self.collected_tombstones.range(first..);
         for (&key, &tombstone) in tombstones.take_while(|(key, _)| **key <= last) {
             if filter.covers_key(key) && visible.iter().all(|(found, _)| *found != key) {

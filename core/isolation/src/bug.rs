@@ -1,5 +1,9 @@
 //! Planted bugs that a scenario can enable in the engine.
+//!
+//! Each is a mistake that a database could make in its concurrency control. They show that the
+//! isolation checker detects the resulting anomalies.
 
+/// A deliberate defect. The discriminant is its bit in `Bugs`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[repr(u8)]
 pub enum Bug {
@@ -35,11 +39,11 @@ pub struct Bugs(u16);
 impl Bugs {
     #[must_use]
     pub fn with(self, bug: Bug) -> Self {
-        Self(self.0 | 1 << bug as u8)
+        Self(self.0 | (1 << bug as u8))
     }
 
     #[must_use]
     pub fn has(self, bug: Bug) -> bool {
-        self.0 & 1 << bug as u8 != 0
+        self.0 & (1 << bug as u8) != 0
     }
 }

@@ -24,7 +24,8 @@ impl Timestamp {
     /// time zero sees the initial rows. The top bit stays clear, so that commits cannot overflow.
     #[must_use]
     pub fn from_wall_micros(micros: u64) -> Self {
-        Self(micros.min(u64::MAX >> (LOGICAL_BITS + 1)) << LOGICAL_BITS | 1)
+        let max_micros = u64::MAX >> (LOGICAL_BITS + 1);
+        Self((micros.min(max_micros) << LOGICAL_BITS) | 1)
     }
 }
 

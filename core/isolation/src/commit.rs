@@ -1,11 +1,15 @@
-//! Commit, optimistic validation and rollback.
+//! Commit and rollback, with the checks that a commit must pass.
 //!
-//! A transaction is `ended_by_client` once its client has requested commit or abort. The engine may
-//! have aborted it before that, which makes it inactive. `has_failed_statement` means that a
-//! statement failed and the transaction has stayed active only so that it can roll back to a
-//! savepoint.
+//! A commit changes no row. It gives the transaction the next timestamp, which makes all of its
+//! versions visible to later snapshots at once. A rollback removes the transaction's versions.
 //!
-//! A `RowId` is a key and its *incarnation*, which tells a re-inserted row from the deleted one.
+//! Before that, the level may refuse the commit. SSI may have doomed the transaction (`ssi`), and
+//! timestamp ordering has a commit of its own (`timestamp_ordering`). An optimistic transaction
+//! took no locks, so it is *validated* now: it fails if a transaction that committed after its
+//! snapshot wrote a row that it depends on. For example, if T1 and T2 both increment `x`, neither
+//! waits, but the second to commit fails.
+//!
+//! The crate's documentation defines the terms.
 
 use super::bug::Bug;
 use super::engine::Engine;
@@ -15,6 +19,13 @@ use super::row::{Row, RowId, Version};
 use super::transaction::TxnState;
 use super::{AccessKind, Key, StatementOutput, StatementStatus, TransactionId, TxnError};
 use alloc::collections::BTreeSet;
+
+/// The transaction and the row that keep another transaction from committing.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct CommitConflict {
+    pub(super) other: TransactionId,
+    pub(super) key: Key,
+}
 
 impl Engine {
     /// Commits and releases locks. A failed transaction is rolled back instead.
@@ -47,15 +58,15 @@ impl Engine {
             return self.commit_timestamp_ordered(id);
         }
         if self.rules(id).write_policy == WritePolicy::Optimistic {
-            if let Some((other, key)) = self.validation_conflict(id) {
-                self.report_validation_failure(id, other, key);
+            if let Some(conflict) = self.validation_conflict(id) {
+                self.report_validation_failure(id, conflict);
                 self.roll_back(id);
-                return StatementStatus::Failed(TxnError::ConcurrentUpdate(other));
+                return StatementStatus::Failed(TxnError::ConcurrentUpdate(conflict.other));
             }
-            if let Some((other, key)) = self.lock_conflict(id) {
-                self.report_validation_failure(id, other, key);
+            if let Some(conflict) = self.lock_conflict(id) {
+                self.report_validation_failure(id, conflict);
                 self.roll_back(id);
-                return StatementStatus::Failed(TxnError::Locked(other));
+                return StatementStatus::Failed(TxnError::Locked(conflict.other));
             }
             self.publish_writes(id);
         }
@@ -74,36 +85,41 @@ impl Engine {
 
     /// Finds a write committed after the snapshot that overlaps the read set or, if the level does
     /// not validate reads, the rows written or read for update. Read-only transactions serialize at
-    /// their snapshot and always pass. Returns the conflicting writer and the key.
-    pub(super) fn validation_conflict(&self, id: TransactionId) -> Option<(TransactionId, Key)> {
+    /// their snapshot and always pass.
+    pub(super) fn validation_conflict(&self, id: TransactionId) -> Option<CommitConflict> {
         let txn = &self.transactions[id.index()];
         let snapshot = txn.snapshot.filter(|_| txn.has_writes)?;
         let (validates_reads, ignores_deletes) =
             (self.rules(id).validates_reads, self.bugs.has(Bug::IgnoreConcurrentDeletes));
         let has_own_write = |row: &Row| row.versions.iter().any(|version| version.writer == id);
-        // At a level that does not validate reads, `txn.read_predicates` holds only the reads for update.
-        let needs_validation = |(key, _): &RowId, row: &Row| {
-            txn.read_predicates.iter().any(|filter| filter.covers_key(*key))
-                || !validates_reads && has_own_write(row)
+        // At a level that does not validate reads, `read_predicates` holds only reads for update.
+        let needs_validation = |key: Key, row: &Row| {
+            let was_read = txn.read_predicates.iter().any(|filter| filter.covers_key(key));
+            was_read || (!validates_reads && has_own_write(row))
         };
         let is_after_snapshot = |version: &&Version| {
-            (!ignores_deletes || version.value.is_some())
-                && matches!(self.state(version.writer), TxnState::Committed(commit_ts) if commit_ts > snapshot)
+            let TxnState::Committed(commit_ts) = self.state(version.writer) else { return false };
+            commit_ts > snapshot && (!ignores_deletes || version.value.is_some())
         };
-        let mut rows = self.rows.iter().filter(|(row_id, row)| needs_validation(row_id, row));
-        rows.find_map(|((key, _), row)| {
-            Some((row.versions.iter().find(is_after_snapshot)?.writer, *key))
+        let mut rows = self.rows.iter().filter(|(row_id, row)| needs_validation(row_id.key, row));
+        rows.find_map(|(row_id, row)| {
+            let version = row.versions.iter().find(is_after_snapshot)?;
+            Some(CommitConflict { other: version.writer, key: row_id.key })
         })
     }
 
     /// A pessimistic transaction that has locked a row which an optimistic one wants to commit.
-    fn lock_conflict(&self, id: TransactionId) -> Option<(TransactionId, Key)> {
+    fn lock_conflict(&self, id: TransactionId) -> Option<CommitConflict> {
         let mut touched = self.transactions[id.index()].touched_rows.iter();
-        touched
-            .find_map(|(key, _)| Some((self.locks.write_blocker(id, LockTarget::Row(*key))?, *key)))
+        touched.find_map(|&RowId { key, .. }| {
+            let other = self.locks.write_blocker(id, LockTarget::Row(key))?;
+            Some(CommitConflict { other, key })
+        })
     }
 
-    /// Moves an optimistic transaction's private versions to the end of their version chains.
+    /// Moves an optimistic transaction's last version of each row to the end of its chain. Other
+    /// transactions may have committed versions since it was written, and chains must be in commit
+    /// order.
     pub(super) fn publish_writes(&mut self, id: TransactionId) {
         // Sort and deduplicate.
         let touched: BTreeSet<RowId> =
@@ -119,11 +135,11 @@ impl Engine {
                 row.versions.retain(|version| version.writer != id);
                 row.versions.push(version);
             });
-            let (key, _incarnation) = row_id;
-            self.access_log.record(id, AccessKind::Write(key, self.last_version_id, last.value));
+            self.access_log.record(id, AccessKind::Write(row_id.key, version.id, last.value));
         }
     }
 
+    /// Rolls the transaction back at its client's request.
     pub fn abort(&mut self, id: TransactionId) {
         if let Some(transaction) = self.transactions.get_mut(id.index()) {
             transaction.ended_by_client = true;
@@ -160,7 +176,7 @@ impl Engine {
         }
         for row_id in self.transactions[id.index()].touched_rows.clone() {
             self.rows.update(&row_id, |row| {
-                row.locked_by = row.locked_by.filter(|(holder, _)| *holder != id);
+                row.locked_by = row.locked_by.filter(|lock| lock.holder != id);
             });
         }
     }

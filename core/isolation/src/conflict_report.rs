@@ -1,16 +1,21 @@
-//! Conflict reports: the row and the two statements that caused an abort.
+//! Explains an abort by naming a row and the two statements that conflicted on it.
 //!
-//! In the `report_*` methods, `id` is the transaction that fails. A transaction's `current_key` is
-//! the key that its statement is processing or waiting on. `read_filter` gives the predicate by
-//! which any statement, including a write, selects its rows.
+//! The engine's own state says which transactions conflict, but not through which statements. If
+//! reports are enabled, a journal therefore records each transaction's statements and writes. When
+//! a transaction fails, the engine calls one of the `report_*` methods, in which `id` is the one
+//! that fails, and the journal is searched for the statements. For example, a report may say that
+//! T2's `UPDATE` failed on key 3, which T1's `DELETE` had written.
 
+use super::commit::CommitConflict;
 use super::engine::Engine;
+use super::row::ValueChange;
 use super::statement::read_filter;
 use super::transaction::TxnState;
-use super::{Filter, Key, Statement, TransactionId, Value};
+use super::{Filter, Key, Statement, TransactionId};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
+/// The cause of one failure, as seen from the transaction that failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConflictReport {
     pub key: Key,
@@ -23,11 +28,18 @@ pub struct ConflictReport {
     pub deadlock_cycle: Vec<(TransactionId, Key)>,
 }
 
-/// A statement and its writes, each with the old and new value (`None` if the row is absent).
+/// A statement and the changes that it made, by key.
 #[derive(Clone, Debug)]
 struct JournalEntry {
     statement: Statement,
-    writes: Vec<(Key, [Option<Value>; 2])>,
+    writes: Vec<(Key, ValueChange)>,
+}
+
+/// The two statements behind an rw-antidependency.
+struct OverwrittenRead {
+    key: Key,
+    read: Statement,
+    write: Statement,
 }
 
 /// Statements of the transactions that have not been pruned, and the reports not yet taken.
@@ -42,14 +54,9 @@ impl StatementJournal {
         self.entries.entry(txn).or_default().push(JournalEntry { statement, writes: Vec::new() });
     }
 
-    pub(super) fn record_write(
-        &mut self,
-        txn: TransactionId,
-        key: Key,
-        old_and_new: [Option<Value>; 2],
-    ) {
+    pub(super) fn record_write(&mut self, txn: TransactionId, key: Key, change: ValueChange) {
         if let Some(entry) = self.entries.entry(txn).or_default().last_mut() {
-            entry.writes.push((key, old_and_new));
+            entry.writes.push((key, change));
         }
     }
 
@@ -75,7 +82,8 @@ impl StatementJournal {
             let covers_key =
                 read_filter(entry.statement).is_some_and(|filter| filter.covers_key(key));
             let takes_locks = !matches!(entry.statement, Statement::Read(_));
-            (entry.writes.iter().any(|(row, _)| *row == key), covers_key, takes_locks)
+            let wrote_key = entry.writes.iter().any(|(written, _)| *written == key);
+            (wrote_key, covers_key, takes_locks)
         };
         self.entries_of(id).max_by_key(relevance).map(|entry| entry.statement)
     }
@@ -85,40 +93,33 @@ impl StatementJournal {
         &self,
         reader: TransactionId,
         writer: TransactionId,
-    ) -> Option<(Key, Statement, Statement)> {
-        self.entries_of(writer).find_map(|write| {
-            write.writes.iter().find_map(|(key, old_and_new)| {
-                let matches = |filter: Filter| {
-                    old_and_new.iter().flatten().any(|it| filter.matches(*key, *it))
-                };
-                let read = self
-                    .entries_of(reader)
-                    .find(|entry| read_filter(entry.statement).is_some_and(matches))?;
-                Some((*key, read.statement, write.statement))
-            })
-        })
+    ) -> Option<OverwrittenRead> {
+        for write in self.entries_of(writer) {
+            for &(key, change) in &write.writes {
+                let is_affected =
+                    |filter: Filter| change.values().any(|value| filter.matches(key, value));
+                let mut reads = self.entries_of(reader).map(|entry| entry.statement);
+                if let Some(read) = reads.find(|read| read_filter(*read).is_some_and(is_affected)) {
+                    return Some(OverwrittenRead { key, read, write: write.statement });
+                }
+            }
+        }
+        None
     }
 
-    /// `statements` are those of `id` and `other`; nothing is reported unless both are known.
+    /// Reports a conflict between a statement of `id` and one of `other_txn`, if both are known.
     fn add_report(
         &mut self,
         id: TransactionId,
         other_txn: TransactionId,
         key: Key,
-        statements: [Option<Statement>; 2],
+        statement: Option<Statement>,
+        other_statement: Option<Statement>,
     ) {
-        if let [Some(statement), Some(other_statement)] = statements {
-            self.reports.push((
-                id,
-                ConflictReport {
-                    key,
-                    statement,
-                    other_txn,
-                    other_statement,
-                    deadlock_cycle: Vec::new(),
-                },
-            ));
-        }
+        let (Some(statement), Some(other_statement)) = (statement, other_statement) else { return };
+        let deadlock_cycle = Vec::new();
+        let report = ConflictReport { key, statement, other_txn, other_statement, deadlock_cycle };
+        self.reports.push((id, report));
     }
 }
 
@@ -141,12 +142,9 @@ impl Engine {
     pub(super) fn report_conflict(&mut self, id: TransactionId, other: TransactionId) {
         let Some(journal) = &mut self.journal else { return };
         let key = self.transactions[id.index()].current_key;
-        journal.add_report(
-            id,
-            other,
-            key,
-            [journal.current_statement(id), journal.conflicting_statement(other, key)],
-        );
+        let statement = journal.current_statement(id);
+        let other_statement = journal.conflicting_statement(other, key);
+        journal.add_report(id, other, key, statement, other_statement);
     }
 
     /// Reports the shortest wait-for cycle from `id` through one of `blockers`.
@@ -154,12 +152,27 @@ impl Engine {
         if self.journal.is_none() {
             return;
         }
-        // Search the wait-for graph breadth-first; `paths[path_index..]` is the queue.
+        let Some(cycle) = self.shortest_wait_cycle(id, blockers) else { return };
+        self.report_conflict(id, cycle[1]);
+        let reports = self.journal.as_mut().map(|journal| &mut journal.reports);
+        if let Some((_, report)) = reports.and_then(|reports| reports.last_mut()) {
+            let awaited_key = |txn: TransactionId| self.transactions[txn.index()].current_key;
+            report.deadlock_cycle = cycle.iter().map(|txn| (*txn, awaited_key(*txn))).collect();
+        }
+    }
+
+    /// The members of the shortest wait-for cycle that leads from `id` through one of `blockers`.
+    fn shortest_wait_cycle(
+        &self,
+        id: TransactionId,
+        blockers: &[TransactionId],
+    ) -> Option<Vec<TransactionId>> {
+        // Search breadth-first; `paths[path_index..]` is the queue.
         let mut paths: Vec<Vec<TransactionId>> =
-            blockers.iter().map(|it| Vec::from([id, *it])).collect();
+            blockers.iter().map(|blocker| Vec::from([id, *blocker])).collect();
         let mut path_index = 0;
-        let path = loop {
-            let Some(path) = paths.get(path_index).cloned() else { return };
+        loop {
+            let path = paths.get(path_index)?.clone();
             let last = path[path.len() - 1];
             let mut next_blockers = self.locks.waits_for(last);
             // Isolation levels that do not use the lock table store a waiting statement's blocker
@@ -170,19 +183,12 @@ impl Engine {
                 next_blockers.extend(active_statement.waits_for);
             }
             if next_blockers.contains(&id) {
-                break path;
+                return Some(path);
             }
             next_blockers
                 .retain(|other| paths.iter().all(|queued_path| !queued_path.contains(other)));
             paths.extend(next_blockers.iter().map(|other| [&path[..], &[*other]].concat()));
             path_index += 1;
-        };
-        self.report_conflict(id, path[1]);
-        if let Some((_, report)) =
-            self.journal.as_mut().and_then(|journal| journal.reports.last_mut())
-        {
-            report.deadlock_cycle =
-                path.iter().map(|txn| (*txn, self.transactions[txn.index()].current_key)).collect();
         }
     }
 
@@ -190,28 +196,22 @@ impl Engine {
     pub(super) fn report_wound(&mut self, id: TransactionId, older: TransactionId) {
         let Some(journal) = &mut self.journal else { return };
         let key = self.transactions[older.index()].current_key;
-        journal.add_report(
-            id,
-            older,
-            key,
-            [journal.conflicting_statement(id, key), journal.current_statement(older)],
-        );
+        let statement = journal.conflicting_statement(id, key);
+        let other_statement = journal.current_statement(older);
+        journal.add_report(id, older, key, statement, other_statement);
     }
 
-    /// Reports that `id` failed validation because of a conflict with `other` on `key`.
+    /// Reports that `id` failed validation.
     pub(super) fn report_validation_failure(
         &mut self,
         id: TransactionId,
-        other: TransactionId,
-        key: Key,
+        conflict: CommitConflict,
     ) {
         let Some(journal) = &mut self.journal else { return };
-        journal.add_report(
-            id,
-            other,
-            key,
-            [journal.conflicting_statement(id, key), journal.conflicting_statement(other, key)],
-        );
+        let CommitConflict { other, key } = conflict;
+        let statement = journal.conflicting_statement(id, key);
+        let other_statement = journal.conflicting_statement(other, key);
+        journal.add_report(id, other, key, statement, other_statement);
     }
 
     /// Reports an abort by serializable snapshot isolation (SSI). Of the committed transactions
@@ -222,11 +222,10 @@ impl Engine {
             TxnState::Committed(commit_ts) => Some((commit_ts, *other)),
             TxnState::Active | TxnState::Aborted => None,
         };
-        if let Some((_, other)) =
-            self.ssi.overwriters_of_reads(id).iter().filter_map(with_commit_ts).min()
-            && let Some((key, read, write)) = journal.rw_dependency(id, other)
-        {
-            journal.add_report(id, other, key, [Some(read), Some(write)]);
+        let overwriters = self.ssi.overwriters_of_reads(id);
+        let Some((_, other)) = overwriters.iter().filter_map(with_commit_ts).min() else { return };
+        if let Some(OverwrittenRead { key, read, write }) = journal.rw_dependency(id, other) {
+            journal.add_report(id, other, key, Some(read), Some(write));
         }
     }
 }

@@ -1,12 +1,21 @@
 //! Deadlock prevention: wound-wait and wait-die (Rosenkrantz, Stearns and Lewis, 1978).
 //!
-//! All waits are ordered by age, so no cycle can form. A retry inherits the age of its first
-//! attempt and eventually becomes the oldest, which prevents starvation.
+//! A deadlock is a cycle of transactions that wait for each other. Instead of searching for cycles,
+//! these policies allow waits in only one direction of age, so that none can form. Where a wait
+//! would go the other way, the younger transaction is aborted.
+//!
+//! For example, let the older T1 and the younger T2 each request a row that the other has locked.
+//! Under wound-wait, T2 may wait for T1, but T1's request aborts ("wounds") T2. Under wait-die, T1
+//! may wait for T2, but T2 aborts itself ("dies") at its request.
+//!
+//! A retry inherits the age of its first attempt and eventually becomes the oldest, which prevents
+//! starvation.
 
 use super::engine::Engine;
 use super::transaction::ActiveStatement;
 use super::{StatementStatus, TransactionId, TxnError};
 
+/// How the engine keeps transactions from waiting for each other forever.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum DeadlockPolicy {
     /// Searches the wait-for graph for a cycle and aborts one member.

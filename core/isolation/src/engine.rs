@@ -1,24 +1,24 @@
-//! The transaction engine: begins transactions, dispatches statements, and suspends and resumes
-//! waiters.
+//! The entry points of the engine, which begin transactions, start statements and resume them.
 //!
-//! `Bug` variants are planted bugs, which can be enabled to show that the checkers detect them.
-//! Those used here make a retry read at its aborted attempt's timestamp (`ReusedTimestamp`), take
-//! a snapshot per row or statement at any level (`RowSnapshots`, `SnapshotPerStatement`), and make
-//! serializable snapshot isolation (SSI) overlook predicate reads (`UntrackedPredicateReads`) or
-//! conflicts among three transactions (`TwoCyclesOnly`).
+//! `Engine::execute` takes the snapshot that the transaction's level calls for, finds the statement's rows
+//! and passes it on to the level's concurrency control (`execute`, `locking` or
+//! `timestamp_ordering`).
 //!
-//! `read_filter` gives the predicate by which any statement, including a write, selects its rows.
-//! A transaction reads at its `snapshot` timestamp unless `read_ts` overrides it. Some isolation
-//! levels wait in the lock table; at the others, an uncommitted row version acts as the lock.
+//! The engine has no threads and never blocks its caller. A statement that must wait returns
+//! `Blocked` and is stored with its transaction. For example, if T2 updates a row that T1 has
+//! written, T2's statement joins the wait queue. After T1 commits, the caller calls `resume_next`,
+//! which continues that statement and returns its result.
+//!
+//! The crate's documentation defines the terms.
 
-use super::access::{Access, AccessLog, VersionId};
+use super::access::{Access, AccessLog};
 use super::bug::{Bug, Bugs};
 use super::conflict_report::StatementJournal;
 use super::deadlock::DeadlockPolicy;
 use super::level::{IsolationRules, ReadPolicy, WritePolicy};
 use super::lock_table::LockTable;
 use super::read_only::SnapshotSafety;
-use super::row::RowId;
+use super::row::{RowId, RowLock};
 use super::row_store::RowStore;
 use super::ssi::SsiTracker;
 use super::statement::read_filter;
@@ -45,7 +45,9 @@ pub struct Engine {
     pub(super) transactions: TxnTable,
     /// Size above which the transaction table is pruned.
     pub(super) prune_threshold: usize,
+    /// The timestamp of the latest commit, which a new snapshot takes as its own.
     pub(super) last_commit_ts: u64,
+    /// The counter that stamps versions, row locks and savepoints.
     pub(super) last_version_id: u64,
     pub(super) ssi: SsiTracker,
     /// Blocked transactions in FIFO order.
@@ -61,8 +63,16 @@ pub struct Engine {
     /// Records the versions read and written for the isolation checker, if enabled.
     pub(super) access_log: AccessLog,
     pub(super) bugs: Bugs,
-    /// `Bug::RowSnapshots`: the timestamp of each transaction's first access to each key.
-    row_snapshots: Vec<(TransactionId, Key, u64)>,
+    /// Used only by `Bug::RowSnapshots`.
+    row_snapshots: Vec<RowSnapshot>,
+}
+
+/// The timestamp at which a transaction first accessed a key.
+#[derive(Clone, Copy, Debug)]
+struct RowSnapshot {
+    txn: TransactionId,
+    key: Key,
+    timestamp: u64,
 }
 
 impl Engine {
@@ -83,14 +93,17 @@ impl Engine {
         self.ssi.two_cycles_only = bugs.has(Bug::TwoCyclesOnly);
     }
 
+    /// Starts recording the versions that transactions read and write.
     pub fn enable_access_log(&mut self) {
         self.access_log.enable();
     }
 
+    /// The accesses since the last call.
     pub fn take_accesses(&mut self) -> Vec<Access> {
         self.access_log.take()
     }
 
+    /// Begins a transaction. It takes no snapshot before its first statement.
     pub fn begin(&mut self, level: IsolationLevel) -> TransactionId {
         let id = TransactionId(self.transactions.next_id() as u32);
         self.transactions.push(Transaction::new(level));
@@ -117,78 +130,30 @@ impl Engine {
     }
 
     fn execute_general(&mut self, id: TransactionId, statement: Statement) -> StatementStatus {
-        let last_commit_ts = self.last_commit_ts;
         let row_snapshot =
             self.bugs.has(Bug::RowSnapshots).then(|| self.snapshot_for_row(id, statement));
-        let Some(transaction) = self.transactions.get_mut(id.index()) else {
-            return StatementStatus::Failed(TxnError::InvalidState);
-        };
-        if transaction.ended_by_client || transaction.active_statement.is_some() {
-            return StatementStatus::Failed(TxnError::InvalidState);
+        if let Err(failure) = self.check_ready(id) {
+            return StatementStatus::Failed(failure);
         }
-        if transaction.state != TxnState::Active || transaction.has_failed_statement {
-            // `pending_failure` is the cause of an abort that happened between statements.
-            return StatementStatus::Failed(
-                transaction.pending_failure.take().unwrap_or(TxnError::Aborted),
-            );
-        }
-        let rules = transaction.level.rules();
-        if rules.first_writer_wins {
-            // Reads see the latest commits; the original snapshot still decides write conflicts.
-            transaction.read_ts = Some(last_commit_ts);
-        } else if rules.read_policy == ReadPolicy::StatementSnapshot
-            || self.bugs.has(Bug::SnapshotPerStatement)
-        {
-            transaction.snapshot = None;
-        } else if row_snapshot.is_some() {
-            transaction.snapshot = row_snapshot;
-        }
-        let takes_snapshot = match rules.write_policy {
-            WritePolicy::Mvcc
-            | WritePolicy::FirstUpdaterWins
-            | WritePolicy::Optimistic
-            | WritePolicy::TimestampOrdered => true,
-            // Writes see the latest versions; the first plain read takes the snapshot.
-            WritePolicy::Locking(_) => matches!(statement, Statement::Read(_)),
-        };
-        if takes_snapshot {
-            transaction.snapshot.get_or_insert(last_commit_ts);
-        }
-        if let (WritePolicy::Optimistic, Some(filter)) =
-            (rules.write_policy, read_filter(statement))
-            && rules.validates_reads
-        {
-            transaction.read_predicates.push(filter);
-        }
-        if let Statement::Insert(key, _) = statement {
-            transaction.current_key = key;
-        }
-        if let Some(journal) = &mut self.journal {
-            journal.record_statement(id, statement);
-        }
-        if transaction.read_only_safety.is_some()
+        self.take_snapshot(id, statement, row_snapshot);
+        self.note_statement(id, statement);
+        if self.transactions[id.index()].read_only_safety.is_some()
             && let Some(status) = self.reject_or_defer_read_only(id, statement)
         {
             return status;
         }
-        let uses_lock_table = self.uses_lock_table(id, statement);
+
         // A plain read that cannot block and needs no logging completes at once.
+        let rules = self.rules(id);
+        let uses_lock_table = self.uses_lock_table(id, statement);
         if let Statement::Read(filter) = statement
             && !uses_lock_table
             && !self.access_log.is_enabled()
             && rules.write_policy != WritePolicy::TimestampOrdered
         {
-            let tracked = self.is_ssi_tracked(id)
-                && (filter.is_point_lookup() || !self.bugs.has(Bug::UntrackedPredicateReads));
-            // `invisible_writers` wrote versions that the snapshot hides: SSI's rw-dependencies.
-            let (rows, invisible_writers) = self.read(id, filter, tracked);
-            let may_read =
-                !tracked || self.ssi.on_read(id, filter, &invisible_writers, &self.transactions);
-            return match may_read {
-                true => StatementStatus::Done(StatementOutput::Rows(rows.into())),
-                false => self.fail(id, TxnError::SerializationFailure),
-            };
+            return self.read_snapshot(id, filter);
         }
+
         // Statements that use the lock table find their rows later, as they scan and lock.
         let rows = match statement {
             _ if uses_lock_table => VecDeque::new(),
@@ -205,37 +170,105 @@ impl Engine {
             if logs_snapshot_reads { self.visible_versions(id, statement) } else { Vec::new() };
         let active_statement =
             ActiveStatement { rows, read_versions, ..ActiveStatement::new(statement) };
-        match self.track_ssi_read(id, statement) {
-            true => self.run_statement(id, active_statement),
-            false => self.fail(id, TxnError::SerializationFailure),
+        if let Some(filter) = read_filter(statement)
+            && self.is_read_tracked(id, filter)
+            && !self.track_read(id, filter)
+        {
+            return self.fail(id, TxnError::SerializationFailure);
         }
+        self.run_statement(id, active_statement)
+    }
+
+    /// Fails unless the transaction can start a statement.
+    fn check_ready(&mut self, id: TransactionId) -> Result<(), TxnError> {
+        let transaction = self.transactions.get_mut(id.index()).ok_or(TxnError::InvalidState)?;
+        if transaction.ended_by_client || transaction.active_statement.is_some() {
+            return Err(TxnError::InvalidState);
+        }
+        if transaction.state != TxnState::Active || transaction.has_failed_statement {
+            return Err(transaction.pending_failure.take().unwrap_or(TxnError::Aborted));
+        }
+        Ok(())
+    }
+
+    /// Gives the transaction the snapshot that its level prescribes for this statement.
+    /// `row_snapshot` is set only by `Bug::RowSnapshots`.
+    fn take_snapshot(
+        &mut self,
+        id: TransactionId,
+        statement: Statement,
+        row_snapshot: Option<u64>,
+    ) {
+        let transaction = &mut self.transactions[id.index()];
+        let rules = transaction.level.rules();
+        if rules.first_writer_wins {
+            // Reads see the latest commits; the original snapshot still decides write conflicts.
+            transaction.read_ts = Some(self.last_commit_ts);
+        } else if rules.read_policy == ReadPolicy::StatementSnapshot
+            || self.bugs.has(Bug::SnapshotPerStatement)
+        {
+            transaction.snapshot = None;
+        } else if row_snapshot.is_some() {
+            transaction.snapshot = row_snapshot;
+        }
+        let needs_snapshot = match rules.write_policy {
+            WritePolicy::Mvcc
+            | WritePolicy::FirstUpdaterWins
+            | WritePolicy::Optimistic
+            | WritePolicy::TimestampOrdered => true,
+            // Writes see the latest versions; the first plain read takes the snapshot.
+            WritePolicy::Locking(_) => matches!(statement, Statement::Read(_)),
+        };
+        if needs_snapshot {
+            transaction.snapshot.get_or_insert(self.last_commit_ts);
+        }
+    }
+
+    /// Records what validation and conflict reports will later need to know about a statement.
+    fn note_statement(&mut self, id: TransactionId, statement: Statement) {
+        let transaction = &mut self.transactions[id.index()];
+        let rules = transaction.level.rules();
+        if rules.write_policy == WritePolicy::Optimistic && rules.validates_reads {
+            transaction.read_predicates.extend(read_filter(statement));
+        }
+        if let Statement::Insert(key, _) = statement {
+            transaction.current_key = key;
+        }
+        if let Some(journal) = &mut self.journal {
+            journal.record_statement(id, statement);
+        }
+    }
+
+    /// Answers a plain read from the snapshot, unless SSI finds that the reader must abort.
+    fn read_snapshot(&mut self, id: TransactionId, filter: Filter) -> StatementStatus {
+        let is_tracked = self.is_read_tracked(id, filter);
+        let scan = self.read(id, filter, is_tracked);
+        if is_tracked && !self.ssi.on_read(id, filter, &scan.invisible_writers, &self.transactions)
+        {
+            return self.fail(id, TxnError::SerializationFailure);
+        }
+        StatementStatus::Done(StatementOutput::Rows(scan.rows.into()))
     }
 
     /// The timestamp at which the transaction first accessed the statement's key.
     fn snapshot_for_row(&mut self, id: TransactionId, statement: Statement) -> u64 {
         let Some(Filter::Key(key)) = read_filter(statement) else { return self.last_commit_ts };
         let mut snapshots = core::mem::take(&mut self.row_snapshots);
-        snapshots.retain(|(txn, ..)| self.is_open(*txn));
-        let existing = snapshots
-            .iter()
-            .find(|(txn, row_key, _)| (*txn, *row_key) == (id, key))
-            .map(|(.., first_access_ts)| *first_access_ts);
-        snapshots.extend(existing.is_none().then_some((id, key, self.last_commit_ts)));
+        snapshots.retain(|snapshot| self.is_open(snapshot.txn));
         self.row_snapshots = snapshots;
-        existing.unwrap_or(self.last_commit_ts)
+        let is_for_row = |snapshot: &&RowSnapshot| snapshot.txn == id && snapshot.key == key;
+        if let Some(existing) = self.row_snapshots.iter().find(is_for_row) {
+            return existing.timestamp;
+        }
+        self.row_snapshots.push(RowSnapshot { txn: id, key, timestamp: self.last_commit_ts });
+        self.last_commit_ts
     }
 
-    /// Registers the statement's read with SSI, if tracked. Returns false if the transaction must
-    /// abort.
-    pub(super) fn track_ssi_read(&mut self, id: TransactionId, statement: Statement) -> bool {
-        match read_filter(statement).filter(|_| self.is_ssi_tracked(id)) {
-            Some(filter)
-                if filter.is_point_lookup() || !self.bugs.has(Bug::UntrackedPredicateReads) =>
-            {
-                self.track_read(id, filter)
-            }
-            _ => true,
-        }
+    /// Whether SSI must learn of a read with this filter.
+    fn is_read_tracked(&self, id: TransactionId, filter: Filter) -> bool {
+        let is_overlooked =
+            self.bugs.has(Bug::UntrackedPredicateReads) && !filter.is_point_lookup();
+        self.is_ssi_tracked(id) && !is_overlooked
     }
 
     /// Reports an aborted waiter, or resumes the longest-waiting unblocked statement. Call until it
@@ -270,12 +303,12 @@ impl Engine {
         Some((id, self.run_statement(id, *active_statement)))
     }
 
-    /// Like `is_active`, but also false once the client has called commit or abort.
+    /// Whether the transaction is active and its client has called neither commit nor abort.
     #[must_use]
     pub fn is_open(&self, id: TransactionId) -> bool {
         self.transactions
             .get(id.index())
-            .is_some_and(|it| it.state == TxnState::Active && !it.ended_by_client)
+            .is_some_and(|txn| txn.state == TxnState::Active && !txn.ended_by_client)
     }
 
     pub(super) fn state(&self, id: TransactionId) -> TxnState {
@@ -290,6 +323,7 @@ impl Engine {
         self.transactions[id.index()].level.rules()
     }
 
+    /// Whether SSI watches the transaction. A read-only one with a safe snapshot is exempt.
     pub(super) fn is_ssi_tracked(&self, id: TransactionId) -> bool {
         let txn = &self.transactions[id.index()];
         txn.level == IsolationLevel::Serializable
@@ -319,19 +353,18 @@ impl Engine {
         StatementStatus::Failed(failure)
     }
 
-    /// Blocks on `other`, which holds the row's lock, unless that would deadlock or violate
-    /// wound-wait or wait-die. `held_since` is the latest version ID at the time `other` locked the
-    /// row. Version IDs increase, so it shows whether `other` did so after a given savepoint, in
-    /// which case rolling back to that savepoint releases the row.
+    /// Blocks on an implicit lock, unless that would deadlock or violate wound-wait or wait-die.
     pub(super) fn wait(
         &mut self,
         id: TransactionId,
         mut active_statement: ActiveStatement,
-        (other, held_since): (TransactionId, VersionId),
+        lock: RowLock,
     ) -> StatementStatus {
+        let other = lock.holder;
         if self.first_forbidden_blocker(id, &[other]).is_some() {
             return self.abort_younger(id, active_statement, other);
         }
+        // Each statement waits for at most one transaction, so a cycle is found by following them.
         let mut next = Some(other);
         while let Some(waited_for) = next {
             if waited_for == id {
@@ -341,8 +374,8 @@ impl Engine {
             let active_statement = self.transactions[waited_for.index()].active_statement.as_ref();
             next = active_statement.and_then(|active_statement| active_statement.waits_for);
         }
-        (active_statement.waits_for, active_statement.blocker_lock_version) =
-            (Some(other), held_since);
+        active_statement.waits_for = Some(other);
+        active_statement.blocker_lock_version = lock.since;
         self.enqueue_waiter(id, active_statement);
         StatementStatus::Blocked(other)
     }

@@ -1,13 +1,16 @@
-//! Fast path for uncontended point reads and updates: one lookup, latest version only.
+//! A fast path for uncontended reads and updates of one key at PostgreSQL's levels.
+//!
+//! Generated workloads consist mostly of such statements. If the row's latest version is visible
+//! and, for an update, the row is not locked, nothing can block or need a recheck. One lookup then
+//! suffices, and no `ActiveStatement` is built.
 //!
 //! Everything else takes the general path. So does every statement while accesses are being logged
-//! or a planted bug is enabled. A differential test compares the two paths.
-//!
-//! A *frozen* transaction is old enough that its writes are visible to every snapshot.
+//! or a planted bug is enabled. A differential test compares the two paths. The crate's
+//! documentation defines the terms.
 
 use super::bug::Bugs;
 use super::engine::Engine;
-use super::row::{RowId, Version};
+use super::row::{RowId, ValueChange, Version};
 use super::row_store::{LatestVersion, RowPosition};
 use super::transaction::TxnState;
 use super::{
@@ -16,6 +19,7 @@ use super::{
 };
 use smallvec::SmallVec;
 
+/// Large enough that the list of a typical transaction's rows is allocated only once.
 const INITIAL_WRITE_SET_CAPACITY: usize = 16;
 
 impl Engine {
@@ -65,17 +69,14 @@ impl Engine {
             return Some(self.fail(id, TxnError::SerializationFailure));
         }
         let Some(assignment) = assignment else {
-            return Some(StatementStatus::Done(StatementOutput::Rows(SmallVec::from_buf([(
-                key, value,
-            )]))));
+            let rows = SmallVec::from_buf([(key, value)]);
+            return Some(StatementStatus::Done(StatementOutput::Rows(rows)));
         };
         let new_value = assignment.apply(value);
         // No key has been deleted and reinserted, so every row is its key's first incarnation.
-        let incarnation = 0;
-        self.update_row(id, (key, incarnation), position, new_value);
-        if uses_ssi
-            && !self.ssi.on_write(id, key, (Some(value), Some(new_value)), &self.transactions)
-        {
+        self.update_row(id, RowId::first(key), position, new_value);
+        let change = ValueChange { old: Some(value), new: Some(new_value) };
+        if uses_ssi && !self.ssi.on_write(id, key, change, &self.transactions) {
             return Some(self.fail(id, TxnError::SerializationFailure));
         }
         Some(StatementStatus::Done(StatementOutput::RowsAffected(1)))
@@ -93,6 +94,7 @@ impl Engine {
             }
     }
 
+    /// The counterpart of `write`. It also prunes the row's dead versions while the row is at hand.
     fn update_row(
         &mut self,
         id: TransactionId,
@@ -104,7 +106,8 @@ impl Engine {
         let version = Version { value: Some(new_value), writer: id, id: self.last_version_id };
         let version_count = self.rows.update_at(position, |row| {
             // A frozen version is visible to every snapshot, so all older ones are dead.
-            let frozen = row.versions.iter().rposition(|it| self.transactions.is_frozen(it.writer));
+            let frozen =
+                row.versions.iter().rposition(|old| self.transactions.is_frozen(old.writer));
             if let Some(frozen) = frozen.filter(|frozen| *frozen > 0) {
                 self.pruned_versions += row.versions.drain(..frozen).count();
             }

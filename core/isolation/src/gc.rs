@@ -1,10 +1,18 @@
 //! Garbage collection of row versions and finished transactions.
+//!
+//! Every write adds a version, and an old one must stay for as long as some snapshot can see it.
+//! The oldest snapshot in use is the *watermark*. Of the versions that committed at or before it,
+//! only the newest is visible to anyone, so the others are removed. If that one is a tombstone and
+//! nothing follows it, the whole row is removed.
+//!
+//! For example, let a row have versions that committed at 2, 5 and 9. A watermark of 7 frees the
+//! first version and keeps the other two. This is why one long transaction holds back the
+//! collection of every row.
 
-use super::TransactionId;
 use super::engine::Engine;
 use super::row::Version;
 use super::transaction::TxnState;
-use alloc::vec::Vec;
+use super::{OpenSnapshot, TransactionId};
 
 /// Added to the pruning threshold so that small tables are not pruned on every commit.
 const PRUNE_SLACK: usize = 16;
@@ -18,24 +26,27 @@ impl Engine {
         core::mem::take(&mut self.pruned_versions) + self.prune_versions(watermark)
     }
 
-    fn oldest_snapshot(&self) -> Option<(u64, TransactionId)> {
-        let active = self.transactions.entries().filter(|(_, txn)| txn.state == TxnState::Active);
-        active.filter_map(|(id, txn)| Some((txn.snapshot?, id))).min()
+    /// The active transaction whose snapshot holds back the watermark. Of several, it is the one that
+    /// began first.
+    #[must_use]
+    pub fn watermark_holder(&self) -> Option<OpenSnapshot> {
+        let watermark = self.oldest_snapshot()?;
+        let (holder, _) = self
+            .transactions
+            .entries()
+            .find(|(_, txn)| txn.state == TxnState::Active && txn.snapshot == Some(watermark))?;
+        Some(self.open_snapshot(holder, watermark))
     }
 
-    /// The active transaction whose snapshot holds back the GC watermark, and the transactions that
-    /// committed after that snapshot.
-    #[must_use]
-    pub fn watermark_holder(&self) -> Option<(TransactionId, Vec<TransactionId>)> {
-        let (snapshot, holder) = self.oldest_snapshot()?;
-        Some((holder, self.committed_after(snapshot)))
+    fn oldest_snapshot(&self) -> Option<u64> {
+        let active = self.transactions.iter().filter(|txn| txn.state == TxnState::Active);
+        active.filter_map(|txn| txn.snapshot).min()
     }
 
     /// Prunes the transaction table and dependent state. Returns the watermark: the oldest active
     /// snapshot, or the last commit timestamp if there is none.
     fn prune_transactions(&mut self) -> u64 {
-        let watermark =
-            self.oldest_snapshot().map_or(self.last_commit_ts, |(snapshot, _)| snapshot);
+        let watermark = self.oldest_snapshot().unwrap_or(self.last_commit_ts);
         self.gc_watermark = self.gc_watermark.max(watermark);
         self.transactions.prune(watermark);
         let first_retained = self.first_retained();
@@ -80,6 +91,7 @@ impl Engine {
         self.gc_candidates.sort();
         self.gc_candidates.dedup();
         let (rows, access_log) = (&mut self.rows, &mut self.access_log);
+        // A row stays a candidate if a later watermark may free more of it.
         self.gc_candidates.retain(|row_id| {
             let Some(position) = rows.position(row_id) else { return false };
             removed += rows.update_at(position, |row| {
@@ -91,7 +103,7 @@ impl Engine {
             let versions = &rows.row_at(position).versions;
             let oldest = versions.first().filter(|version| is_below_watermark(version));
             if let Some(tombstone) = oldest.filter(|version| version.value.is_none()) {
-                access_log.record_collected_tombstone(row_id.0, tombstone.id);
+                access_log.record_collected_tombstone(row_id.key, tombstone.id);
             }
             let is_tombstone = versions.len() == 1 && versions[0].value.is_none();
             if is_tombstone && is_below_watermark(&versions[0]) {

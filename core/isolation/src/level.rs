@@ -89,7 +89,9 @@ pub enum IsolationLevel {
 /// Which versions a plain read sees.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ReadPolicy {
+    /// The latest versions, even if their writers are still active.
     Uncommitted,
+    /// A new snapshot for each statement.
     StatementSnapshot,
     /// One snapshot, taken by the first statement that needs it.
     TransactionSnapshot,
@@ -97,7 +99,7 @@ pub(super) enum ReadPolicy {
     Locking(LockScope),
 }
 
-/// Extent and duration of a statement's locks.
+/// The extent and duration of a statement's locks, from weakest to strongest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum LockScope {
     /// Released as soon as the row is read.
@@ -108,6 +110,7 @@ pub(super) enum LockScope {
     Ranges,
 }
 
+/// How writes and locking reads find their rows and deal with concurrent writers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum WritePolicy {
     /// Finds rows in the snapshot; uncommitted versions act as locks.
@@ -124,6 +127,8 @@ pub(super) enum WritePolicy {
     TimestampOrdered,
 }
 
+/// The mechanisms that make up an isolation level. The engine consults mostly these, and seldom the
+/// level itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct IsolationRules {
     pub(super) read_policy: ReadPolicy,
@@ -156,6 +161,7 @@ impl IsolationLevel {
         !aborts_on_error && !rules.no_wait
     }
 
+    /// The definition of each level. The module's documentation summarizes this table.
     pub(super) fn rules(self) -> IsolationRules {
         let base = |read_policy, write_policy| IsolationRules {
             read_policy,

@@ -14,6 +14,22 @@
 //! Invariant: the engine is deterministic. The same statements in the same order give the same
 //! results.
 //!
+//! # Terms
+//!
+//! - The engine holds one table of integer keys and values. Every statement, including a write,
+//!   selects its rows with a [`Filter`]. A filter *covers* the keys that it must examine, and
+//!   *matches* the rows that it selects.
+//! - A *tombstone* is a version without a value, which a delete writes.
+//! - Inserting a deleted key again may create a new row, the key's next *incarnation*.
+//! - An *implicit lock* is stored in the row itself: an uncommitted version locks its row, and so
+//!   does a mark that `SELECT FOR UPDATE` leaves. Other levels keep their locks in a *lock table*.
+//! - An *optimistic* transaction keeps its writes private and validates them when it commits.
+//! - An *rw-antidependency* leads from a transaction that read a row to a concurrent one that
+//!   overwrote it. Serializable snapshot isolation (*SSI*) tracks these.
+//! - The *watermark* is the oldest snapshot in use. A finished transaction that no longer matters
+//!   to any other is *frozen*: it is forgotten, and its writes are visible to every snapshot.
+//! - A [`Bug`] is a planted bug, which a scenario can enable to show that the checkers detect it.
+//!
 //! # Example
 //!
 //! Read committed prevents dirty reads:
@@ -76,10 +92,11 @@ pub use lock_table::{LockMode, LockTarget};
 pub use read_only::ReadOnlyMode;
 pub use savepoint::{SavepointName, SavepointOp};
 pub use statement::{
-    Assignment, Filter, Key, KeySet, Statement, StatementOutput, StatementStatus, TxnError, Value,
-    WaitPolicy, read_filter,
+    Assignment, Filter, Key, KeyBounds, KeySet, Statement, StatementOutput, StatementStatus,
+    TxnError, Value, WaitPolicy, read_filter,
 };
 pub use transaction::TransactionId;
+pub use visibility::{CommittedVersion, OpenSnapshot};
 
 #[cfg(test)]
 mod tests;

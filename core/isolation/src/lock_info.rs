@@ -1,4 +1,6 @@
-//! Lists held and requested locks for display.
+//! Lists the held and requested locks, so that the transactions lab can display them.
+//!
+//! The list combines the lock table with the implicit locks, which are stored in the rows.
 
 use super::TransactionId;
 use super::engine::Engine;
@@ -27,25 +29,24 @@ impl Engine {
                     WritePolicy::Mvcc | WritePolicy::TimestampOrdered
                 )
         };
-        let lock = |txn, key, granted| LockInfo {
+        let held_lock = |txn, key| LockInfo {
             txn,
             target: LockTarget::Row(key),
             mode: LockMode::Exclusive,
-            granted,
+            granted: true,
         };
-        for ((key, _), row) in self.rows.iter() {
-            let writer =
-                row.versions.last().map(|version| version.writer).filter(uses_implicit_locks);
-            let holder = writer.or(row.locked_by.map(|(txn, _)| txn).filter(uses_implicit_locks));
-            let granted = true;
-            locks.extend(holder.map(|txn| lock(txn, *key, granted)));
+        for (row_id, row) in self.rows.iter() {
+            let writer = row.versions.last().map(|version| version.writer);
+            let locker = row.locked_by.map(|lock| lock.holder);
+            let holder = writer.into_iter().chain(locker).find(uses_implicit_locks);
+            locks.extend(holder.map(|txn| held_lock(txn, row_id.key)));
         }
         for id in self.wait_queue.iter().copied().filter(uses_implicit_locks) {
             let waiter = &self.transactions[id.index()];
-            // `read_only_safety` is set for a transaction declared read-only, which waits for a snapshot
-            // that is safe from serialization anomalies, not for a row.
-            let (waits_for_row, granted) = (waiter.read_only_safety.is_none(), false);
-            locks.extend(waits_for_row.then(|| lock(id, waiter.current_key, granted)));
+            // A read-only transaction waits for a safe snapshot (see `read_only`), not for a row.
+            if waiter.read_only_safety.is_none() {
+                locks.push(LockInfo { granted: false, ..held_lock(id, waiter.current_key) });
+            }
         }
         locks
     }

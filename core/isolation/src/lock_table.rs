@@ -1,13 +1,20 @@
-//! A FIFO lock table for row and gap locks.
+//! A lock table for row and gap locks, which grants them in the order of their requests.
 //!
-//! A request waits for conflicting holders and earlier waiters. It skips those waiters that its own
-//! transaction already blocks, as in a lock upgrade, since queueing behind them would deadlock.
-//! `strict_fifo` disables this exception, to model InnoDB.
+//! The table is one list of requests, granted or waiting. A request must wait for the conflicting
+//! holders, and also for the conflicting requests that wait ahead of it. For example, if T1 holds a
+//! shared lock and T2 waits for an exclusive one, T3's shared request queues behind T2. Otherwise a
+//! stream of readers could starve the writer.
+//!
+//! There is one exception. If T1 now upgrades its lock to exclusive, queueing behind T2 would be a
+//! deadlock, since T2 waits for T1. A request therefore skips the waiters that its own transaction
+//! blocks, unless its `Queueing` is `Strict`.
+//!
+//! The table wakes nobody. A waiting statement repeats its request once `waits_for` is empty.
 
 use super::{Key, LockInfo, TransactionId};
 use alloc::vec::Vec;
 
-/// Ordered by strength.
+/// The strength of a lock, from weakest to strongest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum LockMode {
     Shared,
@@ -16,6 +23,7 @@ pub enum LockMode {
     Exclusive,
 }
 
+/// The part of the table that a lock protects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LockTarget {
     Row(Key),
@@ -24,123 +32,139 @@ pub enum LockTarget {
         low: Key,
         high: Key,
     },
-    /// Conflicts with gap locks that contain the key.
+    /// Announces an insert of this key, and conflicts with the gap locks that contain it.
     InsertIntention(Key),
+}
+
+/// Which earlier waiters a request queues behind.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Queueing {
+    /// All conflicting ones, as in InnoDB.
+    Strict,
+    /// Only those that its own transaction does not block.
+    Relaxed,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Lock {
+    target: LockTarget,
+    mode: LockMode,
+}
+
+impl Lock {
+    /// Whether two transactions cannot hold these locks at once.
+    fn conflicts_with(self, other: Self) -> bool {
+        match (self.target, other.target) {
+            (LockTarget::Row(key), LockTarget::Row(other_key)) => {
+                let compatible = match self.mode.max(other.mode) {
+                    LockMode::Shared => true,
+                    LockMode::Update => self.mode != other.mode,
+                    LockMode::Exclusive => false,
+                };
+                key == other_key && !compatible
+            }
+            (LockTarget::Gap { low, high }, LockTarget::InsertIntention(key))
+            | (LockTarget::InsertIntention(key), LockTarget::Gap { low, high }) => {
+                low < key && key < high
+            }
+            (LockTarget::Row(_) | LockTarget::Gap { .. } | LockTarget::InsertIntention(_), _) => {
+                false
+            }
+        }
+    }
 }
 
 #[derive(Clone, Copy, Debug)]
 struct LockRequest {
     txn: TransactionId,
-    target: LockTarget,
-    mode: LockMode,
+    lock: Lock,
     granted: bool,
-    /// Queues even behind waiters that this transaction blocks.
-    strict_fifo: bool,
+    queueing: Queueing,
 }
 
+/// The locks that transactions hold or wait for.
 #[derive(Clone, Debug, Default)]
-pub(super) struct LockTable(Vec<LockRequest>);
-
-/// True if two locks of different transactions cannot be held at once.
-fn conflicts(left: (LockTarget, LockMode), right: (LockTarget, LockMode)) -> bool {
-    let ((left_target, left_mode), (right_target, right_mode)) = (left, right);
-    match (left_target, right_target) {
-        (LockTarget::Row(left_key), LockTarget::Row(right_key)) => {
-            let compatible = match left_mode.max(right_mode) {
-                LockMode::Shared => true,
-                LockMode::Update => left_mode != right_mode,
-                LockMode::Exclusive => false,
-            };
-            left_key == right_key && !compatible
-        }
-        (LockTarget::Gap { low, high }, LockTarget::InsertIntention(key))
-        | (LockTarget::InsertIntention(key), LockTarget::Gap { low, high }) => {
-            low < key && key < high
-        }
-        (LockTarget::Row(_) | LockTarget::Gap { .. } | LockTarget::InsertIntention(_), _) => false,
-    }
+pub(super) struct LockTable {
+    /// In order of arrival.
+    requests: Vec<LockRequest>,
 }
 
 impl LockTable {
     pub(super) fn requests(&self) -> impl Iterator<Item = LockInfo> {
-        self.0.iter().map(|&LockRequest { txn, target, mode, granted, .. }| LockInfo {
+        self.requests.iter().map(|&LockRequest { txn, lock, granted, .. }| LockInfo {
             txn,
-            target,
-            mode,
+            target: lock.target,
+            mode: lock.mode,
             granted,
         })
     }
 
+    fn held_by(&self, txn: TransactionId) -> impl Iterator<Item = Lock> {
+        let granted =
+            self.requests.iter().filter(move |request| request.granted && request.txn == txn);
+        granted.map(|request| request.lock)
+    }
+
     /// Transactions that block the request at `index`.
     fn blockers(&self, index: usize) -> Vec<TransactionId> {
-        let LockRequest { txn, target, mode, strict_fifo, .. } = self.0[index];
-        let is_blocked_by_requester = |waiting: &LockRequest| {
-            let mut granted = self.0.iter().filter(|request| request.granted && request.txn == txn);
-            granted.any(|lock| conflicts((lock.target, lock.mode), (waiting.target, waiting.mode)))
-        };
+        let LockRequest { txn, lock, queueing, .. } = self.requests[index];
         // A gap lock is requested after its range was scanned. If a waiting insert went first, the
         // scan would have missed that row, so a gap lock does not queue behind waiters.
-        let is_gap = matches!(target, LockTarget::Gap { .. });
-        let has_precedence = |(position, request): &(usize, &LockRequest)| {
-            request.granted
-                || *position < index
-                    && !is_gap
-                    && (strict_fifo || !is_blocked_by_requester(request))
+        let is_gap = matches!(lock.target, LockTarget::Gap { .. });
+        let may_skip = |waiter: &LockRequest| {
+            let waits_for_us = || self.held_by(txn).any(|held| held.conflicts_with(waiter.lock));
+            is_gap || (queueing == Queueing::Relaxed && waits_for_us())
         };
-        let others = self
-            .0
-            .iter()
-            .enumerate()
-            .filter(|(_, request)| request.txn != txn)
-            .filter(has_precedence);
-        let others =
-            others.filter(|(_, request)| conflicts((request.target, request.mode), (target, mode)));
-        others.map(|(_, request)| request.txn).collect()
+        let mut blockers = Vec::new();
+        for (position, other) in self.requests.iter().enumerate() {
+            if other.txn == txn || !other.lock.conflicts_with(lock) {
+                continue;
+            }
+            if other.granted || (position < index && !may_skip(other)) {
+                blockers.push(other.txn);
+            }
+        }
+        blockers
     }
 
-    /// True if a transaction holds such a lock or a stronger one.
+    /// Whether a transaction holds such a lock or a stronger one.
     pub(super) fn holds(&self, txn: TransactionId, target: LockTarget, mode: LockMode) -> bool {
-        self.0.iter().any(|request| {
-            request.granted
-                && request.txn == txn
-                && request.target == target
-                && request.mode >= mode
-        })
+        self.held_by(txn).any(|held| held.target == target && held.mode >= mode)
     }
 
-    /// Requests a lock. Returns the blocking transactions; empty if granted.
+    /// Requests a lock, and returns the blocking transactions, which are none if it is granted. A
+    /// repeated request keeps its place in the queue.
     pub(super) fn acquire(
         &mut self,
         txn: TransactionId,
-        (target, mode): (LockTarget, LockMode),
-        strict_fifo: bool,
+        target: LockTarget,
+        mode: LockMode,
+        queueing: Queueing,
     ) -> Vec<TransactionId> {
         if self.holds(txn, target, mode) {
             return Vec::new();
         }
-        let is_pending = |request: &LockRequest| {
-            !request.granted
-                && request.txn == txn
-                && request.target == target
-                && request.mode == mode
-        };
-        let index = self.0.iter().position(is_pending).unwrap_or_else(|| {
-            self.0.push(LockRequest { txn, target, mode, granted: false, strict_fifo });
-            self.0.len() - 1
+        let lock = Lock { target, mode };
+        let is_pending =
+            |request: &LockRequest| !request.granted && request.txn == txn && request.lock == lock;
+        let index = self.requests.iter().position(is_pending).unwrap_or_else(|| {
+            self.requests.push(LockRequest { txn, lock, granted: false, queueing });
+            self.requests.len() - 1
         });
         let blockers = self.blockers(index);
-        self.0[index].granted = blockers.is_empty();
+        self.requests[index].granted = blockers.is_empty();
         blockers
     }
 
+    /// The transactions that now block the waiting requests of `txn`.
     pub(super) fn waits_for(&self, txn: TransactionId) -> Vec<TransactionId> {
-        let requests = self.0.iter().enumerate();
+        let requests = self.requests.iter().enumerate();
         let own_requests = requests.filter(|(_, request)| request.txn == txn && !request.granted);
         own_requests.flat_map(|(index, _)| self.blockers(index)).collect()
     }
 
     pub(super) fn cancel_waits(&mut self, txn: TransactionId) {
-        self.0.retain(|request| request.txn != txn || request.granted);
+        self.requests.retain(|request| request.txn != txn || request.granted);
     }
 
     /// Another transaction whose granted lock prevents writing `target`.
@@ -149,36 +173,33 @@ impl LockTable {
         txn: TransactionId,
         target: LockTarget,
     ) -> Option<TransactionId> {
-        let mut others = self.0.iter().filter(|request| request.granted && request.txn != txn);
-        others
-            .find(|request| {
-                conflicts((request.target, request.mode), (target, LockMode::Exclusive))
-            })
-            .map(|request| request.txn)
+        let write_lock = Lock { target, mode: LockMode::Exclusive };
+        let mut others =
+            self.requests.iter().filter(|request| request.granted && request.txn != txn);
+        others.find(|request| request.lock.conflicts_with(write_lock)).map(|request| request.txn)
     }
 
     /// Turns an exclusive lock into a shared one.
     pub(super) fn downgrade(&mut self, txn: TransactionId, target: LockTarget) {
         self.release(txn, target, LockMode::Exclusive);
         if !self.holds(txn, target, LockMode::Shared) {
-            self.0.push(LockRequest {
+            let lock = Lock { target, mode: LockMode::Shared };
+            self.requests.push(LockRequest {
                 txn,
-                target,
-                mode: LockMode::Shared,
+                lock,
                 granted: true,
-                strict_fifo: false,
+                queueing: Queueing::Relaxed,
             });
         }
     }
 
     pub(super) fn release(&mut self, txn: TransactionId, target: LockTarget, mode: LockMode) {
-        self.0.retain(|request| {
-            request.txn != txn || request.target != target || request.mode != mode
-        });
+        let lock = Lock { target, mode };
+        self.requests.retain(|request| request.txn != txn || request.lock != lock);
     }
 
     pub(super) fn release_all(&mut self, txn: TransactionId) {
-        self.0.retain(|request| request.txn != txn);
+        self.requests.retain(|request| request.txn != txn);
     }
 
     /// Number of distinct lock modes held or requested. The InnoDB model weighs a transaction by
@@ -186,7 +207,7 @@ impl LockTable {
     pub(super) fn lock_mode_count(&self, txn: TransactionId) -> usize {
         let modes = [LockMode::Shared, LockMode::Update, LockMode::Exclusive];
         let has_mode = |mode: &LockMode| {
-            self.0.iter().any(|request| request.txn == txn && request.mode == *mode)
+            self.requests.iter().any(|request| request.txn == txn && request.lock.mode == *mode)
         };
         modes.iter().filter(|mode| has_mode(mode)).count()
     }
@@ -197,27 +218,28 @@ mod tests {
     use super::*;
 
     const IDS: [TransactionId; 3] = [TransactionId(1), TransactionId(2), TransactionId(3)];
-    // Values of `acquire`'s `strict_fifo` argument.
-    const STRICT_FIFO: bool = true;
-    const RELAXED_FIFO: bool = false;
 
     #[test]
     fn locks_are_granted_in_fifo_order() {
         let ([t1, t2, t3], mut locks) = (IDS, LockTable::default());
-        assert!(locks.acquire(t1, (LockTarget::Row(1), LockMode::Shared), RELAXED_FIFO).is_empty());
+        assert!(
+            locks.acquire(t1, LockTarget::Row(1), LockMode::Shared, Queueing::Relaxed).is_empty()
+        );
         assert_eq!(
-            locks.acquire(t2, (LockTarget::Row(1), LockMode::Exclusive), RELAXED_FIFO),
+            locks.acquire(t2, LockTarget::Row(1), LockMode::Exclusive, Queueing::Relaxed),
             [t1]
         );
         assert_eq!(
-            locks.acquire(t3, (LockTarget::Row(1), LockMode::Shared), RELAXED_FIFO),
+            locks.acquire(t3, LockTarget::Row(1), LockMode::Shared, Queueing::Relaxed),
             [t2],
             "a later reader must not starve the queued writer"
         );
         locks.release_all(t1);
         assert!(locks.waits_for(t2).is_empty());
         assert!(
-            locks.acquire(t2, (LockTarget::Row(1), LockMode::Exclusive), RELAXED_FIFO).is_empty()
+            locks
+                .acquire(t2, LockTarget::Row(1), LockMode::Exclusive, Queueing::Relaxed)
+                .is_empty()
         );
         assert_eq!(locks.waits_for(t3), [t2]);
     }
@@ -227,35 +249,56 @@ mod tests {
         let ([t1, t2, t3], mut locks) = (IDS, LockTable::default());
         assert!(
             locks
-                .acquire(t1, (LockTarget::Gap { low: 2, high: 9 }, LockMode::Shared), RELAXED_FIFO)
+                .acquire(
+                    t1,
+                    LockTarget::Gap { low: 2, high: 9 },
+                    LockMode::Shared,
+                    Queueing::Relaxed
+                )
                 .is_empty()
         );
         assert!(
             locks
                 .acquire(
                     t2,
-                    (LockTarget::Gap { low: 2, high: 5 }, LockMode::Exclusive),
-                    RELAXED_FIFO
+                    LockTarget::Gap { low: 2, high: 5 },
+                    LockMode::Exclusive,
+                    Queueing::Relaxed
                 )
                 .is_empty()
         );
         assert!(
             locks
-                .acquire(t2, (LockTarget::InsertIntention(9), LockMode::Exclusive), RELAXED_FIFO)
+                .acquire(t2, LockTarget::InsertIntention(9), LockMode::Exclusive, Queueing::Relaxed)
                 .is_empty()
         );
         assert_eq!(
-            locks.acquire(t2, (LockTarget::InsertIntention(3), LockMode::Exclusive), RELAXED_FIFO),
+            locks.acquire(
+                t2,
+                LockTarget::InsertIntention(3),
+                LockMode::Exclusive,
+                Queueing::Relaxed
+            ),
             [t1]
         );
         // A pending insert does not block a new gap lock.
         assert!(
             locks
-                .acquire(t3, (LockTarget::Gap { low: 2, high: 4 }, LockMode::Shared), RELAXED_FIFO)
+                .acquire(
+                    t3,
+                    LockTarget::Gap { low: 2, high: 4 },
+                    LockMode::Shared,
+                    Queueing::Relaxed
+                )
                 .is_empty()
         );
         assert_eq!(
-            locks.acquire(t1, (LockTarget::InsertIntention(6), LockMode::Exclusive), RELAXED_FIFO),
+            locks.acquire(
+                t1,
+                LockTarget::InsertIntention(6),
+                LockMode::Exclusive,
+                Queueing::Relaxed
+            ),
             [] as [TransactionId; 0]
         );
     }
@@ -263,18 +306,25 @@ mod tests {
     #[test]
     fn update_locks_block_each_other_but_not_readers() {
         let ([t1, t2, t3], mut locks) = (IDS, LockTable::default());
-        assert!(locks.acquire(t1, (LockTarget::Row(1), LockMode::Update), RELAXED_FIFO).is_empty());
-        assert_eq!(locks.acquire(t2, (LockTarget::Row(1), LockMode::Update), RELAXED_FIFO), [t1]);
-        assert!(locks.acquire(t3, (LockTarget::Row(1), LockMode::Shared), RELAXED_FIFO).is_empty());
+        assert!(
+            locks.acquire(t1, LockTarget::Row(1), LockMode::Update, Queueing::Relaxed).is_empty()
+        );
+        assert_eq!(
+            locks.acquire(t2, LockTarget::Row(1), LockMode::Update, Queueing::Relaxed),
+            [t1]
+        );
+        assert!(
+            locks.acquire(t3, LockTarget::Row(1), LockMode::Shared, Queueing::Relaxed).is_empty()
+        );
         // The upgrade skips `t2`, which is waiting for `t1`.
         assert_eq!(
-            locks.acquire(t1, (LockTarget::Row(1), LockMode::Exclusive), RELAXED_FIFO),
+            locks.acquire(t1, LockTarget::Row(1), LockMode::Exclusive, Queueing::Relaxed),
             [t3]
         );
         locks.cancel_waits(t1);
-        // With `strict_fifo`, the same upgrade also queues behind `t2`.
+        // With strict queueing, the same upgrade also queues behind `t2`.
         assert_eq!(
-            locks.acquire(t1, (LockTarget::Row(1), LockMode::Exclusive), STRICT_FIFO),
+            locks.acquire(t1, LockTarget::Row(1), LockMode::Exclusive, Queueing::Strict),
             [t2, t3]
         );
     }

@@ -1,61 +1,66 @@
-//! Lock-based execution: statements lock the rows they scan and act on the latest versions.
+//! Statement execution with the lock table (two-phase locking).
 //!
-//! Rows are addressed by `(key, incarnation)`; the incarnation tells a re-inserted key from its
-//! deleted predecessor. Under locking, a re-insert reuses the row, so the incarnation is always 0.
+//! A statement visits the rows that its filter covers in key order. It locks each row before it
+//! examines it, and then acts on the latest version, which the lock keeps from changing. If a lock
+//! is not granted, the statement waits and later resumes at that row.
 //!
-//! `LockScope` is ordered by strength. `Short` locks are released once the row is read, `Rows`
-//! keeps matching rows locked until the transaction ends, and `Ranges` keeps all scanned rows and
-//! their gaps. `Statement::Lock` is `SELECT ... FOR UPDATE`. With `strict_fifo`, a lock request
-//! queues even behind waiters that its own transaction blocks.
+//! The levels differ in which locks they keep (see `LockScope`). Row locks cannot stop an insert,
+//! so the strongest scope also locks the *gaps* between the rows. For example, a scan of keys 1 to
+//! 9 that finds rows 2 and 7 locks both rows and the gaps around them. An insert of key 5 then
+//! waits, instead of becoming a phantom.
+//!
+//! An insert of a deleted key reuses its row, so every row here is its key's first incarnation. The
+//! crate's documentation defines the terms.
 
 use super::access::SKIPPED_VERSION;
 use super::engine::Engine;
 use super::level::{IsolationRules, LockScope, ReadPolicy, WritePolicy};
-use super::lock_table::{LockMode, LockTarget};
-use super::row::Version;
+use super::lock_table::{LockMode, LockTarget, Queueing};
+use super::row::{RowId, ValueChange, Version};
 use super::statement::read_filter;
 use super::transaction::ActiveStatement;
 use super::{
-    DeadlockPolicy, Filter, Key, KeySet, Statement, StatementOutput, StatementStatus,
-    TransactionId, TxnError, Value, WaitPolicy,
+    DeadlockPolicy, Filter, Key, KeyBounds, KeySet, Statement, StatementStatus, TransactionId,
+    TxnError, Value, WaitPolicy,
 };
 use alloc::vec::Vec;
 
+/// The reason why a statement stops before its end.
 enum Interruption {
+    /// A lock was not granted because of these transactions.
     Blocked(Vec<TransactionId>),
     AbortTransaction(TxnError),
+    /// The statement fails, but the transaction continues if its level allows that.
     AbortStatement(TxnError),
 }
 
-/// Lock modes and scope of a statement: `scan_mode` to examine a row, `write_mode` to change a
-/// match.
+/// Which rows a statement locks, and how.
 #[derive(Clone, Copy)]
 struct LockPlan {
     rules: IsolationRules,
+    filter: Filter,
+    /// The mode in which a row is examined.
     scan_mode: LockMode,
-    write_mode: Option<LockMode>,
     scope: LockScope,
 }
 
 impl LockPlan {
-    fn new(rules: IsolationRules, statement: Statement) -> Self {
-        let for_update_mode =
+    fn new(rules: IsolationRules, statement: Statement, filter: Filter) -> Self {
+        if let (Statement::Read(_), ReadPolicy::Locking(scope)) = (statement, rules.read_policy) {
+            return Self { rules, filter, scan_mode: LockMode::Shared, scope };
+        }
+        let scan_mode =
             if rules.uses_update_locks { LockMode::Update } else { LockMode::Exclusive };
-        let (scan_mode, write_mode, scope) =
-            match (statement, rules.read_policy, rules.write_policy) {
-                (Statement::Read(_), ReadPolicy::Locking(scope), _) => {
-                    (LockMode::Shared, None, scope)
-                }
-                (Statement::Lock(..), _, WritePolicy::Locking(scope)) => {
-                    (for_update_mode, None, scope)
-                }
-                (_, _, WritePolicy::Locking(scope)) => {
-                    (for_update_mode, Some(LockMode::Exclusive), scope)
-                }
-                (Statement::Lock(..), ..) => (for_update_mode, None, LockScope::Rows),
-                _ => (for_update_mode, Some(LockMode::Exclusive), LockScope::Rows),
-            };
-        Self { rules, scan_mode, write_mode, scope }
+        let scope = match rules.write_policy {
+            WritePolicy::Locking(scope) => scope,
+            _ => LockScope::Rows,
+        };
+        Self { rules, filter, scan_mode, scope }
+    }
+
+    fn matches(self, key: Key, version: Option<Version>) -> bool {
+        let value = version.and_then(|version| version.value);
+        value.is_some_and(|value| self.filter.matches(key, value))
     }
 }
 
@@ -82,13 +87,13 @@ impl Engine {
         // scan will not revisit it, so the queued lock request must be withdrawn here.
         let current_key = self.transactions[id.index()].current_key;
         if !matches!(active_statement.statement, Statement::Insert(..))
-            && !self.rows.contains_key(&(current_key, 0))
+            && !self.rows.contains_key(&RowId::first(current_key))
         {
             self.locks.cancel_waits(id);
         }
         let result = match active_statement.statement {
             Statement::Insert(key, value) => {
-                self.insert_locking(id, (key, value), &mut active_statement)
+                self.insert_locking(id, key, value, &mut active_statement)
             }
             statement => match read_filter(statement) {
                 Some(filter) => self.scan_locking(id, filter, &mut active_statement),
@@ -119,26 +124,20 @@ impl Engine {
                 return StatementStatus::Failed(failure);
             }
         }
-        // Record the versions read, for the anomaly checker.
-        self.log_read(id, &mut active_statement);
-        StatementStatus::Done(match active_statement.statement {
-            Statement::Read(_) | Statement::Lock(..) => {
-                StatementOutput::Rows(active_statement.result_rows.into())
-            }
-            _ => StatementOutput::RowsAffected(active_statement.affected_rows),
-        })
+        self.finish_statement(id, active_statement)
     }
 
+    /// Visits the covered rows that the statement has not finished yet.
     fn scan_locking(
         &mut self,
         id: TransactionId,
         filter: Filter,
         active_statement: &mut ActiveStatement,
     ) -> Result<(), Interruption> {
-        let plan = LockPlan::new(self.rules(id), active_statement.statement);
+        let plan = LockPlan::new(self.rules(id), active_statement.statement, filter);
         while let Some(key) = self.next_key(active_statement.cursor, filter) {
             self.transactions[id.index()].current_key = key;
-            self.visit_row(id, key, (filter, plan), active_statement)?;
+            self.visit_row(id, key, plan, active_statement)?;
             active_statement.cursor = Some(key);
         }
         if plan.scope == LockScope::Ranges
@@ -151,58 +150,66 @@ impl Engine {
 
     /// The next existing key after `after` that `filter` covers.
     fn next_key(&self, after: Option<Key>, filter: Filter) -> Option<Key> {
-        let (first, last) = filter.bounds();
+        let KeyBounds { first, last } = filter.bounds();
         let from = after.map_or(Some(first), |after| after.checked_add(1))?;
-        let keys = self.rows.iter_from(&(from, 0)).map(|((key, _), _)| *key);
+        let keys = self.rows.iter_from(&RowId::first(from)).map(|(row_id, _)| row_id.key);
         keys.take_while(|key| *key <= last).find(|key| filter.covers_key(*key))
     }
 
-    /// Exclusive bounds of the gap containing `key`, or the gap before it if the row exists.
-    fn gap(&self, key: Key) -> (Key, Key) {
-        let before = self.rows.last_before(&(key, 0)).map_or(Key::MIN, |((key, _), _)| *key);
-        let after = self.rows.iter_from(&(key, 0)).next().map_or(Key::MAX, |((key, _), _)| *key);
-        (before, after)
+    /// The gap that contains `key`, or the gap before it if the row exists.
+    fn gap(&self, key: Key) -> LockTarget {
+        let row_id = RowId::first(key);
+        let low = self.rows.last_before(&row_id).map_or(Key::MIN, |(before, _)| before.key);
+        let high = self.rows.iter_from(&row_id).next().map_or(Key::MAX, |(after, _)| after.key);
+        LockTarget::Gap { low, high }
+    }
+
+    /// The result is ignored, because a gap lock conflicts only with an insert intention, and that
+    /// is released as soon as it is granted.
+    fn lock_gap(&mut self, id: TransactionId, gap: LockTarget, mode: LockMode) {
+        self.locks.acquire(id, gap, mode, Queueing::Relaxed);
     }
 
     /// Locks the gaps that the scan did not, because no visited row follows them: those around
     /// missing keys, around the upper end of a range, or after the last row.
     fn lock_remaining_gaps(&mut self, id: TransactionId, filter: Filter, mode: LockMode) {
-        let (mut gaps, keys): (Vec<(Key, Key)>, Vec<Key>) = match filter {
-            Filter::Key(key) => (Vec::new(), Vec::from([key])),
+        let keys: Vec<Key> = match filter {
+            Filter::Key(key) => Vec::from([key]),
             Filter::Keys(key_set) => {
-                (Vec::new(), (0..KeySet::CAPACITY).filter(|key| key_set.contains(*key)).collect())
+                (0..KeySet::CAPACITY).filter(|key| key_set.contains(*key)).collect()
             }
-            Filter::Range { .. } => (Vec::new(), Vec::from([filter.bounds().1])),
+            Filter::Range { .. } => Vec::from([filter.bounds().last]),
             Filter::All | Filter::ValueEquals(_) | Filter::MultipleOf(_) => {
-                let last = self.rows.last().map_or(Key::MIN, |((key, _), _)| *key);
-                (Vec::from([(last, Key::MAX)]), Vec::new())
+                let low = self.rows.last().map_or(Key::MIN, |(row_id, _)| row_id.key);
+                return self.lock_gap(id, LockTarget::Gap { low, high: Key::MAX }, mode);
             }
         };
-        let missing = keys.into_iter().filter(|key| !self.rows.contains_key(&(*key, 0)));
-        gaps.extend(missing.map(|key| self.gap(key)));
-        let strict_fifo = false;
-        for (low, high) in gaps {
-            self.locks.acquire(id, (LockTarget::Gap { low, high }, mode), strict_fifo);
+        for key in keys {
+            if !self.rows.contains_key(&RowId::first(key)) {
+                self.lock_gap(id, self.gap(key), mode);
+            }
         }
     }
 
+    /// Requests a lock. The only error is `Interruption::Blocked`.
     fn acquire_lock(
         &mut self,
         id: TransactionId,
         target: LockTarget,
         mode: LockMode,
     ) -> Result<(), Interruption> {
-        // `no_wait` models a YugabyteDB level, which fails instead of waiting. A concurrent
-        // transaction at a weaker level bypasses the lock table: its uncommitted version acts as
-        // the row lock, so `lock_holder` looks for one in the row itself.
-        if let (LockTarget::Row(key), true) = (target, self.rules(id).no_wait)
-            && let Some((other, _)) =
-                self.rows.get(&(key, 0)).and_then(|row| self.lock_holder(id, row))
+        // `no_wait` models a YugabyteDB level. That product's weaker levels bypass the lock table,
+        // so the row may also have an implicit lock.
+        let rules = self.rules(id);
+        if rules.no_wait
+            && let LockTarget::Row(key) = target
+            && let Some(row) = self.rows.get(&RowId::first(key))
+            && let Some(lock) = self.blocking_lock(id, row)
         {
-            return Err(Interruption::Blocked(Vec::from([other])));
+            return Err(Interruption::Blocked(Vec::from([lock.holder])));
         }
-        let strict_fifo = self.rules(id).innodb_locking;
-        let blockers = self.locks.acquire(id, (target, mode), strict_fifo);
+        let queueing = if rules.innodb_locking { Queueing::Strict } else { Queueing::Relaxed };
+        let blockers = self.locks.acquire(id, target, mode, queueing);
         if blockers.is_empty() { Ok(()) } else { Err(Interruption::Blocked(blockers)) }
     }
 
@@ -211,133 +218,152 @@ impl Engine {
         let is_private = |writer| {
             self.is_active(writer) && self.rules(writer).write_policy == WritePolicy::Optimistic
         };
-        self.rows
-            .get(&(key, 0))?
-            .versions
-            .iter()
-            .rfind(|version| !is_private(version.writer))
-            .copied()
+        let row = self.rows.get(&RowId::first(key))?;
+        row.versions.iter().rfind(|version| !is_private(version.writer)).copied()
     }
 
+    /// The version of `key` in the transaction's snapshot.
+    fn snapshot_version(&self, id: TransactionId, key: Key) -> Option<Version> {
+        self.visible_version(id, self.rows.get(&RowId::first(key))?)
+    }
+
+    /// Under first updater wins, aborts if `newest` is another transaction's version of `key` that
+    /// the snapshot lacks.
+    fn check_first_updater(
+        &self,
+        id: TransactionId,
+        key: Key,
+        newest: Version,
+    ) -> Result<(), Interruption> {
+        let is_concurrent_update = self.rules(id).write_policy == WritePolicy::FirstUpdaterWins
+            && newest.writer != id
+            && self.snapshot_version(id, key).is_none_or(|visible| visible.id != newest.id);
+        if is_concurrent_update {
+            return Err(Interruption::AbortTransaction(TxnError::ConcurrentUpdate(newest.writer)));
+        }
+        Ok(())
+    }
+
+    /// Locks one row, applies the statement to it if it matches, and releases the lock if the
+    /// statement's scope does not keep it.
     fn visit_row(
         &mut self,
         id: TransactionId,
         key: Key,
-        (filter, plan): (Filter, LockPlan),
+        plan: LockPlan,
         active_statement: &mut ActiveStatement,
     ) -> Result<(), Interruption> {
-        let (row_id, target) = ((key, 0), LockTarget::Row(key));
-        let matches = |value: Option<Value>| value.is_some_and(|value| filter.matches(key, value));
-        let first_updater_wins = plan.rules.write_policy == WritePolicy::FirstUpdaterWins;
-        // Under first-updater-wins, only rows that match in the transaction's snapshot are locked.
-        let visible = self.rows.get(&row_id).and_then(|row| self.visible_version(id, row));
-        if first_updater_wins && !matches(visible.and_then(|version| version.value)) {
-            return Ok(());
-        }
-        let already_held = self.locks.holds(id, target, plan.scan_mode);
-        if let Err(interruption) = self.acquire_lock(id, target, plan.scan_mode) {
-            let Interruption::Blocked(blockers) = interruption else { return Err(interruption) };
-            let committed = self.rows.get(&row_id).and_then(|row| self.latest_committed(row));
-            let skip_row = match active_statement.statement {
-                // InnoDB's semi-consistent read: without gap locks, skip a locked row whose
-                // committed version does not match.
-                Statement::Update(..) => {
-                    plan.rules.innodb_locking
-                        && plan.scope < LockScope::Ranges
-                        && !filter.is_point_lookup()
-                        && !matches(committed.and_then(|version| version.value))
-                }
-                Statement::Lock(_, WaitPolicy::Skip) => true,
-                Statement::Lock(_, WaitPolicy::NoWait) => {
-                    return Err(Interruption::AbortStatement(TxnError::Locked(blockers[0])));
-                }
-                _ => false,
-            };
-            if !skip_row {
-                return Err(Interruption::Blocked(blockers));
-            }
-            self.locks.cancel_waits(id);
-            let examined = match active_statement.statement {
-                Statement::Lock(..) => Some(SKIPPED_VERSION),
-                _ => committed.map(|version| version.id),
-            };
-            active_statement.record_read(row_id, examined);
-            return Ok(());
-        }
-        if plan.scope == LockScope::Ranges && !filter.is_point_lookup() {
-            let (before, _) = self.gap(key);
-            let strict_fifo = false;
-            self.locks.acquire(
-                id,
-                (LockTarget::Gap { low: before, high: key }, plan.scan_mode),
-                strict_fifo,
-            );
-        }
-        let Some(newest) = self.current_version(key) else {
-            if !already_held {
-                self.locks.release(id, target, plan.scan_mode);
-            }
-            return Ok(());
-        };
-        if first_updater_wins
-            && newest.writer != id
-            && Some(newest.id) != visible.map(|version| version.id)
+        // Under first updater wins, only rows that match in the transaction's snapshot are locked.
+        if plan.rules.write_policy == WritePolicy::FirstUpdaterWins
+            && !plan.matches(key, self.snapshot_version(id, key))
         {
-            return Err(Interruption::AbortTransaction(TxnError::ConcurrentUpdate(newest.writer)));
+            return Ok(());
         }
-        active_statement.record_read(row_id, Some(newest.id));
-        let (is_match, value) = (matches(newest.value), newest.value);
-        if let (true, Some(value)) = (is_match, value) {
-            if let Some(mode) = plan.write_mode {
-                self.acquire_lock(id, target, mode)?;
+        let target = LockTarget::Row(key);
+        let already_held = self.locks.holds(id, target, plan.scan_mode);
+        match self.acquire_lock(id, target, plan.scan_mode) {
+            Err(Interruption::Blocked(blockers)) => {
+                return self.skip_or_wait(id, key, plan, blockers, active_statement);
             }
-            let new_value = match active_statement.statement {
-                Statement::Update(_, assignment) => Some(assignment.apply(value)),
-                Statement::Delete(_) => None,
-                _ => {
-                    active_statement.result_rows.push((key, value));
-                    // A short lock is released as soon as the row has been read.
-                    if plan.scope == LockScope::Short && !already_held {
-                        self.locks.release(id, target, plan.scan_mode);
-                    }
-                    return Ok(());
-                }
-            };
-            active_statement.affected_rows += 1;
-            return self
-                .write(id, row_id, (Some(value), new_value))
-                .map_err(Interruption::AbortTransaction);
+            result => result?,
         }
-        if plan.scope < LockScope::Ranges && !already_held {
+        if plan.scope == LockScope::Ranges && !plan.filter.is_point_lookup() {
+            self.lock_gap(id, self.gap(key), plan.scan_mode);
+        }
+
+        let keeps_lock = match self.current_version(key) {
+            None => false,
+            Some(newest) => {
+                self.check_first_updater(id, key, newest)?;
+                active_statement.record_read(RowId::first(key), Some(newest.id));
+                match newest.value.filter(|value| plan.filter.matches(key, *value)) {
+                    Some(value) => {
+                        self.apply_to_match(id, key, value, active_statement)?;
+                        plan.scope > LockScope::Short
+                    }
+                    None => plan.scope == LockScope::Ranges,
+                }
+            }
+        };
+        if !keeps_lock && !already_held {
             self.locks.release(id, target, plan.scan_mode);
         }
         Ok(())
+    }
+
+    /// Decides what a statement does about a row that `blockers` have locked. `Ok` skips the row.
+    fn skip_or_wait(
+        &mut self,
+        id: TransactionId,
+        key: Key,
+        plan: LockPlan,
+        blockers: Vec<TransactionId>,
+        active_statement: &mut ActiveStatement,
+    ) -> Result<(), Interruption> {
+        let row_id = RowId::first(key);
+        let committed = self.rows.get(&row_id).and_then(|row| self.latest_committed(row));
+        // InnoDB's semi-consistent read: without gap locks, an update that scans skips a locked row
+        // whose committed version does not match.
+        let allows_semi_consistent_read = plan.rules.innodb_locking
+            && plan.scope < LockScope::Ranges
+            && !plan.filter.is_point_lookup();
+        let examined = match active_statement.statement {
+            Statement::Update(..)
+                if allows_semi_consistent_read && !plan.matches(key, committed) =>
+            {
+                committed.map(|version| version.id)
+            }
+            Statement::Lock(_, WaitPolicy::Skip) => Some(SKIPPED_VERSION),
+            Statement::Lock(_, WaitPolicy::NoWait) => {
+                return Err(Interruption::AbortStatement(TxnError::Locked(blockers[0])));
+            }
+            _ => return Err(Interruption::Blocked(blockers)),
+        };
+        self.locks.cancel_waits(id);
+        active_statement.record_read(row_id, examined);
+        Ok(())
+    }
+
+    /// Returns a matching row to a read, or changes it under an exclusive lock.
+    fn apply_to_match(
+        &mut self,
+        id: TransactionId,
+        key: Key,
+        value: Value,
+        active_statement: &mut ActiveStatement,
+    ) -> Result<(), Interruption> {
+        let new = match active_statement.statement {
+            Statement::Update(_, assignment) => Some(assignment.apply(value)),
+            Statement::Delete(_) => None,
+            _ => {
+                active_statement.result_rows.push((key, value));
+                return Ok(());
+            }
+        };
+        self.acquire_lock(id, LockTarget::Row(key), LockMode::Exclusive)?;
+        active_statement.affected_rows += 1;
+        let change = ValueChange { old: Some(value), new };
+        self.write(id, RowId::first(key), change).map_err(Interruption::AbortTransaction)
     }
 
     /// Inserts after acquiring the insert-intention and row locks.
     fn insert_locking(
         &mut self,
         id: TransactionId,
-        (key, value): (Key, Value),
+        key: Key,
+        value: Value,
         active_statement: &mut ActiveStatement,
     ) -> Result<(), Interruption> {
         let (target, insert_intention) = (LockTarget::Row(key), LockTarget::InsertIntention(key));
         let already_held = self.locks.holds(id, target, LockMode::Exclusive);
+        // The insert intention only waits out the gap locks, and need not be kept.
         self.acquire_lock(id, insert_intention, LockMode::Exclusive)?;
         self.locks.release(id, insert_intention, LockMode::Exclusive);
         self.acquire_lock(id, target, LockMode::Exclusive)?;
         let newest = self.current_version(key);
-        active_statement.record_read((key, 0), newest.map(|version| version.id));
-        if let Some(newest) = newest.filter(|newest| newest.writer != id)
-            && self.rules(id).write_policy == WritePolicy::FirstUpdaterWins
-            && self
-                .rows
-                .get(&(key, 0))
-                .and_then(|row| self.visible_version(id, row))
-                .map(|version| version.id)
-                != Some(newest.id)
-        {
-            return Err(Interruption::AbortTransaction(TxnError::ConcurrentUpdate(newest.writer)));
+        active_statement.record_read(RowId::first(key), newest.map(|version| version.id));
+        if let Some(newest) = newest {
+            self.check_first_updater(id, key, newest)?;
         }
         if newest.is_some_and(|version| version.value.is_some()) {
             // A duplicate-key error reveals the row, so it is locked like a read.
@@ -345,16 +371,18 @@ impl Engine {
                 self.rules(id).read_policy,
                 ReadPolicy::Locking(LockScope::Rows | LockScope::Ranges)
             );
-            match (already_held, holds_read_locks) {
-                (true, _) => {}
-                (false, true) => self.locks.downgrade(id, target),
-                (false, false) => self.locks.release(id, target, LockMode::Exclusive),
+            if !already_held {
+                if holds_read_locks {
+                    self.locks.downgrade(id, target);
+                } else {
+                    self.locks.release(id, target, LockMode::Exclusive);
+                }
             }
             return Err(Interruption::AbortStatement(TxnError::DuplicateKey));
         }
         active_statement.affected_rows = 1;
-        let (old_value, new_value) = (None, Some(value));
-        self.write(id, (key, 0), (old_value, new_value)).map_err(Interruption::AbortTransaction)
+        let change = ValueChange { old: None, new: Some(value) };
+        self.write(id, RowId::first(key), change).map_err(Interruption::AbortTransaction)
     }
 
     /// Blocks, or aborts a victim if waiting would deadlock.

@@ -1,9 +1,14 @@
 //! Read-only transactions: safe snapshots, DEFERRABLE and time-travel reads.
 //!
-//! A read-only transaction can join an anomaly only if a writer active at its snapshot commits with
-//! an rw-antidependency on a transaction inside that snapshot. Once all those writers have ended
-//! without one, the snapshot is safe and needs no SSI tracking (Ports and Grittner, 2012, section
-//! 4.2).
+//! Under SSI, even a read-only transaction can complete an anomaly, so its reads are normally
+//! tracked. For example, let a writer W read `x`, and then let T change `x` and commit. W must be
+//! serialized before T. A report that starts now sees T but not W, so it contradicts that order if
+//! W goes on to write a row that the report reads.
+//!
+//! This can happen only if a writer that was active at the snapshot commits with an
+//! rw-antidependency on a transaction inside that snapshot. Once all those writers have ended
+//! without one, the snapshot is *safe* and needs no tracking (Ports and Grittner, 2012, section
+//! 4.2). A deferrable transaction waits for such a snapshot, and therefore never causes an abort.
 
 use super::engine::Engine;
 use super::level::ReadPolicy;
@@ -17,9 +22,11 @@ pub enum ReadOnlyMode {
     Now,
     /// Under SSI, waits for a safe snapshot.
     Deferrable,
+    /// The state at an earlier time.
     AsOf(Timestamp),
 }
 
+/// Whether a read-only transaction's snapshot is known to be safe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum SnapshotSafety {
     /// Not known to be safe; reads are tracked.
@@ -30,6 +37,8 @@ pub(super) enum SnapshotSafety {
 }
 
 impl Engine {
+    /// Begins a transaction that may only read. It fails if the snapshot of `AsOf` lies in the
+    /// future or may have been garbage-collected.
     pub fn begin_read_only(
         &mut self,
         level: IsolationLevel,
@@ -80,6 +89,7 @@ impl Engine {
         let defers =
             self.transactions[id.index()].read_only_safety == Some(SnapshotSafety::Deferred);
         let mut snapshot = self.transactions[id.index()].snapshot?;
+        // An unsafe snapshot stays tracked, unless the transaction may wait for a newer one.
         if self.is_snapshot_unsafe(snapshot) {
             if !defers {
                 return None;
@@ -100,18 +110,21 @@ impl Engine {
             self.transactions[id.index()].read_only_safety = Some(SnapshotSafety::Safe);
             return None;
         };
-        defers.then(|| {
-            self.enqueue_waiter(
-                id,
-                ActiveStatement { waits_for: Some(writer), ..ActiveStatement::new(statement) },
-            );
-            StatementStatus::Blocked(writer)
-        })
+        if !defers {
+            return None;
+        }
+        let waiting =
+            ActiveStatement { waits_for: Some(writer), ..ActiveStatement::new(statement) };
+        self.enqueue_waiter(id, waiting);
+        Some(StatementStatus::Blocked(writer))
     }
 
     /// Whether a writer committed after `snapshot` with an rw-antidependency on a commit inside it.
     fn is_snapshot_unsafe(&self, snapshot: u64) -> bool {
-        let is_in_snapshot = |id: &TransactionId| matches!(self.state(*id), TxnState::Committed(ts) if ts <= snapshot);
+        let is_in_snapshot = |id: &TransactionId| match self.state(*id) {
+            TxnState::Committed(commit_ts) => commit_ts <= snapshot,
+            TxnState::Active | TxnState::Aborted => false,
+        };
         self.transactions.entries().any(|(id, txn)| {
             let is_later = matches!(txn.state, TxnState::Committed(ts) if ts > snapshot);
             is_later

@@ -1,11 +1,16 @@
 //! The SIREAD locks of serializable snapshot isolation (SSI), indexed so that a writer finds a
 //! row's readers quickly.
 //!
+//! An SIREAD lock blocks nobody. It only records that a transaction read with some filter, so that
+//! a later write can be recognized as an rw-antidependency (see `ssi`).
+//!
 //! Reads are appended to one log. Reads that filter by `key = k` or `value = v` are chained from
-//! hash buckets, newest first; all other reads share one chain. A chain ends where the log is
-//! truncated, so pruning rewrites no links.
+//! hash buckets, newest first; all other reads share one chain. For example, a write that changes
+//! key 3 from 10 to 20 follows the chains for that key and for both values, and then the shared
+//! one. A chain ends where the log is truncated, so pruning rewrites no links.
 
-use super::{Filter, Key, TransactionId, Value};
+use super::row::ValueChange;
+use super::{Filter, Key, TransactionId};
 use alloc::vec::Vec;
 
 /// Log2 of the number of hash buckets. `OTHER_FILTERS_BUCKET` follows them.
@@ -20,10 +25,11 @@ struct TrackedRead {
     previous: u64,
 }
 
-/// Reads by sequence number, starting at 1.
+/// The log of reads. Each has a sequence number, counted from 1.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ReadSet {
     reads: Vec<TrackedRead>,
+    /// The number of reads that have been removed from the front of `reads`.
     pruned_count: u64,
     /// Sequence number of the newest read in each bucket; allocated on the first read.
     heads: Vec<u64>,
@@ -34,7 +40,9 @@ pub(super) struct ReadSet {
 /// Fibonacci hashing. Callers pass a key as is and a row value bitwise inverted, so that key 5 and
 /// value 5 do not always share a bucket.
 fn bucket_of(value: i64) -> usize {
-    ((value as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> (64 - BUCKET_BITS)) as usize
+    /// 2^64 divided by the golden ratio.
+    const MULTIPLIER: u64 = 0x9e37_79b9_7f4a_7c15;
+    ((value as u64).wrapping_mul(MULTIPLIER) >> (u64::BITS - BUCKET_BITS)) as usize
 }
 
 impl ReadSet {
@@ -43,11 +51,13 @@ impl ReadSet {
         self.pruned_count + self.reads.len() as u64
     }
 
+    /// The retained reads in a bucket's chain, newest first.
     #[inline]
     fn bucket_reads(&self, bucket: usize) -> impl Iterator<Item = &TrackedRead> {
         let mut next = self.heads.get(bucket).copied().unwrap_or(0);
         core::iter::from_fn(move || {
-            let read = self.reads.get(next.checked_sub(self.pruned_count + 1)? as usize)?;
+            let index = next.checked_sub(self.pruned_count + 1)?;
+            let read = self.reads.get(index as usize)?;
             next = read.previous;
             Some(read)
         })
@@ -59,19 +69,21 @@ impl ReadSet {
             self.heads.resize(OTHER_FILTERS_BUCKET + 1, 0);
         }
         let sequence = self.total_added() + 1;
-        let (bucket, last_predicate_read) = match filter {
-            Filter::Key(key) => (bucket_of(key), self.last_predicate_read),
-            Filter::ValueEquals(value) => (bucket_of(!value), sequence),
+        let bucket = match filter {
+            Filter::Key(key) => bucket_of(key),
+            Filter::ValueEquals(value) => bucket_of(!value),
             Filter::All | Filter::Keys(_) | Filter::Range { .. } | Filter::MultipleOf(_) => {
-                (OTHER_FILTERS_BUCKET, sequence)
+                OTHER_FILTERS_BUCKET
             }
         };
-        self.last_predicate_read = last_predicate_read;
+        if !matches!(filter, Filter::Key(_)) {
+            self.last_predicate_read = sequence;
+        }
         let previous = core::mem::replace(&mut self.heads[bucket], sequence);
         self.reads.push(TrackedRead { filter, txn, previous });
     }
 
-    /// Conservative check that no other transaction has read `key`.
+    /// True only if no other transaction has read `key`. It may be false although none has.
     #[inline(always)]
     pub(super) fn is_sole_reader(&self, id: TransactionId, key: Key) -> bool {
         self.last_predicate_read <= self.pruned_count
@@ -83,7 +95,7 @@ impl ReadSet {
     pub(super) fn for_each_reader(
         &self,
         key: Key,
-        old_and_new_values: [Option<Value>; 2],
+        change: ValueChange,
         mut visit: impl FnMut(TransactionId),
     ) {
         for read in self.bucket_reads(bucket_of(key)) {
@@ -94,8 +106,7 @@ impl ReadSet {
         if self.last_predicate_read <= self.pruned_count {
             return;
         }
-        for value in old_and_new_values {
-            let Some(value) = value else { continue };
+        for value in change.values() {
             for read in self.bucket_reads(bucket_of(!value)) {
                 if read.filter == Filter::ValueEquals(value) {
                     visit(read.txn);

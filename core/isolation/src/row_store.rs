@@ -1,14 +1,17 @@
-//! Paged row storage in key order.
+//! The table's rows in key order.
 //!
-//! A page stores IDs, latest-version summaries and version chains in separate arrays, because most
-//! statements need only the first two.
+//! Scans and point lookups dominate the engine's running time, so the rows are kept in a two-level
+//! B-tree: a sorted list of separator keys selects a page, and each page is sorted. A full page
+//! splits in two, and an empty one is removed.
 //!
-//! A `RowId` is `(key, incarnation)`. Re-inserting a deleted key creates a new incarnation.
+//! A page stores IDs, summaries of the latest versions and version chains in separate arrays. Most
+//! statements need only the first two, and so read far less memory.
 
 use super::row::{Row, RowId};
-use super::{Key, TransactionId, Value};
+use super::{Key, KeyBounds, TransactionId, Value};
 use alloc::vec::Vec;
 
+/// In rows.
 const PAGE_CAPACITY: usize = 64;
 /// An in-page search first probes every `STRIDE`th key.
 const STRIDE: usize = 8;
@@ -43,11 +46,20 @@ impl LatestVersion {
     }
 }
 
+/// Three parallel arrays with one element per row, sorted by ID.
 #[derive(Clone, Debug, Default)]
 struct Page {
     ids: Vec<RowId>,
     latest: Vec<LatestVersion>,
     rows: Vec<Row>,
+}
+
+/// Consecutive rows of one page, as parallel arrays.
+#[derive(Clone, Copy)]
+pub(super) struct PageSlice<'a> {
+    pub(super) ids: &'a [RowId],
+    pub(super) latest: &'a [LatestVersion],
+    pub(super) rows: &'a [Row],
 }
 
 /// A row's location. Invalidated by any insert or removal.
@@ -57,6 +69,7 @@ pub(super) struct RowPosition {
     slot: usize,
 }
 
+/// An ordered map from `RowId` to `Row`.
 #[derive(Clone, Debug, Default)]
 pub(super) struct RowStore {
     /// No page is empty.
@@ -68,7 +81,7 @@ pub(super) struct RowStore {
 
 /// Compares by key, then incarnation, like `<` but without branches that could be mispredicted.
 fn is_before(left: &RowId, right: &RowId) -> bool {
-    (left.0 < right.0) | (left.0 == right.0) & (left.1 < right.1)
+    (left.key < right.key) | ((left.key == right.key) & (left.incarnation < right.incarnation))
 }
 
 impl RowStore {
@@ -76,35 +89,37 @@ impl RowStore {
         self.len
     }
 
-    /// Returns the page, the slot or insertion point, and whether the row exists.
-    fn find(&self, id: &RowId) -> (usize, usize, bool) {
+    /// The row's position or, if it does not exist, the position at which to insert it.
+    fn lower_bound(&self, id: &RowId) -> RowPosition {
         let page = self.fences.partition_point(|fence| !is_before(id, fence));
         let ids = self.pages.get(page).map_or(&[][..], |page| &page.ids);
-        let slot = ids.partition_point(|stored| is_before(stored, id));
-        (page, slot, ids.get(slot) == Some(id))
+        RowPosition { page, slot: ids.partition_point(|stored| is_before(stored, id)) }
+    }
+
+    fn is_at(&self, id: &RowId, RowPosition { page, slot }: RowPosition) -> bool {
+        self.pages.get(page).is_some_and(|page| page.ids.get(slot) == Some(id))
     }
 
     pub(super) fn get(&self, id: &RowId) -> Option<&Row> {
-        let (page, slot, exists) = self.find(id);
-        if exists { self.pages[page].rows.get(slot) } else { None }
+        self.position(id).map(|position| self.row_at(position))
     }
 
     pub(super) fn position(&self, id: &RowId) -> Option<RowPosition> {
-        let (page, slot, exists) = self.find(id);
-        exists.then_some(RowPosition { page, slot })
+        let position = self.lower_bound(id);
+        self.is_at(id, position).then_some(position)
     }
 
     /// Point lookup. Requires that no key has had more than one incarnation.
     #[inline]
     pub(super) fn position_of_key(&self, key: Key) -> Option<RowPosition> {
-        let page = self.fences.partition_point(|fence| fence.0 <= key);
+        let page = self.fences.partition_point(|fence| fence.key <= key);
         let ids = &self.pages.get(page)?.ids;
         // Count the blocks of `STRIDE` keys that lie below `key`, then the smaller keys in the next
         // block. This beats a binary search, in which each memory load must wait for the previous.
         let start =
-            STRIDE * ids.chunks_exact(STRIDE).filter(|chunk| chunk[STRIDE - 1].0 < key).count();
-        let slot = start + ids[start..].iter().take(STRIDE).filter(|id| id.0 < key).count();
-        (ids.get(slot)?.0 == key).then_some(RowPosition { page, slot })
+            STRIDE * ids.chunks_exact(STRIDE).filter(|chunk| chunk[STRIDE - 1].key < key).count();
+        let slot = start + ids[start..].iter().take(STRIDE).filter(|id| id.key < key).count();
+        (ids.get(slot)?.key == key).then_some(RowPosition { page, slot })
     }
 
     pub(super) fn latest(&self, RowPosition { page, slot }: RowPosition) -> LatestVersion {
@@ -127,6 +142,7 @@ impl RowStore {
         result
     }
 
+    /// Like `update_at`; returns `None` if the row does not exist.
     pub(super) fn update<T>(
         &mut self,
         id: &RowId,
@@ -137,51 +153,53 @@ impl RowStore {
     }
 
     pub(super) fn contains_key(&self, id: &RowId) -> bool {
-        let (_, _, exists) = self.find(id);
-        exists
+        self.position(id).is_some()
     }
 
+    /// The row's position. A missing row is inserted without any versions.
     pub(super) fn find_or_insert(&mut self, id: RowId) -> RowPosition {
-        let (mut page, mut slot, exists) = self.find(&id);
-        if !exists {
-            self.len += 1;
-            if self.pages.is_empty() {
-                self.pages.push(Page::default());
-            }
-            let target_page = &mut self.pages[page];
-            if target_page.ids.len() == PAGE_CAPACITY {
-                // Split at the end on append, so that sequential inserts fill pages.
-                let split_at =
-                    if slot == PAGE_CAPACITY { PAGE_CAPACITY } else { PAGE_CAPACITY / 2 };
-                let right_page = Page {
-                    ids: target_page.ids.split_off(split_at),
-                    latest: target_page.latest.split_off(split_at),
-                    rows: target_page.rows.split_off(split_at),
-                };
-                // The new row may be the first of the right half.
-                let fence = if slot == split_at {
-                    id
-                } else {
-                    right_page.ids.first().copied().unwrap_or(id)
-                };
-                self.fences.insert(page, fence);
-                self.pages.insert(page + 1, right_page);
-                if slot >= split_at {
-                    (page, slot) = (page + 1, slot - split_at);
-                }
-            }
-            self.pages[page].ids.insert(slot, id);
-            self.pages[page].latest.insert(slot, LatestVersion::from_row(&Row::default()));
-            self.pages[page].rows.insert(slot, Row::default());
+        let mut position = self.lower_bound(&id);
+        if self.is_at(&id, position) {
+            return position;
         }
-        RowPosition { page, slot }
+        if self.pages.is_empty() {
+            self.pages.push(Page::default());
+        }
+        if self.pages[position.page].ids.len() == PAGE_CAPACITY {
+            position = self.split_for_insert(id, position);
+        }
+        let page = &mut self.pages[position.page];
+        page.ids.insert(position.slot, id);
+        page.latest.insert(position.slot, LatestVersion::from_row(&Row::default()));
+        page.rows.insert(position.slot, Row::default());
+        self.len += 1;
+        position
+    }
+
+    /// Splits the full page in which `id` belongs, and returns the new position for it.
+    fn split_for_insert(&mut self, id: RowId, position: RowPosition) -> RowPosition {
+        let RowPosition { page, slot } = position;
+        // Split at the end on append, so that sequential inserts fill pages.
+        let split_at = if slot == PAGE_CAPACITY { PAGE_CAPACITY } else { PAGE_CAPACITY / 2 };
+        let left = &mut self.pages[page];
+        let right = Page {
+            ids: left.ids.split_off(split_at),
+            latest: left.latest.split_off(split_at),
+            rows: left.rows.split_off(split_at),
+        };
+        // The new row may be the first of the right half.
+        let fence = if slot == split_at { id } else { right.ids[0] };
+        self.fences.insert(page, fence);
+        self.pages.insert(page + 1, right);
+        if slot < split_at {
+            position
+        } else {
+            RowPosition { page: page + 1, slot: slot - split_at }
+        }
     }
 
     pub(super) fn remove(&mut self, id: &RowId) {
-        let (page, slot, exists) = self.find(id);
-        if !exists {
-            return;
-        }
+        let Some(RowPosition { page, slot }) = self.position(id) else { return };
         self.len -= 1;
         self.pages[page].ids.remove(slot);
         self.pages[page].latest.remove(slot);
@@ -202,21 +220,28 @@ impl RowStore {
     /// range.
     pub(super) fn pages_between(
         &self,
-        (first, last): (Key, Key),
-    ) -> impl Iterator<Item = (&[RowId], &[LatestVersion], &[Row])> {
-        let (page, mut start, _) = if first == Key::MIN {
-            (0, 0, false)
+        KeyBounds { first, last }: KeyBounds,
+    ) -> impl Iterator<Item = PageSlice<'_>> {
+        let RowPosition { page, slot: mut start } = if first == Key::MIN {
+            RowPosition { page: 0, slot: 0 }
         } else {
-            self.find(&(first, /* incarnation */ 0))
+            self.lower_bound(&RowId::first(first))
         };
-        let pages = self.pages.iter().skip(page).take_while(move |page| page.ids[0].0 <= last);
+        let pages = self.pages.iter().skip(page).take_while(move |page| page.ids[0].key <= last);
         pages.map(move |Page { ids, latest, rows }| {
-            let is_fully_in_range = ids.last().is_some_and(|id| id.0 <= last);
-            let end =
-                if is_fully_in_range { ids.len() } else { ids.partition_point(|id| id.0 <= last) };
+            let is_fully_in_range = ids.last().is_some_and(|id| id.key <= last);
+            let end = if is_fully_in_range {
+                ids.len()
+            } else {
+                ids.partition_point(|id| id.key <= last)
+            };
             // Only the first page starts partway; `take` leaves 0 for the others.
             let start = core::mem::take(&mut start).min(end);
-            (&ids[start..end], &latest[start..end], &rows[start..end])
+            PageSlice {
+                ids: &ids[start..end],
+                latest: &latest[start..end],
+                rows: &rows[start..end],
+            }
         })
     }
 
@@ -224,16 +249,19 @@ impl RowStore {
         self.iter().next_back()
     }
 
+    /// The rows from `id` on, whether or not that row exists.
     pub(super) fn iter_from(&self, id: &RowId) -> impl Iterator<Item = (&RowId, &Row)> + use<'_> {
-        let (page, slot, _) = self.find(id);
-        let (first, rest) = self.pages.get(page..).and_then(<[Page]>::split_first).unzip();
-        let first = first.map(|page| page.ids[slot..].iter().zip(&page.rows[slot..]));
-        let rest = rest.into_iter().flatten().flat_map(|page| page.ids.iter().zip(&page.rows));
-        first.into_iter().flatten().chain(rest)
+        let RowPosition { page, slot } = self.lower_bound(id);
+        let pages = self.pages.iter().skip(page);
+        pages.enumerate().flat_map(move |(index, page)| {
+            let start = if index == 0 { slot } else { 0 };
+            page.ids[start..].iter().zip(&page.rows[start..])
+        })
     }
 
+    /// The last row whose ID is less than `id`.
     pub(super) fn last_before(&self, id: &RowId) -> Option<(&RowId, &Row)> {
-        let (page, slot, _) = self.find(id);
+        let RowPosition { page, slot } = self.lower_bound(id);
         let (page, slot) = match slot.checked_sub(1) {
             Some(slot) => (page, slot),
             None => (page.checked_sub(1)?, self.pages[page - 1].ids.len() - 1),
@@ -246,6 +274,7 @@ impl RowStore {
 #[cfg(test)]
 mod tests {
     use super::{PAGE_CAPACITY, RowStore};
+    use crate::row::{RowId, RowLock};
     use alloc::collections::BTreeMap;
     use alloc::vec::Vec;
     use shardlab_base::Rng;
@@ -256,7 +285,8 @@ mod tests {
             let (mut rows, mut model) = (RowStore::default(), BTreeMap::new());
             let mut rng = Rng::derive(seed, /* stream */ 7);
             for step in 0..20_000_u64 {
-                let id = (rng.below(key_count) as i64, rng.below(2) as u32);
+                let id =
+                    RowId { key: rng.below(key_count) as i64, incarnation: rng.below(2) as u32 };
                 match rng.below(10) {
                     0..4 => {
                         rows.remove(&id);
@@ -271,15 +301,15 @@ mod tests {
                     }
                     _ => {
                         let position = rows.find_or_insert(id);
-                        // `locked_by` is (holder, version ID at locking). Storing `step` as that
-                        // ID gives the row a payload to compare with the model.
-                        let lock = Some((crate::TransactionId(0), step));
+                        // Storing `step` in the lock gives the row a payload to compare with the
+                        // model.
+                        let lock = Some(RowLock { holder: crate::TransactionId(0), since: step });
                         rows.update_at(position, |row| row.locked_by = lock);
                         model.insert(id, step);
                     }
                 }
                 if step % 64 == 0 {
-                    let locked_since = |row: &super::Row| row.locked_by.map(|(_, since)| since);
+                    let locked_since = |row: &super::Row| row.locked_by.map(|lock| lock.since);
                     let actual: Vec<_> =
                         rows.iter().map(|(id, row)| (*id, locked_since(row))).collect();
                     assert!(

@@ -1,11 +1,16 @@
 //! Savepoints, with PostgreSQL's semantics.
 //!
-//! A failed statement immediately rolls back to the last savepoint, and the transaction stays
-//! failed until ROLLBACK TO. Rows written or locked after the savepoint are released, which wakes
-//! the statements waiting for them. Reads are not undone: they still count for conflict detection.
+//! A savepoint lets a transaction undo its later work and carry on. Versions, row locks and
+//! savepoints are all stamped from one counter, so a rollback discards whatever the transaction has
+//! stamped since the savepoint. For example, after `UPDATE a; SAVEPOINT s; UPDATE b; ROLLBACK TO
+//! s`, row `a` is still changed and locked, while `b` is neither, and a statement that waited for
+//! `b` resumes. Reads are not undone: they still count for conflict detection.
 //!
-//! This releases only the locks stored in the rows themselves, as PostgreSQL stores them. Locks in
-//! the engine's separate lock table are held until the transaction ends, as in InnoDB.
+//! A failed statement immediately rolls back to the last savepoint, and the transaction stays
+//! failed until ROLLBACK TO.
+//!
+//! A rollback releases only implicit locks, which are the kind that PostgreSQL has. Locks in the
+//! lock table are held until the transaction ends, as in InnoDB.
 
 use super::access::{AccessKind, VersionId};
 use super::engine::Engine;
@@ -13,8 +18,10 @@ use super::transaction::TxnState;
 use super::{StatementOutput, StatementStatus, TransactionId, TxnError};
 use alloc::vec::Vec;
 
+/// A number that the client chooses in place of a savepoint's name.
 pub type SavepointName = u32;
 
+/// `SAVEPOINT`, `ROLLBACK TO SAVEPOINT` or `RELEASE SAVEPOINT`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SavepointOp {
     /// Shadows an older savepoint of the same name.
@@ -34,12 +41,11 @@ pub(super) struct Savepoint {
 }
 
 impl Engine {
+    /// Executes a savepoint statement, which never blocks.
     pub fn savepoint(&mut self, id: TransactionId, op: SavepointOp) -> StatementStatus {
         let Some(transaction) = self.transactions.get_mut(id.index()) else {
             return StatementStatus::Failed(TxnError::InvalidState);
         };
-        // `ended_by_client` means that the client has committed or aborted. The database may abort
-        // the transaction earlier, which changes `state` but not that flag.
         if transaction.ended_by_client || transaction.active_statement.is_some() {
             return StatementStatus::Failed(TxnError::InvalidState);
         }
@@ -48,7 +54,8 @@ impl Engine {
             return StatementStatus::Failed(failure);
         }
         let is_finished = transaction.state != TxnState::Active;
-        let find = |name| transaction.savepoints.iter().rposition(|it| it.name == name);
+        let find =
+            |name| transaction.savepoints.iter().rposition(|savepoint| savepoint.name == name);
         match op {
             SavepointOp::Set(_) | SavepointOp::Release(_)
                 if is_finished || transaction.has_failed_statement =>
@@ -93,21 +100,20 @@ impl Engine {
                 row.versions.retain(|version| {
                     let keep = version.writer != id || version.id < start_version;
                     if !keep {
-                        let (key, _incarnation) = row_id;
-                        undone.push((key, version.id));
+                        undone.push(AccessKind::Undo(row_id.key, version.id));
                     }
                     keep
                 });
                 row.locked_by =
-                    row.locked_by.filter(|(holder, since)| *holder != id || *since < start_version);
+                    row.locked_by.filter(|lock| lock.holder != id || lock.since < start_version);
                 row.versions.is_empty()
             });
             if is_empty == Some(true) {
                 self.rows.remove(&row_id);
             }
         }
-        for (key, version_id) in undone {
-            self.access_log.record(id, AccessKind::Undo(key, version_id));
+        for undo in undone {
+            self.access_log.record(id, undo);
         }
         for waiter in self.wait_queue.clone() {
             // `blocker_lock_version` is the stamp of the write or lock that the waiter is blocked

@@ -1,19 +1,26 @@
 //! Serializable snapshot isolation (Cahill, Röhm and Fekete, 2008; Ports and Grittner, 2012).
 //!
+//! Snapshot isolation lets a transaction overwrite a row that a concurrent one has read. The reader
+//! must then come first in any serial order, which is an *rw edge* (rw-antidependency) from it to
+//! the writer. Every non-serializable history under snapshot isolation contains two such edges in a
+//! row (Fekete et al., 2005):
+//!
 //! ```text
 //! T1 ──rw──▶ T2 (pivot) ──rw──▶ T3, commits first
 //! ```
 //!
-//! Every non-serializable history under snapshot isolation contains this dangerous structure, where
-//! T1 may equal T3 (Fekete et al., 2005). Aborting one of the three, preferably the pivot,
-//! suffices. Full cycles are not searched for, so some aborts are false positives.
+//! SSI runs transactions under snapshot isolation, watches for this *dangerous structure* and
+//! aborts one of the three, preferably the pivot. It finds an edge when a read passes over a
+//! version that it cannot see, or when a write matches an earlier read (`read_set`). Full cycles
+//! are not searched for, so some aborts are false positives.
 //!
-//! An rw edge (rw-antidependency) leads from a transaction that read a row to a concurrent one that
-//! overwrote it.
+//! T1 may equal T3. For example, in write skew, A and B each read two rows and write a different
+//! one, so each has an edge to the other. When A commits, B is a pivot. B is then *doomed*: it
+//! fails at its next operation.
 
 use super::engine::Engine;
 use super::read_set::ReadSet;
-use super::row::Row;
+use super::row::{Row, ValueChange};
 use super::transaction::TxnState;
 use super::txn_table::TxnTable;
 use super::{Filter, IsolationLevel, Key, TransactionId, Value};
@@ -40,6 +47,7 @@ struct RwEdges {
     writers: TxnSet,
 }
 
+/// The reads and rw edges of the serializable transactions.
 #[derive(Clone, Debug, Default)]
 pub(super) struct SsiTracker {
     /// The reads of all tracked transactions.
@@ -63,8 +71,8 @@ fn commit_ts(id: TransactionId, txns: &TxnTable) -> Option<u64> {
 /// predates `ts`. Such a T1 is harmless if T3 committed at `ts`, as it can be serialized first.
 fn is_read_only_before(id: TransactionId, ts: u64, txns: &TxnTable) -> bool {
     let txn = &txns[id.index()];
-    let read_only =
-        txn.read_only_safety.is_some() || commit_ts(id, txns).is_some() && !txn.has_writes;
+    let committed_without_writes = commit_ts(id, txns).is_some() && !txn.has_writes;
+    let read_only = txn.read_only_safety.is_some() || committed_without_writes;
     read_only && txn.snapshot.is_some_and(|snapshot| snapshot < ts)
 }
 
@@ -120,13 +128,13 @@ impl SsiTracker {
         &mut self,
         id: TransactionId,
         key: Key,
-        (old, new): (Option<Value>, Option<Value>),
+        change: ValueChange,
         txns: &TxnTable,
     ) -> bool {
         if self.is_doomed(id) {
             return false;
         }
-        self.read_set.is_sole_reader(id, key) || self.check_readers(id, key, [old, new], txns)
+        self.read_set.is_sole_reader(id, key) || self.check_readers(id, key, change, txns)
     }
 
     /// Slow path of `on_write`: adds an edge from each concurrent reader.
@@ -135,7 +143,7 @@ impl SsiTracker {
         &mut self,
         id: TransactionId,
         key: Key,
-        old_and_new: [Option<Value>; 2],
+        change: ValueChange,
         txns: &TxnTable,
     ) -> bool {
         let is_concurrent = |other: TransactionId| {
@@ -147,7 +155,7 @@ impl SsiTracker {
                 }
         };
         let mut readers = TxnSet::default();
-        self.read_set.for_each_reader(key, old_and_new, |other| {
+        self.read_set.for_each_reader(key, change, |other| {
             if is_concurrent(other) {
                 readers.insert(other);
             }
@@ -170,36 +178,60 @@ impl SsiTracker {
         }
         self.edges.entry(reader).or_default().writers.insert(writer);
         self.edges.entry(writer).or_default().readers.insert(reader);
-        let (reader_commit, writer_commit) = (commit_ts(reader, txns), commit_ts(writer, txns));
-        // The writer is the pivot if it has an edge to a transaction that committed first.
-        let committed_first = |ts: u64| {
-            reader_commit.is_none_or(|reader_ts| ts <= reader_ts)
-                && writer_commit.is_none_or(|writer_ts| ts <= writer_ts)
-                && !is_read_only_before(reader, ts, txns)
-        };
-        let two_cycles_only = self.two_cycles_only;
-        let out_edges = self.overwriters_of_reads(writer).iter().copied();
-        let out_edges = out_edges.filter(|it| !two_cycles_only || *it == reader);
-        let mut is_dangerous = out_edges.filter_map(|it| commit_ts(it, txns)).any(committed_first);
-        // The reader is the pivot if it has an incoming edge and the writer committed first.
-        if let Some(ts) = writer_commit {
-            is_dangerous |= self.readers_overwritten_by(reader).iter().copied().any(|t1| {
-                let aborted = txns[t1.index()].state == TxnState::Aborted || self.is_doomed(t1);
-                let commits_later = commit_ts(t1, txns).is_none_or(|t1_commit| t1_commit >= ts);
-                let is_detectable = !two_cycles_only || t1 == writer;
-                is_detectable && !aborted && commits_later && !is_read_only_before(t1, ts, txns)
-            });
-        }
-        if !is_dangerous {
+        if !self.is_writer_pivot(reader, writer, txns)
+            && !self.is_reader_pivot(reader, writer, txns)
+        {
             return true;
         }
         // The actor aborts if it is the writer (and so the pivot) or the writer has committed.
         // Otherwise the actor is T1 and the writer is an active pivot, which is doomed instead.
-        if actor == writer || writer_commit.is_some() {
+        if actor == writer || commit_ts(writer, txns).is_some() {
             return false;
         }
         self.doomed.push(writer);
         true
+    }
+
+    /// Whether the edge `reader` → `writer` is the first of a dangerous structure, because the
+    /// writer has an edge to a T3 that committed before both.
+    fn is_writer_pivot(
+        &self,
+        reader: TransactionId,
+        writer: TransactionId,
+        txns: &TxnTable,
+    ) -> bool {
+        self.overwriters_of_reads(writer).iter().any(|&t3| {
+            let Some(t3_commit) = commit_ts(t3, txns) else { return false };
+            let commits_later = |id| commit_ts(id, txns).is_none_or(|ts| ts >= t3_commit);
+            self.can_detect(reader, t3)
+                && commits_later(reader)
+                && commits_later(writer)
+                && !is_read_only_before(reader, t3_commit, txns)
+        })
+    }
+
+    /// Whether the edge `reader` → `writer` is the second of a dangerous structure, because the
+    /// writer has committed, and did so before a T1 that has an edge to the reader.
+    fn is_reader_pivot(
+        &self,
+        reader: TransactionId,
+        writer: TransactionId,
+        txns: &TxnTable,
+    ) -> bool {
+        let Some(t3_commit) = commit_ts(writer, txns) else { return false };
+        self.readers_overwritten_by(reader).iter().any(|&t1| {
+            let aborts = txns[t1.index()].state == TxnState::Aborted || self.is_doomed(t1);
+            let commits_later = commit_ts(t1, txns).is_none_or(|ts| ts >= t3_commit);
+            self.can_detect(t1, writer)
+                && !aborts
+                && commits_later
+                && !is_read_only_before(t1, t3_commit, txns)
+        })
+    }
+
+    /// Whether a dangerous structure with these ends is noticed, which only the planted bug prevents.
+    fn can_detect(&self, t1: TransactionId, t3: TransactionId) -> bool {
+        !self.two_cycles_only || t1 == t3
     }
 
     /// Pre-commit check: returns false if `id` is doomed. Otherwise dooms the pivot of each
@@ -216,11 +248,11 @@ impl SsiTracker {
             }
             // A T1 that is declared read-only is harmless, since its snapshot predates this commit.
             let dangerous = self.readers_overwritten_by(pivot).iter().copied().any(|t1| {
-                t1 == id
-                    || !self.two_cycles_only
-                        && txns[t1.index()].state == TxnState::Active
-                        && txns[t1.index()].read_only_safety.is_none()
-                        && !self.is_doomed(t1)
+                let txn = &txns[t1.index()];
+                let may_commit_writes = txn.state == TxnState::Active
+                    && txn.read_only_safety.is_none()
+                    && !self.is_doomed(t1);
+                self.can_detect(t1, id) && (t1 == id || may_commit_writes)
             });
             if dangerous {
                 self.doomed.push(pivot);
@@ -241,8 +273,8 @@ impl Engine {
     pub(super) fn track_read(&mut self, id: TransactionId, filter: Filter) -> bool {
         let snapshot = self.transactions[id.index()].snapshot.unwrap_or(self.last_commit_ts);
         let mut writers = Vec::new();
-        self.covered_rows(filter).for_each(|((key, _), row)| {
-            self.collect_invisible_writers(id, snapshot, filter, (*key, row), &mut writers);
+        self.covered_rows(filter).for_each(|(row_id, row)| {
+            self.collect_invisible_writers(id, snapshot, filter, row_id.key, row, &mut writers);
         });
         self.ssi.on_read(id, filter, &writers, &self.transactions)
     }
@@ -254,7 +286,8 @@ impl Engine {
         id: TransactionId,
         snapshot: u64,
         filter: Filter,
-        (key, row): (Key, &Row),
+        key: Key,
+        row: &Row,
         writers: &mut Vec<TransactionId>,
     ) {
         // A frozen writer is so old that every snapshot sees its versions.

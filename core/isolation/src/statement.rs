@@ -1,11 +1,16 @@
-//! Statements, their results and their errors.
+//! The statements that clients send to the engine, with their results and errors.
+//!
+//! They model SQL on one table with an integer key and an integer value. For example, `UPDATE t SET
+//! value = value + 1 WHERE key = 3` is `Update(Filter::Key(3), Assignment::By(1))`.
 
 use super::TransactionId;
 use shardlab_base::hash::tagged;
 use smallvec::SmallVec;
 
+/// The primary key of a row.
 pub type Key = i64;
 
+/// The one other column of a row.
 pub type Value = i64;
 
 /// A bit set of keys in `0..64`.
@@ -26,9 +31,17 @@ impl KeySet {
         self.0 & Self::bit(key) != 0
     }
 
+    /// The bit for `key`, or no bit if the key is out of range.
     fn bit(key: Key) -> u64 {
         u32::try_from(key).ok().and_then(|key| 1_u64.checked_shl(key)).unwrap_or(0)
     }
+}
+
+/// An inclusive range of keys. It is empty if `last` is less than `first`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct KeyBounds {
+    pub first: Key,
+    pub last: Key,
 }
 
 /// A statement's WHERE predicate.
@@ -59,17 +72,19 @@ impl Filter {
         }
     }
 
-    /// Inclusive bounds of the covered keys.
+    /// A range that contains all covered keys.
     #[must_use]
-    pub fn bounds(self) -> (Key, Key) {
-        match self {
+    pub fn bounds(self) -> KeyBounds {
+        let (first, last) = match self {
             Self::Key(key) => (key, key),
             Self::Keys(_) => (0, KeySet::CAPACITY - 1),
             Self::Range { first, count } => (first, first.saturating_add(i64::from(count) - 1)),
             Self::All | Self::ValueEquals(_) | Self::MultipleOf(_) => (Key::MIN, Key::MAX),
-        }
+        };
+        KeyBounds { first, last }
     }
 
+    /// Whether the filter names its keys, so that no scan is needed.
     #[must_use]
     pub fn is_point_lookup(self) -> bool {
         matches!(self, Self::Key(_) | Self::Keys(_))
@@ -116,8 +131,10 @@ pub enum WaitPolicy {
     Skip = 2,
 }
 
+/// A query or modification within a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Statement {
+    /// A plain SELECT.
     Read(Filter),
     /// SELECT FOR UPDATE.
     Lock(Filter, WaitPolicy),
@@ -138,6 +155,7 @@ pub fn read_filter(statement: Statement) -> Option<Filter> {
     }
 }
 
+/// The result of a statement that succeeded.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StatementOutput {
     /// Rows in key order.
@@ -151,12 +169,14 @@ pub enum StatementOutput {
     },
 }
 
+/// The reason why a statement or a commit failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TxnError {
     /// Another transaction has changed the row since the snapshot.
     ConcurrentUpdate(TransactionId),
     /// Serialization failure due to read/write dependencies.
     SerializationFailure,
+    /// The transaction was chosen as the victim of a deadlock.
     Deadlock,
     /// Wound-wait: the given older transaction needed a lock that this one held.
     Wounded(TransactionId),
@@ -169,6 +189,7 @@ pub enum TxnError {
     DuplicateKey,
     /// Lock conflict under a no-wait policy.
     Locked(TransactionId),
+    /// The transaction has no savepoint of the given name.
     NoSavepoint,
     /// An earlier statement failed and aborted the transaction.
     Aborted,
@@ -176,10 +197,11 @@ pub enum TxnError {
     InvalidState,
 }
 
+/// The state of a statement when the engine returns to its caller.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StatementStatus {
     Done(StatementOutput),
-    /// Blocked by this transaction.
+    /// The statement waits for this transaction. `Engine::resume_next` continues it.
     Blocked(TransactionId),
     Failed(TxnError),
 }

@@ -16,7 +16,7 @@ use super::{
     Access, Assignment, Bugs, Engine, Filter, IsolationLevel, SavepointOp, Statement,
     StatementOutput, StatementStatus, TxnError,
 };
-use super::{DeadlockPolicy, ReadOnlyMode, Timestamp, TransactionId, VersionId};
+use super::{CommittedVersion, DeadlockPolicy, ReadOnlyMode, Timestamp, TransactionId};
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::Rng;
@@ -383,8 +383,7 @@ struct RandomRun {
     had_conflict_abort: bool,
     /// The engine's log of reads and writes.
     accesses: Vec<Access>,
-    /// Key, version and value of each initial row.
-    initial_versions: Vec<(i64, VersionId, i64)>,
+    initial_versions: Vec<CommittedVersion>,
 }
 
 /// Randomly interleaves two to four transactions.

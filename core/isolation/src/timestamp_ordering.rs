@@ -1,35 +1,52 @@
 //! Multi-version timestamp ordering, after CockroachDB.
 //!
-//! A serializable transaction commits at its snapshot timestamp, unless it writes a key that was
-//! read at that timestamp or later. It is then *pushed*: it gets a timestamp after all commits, and
-//! must *refresh* its reads, that is, check that they are still valid at that timestamp.
-//! Readers wait for write intents with earlier timestamps.
+//! A serializable transaction reads and commits at one timestamp, that of its snapshot, so the
+//! timestamps are the serial order. Two rules protect that order. A reader waits for the *write
+//! intents* (uncommitted versions) with earlier timestamps, since it must see them if they commit.
+//! And a writer may not change what has already been read at its timestamp or later. It is *pushed*
+//! instead: it gets a timestamp after all commits, and must *refresh* its reads, that is, check
+//! that they are still valid at that timestamp.
 //!
-//! Weaker levels share the write path: a statement finds all its rows, then writes once none is
-//! locked. Among the rules of a level, `validates_reads` selects the serializable behavior above.
-//! Under `first_writer_wins`, each statement reads the latest commits, but writing a row changed
-//! since the first statement aborts the writer; `snapshot` keeps that statement's timestamp.
-//! Under `no_wait`, a lock conflict aborts the requester.
+//! For example, let T1 and T2 both read `x` and `y`, and then let T1 write `x` and T2 write `y`.
+//! Both are pushed. T1 commits, since nothing that it read has changed yet. T2's refresh then finds
+//! T1's write of `x`, so T2 aborts, which prevents write skew.
 //!
-//! A `RowId` is a key (`row_id.0`) and an incarnation number, which tells a reinserted row from its
-//! deleted predecessor. Inserts here reuse the deleted row, so the incarnation is always 0.
-//!
-//! A transaction's `current_key` is the key that its statement is processing or waiting for.
-//! A `Bug` is a defect that can be enabled on purpose, to test the checkers.
+//! The rule `validates_reads` selects this behavior. The other levels of this family share only the
+//! write path: a statement finds all its rows, and writes them once none is locked. An insert of a
+//! deleted key reuses its row, so every row here is its key's first incarnation. The crate's
+//! documentation defines the other terms.
 
 use super::access::SKIPPED_VERSION;
 use super::bug::Bug;
 use super::engine::Engine;
 use super::level::ReadPolicy;
 use super::lock_table::LockTarget;
-use super::row::RowId;
+use super::row::{RowId, RowLock, SeenVersion, ValueChange};
 use super::statement::read_filter;
 use super::transaction::{ActiveStatement, TxnState};
 use super::{
     Filter, IsolationLevel, Key, Statement, StatementOutput, StatementStatus, TransactionId,
-    TxnError, Value, VersionId, WaitPolicy,
+    TxnError, WaitPolicy,
 };
 use alloc::vec::Vec;
+
+/// A write that has passed its checks, and is made once the statement's other rows have too.
+struct PreparedWrite {
+    row_id: RowId,
+    change: ValueChange,
+}
+
+/// An uncommitted write of `key`.
+struct WriteIntent {
+    key: Key,
+    lock: RowLock,
+}
+
+/// The reason why a statement cannot make its writes.
+enum Interruption {
+    Blocked(RowLock),
+    Failed(TxnError),
+}
 
 impl Engine {
     /// Runs a whole statement, restarting it after a wait.
@@ -47,37 +64,37 @@ impl Engine {
             self.transactions[id.index()].snapshot = Some(self.last_commit_ts);
         }
         if rules.validates_reads
-            && let Some((key, writer_and_version)) = self.earlier_intent(id, filter)
+            && let Some(WriteIntent { key, lock }) = self.earlier_intent(id, filter)
         {
             self.transactions[id.index()].current_key = key;
-            return self.wait(id, active_statement, writer_and_version);
+            return self.wait(id, active_statement, lock);
         }
         if self.access_log.is_enabled() {
             active_statement.read_versions = self.visible_versions(id, statement);
         }
-        let changes = match statement {
+        // Check all rows before writing any, so that a statement that waits can start afresh.
+        let prepared = match statement {
             Statement::Insert(key, value) => self.prepare_insert(id, key).map(|row_id| {
-                let (old_value, new_value) = (None, Some(value));
-                Vec::from([(row_id, old_value, new_value)])
+                Vec::from([PreparedWrite {
+                    row_id,
+                    change: ValueChange { old: None, new: Some(value) },
+                }])
             }),
             Statement::Read(_) => Ok(Vec::new()),
             _ => self.prepare_writes(id, filter, &mut active_statement),
         };
-        let changes = match changes {
-            Ok(changes) => changes,
-            Err(Interruption::Blocked((holder, _))) if rules.no_wait => {
-                return self.fail(id, TxnError::Locked(holder));
+        let writes = match prepared {
+            Ok(writes) => writes,
+            Err(Interruption::Blocked(lock)) if rules.no_wait => {
+                return self.fail(id, TxnError::Locked(lock.holder));
             }
-            Err(Interruption::Blocked(other)) => return self.wait(id, active_statement, other),
+            Err(Interruption::Blocked(lock)) => return self.wait(id, active_statement, lock),
             Err(Interruption::Failed(failure)) => return self.fail(id, failure),
         };
         if let Statement::Read(_) = statement {
-            let rows = self.matching_rows(id, filter);
-            let row = |(row_id, _): &(RowId, VersionId)| {
-                Some((row_id.0, self.visible_version(id, self.rows.get(row_id)?)?.value?))
-            };
-            active_statement.result_rows = rows.iter().filter_map(row).collect();
+            active_statement.result_rows = self.visible_values(id, &self.matching_rows(id, filter));
         }
+
         // A serializable writer could later commit at a timestamp below this reader's snapshot and
         // so change what the snapshot contains. A repeatable-read reader does not wait for intents,
         // so it pushes their writers instead.
@@ -89,31 +106,20 @@ impl Engine {
         if rules.validates_reads || pushes_writers {
             self.transactions[id.index()].read_predicates.push(filter);
         }
-        active_statement.affected_rows = changes.len() as u32;
-        for (row_id, old, new) in changes {
-            if self.write(id, row_id, (old, new)).is_ok()
-                && self.was_read_at_or_after_write_ts(id, row_id.0)
+        active_statement.affected_rows = writes.len() as u32;
+        for PreparedWrite { row_id, change } in writes {
+            if self.write(id, row_id, change).is_ok()
+                && self.was_read_at_or_after_write_ts(id, row_id.key)
             {
                 self.transactions[id.index()].is_commit_ts_pushed = true;
             }
         }
-        active_statement.result_rows.sort();
-        self.log_read(id, &mut active_statement);
-        StatementStatus::Done(match statement {
-            Statement::Read(_) | Statement::Lock(..) => {
-                StatementOutput::Rows(active_statement.result_rows.into())
-            }
-            _ => StatementOutput::RowsAffected(active_statement.affected_rows),
-        })
+        self.finish_statement(id, active_statement)
     }
 
-    /// Finds an uncommitted write covered by `filter`, at or below the reader's timestamp. Returns
-    /// its key, writer and version.
-    fn earlier_intent(
-        &self,
-        id: TransactionId,
-        filter: Filter,
-    ) -> Option<(Key, (TransactionId, VersionId))> {
+    /// Finds an uncommitted write covered by `filter`, at or below the reader's timestamp. A writer
+    /// that has been pushed will commit above it, and does not count.
+    fn earlier_intent(&self, id: TransactionId, filter: Filter) -> Option<WriteIntent> {
         let read_ts = self.transactions[id.index()].snapshot;
         let is_earlier_writer = |writer: TransactionId| {
             let other = &self.transactions[writer.index()];
@@ -122,20 +128,16 @@ impl Engine {
                 && !other.is_commit_ts_pushed
                 && other.snapshot <= read_ts
         };
-        self.covered_rows(filter).find_map(|((key, _), row)| {
+        self.covered_rows(filter).find_map(|(row_id, row)| {
             let version = row.versions.iter().find(|version| is_earlier_writer(version.writer))?;
-            Some((*key, (version.writer, version.id)))
+            Some(WriteIntent { key: row_id.key, lock: version.lock() })
         })
     }
 
-    /// A conflicting holder in the lock table, which YugabyteDB's serializable level uses. Such
-    /// locks last until the transaction ends. They belong to no row version, so the version is 0.
-    fn lock_table_blocker(
-        &self,
-        id: TransactionId,
-        target: LockTarget,
-    ) -> Option<(TransactionId, VersionId)> {
-        self.locks.write_blocker(id, target).map(|other| (other, 0))
+    /// A conflicting lock in the lock table, which YugabyteDB's serializable level uses. No
+    /// rollback to a savepoint releases such a lock, so it is dated before all savepoints.
+    fn lock_table_blocker(&self, id: TransactionId, target: LockTarget) -> Option<RowLock> {
+        self.locks.write_blocker(id, target).map(|holder| RowLock { holder, since: 0 })
     }
 
     /// Pushes the active writers of keys that `filter` covers.
@@ -153,15 +155,14 @@ impl Engine {
 
     /// Checks an insert for lock, uniqueness and write conflicts.
     fn prepare_insert(&self, id: TransactionId, key: Key) -> Result<RowId, Interruption> {
-        if let Some(other) = self
-            .lock_table_blocker(id, LockTarget::InsertIntention(key))
-            .or(self.lock_table_blocker(id, LockTarget::Row(key)))
-        {
-            return Err(Interruption::Blocked(other));
+        let gap_lock = self.lock_table_blocker(id, LockTarget::InsertIntention(key));
+        if let Some(lock) = gap_lock.or(self.lock_table_blocker(id, LockTarget::Row(key))) {
+            return Err(Interruption::Blocked(lock));
         }
-        let Some(row) = self.rows.get(&(key, 0)) else { return Ok((key, 0)) };
-        if let Some(other) = self.lock_holder(id, row) {
-            return Err(Interruption::Blocked(other));
+        let row_id = RowId::first(key);
+        let Some(row) = self.rows.get(&row_id) else { return Ok(row_id) };
+        if let Some(lock) = self.blocking_lock(id, row) {
+            return Err(Interruption::Blocked(lock));
         }
         let newest = row.versions.last().copied();
         if newest.is_some_and(|version| version.value.is_some()) {
@@ -170,7 +171,7 @@ impl Engine {
         let visible_id = self.visible_version(id, row).map(|version| version.id);
         match newest.filter(|newest| Some(newest.id) != visible_id) {
             Some(newest) => Err(Interruption::Failed(TxnError::ConcurrentUpdate(newest.writer))),
-            None => Ok((key, 0)),
+            None => Ok(row_id),
         }
     }
 
@@ -181,41 +182,49 @@ impl Engine {
         id: TransactionId,
         filter: Filter,
         active_statement: &mut ActiveStatement,
-    ) -> Result<Vec<RowChange>, Interruption> {
-        let (mut changes, mut to_lock) = (Vec::new(), Vec::new());
+    ) -> Result<Vec<PreparedWrite>, Interruption> {
+        let (mut writes, mut to_lock) = (Vec::new(), Vec::new());
         active_statement.result_rows.clear();
-        for (row_id, version_id) in self.matching_rows(id, filter) {
-            self.transactions[id.index()].current_key = row_id.0;
+        for SeenVersion { row_id, version_id } in self.matching_rows(id, filter) {
+            self.transactions[id.index()].current_key = row_id.key;
             let Some(row) = self.rows.get(&row_id) else { continue };
-            match (
-                self.lock_holder(id, row)
-                    .or(self.lock_table_blocker(id, LockTarget::Row(row_id.0))),
-                active_statement.statement,
-            ) {
-                (Some((other, _)), Statement::Lock(_, WaitPolicy::NoWait)) => {
-                    return Err(Interruption::Failed(TxnError::Locked(other)));
+            let table_lock = self.lock_table_blocker(id, LockTarget::Row(row_id.key));
+            if let Some(lock) = self.blocking_lock(id, row).or(table_lock) {
+                match active_statement.statement {
+                    Statement::Lock(_, WaitPolicy::NoWait) => {
+                        return Err(Interruption::Failed(TxnError::Locked(lock.holder)));
+                    }
+                    Statement::Lock(_, WaitPolicy::Skip) => {
+                        active_statement.record_read(row_id, Some(SKIPPED_VERSION));
+                        continue;
+                    }
+                    _ => return Err(Interruption::Blocked(lock)),
                 }
-                (Some(_), Statement::Lock(_, WaitPolicy::Skip)) => {
-                    active_statement.record_read(row_id, Some(SKIPPED_VERSION));
-                    continue;
-                }
-                (Some(other), _) => return Err(Interruption::Blocked(other)),
-                (None, _) => {}
             }
+
+            // Under `first_writer_wins`, the statement sees the latest commits, but `snapshot` is
+            // still that of the first statement and decides what counts as concurrent.
             let Some(newest) = row.versions.last() else { continue };
-            let start_ts = self.transactions[id.index()].snapshot;
-            let is_newer = matches!(self.state(newest.writer), TxnState::Committed(commit_ts) if Some(commit_ts) > start_ts);
-            if newest.id != version_id || is_newer && self.rules(id).first_writer_wins {
+            let is_after_snapshot = match self.state(newest.writer) {
+                TxnState::Committed(commit_ts) => {
+                    Some(commit_ts) > self.transactions[id.index()].snapshot
+                }
+                TxnState::Active | TxnState::Aborted => false,
+            };
+            if newest.id != version_id || (is_after_snapshot && self.rules(id).first_writer_wins) {
                 return Err(Interruption::Failed(TxnError::ConcurrentUpdate(newest.writer)));
             }
+
             let Some(value) = newest.value else { continue };
+            let write_of =
+                |new| PreparedWrite { row_id, change: ValueChange { old: Some(value), new } };
             match active_statement.statement {
                 Statement::Update(_, assignment) => {
-                    changes.push((row_id, Some(value), Some(assignment.apply(value))));
+                    writes.push(write_of(Some(assignment.apply(value))))
                 }
-                Statement::Delete(_) => changes.push((row_id, Some(value), None)),
+                Statement::Delete(_) => writes.push(write_of(None)),
                 Statement::Read(_) | Statement::Lock(..) | Statement::Insert(..) => {
-                    active_statement.result_rows.push((row_id.0, value));
+                    active_statement.result_rows.push((row_id.key, value));
                     to_lock.push(row_id);
                 }
             }
@@ -223,7 +232,7 @@ impl Engine {
         for row_id in to_lock {
             self.lock_row(id, row_id);
         }
-        Ok(changes)
+        Ok(writes)
     }
 
     /// Whether another transaction read `key` at or after this one's timestamp (the timestamp cache
@@ -250,10 +259,10 @@ impl Engine {
             self.release_locks(id);
             return StatementStatus::Done(StatementOutput::Ended { committed: true });
         }
-        if let Some((other, key)) = self.validation_conflict(id)
+        if let Some(conflict) = self.validation_conflict(id)
             && !self.bugs.has(Bug::SkipReadRefresh)
         {
-            self.report_validation_failure(id, other, key);
+            self.report_validation_failure(id, conflict);
             self.roll_back(id);
             return StatementStatus::Failed(TxnError::SerializationFailure);
         }
@@ -269,14 +278,4 @@ impl Engine {
         self.release_locks(id);
         StatementStatus::Done(StatementOutput::Ended { committed: true })
     }
-}
-
-/// Row, old value and new value.
-type RowChange = (RowId, Option<Value>, Option<Value>);
-
-enum Interruption {
-    /// The lock holder, and the latest version ID at the time it took the lock. IDs increase, so
-    /// this tells whether the holder's rollback to a savepoint releases the lock.
-    Blocked((TransactionId, VersionId)),
-    Failed(TxnError),
 }

@@ -1,15 +1,18 @@
-//! Per-transaction and per-statement state.
+//! The state that the engine keeps for each transaction and for a statement in progress.
+//!
+//! One `Transaction` type serves all isolation levels, so some fields matter only to one kind of
+//! concurrency control. The crate's documentation defines the terms.
 
 use super::access::VersionId;
 use super::read_only::SnapshotSafety;
-use super::row::RowId;
+use super::row::{RowId, SeenVersion};
 use super::savepoint::Savepoint;
 use super::{Filter, IsolationLevel, Key, Statement, TxnError, Value};
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
-/// Assigned sequentially from 0.
+/// Identifies a transaction. IDs are assigned sequentially from 0, so a lower one began earlier.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct TransactionId(pub u32);
 
@@ -19,31 +22,32 @@ impl TransactionId {
     }
 }
 
+/// Whether a transaction has ended, and how.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum TxnState {
     Active,
-    /// Commit timestamp.
+    /// Holds the commit timestamp.
     Committed(u64),
     Aborted,
 }
 
-/// Resumable state of a statement.
+/// A statement in progress. The engine never blocks its caller, so a statement that must wait
+/// stores here everything that it needs in order to continue.
 #[derive(Clone, Debug)]
 pub(super) struct ActiveStatement {
     pub(super) statement: Statement,
     /// Remaining rows, each with the version visible when the statement began.
-    pub(super) rows: VecDeque<(RowId, VersionId)>,
+    pub(super) rows: VecDeque<SeenVersion>,
     pub(super) result_rows: Vec<(Key, Value)>,
     pub(super) affected_rows: u32,
+    /// The transaction that blocks this statement.
     pub(super) waits_for: Option<TransactionId>,
-    /// The engine's latest version ID at the time when the blocker (`waits_for`) locked the row.
-    /// Version IDs only grow, so this tells whether the lock was taken after one of the blocker's
-    /// savepoints, in which case rolling back to that savepoint releases it.
+    /// The `RowLock::since` of the implicit lock that blocks this statement.
     pub(super) blocker_lock_version: VersionId,
     /// The blocker released the row by rolling back to a savepoint.
     pub(super) lock_released: bool,
     /// Versions read so far, which are logged for the isolation checker.
-    pub(super) read_versions: Vec<(RowId, VersionId)>,
+    pub(super) read_versions: Vec<SeenVersion>,
     /// The last key that a locking scan finished.
     pub(super) cursor: Option<Key>,
 }
@@ -63,13 +67,15 @@ impl ActiveStatement {
         }
     }
 
-    /// Records the version read, replacing any earlier entry for the row.
+    /// Records the version read, replacing any earlier entry for the row. `None` means that the row
+    /// was found absent.
     pub(super) fn record_read(&mut self, row_id: RowId, version: Option<VersionId>) {
-        self.read_versions.retain(|(row, _)| *row != row_id);
-        self.read_versions.extend(version.map(|version| (row_id, version)));
+        self.read_versions.retain(|seen| seen.row_id != row_id);
+        self.read_versions.extend(version.map(|version_id| SeenVersion { row_id, version_id }));
     }
 }
 
+/// An entry of the transaction table.
 #[derive(Clone, Debug)]
 pub(super) struct Transaction {
     pub(super) level: IsolationLevel,
@@ -79,20 +85,25 @@ pub(super) struct Transaction {
     pub(super) read_ts: Option<u64>,
     pub(super) state: TxnState,
     pub(super) has_writes: bool,
-    /// The client has called commit or abort.
+    /// The client has called commit or abort. The engine may abort the transaction earlier, which
+    /// changes `state` but not this flag.
     pub(super) ended_by_client: bool,
+    /// The statement that is waiting, if any.
     pub(super) active_statement: Option<Box<ActiveStatement>>,
-    /// Must commit at a new timestamp because a written key was read at a later one.
+    /// Under timestamp ordering, the transaction must commit at a new timestamp, because a key that
+    /// it wrote was read at a later one.
     pub(super) is_commit_ts_pushed: bool,
     /// Holds locks on rows it has not written.
     pub(super) has_row_locks: bool,
     /// Rows written or locked.
     pub(super) touched_rows: Vec<RowId>,
-    /// Predicates for commit-time validation.
+    /// The filters of the reads that a commit validates, or that push writers under timestamp
+    /// ordering.
     pub(super) read_predicates: Vec<Filter>,
     /// Oldest first.
     pub(super) savepoints: Vec<Savepoint>,
-    /// A statement failed, but work before the last savepoint is intact.
+    /// A statement failed, and the transaction remains active only so that it can roll back to a
+    /// savepoint.
     pub(super) has_failed_statement: bool,
     /// For a retry, the original transaction. Wound-wait and wait-die use its age.
     pub(super) first_attempt: Option<TransactionId>,

@@ -1,4 +1,11 @@
-//! The transaction table.
+//! The transaction table, which maps the writer of a version to its state.
+//!
+//! Visibility depends on whether and when a version's writer committed, but the table cannot keep
+//! every transaction forever. Once all snapshots include a commit, its exact timestamp no longer
+//! matters, so the transaction is pruned and counts as *frozen* from then on. IDs are sequential
+//! and only the oldest are pruned. The table is therefore a queue, and one comparison tells whether
+//! an ID is frozen. Aborted transactions can be pruned too, because their versions are already
+//! gone.
 
 use super::transaction::{Transaction, TxnState};
 use super::{IsolationLevel, TransactionId};
@@ -8,7 +15,8 @@ use core::ops::{Index, IndexMut};
 /// Commit timestamp of the initial load, which every snapshot sees.
 pub(super) const INITIAL_LOAD_TS: u64 = 1;
 
-/// Transactions by ID. A pruned ID is frozen: it counts as committed before all others.
+/// Transactions by `TransactionId::index`. Indexing with a pruned ID yields a transaction that
+/// committed before all others, whereas `get` returns `None`.
 #[derive(Clone, Debug)]
 pub(super) struct TxnTable {
     first_retained: usize,
@@ -56,6 +64,7 @@ impl TxnTable {
         self.retained.get_mut(index.checked_sub(self.first_retained)?)
     }
 
+    /// The retained transactions with their IDs, oldest first.
     pub(super) fn entries(&self) -> impl Iterator<Item = (TransactionId, &Transaction)> {
         (self.first_retained as u32..).map(TransactionId).zip(&self.retained)
     }
@@ -82,7 +91,7 @@ impl TxnTable {
         let can_prune = |txn: &Transaction| match txn.state {
             TxnState::Active => false,
             TxnState::Committed(commit_ts) => {
-                commit_ts < horizon || commit_ts == horizon && !is_timestamp_ordered(txn)
+                commit_ts < horizon || (commit_ts == horizon && !is_timestamp_ordered(txn))
             }
             // An aborted transaction is kept until its client has called commit or abort.
             TxnState::Aborted => txn.ended_by_client,

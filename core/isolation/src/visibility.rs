@@ -1,24 +1,23 @@
-//! MVCC visibility and snapshot scans.
+//! Decides which version of a row a transaction sees, and scans the table with that rule.
 //!
-//! A `RowId` is `(key, incarnation)`: re-inserting a deleted key makes a new row. A transaction is
-//! frozen once it is pruned from the transaction table; its writes are then visible to everyone.
+//! A transaction sees the newest version that it wrote itself, or whose writer committed at or
+//! before its snapshot. For example, if a row has versions that committed at 2 and 5 and an
+//! uncommitted one, a snapshot at 4 sees the first, and a snapshot at 6 the second.
 //!
-//! Rows are stored in *pages* of three parallel arrays: row IDs, latest versions and full version
-//! chains. A filter *covers* the keys that it must examine, and *matches* the rows that it selects.
-//!
-//! SSI is serializable snapshot isolation. A *planted bug* is a deliberate defect that can be
-//! switched on to test the checkers.
+//! Most rows have not changed recently, so a scan avoids their version chains. It first looks at
+//! the summary of the latest version (see `row_store`), which settles the question if that
+//! version's writer is frozen or inside the snapshot. The crate's documentation defines the terms.
 
 use super::access::VersionId;
 use super::bug::{Bug, Bugs};
 use super::engine::Engine;
 use super::level::{ReadPolicy, WritePolicy};
-use super::row::{Row, RowId, Version};
-use super::row_store::LatestVersion;
+use super::row::{Row, RowId, RowLock, SeenVersion, Version};
+use super::row_store::{LatestVersion, PageSlice};
 use super::statement::{Statement, read_filter};
 use super::transaction::TxnState;
 use super::txn_table::INITIAL_LOAD_TS;
-use super::{Filter, Key, TransactionId, Value};
+use super::{Filter, Key, KeyBounds, TransactionId, Value};
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 
@@ -26,6 +25,22 @@ use alloc::vec::Vec;
 /// in commits, before the other oracle's commits become visible.
 const ORACLE_LAG: u64 = 2;
 
+/// The latest committed version of a row that exists.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct CommittedVersion {
+    pub key: Key,
+    pub version: VersionId,
+    pub value: Value,
+}
+
+/// The snapshot of an active transaction, described by the commits that it does not see.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct OpenSnapshot {
+    pub holder: TransactionId,
+    pub later_commits: Vec<TransactionId>,
+}
+
+/// Everything that decides which versions a reader sees.
 #[derive(Clone, Copy)]
 struct ReadView {
     reader: TransactionId,
@@ -36,27 +51,27 @@ struct ReadView {
     oracle_lags: bool,
 }
 
-struct ScanState {
-    reader: TransactionId,
+/// A snapshot scan and its results.
+pub(super) struct Scan {
     view: ReadView,
     filter: Filter,
     is_ssi_tracked: bool,
-    rows: Vec<(Key, Value)>,
-    /// Writers of versions that the reader cannot see, from which SSI derives rw-antidependencies.
-    invisible_writers: Vec<TransactionId>,
+    /// The visible matching rows, in key order.
+    pub(super) rows: Vec<(Key, Value)>,
+    /// If `is_ssi_tracked`, the writers of versions that the reader cannot see. SSI derives
+    /// rw-antidependencies from them.
+    pub(super) invisible_writers: Vec<TransactionId>,
 }
 
 impl Engine {
-    /// The key, version ID and value of each row's latest committed version, unless it is a delete.
+    /// The committed state of the table, with version IDs.
     #[must_use]
-    pub fn latest_committed_versions(&self) -> Vec<(Key, VersionId, Value)> {
-        let newest = |row: &Row| {
+    pub fn latest_committed_versions(&self) -> Vec<CommittedVersion> {
+        let rows = self.rows.iter().filter_map(|(row_id, row)| {
             let version = self.latest_committed(row)?;
-            Some((version.id, version.value?))
-        };
-        let rows = self.rows.iter();
-        rows.filter_map(|((key, _), row)| newest(row).map(|(id, value)| (*key, id, value)))
-            .collect()
+            Some(CommittedVersion { key: row_id.key, version: version.id, value: version.value? })
+        });
+        rows.collect()
     }
 
     /// The final value of each key the transaction wrote; `None` for a delete.
@@ -66,7 +81,8 @@ impl Engine {
         for row_id in &self.transactions[id.index()].touched_rows {
             let versions = self.rows.get(row_id).map_or(&[][..], |row| &row.versions);
             if let Some(own_version) = versions.iter().rfind(|version| version.writer == id) {
-                let last = written.entry(row_id.0).or_insert(*own_version);
+                // The transaction may have written several incarnations of the key.
+                let last = written.entry(row_id.key).or_insert(*own_version);
                 if last.id < own_version.id {
                     *last = *own_version;
                 }
@@ -79,34 +95,37 @@ impl Engine {
     #[must_use]
     pub fn committed_rows(&self) -> Vec<(Key, Value)> {
         let newest = |row: &Row| self.latest_committed(row).and_then(|version| version.value);
-        self.rows.iter().filter_map(|((key, _), row)| Some((*key, newest(row)?))).collect()
+        self.rows.iter().filter_map(|(row_id, row)| Some((row_id.key, newest(row)?))).collect()
     }
 
     pub(super) fn latest_committed(&self, row: &Row) -> Option<Version> {
-        let is_committed = |it: &&Version| matches!(self.state(it.writer), TxnState::Committed(_));
+        let is_committed =
+            |version: &&Version| matches!(self.state(version.writer), TxnState::Committed(_));
         row.versions.iter().rfind(is_committed).copied()
     }
 
+    /// The version of the row that the transaction sees, which may be a tombstone.
     pub(super) fn visible_version(&self, id: TransactionId, row: &Row) -> Option<Version> {
         self.version_in_view(self.read_view(id), row)
     }
 
-    /// Each active transaction that reads from one snapshot throughout, with the transactions that
-    /// committed after that snapshot.
-    pub fn active_snapshots(&self) -> impl Iterator<Item = (TransactionId, Vec<TransactionId>)> {
+    /// The snapshots of the active transactions that read from one snapshot throughout.
+    pub fn active_snapshots(&self) -> impl Iterator<Item = OpenSnapshot> {
         let holders = self.transactions.entries().filter(|(_, txn)| {
             txn.state == TxnState::Active
                 && txn.level.rules().read_policy == ReadPolicy::TransactionSnapshot
         });
-        holders
-            .filter_map(|(id, txn)| Some((id, self.committed_after(txn.read_ts.or(txn.snapshot)?))))
+        holders.filter_map(|(id, txn)| {
+            let snapshot = txn.read_ts.or(txn.snapshot)?;
+            Some(self.open_snapshot(id, snapshot))
+        })
     }
 
-    pub(super) fn committed_after(&self, snapshot: u64) -> Vec<TransactionId> {
+    pub(super) fn open_snapshot(&self, holder: TransactionId, snapshot: u64) -> OpenSnapshot {
         let later = self.transactions.entries().filter(
             |(_, txn)| matches!(txn.state, TxnState::Committed(commit_ts) if commit_ts > snapshot),
         );
-        later.map(|(id, _)| id).collect()
+        OpenSnapshot { holder, later_commits: later.map(|(id, _)| id).collect() }
     }
 
     fn read_view(&self, reader: TransactionId) -> ReadView {
@@ -140,21 +159,15 @@ impl Engine {
         row.versions.iter().rfind(is_visible).copied()
     }
 
-    /// Returns the visible matching rows in key order and, if `is_ssi_tracked`, the writers of
-    /// invisible versions.
-    pub(super) fn read(
-        &self,
-        reader: TransactionId,
-        filter: Filter,
-        is_ssi_tracked: bool,
-    ) -> (Vec<(Key, Value)>, Vec<TransactionId>) {
+    /// Scans the reader's snapshot for the rows that match `filter`.
+    pub(super) fn read(&self, reader: TransactionId, filter: Filter, is_ssi_tracked: bool) -> Scan {
         let (view, rows, invisible_writers) = (self.read_view(reader), Vec::new(), Vec::new());
-        let mut scan = ScanState { reader, view, filter, is_ssi_tracked, rows, invisible_writers };
+        let mut scan = Scan { view, filter, is_ssi_tracked, rows, invisible_writers };
         // Monomorphize per filter, since the predicate dominates the cost per row.
         match filter {
-            Filter::All => self.scan(&mut scan, self.rows.len()),
+            Filter::All => self.scan_unfiltered(&mut scan, self.rows.len()),
             Filter::Range { count, .. } => {
-                self.scan(&mut scan, self.rows.len().min(count as usize));
+                self.scan_unfiltered(&mut scan, self.rows.len().min(count as usize));
             }
             Filter::ValueEquals(wanted) => {
                 self.scan_filtered(&mut scan, |_, value| value == wanted);
@@ -163,8 +176,8 @@ impl Engine {
                 self.scan_filtered(&mut scan, |key, value| filter.matches(key, value));
             }
             Filter::Key(_) => self.covered_rows(filter).for_each(|(row_id, row)| {
-                let value = self.read_version_chain(&mut scan, row_id, row);
-                scan.rows.extend(value.map(|value| (row_id.0, value)));
+                let value = self.read_version_chain(&mut scan, row_id.key, row);
+                scan.rows.extend(value.map(|value| (row_id.key, value)));
             }),
         }
         // If a key was deleted and re-inserted, a reader may see both the old row, through its
@@ -172,18 +185,18 @@ impl Engine {
         if self.has_reinserted_keys {
             scan.rows.sort();
         }
-        (scan.rows, scan.invisible_writers)
+        scan
     }
 
     /// Reads all rows within the filter's bounds. A page is copied in bulk if the latest version of
     /// each row has a frozen writer and is not a delete; otherwise it is read again row by row.
-    fn scan(&self, scan: &mut ScanState, capacity: usize) {
+    fn scan_unfiltered(&self, scan: &mut Scan, capacity: usize) {
         scan.rows.reserve(capacity);
-        for page @ (ids, newest, _) in self.rows.pages_between(scan.filter.bounds()) {
+        for page in self.rows.pages_between(scan.filter.bounds()) {
             let (previous_len, mut all_frozen_and_live) = (scan.rows.len(), true);
-            scan.rows.extend(ids.iter().zip(newest).map(|(id, newest)| {
+            scan.rows.extend(page.ids.iter().zip(page.latest).map(|(id, newest)| {
                 all_frozen_and_live &= self.transactions.is_frozen(newest.writer) & newest.exists;
-                (id.0, newest.value)
+                (id.key, newest.value)
             }));
             if !all_frozen_and_live {
                 scan.rows.truncate(previous_len);
@@ -193,7 +206,7 @@ impl Engine {
         }
     }
 
-    fn scan_filtered(&self, scan: &mut ScanState, matches: impl Fn(Key, Value) -> bool) {
+    fn scan_filtered(&self, scan: &mut Scan, matches: impl Fn(Key, Value) -> bool) {
         for page in self.rows.pages_between(scan.filter.bounds()) {
             self.scan_page(scan, page, &matches);
         }
@@ -201,24 +214,26 @@ impl Engine {
 
     fn scan_page(
         &self,
-        scan: &mut ScanState,
-        (ids, newest, rows): (&[RowId], &[LatestVersion], &[Row]),
+        scan: &mut Scan,
+        page: PageSlice<'_>,
         matches: impl Fn(Key, Value) -> bool,
     ) {
-        ids.iter().zip(newest).zip(rows).for_each(|((row_id, &newest), row)| {
-            let value = match self.transactions.is_frozen(newest.writer) {
-                true => newest.value(),
-                false if self.is_latest_in_snapshot(scan, newest) => newest.value(),
-                false => self.read_version_chain(scan, row_id, row),
+        page.ids.iter().zip(page.latest).zip(page.rows).for_each(|((row_id, &newest), row)| {
+            let is_latest_visible = self.transactions.is_frozen(newest.writer)
+                || self.is_latest_in_snapshot(scan, newest);
+            let value = if is_latest_visible {
+                newest.value()
+            } else {
+                self.read_version_chain(scan, row_id.key, row)
             };
-            if let Some(value) = value.filter(|value| matches(row_id.0, *value)) {
-                scan.rows.push((row_id.0, value));
+            if let Some(value) = value.filter(|value| matches(row_id.key, *value)) {
+                scan.rows.push((row_id.key, value));
             }
         });
     }
 
     /// When true, the row has no invisible writer and its version chain can be skipped.
-    fn is_latest_in_snapshot(&self, scan: &ScanState, newest: LatestVersion) -> bool {
+    fn is_latest_in_snapshot(&self, scan: &Scan, newest: LatestVersion) -> bool {
         let is_committed = match self.state(newest.writer) {
             TxnState::Committed(commit_ts) => commit_ts <= scan.view.snapshot,
             TxnState::Active | TxnState::Aborted => false,
@@ -229,24 +244,22 @@ impl Engine {
 
     /// Slow path for recently modified rows.
     #[inline(never)]
-    fn read_version_chain(
-        &self,
-        scan: &mut ScanState,
-        (key, _): &RowId,
-        row: &Row,
-    ) -> Option<Value> {
+    fn read_version_chain(&self, scan: &mut Scan, key: Key, row: &Row) -> Option<Value> {
         // For SSI, an invisible writer matters only if some version of the row matches the filter.
         let may_match = |filter| match filter {
-            Filter::ValueEquals(wanted) => row.versions.iter().any(|it| it.value == Some(wanted)),
-            filter => filter.covers_key(*key),
+            Filter::ValueEquals(wanted) => {
+                row.versions.iter().any(|version| version.value == Some(wanted))
+            }
+            filter => filter.covers_key(key),
         };
         if scan.is_ssi_tracked && may_match(scan.filter) {
-            let (id, snapshot, filter) = (scan.reader, scan.view.snapshot, scan.filter);
+            let (id, snapshot, filter) = (scan.view.reader, scan.view.snapshot, scan.filter);
             self.collect_invisible_writers(
                 id,
                 snapshot,
                 filter,
-                (*key, row),
+                key,
+                row,
                 &mut scan.invisible_writers,
             );
         }
@@ -258,50 +271,57 @@ impl Engine {
         &self,
         id: TransactionId,
         statement: Statement,
-    ) -> Vec<(RowId, VersionId)> {
-        let version_id =
-            |(row_id, row): (&RowId, &Row)| Some((*row_id, self.visible_version(id, row)?.id));
+    ) -> Vec<SeenVersion> {
         let filter = read_filter(statement).unwrap_or(Filter::All);
-        self.covered_rows(filter).filter_map(version_id).collect()
+        let versions = self.covered_rows(filter).filter_map(|(&row_id, row)| {
+            Some(SeenVersion { row_id, version_id: self.visible_version(id, row)?.id })
+        });
+        versions.collect()
     }
 
-    pub(super) fn covered_rows(&self, filter: Filter) -> impl Iterator<Item = (&RowId, &Row)> {
-        let (first, last) = filter.bounds();
-        let rows = self.rows.iter_from(&(first, 0)).take_while(move |((key, _), _)| *key <= last);
-        rows.filter(move |((key, _), _)| filter.covers_key(*key))
-    }
-
-    /// Visible rows that match `filter`, sorted by the ID of their visible version.
-    pub(super) fn matching_rows(
+    /// The keys and values that the transaction now sees in rows that it found earlier.
+    pub(super) fn visible_values(
         &self,
         id: TransactionId,
-        filter: Filter,
-    ) -> VecDeque<(RowId, VersionId)> {
-        let matches = |(row_id, row): (&RowId, &Row)| {
+        rows: &VecDeque<SeenVersion>,
+    ) -> Vec<(Key, Value)> {
+        let values = rows.iter().filter_map(|seen| {
+            let version = self.visible_version(id, self.rows.get(&seen.row_id)?)?;
+            Some((seen.row_id.key, version.value?))
+        });
+        values.collect()
+    }
+
+    /// The rows whose keys `filter` covers, in key order.
+    pub(super) fn covered_rows(&self, filter: Filter) -> impl Iterator<Item = (&RowId, &Row)> {
+        let KeyBounds { first, last } = filter.bounds();
+        let rows = self.rows.iter_from(&RowId::first(first));
+        let in_bounds = rows.take_while(move |(row_id, _)| row_id.key <= last);
+        in_bounds.filter(move |(row_id, _)| filter.covers_key(row_id.key))
+    }
+
+    /// The visible rows that match `filter`. They are sorted by the ID of their visible version,
+    /// which is the order in which a scan of PostgreSQL's heap would reach and lock them.
+    pub(super) fn matching_rows(&self, id: TransactionId, filter: Filter) -> VecDeque<SeenVersion> {
+        let matching = self.covered_rows(filter).filter_map(|(&row_id, row)| {
             let version = self.visible_version(id, row)?;
-            filter.matches(row_id.0, version.value?).then_some((*row_id, version.id))
-        };
-        let mut rows: Vec<(RowId, VersionId)> =
-            self.covered_rows(filter).filter_map(matches).collect();
-        rows.sort_by_key(|(_, version_id)| *version_id);
+            let seen = SeenVersion { row_id, version_id: version.id };
+            filter.matches(row_id.key, version.value?).then_some(seen)
+        });
+        let mut rows: Vec<SeenVersion> = matching.collect();
+        rows.sort_by_key(|seen| seen.version_id);
         rows.into()
     }
 
-    /// Another active transaction that locks the row, with the version that it wrote or, for a lock
-    /// without a write (`locked_by`), the latest version ID when it took the lock.
-    pub(super) fn lock_holder(
-        &self,
-        id: TransactionId,
-        row: &Row,
-    ) -> Option<(TransactionId, VersionId)> {
+    /// The implicit lock on the row that `id` must respect, if another active transaction has one.
+    pub(super) fn blocking_lock(&self, id: TransactionId, row: &Row) -> Option<RowLock> {
         // The planted bug releases each write lock right after the write.
         if self.bugs.has(Bug::EarlyUnlock) || self.rules(id).write_policy == WritePolicy::Optimistic
         {
             return None;
         }
-        let writer = row.versions.last().map(|version| (version.writer, version.id));
-        let is_other_active =
-            |(txn, _): &(TransactionId, VersionId)| *txn != id && self.is_active(*txn);
-        writer.filter(is_other_active).or_else(|| row.locked_by.filter(is_other_active))
+        let write_lock = row.versions.last().map(|version| version.lock());
+        let is_blocking = |lock: &RowLock| lock.holder != id && self.is_active(lock.holder);
+        write_lock.filter(is_blocking).or_else(|| row.locked_by.filter(is_blocking))
     }
 }

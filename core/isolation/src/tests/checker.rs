@@ -50,9 +50,9 @@ pub(super) fn check_run(run: &RandomRun) -> IsolationReport {
         }
         symbol
     };
-    let loaded = run.initial_versions.iter().map(|(key, version_id, value)| {
-        let (key, value) = (symbol(*key), symbol(*value));
-        Version { writer: None, key, number: *version_id, value, is_retained: true }
+    let loaded = run.initial_versions.iter().map(|row| {
+        let (key, value) = (symbol(row.key), symbol(row.value));
+        Version { writer: None, key, number: row.version, value, is_retained: true }
     });
     let (mut versions, mut reads): (Vec<Version>, _) = (loaded.collect(), Vec::new());
     // Writes undone by a rollback to a savepoint; their versions are not `is_retained`.
@@ -210,7 +210,10 @@ fn predicate_read_misses_rows_only_with_early_gc() {
             check_run(&random_run_with_bugs(IsolationLevel::RepeatableRead, bugs, &mut rng))
                 .anomalies
         });
-        assert_eq!(anomalies.any(|it| it.name == "predicate-read-miss"), bugs != Bugs::default());
+        assert_eq!(
+            anomalies.any(|anomaly| anomaly.name == "predicate-read-miss"),
+            bugs != Bugs::default()
+        );
     }
 }
 

@@ -155,19 +155,19 @@ fn long_run(levels: &[IsolationLevel], seed: u64) -> RandomRun {
             6 => engine.execute(
                 id,
                 read_filter(statement)
-                    .map_or(statement, |it| Statement::Lock(it, WaitPolicy::Wait)),
+                    .map_or(statement, |filter| Statement::Lock(filter, WaitPolicy::Wait)),
             ),
             7 => engine.execute(
                 id,
                 read_filter(statement)
-                    .map_or(statement, |it| Statement::Lock(it, WaitPolicy::NoWait)),
+                    .map_or(statement, |filter| Statement::Lock(filter, WaitPolicy::NoWait)),
             ),
             8 => engine.execute(id, Statement::Insert(rng.between(1, 4) as i64, /* value */ 20)),
             _ => engine.execute(id, statement),
         };
         let mut next = Some((id, status));
         while let Some((id, status)) = next {
-            waiting.retain(|it| *it != id);
+            waiting.retain(|waiter| *waiter != id);
             waiting.extend(matches!(status, StatementStatus::Blocked(_)).then_some(id));
             committed.extend(
                 (status == StatementStatus::Done(StatementOutput::Ended { committed: true }))

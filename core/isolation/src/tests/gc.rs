@@ -45,7 +45,8 @@ fn gc_and_fast_path_preserve_results() {
             // the fast path.
             engines[0].prune_threshold = usize::MAX;
             engines[0].enable_access_log();
-            let begin = |engines: &mut [Engine; 2]| engines.each_mut().map(|it| it.begin(level))[0];
+            let begin =
+                |engines: &mut [Engine; 2]| engines.each_mut().map(|engine| engine.begin(level))[0];
             let mut active_txns: Vec<TransactionId> = (0..5).map(|_| begin(&mut engines)).collect();
             let mut blocked = Vec::new();
             for _ in 0..200 {

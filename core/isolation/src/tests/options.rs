@@ -111,9 +111,9 @@ fn run_random_transactions(
     engine.enable_conflict_reports();
     let mut clients: [TestClient; 4] = Default::default();
     let (mut committed, mut report_count, mut timestamps) = (Vec::new(), 0, Vec::new());
-    while clients.iter().any(|it| !it.has_requested_commit) {
+    while clients.iter().any(|client| !client.has_requested_commit) {
         assert!(
-            clients.iter().any(|it| !it.has_requested_commit && !it.is_blocked),
+            clients.iter().any(|client| !client.has_requested_commit && !client.is_blocked),
             "{level:?} {deadlock_policy:?} {seed}: all clients are blocked"
         );
         let client = &mut clients[rng.below(4) as usize];
@@ -161,7 +161,7 @@ fn run_random_transactions(
             let client_index = |id| {
                 clients
                     .iter()
-                    .position(|it| it.id == Some(id))
+                    .position(|client| client.id == Some(id))
                     .expect("every transaction should have a client")
             };
             let index = client_index(id);
@@ -190,7 +190,9 @@ fn run_random_transactions(
                 let reported_statements = [report.statement, report.other_statement];
                 let covering = reported_statements
                     .iter()
-                    .filter(|it| read_filter(**it).is_some_and(|it| it.covers_key(report.key)))
+                    .filter(|statement| {
+                        read_filter(**statement).is_some_and(|filter| filter.covers_key(report.key))
+                    })
                     .count();
                 // Both statements' filters must cover the key. At the lock-based levels one is
                 // enough, because a gap lock also covers keys outside the statement's filter. Of
