@@ -1,4 +1,7 @@
 //! Batches of key-value items that are sent and persisted as a unit.
+//!
+//! The simulator asks for the size and the hash of every message. A batch may hold thousands of
+//! items, so it computes both once.
 
 use super::item::Item;
 use alloc::vec::Vec;
@@ -6,6 +9,7 @@ use core::hash::{Hash, Hasher};
 use shardlab_base::NodeId;
 use shardlab_base::hash::StableHasher;
 
+/// Items from one sender. The size and hash describe the fields as they were at construction.
 #[derive(Clone, Debug)]
 pub struct Batch {
     /// The sender, or `NodeId::WORLD` (no node) for data loaded before the simulation starts.
@@ -24,6 +28,7 @@ impl Batch {
         Self { from, items, bytes, digest }
     }
 
+    /// The simulated size of the items.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         self.bytes

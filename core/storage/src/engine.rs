@@ -6,8 +6,10 @@
 
 use core::ops::Bound;
 
+/// The lower and the upper end of a key range, as `BTreeMap::range` takes them.
 pub type Bounds<'a, K> = (Bound<&'a K>, Bound<&'a K>);
 
+/// A map that can be scanned in key order. An entry contains its own key.
 pub trait OrderedStore: Clone + Default {
     type Key: Ord;
     /// An entry, with its key.
@@ -17,6 +19,7 @@ pub trait OrderedStore: Clone + Default {
     /// Inserts an entry and returns the one it replaces.
     fn put(&mut self, entry: Self::Entry) -> Option<Self::Entry>;
     fn delete(&mut self, key: &Self::Key) -> Option<Self::Entry>;
+    /// The entries within `bounds`, in key order. Reversed bounds give no entries.
     fn scan<'a>(
         &'a self,
         bounds: Bounds<'_, Self::Key>,
@@ -27,6 +30,7 @@ pub trait OrderedStore: Clone + Default {
         self.len() == 0
     }
 
+    /// The present contents, which later writes do not affect.
     #[must_use]
     fn snapshot(&self) -> Self {
         self.clone()
@@ -119,8 +123,8 @@ mod tests {
                 let (mut scan, mut left, mut right) = (store.scan(bounds), Vec::new(), Vec::new());
                 loop {
                     let consumed = match rng.below(2) {
-                        0 => scan.next().map(|it| left.push(write_id_of(it))),
-                        _ => scan.next_back().map(|it| right.push(write_id_of(it))),
+                        0 => scan.next().map(|entry| left.push(write_id_of(entry))),
+                        _ => scan.next_back().map(|entry| right.push(write_id_of(entry))),
                     };
                     if consumed.is_none() {
                         break;

@@ -1,4 +1,7 @@
-//! Keys, values and versions.
+//! The keys, values and versions that the replicated key-value stores hold and exchange.
+//!
+//! Most of those stores place data by consistent hashing, so a key carries its hash, its *position*
+//! on the ring, and sorts by it. The keys of one ring segment are then adjacent in a store.
 
 use super::map::Keyed;
 use alloc::boxed::Box;
@@ -51,9 +54,12 @@ impl PartialOrd for Key {
 impl Ord for Key {
     fn cmp(&self, other: &Self) -> Ordering {
         // Equal keys usually share one allocation, so comparing pointers avoids loading the text.
-        let compare_texts = || match Rc::ptr_eq(&self.text, &other.text) {
-            true => Ordering::Equal,
-            false => self.text.cmp(&other.text),
+        let compare_texts = || {
+            if Rc::ptr_eq(&self.text, &other.text) {
+                Ordering::Equal
+            } else {
+                self.text.cmp(&other.text)
+            }
         };
         self.position.cmp(&other.position).then_with(compare_texts)
     }
@@ -75,24 +81,28 @@ impl fmt::Debug for Key {
 )]
 pub struct Version(pub u64);
 
+/// The number of low bits of a `Version` that hold the writer's node ID.
+const NODE_BITS: u32 = 8;
+
 impl Version {
-    /// The clock reading `now`, followed by 8 bits of the node ID that break ties. The result is
-    /// raised if necessary to exceed `previous`.
+    /// The clock reading `now`, followed by the low bits of the node ID, which break ties. The result
+    /// is raised if necessary to exceed `previous`.
     #[must_use]
     pub fn next(now: u64, node: u32, previous: Self) -> Self {
-        Self((now << 8 | u64::from(node & 0xff)).max(previous.0 + 1))
+        let tie_breaker = u64::from(node) % (1 << NODE_BITS);
+        Self(((now << NODE_BITS) | tie_breaker).max(previous.0 + 1))
     }
 
     /// The clock reading with which this version begins.
     #[must_use]
     pub fn timestamp(self) -> u64 {
-        self.0 >> 8
+        self.0 >> NODE_BITS
     }
 
     /// The smallest version for a clock reading.
     #[must_use]
     pub fn min_at(now: u64) -> Self {
-        Self(now << 8)
+        Self(now << NODE_BITS)
     }
 }
 
@@ -108,6 +118,7 @@ impl<'de> Deserialize<'de> for Key {
     }
 }
 
+/// The contents of one version of a key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Value {
     Text(Rc<str>),
@@ -117,6 +128,7 @@ pub enum Value {
         stamp: u32,
         bytes: u32,
     },
+    /// Records a delete, so that an older version cannot bring the key back.
     Tombstone,
 }
 
@@ -128,6 +140,7 @@ tagged!(Value {
 });
 
 impl Value {
+    /// The simulated size of the contents.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         match self {
@@ -137,6 +150,7 @@ impl Value {
         }
     }
 
+    /// The value as views and messages show it.
     #[must_use]
     pub fn format(&self) -> String {
         match self {

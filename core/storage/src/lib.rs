@@ -1,5 +1,11 @@
 //! Node-local storage: copy-on-write collections, disk engines and MVCC.
 //!
+//! The crate has two independent parts. The replicated stores of the labs keep their data in the
+//! in-memory collections [`CowMap`] and [`CowTree`], often as [`Item`]s. These are *copy-on-write*:
+//! a clone shares all data with the original, and a later write copies only the part that it
+//! changes. That keeps the simulator's checkpoints cheap. The storage lab studies the engines in
+//! [`disk`] and the [`mvcc`] layer above them; `disk` defines their terms.
+//!
 //! **Invariant:** a store is a plain value without I/O or clocks, and clones share unmodified data.
 //!
 //! # Example

@@ -1,7 +1,14 @@
 //! A copy-on-write map ordered by hash-ring position.
 //!
+//! The simulator clones every node's data at each checkpoint, so clones must share what has not
+//! changed. The map is a shared directory of small, shared buckets, and a write copies only its own
+//! bucket.
+//!
 //! A key's position is its 64-bit hash, and keys compare by position first. The top bits select a
-//! bucket, and each bucket is sorted, so the buckets in sequence hold all keys in order.
+//! bucket, and each bucket is sorted, so the buckets in sequence hold all keys in order. For
+//! example, with four buckets, the second holds the second quarter of the ring. The map thus has
+//! the lookups of a hash table and can still scan a segment of the ring. When the buckets grow too
+//! long, one more bit is used, which splits each of them in two.
 
 use super::engine::{Bounds, OrderedStore};
 use super::item::Key;
@@ -12,6 +19,7 @@ use core::cmp::Ordering;
 use core::ops::Bound;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
+/// An entry of a `CowMap`, which contains its own key.
 pub trait Keyed: Clone {
     fn key(&self) -> &Key;
 }
@@ -22,12 +30,14 @@ impl<T: Keyed> Keyed for Rc<T> {
     }
 }
 
-/// Cloning is O(1). The first write after a clone copies the bucket directory; each write copies at
-/// most one bucket.
+/// A set of entries with distinct keys. Cloning is O(1). The first write after a clone copies the
+/// bucket directory; each write copies at most one bucket.
 #[derive(Clone, Debug)]
 pub struct CowMap<T> {
-    /// Each bucket stores its entries contiguously, since cache misses dominate lookups.
+    /// Empty until the first insert. Each bucket stores its entries contiguously, since cache
+    /// misses dominate lookups.
     buckets: Rc<[Rc<[T]>]>,
+    /// The number of top position bits that select a bucket.
     bucket_bits: u32,
     len: u64,
     /// The keys in lexicographic order, possibly including removed ones. Built on first use by
@@ -73,6 +83,7 @@ impl<T: Keyed> CowMap<T> {
         bucket_index(position, self.bucket_bits)
     }
 
+    /// Doubles the number of buckets. The entries are already in order, so one pass divides them.
     fn grow(&mut self) {
         let old = core::mem::take(&mut self.buckets);
         self.bucket_bits += 1;
@@ -113,6 +124,7 @@ impl<T: Keyed> CowMap<T> {
         Rc::make_mut(bucket).get_mut(offset)
     }
 
+    /// The entry for `key`. If there is none, `make` must return one with that key.
     pub fn get_or_insert_with(&mut self, key: &Key, make: impl FnOnce() -> T) -> &mut T {
         self.reserve_one();
         let index = self.bucket_index_of(key.position());
@@ -128,6 +140,7 @@ impl<T: Keyed> CowMap<T> {
         &mut Rc::make_mut(bucket)[offset]
     }
 
+    /// Creates or grows the directory, if necessary, before an insert.
     fn reserve_one(&mut self) {
         if self.buckets.is_empty() {
             self.buckets = alloc::vec![Rc::default(); 1 << self.bucket_bits].into();
@@ -171,11 +184,11 @@ impl<T: Keyed> CowMap<T> {
         {
             self.grow();
         }
-        entries.sort_by(|a, b| a.key().cmp(b.key()));
+        entries.sort_by(|left, right| left.key().cmp(right.key()));
         let bits = self.bucket_bits;
         let bucket_of = |entry: &T| bucket_index(entry.key().position(), bits);
         let mut merged: Vec<T> = Vec::new();
-        for group in entries.chunk_by(|a, b| bucket_of(a) == bucket_of(b)) {
+        for group in entries.chunk_by(|left, right| bucket_of(left) == bucket_of(right)) {
             let bucket = &mut Rc::make_mut(&mut self.buckets)[bucket_of(&group[0])];
             merged.clear();
             merged.extend_from_slice(bucket);
@@ -218,18 +231,21 @@ impl<T: Keyed> CowMap<T> {
         self.buckets.iter().flat_map(|bucket| bucket.iter())
     }
 
-    /// Iterates in lexicographic order, starting at `from`.
+    /// Iterates in lexicographic order, starting at `from`. This takes `&mut self` because the
+    /// first call builds the text index.
     pub fn iter_in_text_order(&mut self, from: &str) -> impl Iterator<Item = &T> + use<'_, T> {
         let Self { buckets, bucket_bits, text_index, .. } = self;
         let (buckets, bits) = (&*buckets, *bucket_bits);
-        let keys = buckets.iter().flat_map(|bucket| bucket.iter()).map(|it| it.key().clone());
+        let keys = buckets.iter().flat_map(|bucket| bucket.iter()).map(|entry| entry.key().clone());
         let text_index = text_index.get_or_insert_with(|| Rc::new(TextIndex::new(keys.collect())));
+        // The lookup drops the keys that have been removed since they were indexed.
         text_index.iter_from(from).filter_map(move |key| {
             let bucket = buckets.get(bucket_index(key.position(), bits))?;
             bucket.get(Self::find(bucket, key).ok()?)
         })
     }
 
+    /// Visits every entry, copying all shared buckets. `visit` must not change the key.
     pub fn for_each_mut(&mut self, mut visit: impl FnMut(&mut T)) {
         for bucket in Rc::make_mut(&mut self.buckets) {
             if !bucket.is_empty() {
@@ -251,17 +267,35 @@ fn with_inserted<T: Clone>(bucket: &[T], offset: usize, entry: T) -> Rc<[T]> {
     before.iter().cloned().chain([entry]).chain(after.iter().cloned()).collect()
 }
 
+/// A place between two entries, at which a scan starts or ends.
+#[derive(Clone, Copy)]
+struct Cursor {
+    bucket: usize,
+    /// The number of the bucket's entries before the place.
+    offset: usize,
+}
+
 impl<T: Keyed> CowMap<T> {
-    /// The key's bucket index, and the number of entries in that bucket that are less than the key.
-    /// If `count_equal`, an equal entry counts too.
-    fn locate(&self, key: &Key, count_equal: bool) -> (usize, usize) {
-        let index = self.bucket_index_of(key.position());
-        let bucket = self.buckets.get(index).map_or(&[][..], |bucket| &**bucket);
-        let offset = match Self::find(bucket, key) {
-            Ok(offset) => offset + usize::from(count_equal),
+    /// The entries of a bucket, or none if the directory has no such bucket.
+    fn bucket(&self, index: usize) -> &[T] {
+        self.buckets.get(index).map_or(&[][..], |bucket| &**bucket)
+    }
+
+    /// The place after all entries that are less than `key`.
+    fn cursor_before(&self, key: &Key) -> Cursor {
+        let bucket = self.bucket_index_of(key.position());
+        let (Ok(offset) | Err(offset)) = Self::find(self.bucket(bucket), key);
+        Cursor { bucket, offset }
+    }
+
+    /// The place before all entries that are greater than `key`.
+    fn cursor_after(&self, key: &Key) -> Cursor {
+        let bucket = self.bucket_index_of(key.position());
+        let offset = match Self::find(self.bucket(bucket), key) {
+            Ok(offset) => offset + 1,
             Err(offset) => offset,
         };
-        (index, offset)
+        Cursor { bucket, offset }
     }
 }
 
@@ -282,20 +316,20 @@ impl<T: Keyed> OrderedStore for CowMap<T> {
     }
 
     fn scan<'a>(&'a self, (low, high): Bounds<'_, Key>) -> impl DoubleEndedIterator<Item = &'a T> {
-        let (first_bucket, from) = match low {
-            Bound::Included(key) => self.locate(key, false),
-            Bound::Excluded(key) => self.locate(key, true),
-            Bound::Unbounded => (0, 0),
+        let start = match low {
+            Bound::Included(key) => self.cursor_before(key),
+            Bound::Excluded(key) => self.cursor_after(key),
+            Bound::Unbounded => Cursor { bucket: 0, offset: 0 },
         };
-        let (last_bucket, to) = match high {
-            Bound::Included(key) => self.locate(key, true),
-            Bound::Excluded(key) => self.locate(key, false),
-            Bound::Unbounded => (self.buckets.len(), 0),
+        let end = match high {
+            Bound::Included(key) => self.cursor_after(key),
+            Bound::Excluded(key) => self.cursor_before(key),
+            Bound::Unbounded => Cursor { bucket: self.buckets.len(), offset: 0 },
         };
-        (first_bucket..=last_bucket).flat_map(move |index| {
-            let bucket = self.buckets.get(index).map_or(&[][..], |bucket| &**bucket);
-            let from = if index == first_bucket { from } else { 0 };
-            let to = if index == last_bucket { to } else { bucket.len() };
+        (start.bucket..=end.bucket).flat_map(move |index| {
+            let bucket = self.bucket(index);
+            let from = if index == start.bucket { start.offset } else { 0 };
+            let to = if index == end.bucket { end.offset } else { bucket.len() };
             bucket.get(from..to).unwrap_or(&[])
         })
     }

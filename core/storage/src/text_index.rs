@@ -1,4 +1,8 @@
-//! Lexicographic key index for range scans of `CowMap`, the copy-on-write hash map.
+//! An index of a `CowMap`'s keys in lexicographic order.
+//!
+//! The map itself is ordered by hash, which is of no use to a client that scans from `user:10`
+//! onwards. The index is a sorted list of the keys, cut into pages so that an insert after a clone
+//! copies only one page. Keys are never removed from it; the map skips those that it no longer has.
 
 use super::item::Key;
 use alloc::rc::Rc;
@@ -7,41 +11,53 @@ use alloc::vec::Vec;
 /// Pages split at twice this length.
 const PAGE_LEN: usize = 128;
 
-/// Sorted, non-empty, copy-on-write pages. May contain keys already removed from the map.
+/// A sorted set of keys.
 #[derive(Clone, Debug)]
-pub(super) struct TextIndex(Vec<Rc<Vec<Key>>>);
+pub(super) struct TextIndex {
+    /// No page is empty.
+    pages: Vec<Rc<Vec<Key>>>,
+}
+
+/// A place in the index.
+struct Position {
+    page: usize,
+    offset: usize,
+}
 
 impl TextIndex {
     pub(super) fn new(mut keys: Vec<Key>) -> Self {
-        keys.sort_by(|a, b| a.text().cmp(b.text()));
-        Self(keys.chunks(PAGE_LEN).map(|page| Rc::new(page.to_vec())).collect())
+        keys.sort_by(|left, right| left.text().cmp(right.text()));
+        Self { pages: keys.chunks(PAGE_LEN).map(|page| Rc::new(page.to_vec())).collect() }
     }
 
-    /// Page index and offset of the lower bound of `text`.
-    fn find(&self, text: &str) -> (usize, usize) {
-        let page = self.0.partition_point(|page| page[0].text() <= text).saturating_sub(1);
-        (page, self.0.get(page).map_or(0, |keys| keys.partition_point(|key| key.text() < text)))
+    /// The place at which `text` is or would be inserted.
+    fn find(&self, text: &str) -> Position {
+        let page = self.pages.partition_point(|keys| keys[0].text() <= text).saturating_sub(1);
+        let offset =
+            self.pages.get(page).map_or(0, |keys| keys.partition_point(|key| key.text() < text));
+        Position { page, offset }
     }
 
+    /// Adds `key` unless it is present.
     pub(super) fn add(&mut self, key: &Key) {
-        let (page, offset) = self.find(key.text());
-        if self.0.is_empty() {
-            self.0.push(Rc::default());
+        let Position { page, offset } = self.find(key.text());
+        if self.pages.is_empty() {
+            self.pages.push(Rc::default());
         }
-        if self.0[page].get(offset) == Some(key) {
+        if self.pages[page].get(offset) == Some(key) {
             return;
         }
-        let keys = Rc::make_mut(&mut self.0[page]);
+        let keys = Rc::make_mut(&mut self.pages[page]);
         keys.insert(offset, key.clone());
         if keys.len() == 2 * PAGE_LEN {
             let upper = keys.split_off(PAGE_LEN);
-            self.0.insert(page + 1, Rc::new(upper));
+            self.pages.insert(page + 1, Rc::new(upper));
         }
     }
 
     pub(super) fn iter_from(&self, text: &str) -> impl Iterator<Item = &Key> + use<'_> {
-        let (page, offset) = self.find(text);
-        self.0[page..].iter().flat_map(|keys| keys.iter()).skip(offset)
+        let Position { page, offset } = self.find(text);
+        self.pages[page..].iter().flat_map(|keys| keys.iter()).skip(offset)
     }
 }
 

@@ -1,7 +1,13 @@
 //! A persistent B+ tree (Bayer and McCreight, 1972) with path copying and O(1) clones.
 //!
-//! Inner nodes store subtree counts for rank queries. Leaves have no sibling links, which would
-//! prevent sharing.
+//! Nodes are reference-counted, so a clone shares the whole tree. A write copies the shared nodes
+//! on the path from the root to its leaf, and leaves the rest shared. For example, after a tree of
+//! 30,000 entries is cloned, an update copies about four nodes. A node that grows too large is
+//! split, and one that becomes too small is merged with a sibling.
+//!
+//! Leaves have no sibling links, because copying one leaf would then force a copy of all. Scans use
+//! *ranks* instead: an entry's rank is its index in key order. Inner nodes store the number of
+//! entries in each subtree, so one descent finds the rank of a key or the leaf of a rank.
 //!
 //! **Invariant:** all leaves have equal depth; non-root nodes have `MIN_FANOUT..=MAX_FANOUT`
 //! entries; each `Child` has its subtree's exact minimum key and count.
@@ -9,11 +15,13 @@
 use super::engine::{Bounds, OrderedStore};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use core::ops::Bound;
+use core::ops::{Bound, Range};
 
+/// The most entries in a leaf, or children in an inner node.
 const MAX_FANOUT: usize = 32;
 const MIN_FANOUT: usize = MAX_FANOUT / 2;
 
+/// An inner node's reference to a subtree.
 #[derive(Clone, Debug)]
 struct Child<K, V> {
     min_key: K,
@@ -27,6 +35,14 @@ enum Node<K, V> {
     Inner(Vec<Child<K, V>>),
 }
 
+/// The result of an insert into a subtree.
+struct Insertion<K, V> {
+    replaced: Option<V>,
+    /// The upper half of the subtree's root, if that had to split.
+    sibling: Option<Child<K, V>>,
+}
+
+/// An ordered map whose clones share their unmodified nodes. Most of its methods belong to `OrderedStore`.
 #[derive(Clone, Debug)]
 pub struct CowTree<K, V> {
     root: Rc<Node<K, V>>,
@@ -38,6 +54,7 @@ impl<K, V> Default for CowTree<K, V> {
     }
 }
 
+/// The child whose range contains `key`. A key below all others belongs to the first child.
 fn child_index_for<K: Ord, V>(children: &[Child<K, V>], key: &K) -> usize {
     children.partition_point(|child| child.min_key <= *key).saturating_sub(1)
 }
@@ -87,13 +104,13 @@ impl<K: Ord + Clone, V: Clone> Node<K, V> {
         })
     }
 
-    /// Returns the replaced value, and the new sibling if the node split.
-    fn put(&mut self, key: K, value: V) -> (Option<V>, Option<Child<K, V>>) {
-        let old = match self {
+    fn put(&mut self, key: K, value: V) -> Insertion<K, V> {
+        let replaced = match self {
             Self::Leaf(entries) => {
                 match entries.binary_search_by(|(existing, _)| existing.cmp(&key)) {
                     Ok(index) => Some(core::mem::replace(&mut entries[index].1, value)),
                     Err(index) => {
+                        // A leaf exceeds the maximum by at most one entry before it splits.
                         entries.reserve_exact(MAX_FANOUT + 1 - entries.len());
                         entries.insert(index, (key, value));
                         None
@@ -106,15 +123,15 @@ impl<K: Ord + Clone, V: Clone> Node<K, V> {
                 if key < child.min_key {
                     child.min_key = key.clone();
                 }
-                let (old, sibling) = Rc::make_mut(&mut child.node).put(key, value);
+                let Insertion { replaced, sibling } = Rc::make_mut(&mut child.node).put(key, value);
                 child.count = child.node.count();
                 if let Some(sibling) = sibling {
                     children.insert(index + 1, sibling);
                 }
-                old
+                replaced
             }
         };
-        (old, self.split_if_overfull().and_then(Self::into_child))
+        Insertion { replaced, sibling: self.split_if_overfull().and_then(Self::into_child) }
     }
 
     fn delete(&mut self, key: &K) -> Option<V> {
@@ -158,15 +175,23 @@ impl<K: Ord + Clone, V: Clone> Node<K, V> {
         children.splice(index..index, left.into_child().into_iter().chain(upper));
     }
 
-    /// Number of entries less than `key` (or equal, if `inclusive`).
-    fn rank(&self, key: &K, inclusive: bool) -> u64 {
+    /// The number of entries that are less than `key`.
+    fn rank_before(&self, key: &K) -> u64 {
+        self.rank(key, |other| other < key)
+    }
+
+    /// The number of entries that are less than or equal to `key`.
+    fn rank_after(&self, key: &K) -> u64 {
+        self.rank(key, |other| other <= key)
+    }
+
+    /// Counts the entries in the leaves before that of `key`, and those in its leaf that satisfy `precedes`.
+    fn rank(&self, key: &K, precedes: impl Fn(&K) -> bool) -> u64 {
         let (mut node, mut rank) = (self, 0);
         loop {
             match node {
                 Self::Leaf(entries) => {
-                    let precedes_key =
-                        |entry: &(K, V)| entry.0 < *key || (inclusive && entry.0 == *key);
-                    return rank + entries.partition_point(precedes_key) as u64;
+                    return rank + entries.partition_point(|(other, _)| precedes(other)) as u64;
                 }
                 Self::Inner(children) => {
                     let index = child_index_for(children, key);
@@ -182,20 +207,14 @@ impl<K: Ord + Clone, V: Clone> CowTree<K, V> {
     /// Number of entries within `bounds`.
     #[must_use]
     pub fn count(&self, bounds: Bounds<'_, K>) -> u64 {
-        let (from, to) = self.ranks(bounds);
-        to - from
+        let ranks = self.ranks(bounds);
+        ranks.end - ranks.start
     }
 
+    /// The entry with this index in key order.
     #[must_use]
     pub fn nth(&self, rank: u64) -> Option<&(K, V)> {
-        Scan {
-            root: &self.root,
-            from: rank,
-            to: self.len(),
-            front: LeafCursor::default(),
-            back: LeafCursor::default(),
-        }
-        .next()
+        Scan::new(&self.root, rank..self.len()).next()
     }
 
     /// The entries from `low` on. Unlike that of `scan`, the iterator does not borrow the bound.
@@ -203,29 +222,22 @@ impl<K: Ord + Clone, V: Clone> CowTree<K, V> {
         &'a self,
         low: Bound<&K>,
     ) -> impl Iterator<Item = &'a (K, V)> + use<'a, K, V> {
-        let (from, to) = self.ranks((low, Bound::Unbounded));
-        Scan {
-            root: &self.root,
-            from,
-            to,
-            front: LeafCursor::default(),
-            back: LeafCursor::default(),
-        }
+        Scan::new(&self.root, self.ranks((low, Bound::Unbounded)))
     }
 
-    /// The half-open range of ranks within `bounds`. An entry's rank is its index in key order.
-    fn ranks(&self, (low, high): Bounds<'_, K>) -> (u64, u64) {
+    /// The ranks of the entries within the bounds.
+    fn ranks(&self, (low, high): Bounds<'_, K>) -> Range<u64> {
         let from = match low {
-            Bound::Included(key) => self.root.rank(key, false),
-            Bound::Excluded(key) => self.root.rank(key, true),
+            Bound::Included(key) => self.root.rank_before(key),
+            Bound::Excluded(key) => self.root.rank_after(key),
             Bound::Unbounded => 0,
         };
         let to = match high {
-            Bound::Included(key) => self.root.rank(key, true),
-            Bound::Excluded(key) => self.root.rank(key, false),
+            Bound::Included(key) => self.root.rank_after(key),
+            Bound::Excluded(key) => self.root.rank_before(key),
             Bound::Unbounded => self.len(),
         };
-        (from, to.max(from))
+        from..to.max(from)
     }
 }
 
@@ -247,13 +259,13 @@ impl<K: Ord + Clone, V: Clone> OrderedStore for CowTree<K, V> {
     }
 
     fn put(&mut self, (key, value): (K, V)) -> Option<(K, V)> {
-        let (old, sibling) = Rc::make_mut(&mut self.root).put(key.clone(), value);
+        let Insertion { replaced, sibling } = Rc::make_mut(&mut self.root).put(key.clone(), value);
         if let Some(sibling) = sibling {
             let min_key = self.root.min_key().unwrap_or(&sibling.min_key).clone();
             let old_root = Child { min_key, count: self.root.count(), node: self.root.clone() };
             self.root = Rc::new(Node::Inner(alloc::vec![old_root, sibling]));
         }
-        old.map(|value| (key, value))
+        replaced.map(|value| (key, value))
     }
 
     fn delete(&mut self, key: &K) -> Option<(K, V)> {
@@ -261,6 +273,7 @@ impl<K: Ord + Clone, V: Clone> OrderedStore for CowTree<K, V> {
         let (key, _) = self.get(key)?;
         let key = key.clone();
         let old = Rc::make_mut(&mut self.root).delete(&key);
+        // The tree shrinks at the top: a root with a single child is replaced by that child.
         while let Node::Inner(children) = &*self.root
             && let [only] = &children[..]
         {
@@ -270,14 +283,7 @@ impl<K: Ord + Clone, V: Clone> OrderedStore for CowTree<K, V> {
     }
 
     fn scan<'a>(&'a self, bounds: Bounds<'_, K>) -> impl DoubleEndedIterator<Item = &'a (K, V)> {
-        let (from, to) = self.ranks(bounds);
-        Scan {
-            root: &self.root,
-            from,
-            to,
-            front: LeafCursor::default(),
-            back: LeafCursor::default(),
-        }
+        Scan::new(&self.root, self.ranks(bounds))
     }
 
     fn len(&self) -> u64 {
@@ -298,20 +304,21 @@ impl<K, V> Default for LeafCursor<'_, K, V> {
 }
 
 impl<'a, K: Ord + Clone, V: Clone> LeafCursor<'a, K, V> {
+    /// The entry with this rank. Descends from `root` only if the cached leaf lacks it.
     fn entry_at(&mut self, root: &'a Node<K, V>, rank: u64) -> Option<&'a (K, V)> {
         if rank < self.first_rank || rank >= self.first_rank + self.leaf.len() as u64 {
-            (self.leaf, self.first_rank) = leaf_at(root, rank);
+            *self = leaf_at(root, rank);
         }
         self.leaf.get(usize::try_from(rank.checked_sub(self.first_rank)?).ok()?)
     }
 }
 
-/// The leaf that contains entry number `rank`, and the rank of that leaf's first entry.
-fn leaf_at<K, V>(root: &Node<K, V>, rank: u64) -> (&[(K, V)], u64) {
+/// The leaf that contains the entry with this rank.
+fn leaf_at<K, V>(root: &Node<K, V>, rank: u64) -> LeafCursor<'_, K, V> {
     let (mut node, mut first_rank) = (root, 0);
     loop {
         match node {
-            Node::Leaf(entries) => return (entries, first_rank),
+            Node::Leaf(entries) => return LeafCursor { leaf: entries, first_rank },
             Node::Inner(children) => {
                 let mut next = None;
                 for child in children {
@@ -321,7 +328,7 @@ fn leaf_at<K, V>(root: &Node<K, V>, rank: u64) -> (&[(K, V)], u64) {
                     }
                     first_rank += child.count;
                 }
-                let Some(child) = next else { return (&[], first_rank) };
+                let Some(child) = next else { return LeafCursor { leaf: &[], first_rank } };
                 node = &child.node;
             }
         }
@@ -335,6 +342,13 @@ struct Scan<'a, K, V> {
     to: u64,
     front: LeafCursor<'a, K, V>,
     back: LeafCursor<'a, K, V>,
+}
+
+impl<'a, K, V> Scan<'a, K, V> {
+    fn new(root: &'a Node<K, V>, ranks: Range<u64>) -> Self {
+        let (front, back) = (LeafCursor::default(), LeafCursor::default());
+        Self { root, from: ranks.start, to: ranks.end, front, back }
+    }
 }
 
 impl<'a, K: Ord + Clone, V: Clone> Iterator for Scan<'a, K, V> {

@@ -1,4 +1,9 @@
-//! The LSM block cache.
+//! The LSM tree's cache of data blocks, with CLOCK eviction.
+//!
+//! CLOCK approximates "least recently used" without reordering anything on a hit, which only sets
+//! the block's *reference bit*. To make room, a *hand* moves over the blocks in a circle. It clears
+//! each bit that is set, and evicts the first block whose bit is already clear. A block thus
+//! survives if it is used at least once per revolution.
 
 use super::files::BlockAddr;
 use alloc::collections::BTreeMap;
@@ -14,6 +19,7 @@ struct Slot<V> {
 #[derive(Clone, Debug)]
 pub struct BlockCache<V> {
     slots: BTreeMap<BlockAddr, Slot<V>>,
+    /// The hand is at the first cached block at or after this address.
     clock_hand: BlockAddr,
     bytes: u64,
     capacity: u64,
@@ -36,6 +42,8 @@ impl<V> BlockCache<V> {
         Some(&slot.value)
     }
 
+    /// Caches a block of size `bytes`, and evicts others until the cache fits. The new block stays
+    /// even if it alone exceeds the capacity.
     pub fn put(&mut self, addr: BlockAddr, value: V, bytes: u64) {
         let replaced = self.slots.insert(addr, Slot { value, bytes, referenced: true });
         self.bytes += bytes;
@@ -45,11 +53,9 @@ impl<V> BlockCache<V> {
                 self.slots.range(self.clock_hand..).next().or_else(|| self.slots.first_key_value());
             let Some((&candidate, _)) = next else { return };
             self.clock_hand = BlockAddr { block: candidate.block.wrapping_add(1), ..candidate };
-            let should_evict = match self.slots.get_mut(&candidate) {
-                Some(slot) => !core::mem::take(&mut slot.referenced) && candidate != addr,
-                None => false,
-            };
-            if should_evict {
+            let Some(slot) = self.slots.get_mut(&candidate) else { return };
+            let was_referenced = core::mem::take(&mut slot.referenced);
+            if !was_referenced && candidate != addr {
                 self.evict(candidate);
             }
         }
@@ -59,6 +65,7 @@ impl<V> BlockCache<V> {
         self.bytes -= self.slots.remove(&addr).map_or(0, |slot| slot.bytes);
     }
 
+    /// Drops the blocks of a file that is being deleted.
     pub fn evict_file(&mut self, file: u32) {
         let next = |slots: &BTreeMap<BlockAddr, Slot<V>>| {
             let first = slots.range(BlockAddr { file, block: 0 }..).next().map(|(addr, _)| *addr);

@@ -1,7 +1,8 @@
-//! The common interface of the disk engines.
+//! The common interface of the disk engines, through which the storage lab and `mvcc` use either.
 //!
-//! An engine performs no I/O itself: it returns reads and writes for its caller to carry out. Keys
-//! are integers, and values are modeled by their length alone.
+//! The caller submits an operation, performs the reads and file changes in the engine's output, and
+//! reports each completion, which may produce more output. The operation's response appears in one
+//! of these outputs. The parent module defines the terms.
 
 use super::entry::{Entry, Key, sort_and_keep_newest};
 use super::files::{Block, BlockRead, FileChange, Files};
@@ -11,12 +12,20 @@ use alloc::boxed::Box;
 use alloc::vec::Vec;
 use shardlab_base::hash::tagged;
 
+/// A client's request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StorageOp {
     Get(Key),
-    Put { key: Key, value_len: u32 },
+    Put {
+        key: Key,
+        value_len: u32,
+    },
     Delete(Key),
-    Scan { start: Key, limit: u32 },
+    /// Returns up to `limit` entries, from the key `start` on.
+    Scan {
+        start: Key,
+        limit: u32,
+    },
 }
 
 impl StorageOp {
@@ -31,24 +40,36 @@ impl StorageOp {
         }
     }
 
+    /// The length of the value that a put writes; `None` for any other operation.
+    #[must_use]
+    pub fn value_len(self) -> Option<u32> {
+        match self {
+            Self::Put { value_len, .. } => Some(value_len),
+            Self::Get(_) | Self::Delete(_) | Self::Scan { .. } => None,
+        }
+    }
+
     #[must_use]
     pub fn is_write(self) -> bool {
         matches!(self, Self::Put { .. } | Self::Delete(_))
     }
 }
 
+/// The result of a `StorageOp`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StorageResponse {
     /// `None` if the key is absent.
     GetResult(Option<Entry>),
     /// The write is durable.
     Written(Entry),
+    /// The entries in key order, without tombstones.
     Scanned(Vec<Entry>),
 }
 
 // `tagged!` implements `Hash` with fixed tags, so reordering variants keeps trace hashes stable.
 tagged!(StorageResponse { 0 GetResult(payload), 1 Written(payload), 2 Scanned(payload) });
 
+/// The blocks that one operation needed, from which the lab computes read amplification.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct IoCost {
     pub blocks_accessed: u32,
@@ -56,6 +77,7 @@ pub struct IoCost {
     pub cache_misses: u32,
 }
 
+/// A change in an engine's background work, reported for the trace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BackgroundEvent {
     /// A write stall began.
@@ -92,6 +114,23 @@ tagged!(BackgroundEvent {
     6 Checkpointed { pages },
 });
 
+/// An operation that has finished.
+#[derive(Clone, Debug)]
+pub struct Completion {
+    /// The ID with which the operation was submitted.
+    pub op_id: u32,
+    pub response: StorageResponse,
+    pub cost: IoCost,
+}
+
+/// An engine that has recovered from its files.
+#[derive(Clone, Debug)]
+pub struct Recovered<E> {
+    pub engine: E,
+    /// The amount that recovery read, from which the caller derives its duration.
+    pub bytes_read: u64,
+}
+
 /// Output of one engine call. `changes` is one write batch, which the caller applies in order. For
 /// each non-empty batch, oldest first, it calls `on_write_complete` once the batch is durable.
 #[derive(Clone, Debug, Default)]
@@ -99,8 +138,7 @@ pub struct EngineOutput {
     pub changes: Vec<FileChange>,
     /// Disk reads that the caller must perform and answer with `on_read_complete`.
     pub reads: Vec<BlockRead>,
-    /// `(operation ID, response, cost)` of each completed operation.
-    pub responses: Vec<(u32, StorageResponse, IoCost)>,
+    pub responses: Vec<Completion>,
     pub events: Vec<BackgroundEvent>,
 }
 
@@ -123,12 +161,15 @@ pub struct StorageBugs {
     pub gc_ignores_snapshots: bool,
 }
 
+/// The choice of an engine, with its settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum EngineConfig {
     Lsm(lsm::LsmConfig),
     Btree(btree::BtreeConfig),
 }
 
+/// Either engine. This is an enum rather than a trait object so that it can be cloned and
+/// inspected.
 #[derive(Clone, Debug)]
 pub enum DiskEngine {
     Lsm(Box<Lsm>),
@@ -136,17 +177,17 @@ pub enum DiskEngine {
 }
 
 impl DiskEngine {
-    /// Recovers an engine; also returns the number of bytes read.
+    /// Recovers an engine from `files`, which are empty for a new one.
     #[must_use]
-    pub fn open(config: EngineConfig, bugs: StorageBugs, files: &Files) -> (Self, u64) {
+    pub fn open(config: EngineConfig, bugs: StorageBugs, files: &Files) -> Recovered<Self> {
         match config {
             EngineConfig::Lsm(config) => {
-                let (lsm, bytes_read) = Lsm::open(config, bugs, files);
-                (Self::Lsm(Box::new(lsm)), bytes_read)
+                let Recovered { engine, bytes_read } = Lsm::open(config, bugs, files);
+                Recovered { engine: Self::Lsm(Box::new(engine)), bytes_read }
             }
             EngineConfig::Btree(config) => {
-                let (tree, bytes_read) = Btree::open(config, bugs, files);
-                (Self::Btree(Box::new(tree)), bytes_read)
+                let Recovered { engine, bytes_read } = Btree::open(config, bugs, files);
+                Recovered { engine: Self::Btree(Box::new(engine)), bytes_read }
             }
         }
     }
@@ -159,6 +200,7 @@ impl DiskEngine {
         }
     }
 
+    /// Delivers the blocks of the `BlockRead` with this ID.
     pub fn on_read_complete(&mut self, read_id: u32, blocks: &[Block], out: &mut EngineOutput) {
         match self {
             Self::Lsm(engine) => engine.on_read_complete(read_id, blocks, out),
@@ -179,10 +221,10 @@ impl DiskEngine {
 /// are still in the WAL.
 #[must_use]
 pub fn recoverable_entries(config: EngineConfig, files: &Files) -> Vec<Entry> {
-    let (mut engine, _) = DiskEngine::open(config, StorageBugs::default(), files);
-    // Scans skip tombstones (entries without a value), so take those from all WAL segments.
-    let (mut found, _) = Wal::recover(files, /* first segment */ 0);
-    found.retain(|entry| entry.value_len.is_none());
+    let mut engine = DiskEngine::open(config, StorageBugs::default(), files).engine;
+    // Scans skip tombstones, so take those from all WAL segments.
+    let mut found = Wal::recover(files, /* first_segment */ 0).entries;
+    found.retain(Entry::is_tombstone);
     let mut next_start_key = Some(0);
     while let Some(from) = next_start_key {
         let mut out = EngineOutput::default();
@@ -198,7 +240,9 @@ pub fn recoverable_entries(config: EngineConfig, files: &Files) -> Vec<Entry> {
                 engine.on_read_complete(read.id, &files.read(&read), &mut out);
             }
         }
-        if let Some((_, StorageResponse::Scanned(batch), _)) = out.responses.pop() {
+        if let Some(Completion { response: StorageResponse::Scanned(batch), .. }) =
+            out.responses.pop()
+        {
             let is_full = batch.len() == SCAN_BATCH as usize;
             let last = batch.last().filter(|_| is_full);
             next_start_key = last.and_then(|entry| entry.key.checked_add(1));
@@ -209,4 +253,5 @@ pub fn recoverable_entries(config: EngineConfig, files: &Files) -> Vec<Entry> {
     found
 }
 
+/// The number of entries that `recoverable_entries` reads per scan.
 const SCAN_BATCH: u32 = 1_024;

@@ -1,4 +1,8 @@
-//! An in-memory model of block files.
+//! An in-memory model of the files on a disk.
+//!
+//! The engines emit `FileChange`s and `BlockRead`s, and their caller applies them to `Files`, which
+//! is all that survives a crash. Blocks hold Rust values instead of bytes, and only report the size
+//! that they would have. The parent module defines the terms.
 
 use super::btree::page::{Page, Superblock};
 use super::entry::{self, Entry};
@@ -7,6 +11,7 @@ use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 
+/// A file's ID and the number of a block within it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct BlockAddr {
     pub file: u32,
@@ -21,8 +26,13 @@ pub const PAGE_FILE: u32 = 1;
 /// The first ID for files created at run time, such as WAL segments and SSTables.
 pub const FIRST_DYNAMIC_FILE: u32 = 2;
 
+/// The number of blocks in `ROOT_FILE`.
+pub(super) const ROOT_SLOTS: u32 = 2;
+
+/// The simulated size of the header of a block of entries.
 const BLOCK_HEADER_BYTES: u64 = 8;
 
+/// The contents of a block. Blocks differ in size.
 #[derive(Clone, Debug)]
 pub enum Block {
     WalRecord(Rc<[Entry]>),
@@ -52,6 +62,7 @@ impl Block {
     }
 }
 
+/// A write to the disk.
 #[derive(Clone, Debug)]
 pub enum FileChange {
     Write(BlockAddr, Block),
@@ -78,7 +89,8 @@ impl FileChange {
     }
 }
 
-/// Number of contiguous extents written, at least 1.
+/// The number of seeks that a disk needs for these changes: one per run of consecutive blocks, and
+/// at least one.
 #[must_use]
 pub fn count_seeks(changes: &[FileChange]) -> u32 {
     let mut last: Option<BlockAddr> = None;
@@ -86,7 +98,7 @@ pub fn count_seeks(changes: &[FileChange]) -> u32 {
     for change in changes {
         if let FileChange::Write(addr, _) = change {
             let contiguous =
-                last.is_some_and(|it| it.file == addr.file && it.block + 1 == addr.block);
+                last.is_some_and(|last| last.file == addr.file && last.block + 1 == addr.block);
             count += u32::from(!contiguous);
             last = Some(*addr);
         }
@@ -94,6 +106,7 @@ pub fn count_seeks(changes: &[FileChange]) -> u32 {
     count.max(1)
 }
 
+/// The contents of a disk. A file exists if it has a block.
 #[derive(Clone, Debug, Default)]
 pub struct Files {
     blocks: BTreeMap<BlockAddr, Block>,
@@ -137,18 +150,37 @@ impl Files {
         addrs.map(|addr| self.block(addr).cloned().unwrap_or(Block::Torn)).collect()
     }
 
+    /// The IDs of the existing files, in ascending order.
     #[must_use]
     pub fn file_ids(&self) -> Vec<u32> {
         let mut file_ids = Vec::new();
-        let mut next = Some(0);
-        while let Some(from) = next {
-            let first = self.blocks.range(BlockAddr { file: from, block: 0 }..).next();
-            next = first.and_then(|(addr, _)| {
-                file_ids.push(addr.file);
-                addr.file.checked_add(1)
-            });
+        // Skip from file to file instead of visiting every block.
+        let mut next_file = Some(0);
+        while let Some(file) = next_file
+            && let Some((addr, _)) = self.blocks.range(BlockAddr { file, block: 0 }..).next()
+        {
+            file_ids.push(addr.file);
+            next_file = addr.file.checked_add(1);
         }
         file_ids
+    }
+
+    /// The blocks of `ROOT_FILE` that have been written.
+    pub(super) fn root_blocks(&self) -> impl Iterator<Item = &Block> {
+        (0..ROOT_SLOTS).filter_map(move |block| self.block(BlockAddr { file: ROOT_FILE, block }))
+    }
+
+    /// The removals of the files that were created at run time and are not `is_live`. A crash leaves
+    /// such files behind if it interrupts background work.
+    pub(super) fn removals_of_garbage(&self, is_live: impl Fn(u32) -> bool) -> Vec<FileChange> {
+        let is_garbage = |file: &u32| *file >= FIRST_DYNAMIC_FILE && !is_live(*file);
+        self.file_ids().into_iter().filter(is_garbage).map(FileChange::Remove).collect()
+    }
+
+    /// An ID for a new file. It is higher than that of any existing one.
+    pub(super) fn unused_file_id(&self) -> u32 {
+        let after_last = self.blocks.last_key_value().map_or(0, |(addr, _)| addr.file + 1);
+        after_last.max(FIRST_DYNAMIC_FILE)
     }
 
     /// The blocks of a file from its start up to the first that is missing or torn.
@@ -163,6 +195,7 @@ impl Files {
     }
 }
 
+/// A request to read `count` consecutive blocks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BlockRead {
     /// Passed back to the engine on completion.

@@ -1,4 +1,8 @@
 //! Operations that wait for blocks from the disk.
+//!
+//! An engine cannot block on a cache miss. It parks the operation here, asks its caller for the
+//! block, and runs the operation again when the block arrives. Operations that miss the same block
+//! share one read.
 
 use super::engine::{IoCost, StorageOp};
 use super::entry::{Entry, Key};
@@ -17,7 +21,8 @@ pub struct Task {
     pub scan_results: Vec<Entry>,
     /// Resume key of a scan.
     pub resume_key: Key,
-    /// Immutable blocks already read, pinned against cache eviction.
+    /// The LSM blocks that were read for this task, by address. Keeping them guarantees progress
+    /// even if the cache evicts them before the task has all that it needs.
     pub pinned_blocks: Vec<(BlockAddr, Rc<[Entry]>)>,
 }
 
@@ -36,15 +41,23 @@ impl Task {
     }
 }
 
-/// In-flight reads; requests for the same block are coalesced.
+/// A block that is being read, and the tasks that wait for it.
+#[derive(Clone, Debug)]
+pub struct PendingRead {
+    pub addr: BlockAddr,
+    pub tasks: Vec<Task>,
+}
+
+/// The reads in flight on behalf of operations.
 #[derive(Clone, Debug, Default)]
 pub struct PendingReads {
-    /// By read ID: the block being read and the tasks waiting for it.
-    in_flight: BTreeMap<u32, (BlockAddr, Vec<Task>)>,
+    /// By read ID.
+    in_flight: BTreeMap<u32, PendingRead>,
     last_read_id: u32,
 }
 
 impl PendingReads {
+    /// Allocates an ID. Compaction also takes its IDs from here, so that they do not collide.
     pub fn next_read_id(&mut self) -> u32 {
         self.last_read_id = self.last_read_id.wrapping_add(1);
         self.last_read_id
@@ -59,17 +72,17 @@ impl PendingReads {
         reads: &mut Vec<BlockRead>,
     ) {
         task.cost.cache_misses += 1;
-        if let Some((_, tasks)) = self.in_flight.values_mut().find(|(pending, _)| *pending == addr)
-        {
-            tasks.push(task);
+        if let Some(pending) = self.in_flight.values_mut().find(|pending| pending.addr == addr) {
+            pending.tasks.push(task);
             return;
         }
         let id = self.next_read_id();
         reads.push(BlockRead { id, first_block: addr, count: 1, bytes });
-        self.in_flight.insert(id, (addr, Vec::from([task])));
+        self.in_flight.insert(id, PendingRead { addr, tasks: Vec::from([task]) });
     }
 
-    pub fn take(&mut self, id: u32) -> Option<(BlockAddr, Vec<Task>)> {
+    /// Removes a read that has completed, so that its tasks can run again.
+    pub fn take(&mut self, id: u32) -> Option<PendingRead> {
         self.in_flight.remove(&id)
     }
 }

@@ -1,29 +1,55 @@
-//! The write-ahead log.
+//! The write-ahead log (WAL), which both engines use to make writes durable.
 //!
-//! The writes of one engine call form one record. The log is segmented so that truncation deletes
-//! whole files. Recovery reads each segment up to the first missing or torn record and then starts
-//! a new one, so unacknowledged records after the gap never reappear.
+//! An engine applies a write in memory and updates its main structure on disk much later. To
+//! survive a crash in between, it first appends the write to this log, and recovery replays the
+//! log. The writes of one engine call form one record. The log is segmented so that truncation
+//! deletes whole files.
+//!
+//! A write is visible in memory before its record is durable, so the log also holds back responses.
+//! For example, if a `get` finds a value whose record is still in flight, its response waits for
+//! that record. No client thus sees a value that a crash can undo.
+//!
+//! Recovery reads each segment up to the first missing or torn record and then starts a new one, so
+//! unacknowledged records after the gap never reappear.
 
-use super::engine::{EngineOutput, IoCost, StorageResponse};
+use super::engine::{Completion, EngineOutput, IoCost, StorageResponse};
 use super::entry::{Entry, Key};
 use super::files::{Block, BlockAddr, FileChange, Files};
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 
+/// The contents of the log after a crash.
+#[derive(Clone, Debug, Default)]
+pub struct RecoveredWal {
+    /// Oldest first.
+    pub entries: Vec<Entry>,
+    /// The file IDs of the segments that hold the entries.
+    pub segments: Vec<u32>,
+}
+
+/// A response that waits until the write with sequence number `depends_on` is durable.
+#[derive(Clone, Debug)]
+struct DeferredResponse {
+    depends_on: u32,
+    completion: Completion,
+}
+
+/// The end of the log that is being written, and the responses that wait for it.
 #[derive(Clone, Debug)]
 pub struct Wal {
     /// File IDs of the live segments; the last is active.
     files: Vec<u32>,
+    /// The block of the active segment that takes the next record.
     next_block: u32,
     /// Last assigned sequence number.
     pub last_seq: u32,
     /// Size of the active segment.
     pub active_segment_bytes: u64,
+    /// The writes for the next record.
     batch: Vec<Entry>,
     /// Latest non-durable sequence number per key.
     unsynced: BTreeMap<Key, u32>,
-    /// Responses awaiting durability: `(sequence number, operation ID, response, cost)`.
-    deferred_responses: VecDeque<(u32, u32, StorageResponse, IoCost)>,
+    deferred_responses: VecDeque<DeferredResponse>,
     /// Planted bug: respond without waiting for durability.
     early_ack: bool,
 }
@@ -46,21 +72,21 @@ impl Wal {
         }
     }
 
-    /// Reads the segments with file IDs from `from` on. Returns their entries and their IDs.
+    /// Reads the segments with file IDs from `first_segment` on. Other kinds of file are skipped.
     #[must_use]
-    pub fn recover(files: &Files, from: u32) -> (Vec<Entry>, Vec<u32>) {
-        let (mut entries, mut wal_files) = (Vec::new(), Vec::new());
-        for file in files.file_ids().into_iter().filter(|file| *file >= from) {
+    pub fn recover(files: &Files, first_segment: u32) -> RecoveredWal {
+        let mut wal = RecoveredWal::default();
+        for file in files.file_ids().into_iter().filter(|file| *file >= first_segment) {
             for block in files.intact_prefix(file) {
                 if let Block::WalRecord(record) = block {
-                    entries.extend_from_slice(record);
-                    if wal_files.last() != Some(&file) {
-                        wal_files.push(file);
+                    wal.entries.extend_from_slice(record);
+                    if wal.segments.last() != Some(&file) {
+                        wal.segments.push(file);
                     }
                 }
             }
         }
-        (entries, wal_files)
+        wal
     }
 
     /// The file ID of the segment being appended to.
@@ -105,9 +131,12 @@ impl Wal {
         depends_on: Option<u32>,
         out: &mut EngineOutput,
     ) {
-        match depends_on.filter(|_| !self.early_ack) {
-            Some(seq) => self.deferred_responses.push_back((seq, op_id, response, cost)),
-            None => out.responses.push((op_id, response, cost)),
+        let completion = Completion { op_id, response, cost };
+        match depends_on {
+            Some(depends_on) if !self.early_ack => {
+                self.deferred_responses.push_back(DeferredResponse { depends_on, completion });
+            }
+            _ => out.responses.push(completion),
         }
     }
 
@@ -132,17 +161,19 @@ impl Wal {
     pub fn on_durable(&mut self, seq: u32, out: &mut EngineOutput) {
         self.unsynced.retain(|_, pending| *pending > seq);
         let mut index = 0;
-        while let Some((depends_on, ..)) = self.deferred_responses.get(index) {
-            if *depends_on > seq {
+        while let Some(deferred) = self.deferred_responses.get(index) {
+            if deferred.depends_on > seq {
                 index += 1;
-            } else if let Some((_, op_id, response, cost)) = self.deferred_responses.remove(index) {
-                out.responses.push((op_id, response, cost));
+            } else if let Some(released) = self.deferred_responses.remove(index) {
+                out.responses.push(released.completion);
             }
         }
     }
 
-    pub fn truncate_before(&mut self, file: u32, out: &mut Vec<FileChange>) {
-        out.extend(self.files.iter().filter(|it| **it < file).map(|it| FileChange::Remove(*it)));
-        self.files.retain(|it| *it >= file);
+    /// Drops the segments before `first_kept`, and appends their removals to `out`.
+    pub fn truncate_before(&mut self, first_kept: u32, out: &mut Vec<FileChange>) {
+        let obsolete = self.files.iter().copied().filter(|segment| *segment < first_kept);
+        out.extend(obsolete.map(FileChange::Remove));
+        self.files.retain(|segment| *segment >= first_kept);
     }
 }

@@ -1,13 +1,20 @@
-//! Garbage collection. Of a key's versions at or below the watermark, only the newest is kept; if
-//! that one is a tombstone, none is.
+//! Garbage collection of versions that no snapshot can read.
 //!
-//! A sweep of a key scans its versions at or below the watermark and deletes the obsolete ones.
+//! Every present and future read has a timestamp at or above the *watermark*. Of a key's versions
+//! at or below it, only the newest can therefore be read. If that one is a tombstone, not even it
+//! is needed. For example, with versions at 9, 5 and 2 and a watermark of 7, the version at 2 is
+//! obsolete.
+//!
+//! A key becomes due when the watermark passes one of its writes. A *sweep* then scans its versions
+//! from the watermark down, and removes the obsolete ones with ordinary deletes.
 
 use super::key::{decode, seek_key};
 use super::{Mvcc, Task, Timestamp};
 use crate::disk::{Entry, Key, StorageOp};
 
+/// Bounds the I/O that garbage collection takes away from clients.
 const MAX_CONCURRENT_SWEEPS: usize = 32;
+/// The most versions that one sweep examines.
 const SWEEP_BATCH: u32 = 16;
 
 impl Mvcc {
@@ -30,17 +37,13 @@ impl Mvcc {
         while let Some((_, key)) =
             self.acked_writes.pop_front_if(|(write_ts, _)| *write_ts <= self.gc_watermark)
         {
-            self.gc_pending.insert(key, ());
+            self.gc_pending.insert(key);
         }
         while self.gc_ops_outstanding.len() < MAX_CONCURRENT_SWEEPS {
             // Round-robin, so that hot keys cannot starve the others.
             let candidates = self.gc_pending.range(self.gc_cursor..).chain(self.gc_pending.iter());
-            let Some(key) = candidates
-                .map(|(key, ())| *key)
-                .find(|key| !self.gc_ops_outstanding.contains_key(key))
-            else {
-                return;
-            };
+            let is_idle = |key: &Key| !self.gc_ops_outstanding.contains_key(key);
+            let Some(key) = candidates.copied().find(is_idle) else { return };
             self.gc_cursor = key + 1;
             self.gc_pending.remove(&key);
             // `gc_ops_outstanding` counts each key's outstanding operations, starting with this scan.
@@ -55,12 +58,12 @@ impl Mvcc {
     /// Deletes the obsolete versions of `key` among the scanned `entries`, which are newest first.
     pub(super) fn sweep(&mut self, key: Key, entries: &[Entry]) {
         let version_count = entries.partition_point(|entry| decode(entry).key == key);
-        let newest_is_tombstone = version_count > 0 && decode(&entries[0]).value_len.is_none();
+        let newest_is_tombstone = version_count > 0 && decode(&entries[0]).is_tombstone();
         // Remove a tombstone last, in a separate sweep, or a crash could resurrect older versions.
         let versions_to_keep = usize::from(!newest_is_tombstone || version_count > 1);
         // Sweep again if the scan may have missed versions, or if the tombstone was retained.
-        if version_count == SWEEP_BATCH as usize || newest_is_tombstone && version_count > 1 {
-            self.gc_pending.insert(key, ());
+        if version_count == SWEEP_BATCH as usize || (newest_is_tombstone && version_count > 1) {
+            self.gc_pending.insert(key);
         }
         for entry in entries[..version_count].iter().skip(versions_to_keep) {
             *self.gc_ops_outstanding.entry(key).or_default() += 1;
@@ -69,6 +72,7 @@ impl Mvcc {
         self.finish_sweep_op(key);
     }
 
+    /// Notes that a scan or delete of a sweep has completed. The sweep ends with the last of them.
     pub(super) fn finish_sweep_op(&mut self, key: Key) {
         let outstanding_ops = self.gc_ops_outstanding.entry(key).or_default();
         *outstanding_ops -= 1;

@@ -1,13 +1,18 @@
-//! Multi-version storage over a disk engine: each write is a separate entry keyed by `(key,
-//! timestamp)`.
+//! Multi-version storage on top of a disk engine.
 //!
-//! The engine is an LSM tree or B-tree. Like it, this layer does no I/O: calls return the reads and
-//! writes to perform, and the caller reports their completion. An `Entry` holds only its value's
-//! length, and its `seq` serves as the timestamp.
+//! An engine keeps only the latest value of a key, so a long scan would see some writes and miss
+//! others. This layer instead stores each write as a separate entry, keyed by the user's key and a
+//! timestamp (`key`). A read at a timestamp returns the newest version at or below it (`read`). For
+//! example, if a key is written at 5 and 9, a snapshot opened at 7 keeps reading the first value.
+//! Versions that no snapshot can read are deleted in the background (`gc`).
 //!
 //! Writes are acknowledged in timestamp order, and reads see only acknowledged timestamps, so no
 //! version appears below a timestamp already read. Snapshots hold back garbage collection (GC),
-//! never block writers and do not survive a crash. A *sweep* collects one key's obsolete versions.
+//! never block writers and do not survive a crash.
+//!
+//! Like the engine, this layer does no I/O: calls return the reads and writes to perform, and the
+//! caller reports their completion. A version is represented by an `Entry` whose `seq` is its
+//! timestamp. The `disk` module defines the other terms.
 //!
 //! **Invariant:** reads at a timestamp are repeatable while a snapshot at or below it is open.
 
@@ -20,12 +25,14 @@ mod tests;
 pub use key::Timestamp;
 
 use super::disk::{
-    Block, DiskEngine, EngineOutput, Entry, IoCost, Key, StorageBugs, StorageOp, StorageResponse,
+    Block, Completion, DiskEngine, EngineOutput, Entry, IoCost, Key, StorageBugs, StorageOp,
+    StorageResponse,
 };
-use alloc::collections::{BTreeMap, VecDeque};
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec::Vec;
 use read::SnapshotRead;
 
+/// The reason why an operation is refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MvccError {
     /// A read below the GC watermark, or a write at or below the latest write's timestamp.
@@ -45,21 +52,39 @@ enum Task {
     GcDelete(Key),
 }
 
-/// Every call must pass the same engine, which no other code may use.
+/// A write that has not been acknowledged yet.
+#[derive(Clone, Copy, Debug)]
+struct UnackedWrite {
+    /// The caller's ID for the operation.
+    op_id: u32,
+    version: Entry,
+    /// `None` until the write is durable.
+    cost: Option<IoCost>,
+}
+
+/// The result of `Mvcc::open`.
+#[derive(Clone, Debug)]
+pub struct RecoveredMvcc {
+    pub mvcc: Mvcc,
+    /// Each key's newest version, which may be a tombstone.
+    pub newest_versions: Vec<Entry>,
+}
+
+/// The state of the multi-version layer. Every call must pass the same engine, which no other code may use.
 #[derive(Clone, Debug, Default)]
 pub struct Mvcc {
     /// The timestamp of the last acknowledged write.
     last_acked_ts: Timestamp,
     /// Versions superseded at or below this timestamp may have been collected.
     gc_watermark: Timestamp,
+    /// The open snapshots.
     snapshots: Vec<Timestamp>,
-    /// Unacknowledged writes, oldest first: the caller's operation ID, the version, and its I/O
-    /// cost, which is `None` until the write is durable.
-    unacked_writes: VecDeque<(u32, Entry, Option<IoCost>)>,
+    /// Oldest first.
+    unacked_writes: VecDeque<UnackedWrite>,
     /// Acknowledged writes above `gc_watermark`. Once it passes a write, that key is due for GC.
     acked_writes: VecDeque<(Timestamp, Key)>,
     /// The set of keys that may have obsolete versions.
-    gc_pending: BTreeMap<Key, ()>,
+    gc_pending: BTreeSet<Key>,
     /// The key at which the round-robin over `gc_pending` resumes.
     gc_cursor: Key,
     /// Outstanding GC operations for each key that is being collected.
@@ -67,6 +92,7 @@ pub struct Mvcc {
     /// Queued and running engine operations, by engine operation ID.
     tasks: BTreeMap<u32, Task>,
     last_engine_op_id: u32,
+    /// Operations that have not been submitted to the engine yet, with their engine operation IDs.
     queued_ops: VecDeque<(u32, StorageOp)>,
     /// Each engine step may emit a batch of disk writes (`changes`) and expects one completion for
     /// it. `run` merges the batches of several steps into one write for the caller. This holds the
@@ -78,25 +104,25 @@ pub struct Mvcc {
 }
 
 impl Mvcc {
-    /// Recovers from an engine's contents; also returns each key's newest version.
+    /// Recovers from an engine's contents, which must be sorted by key.
     #[must_use]
-    pub fn open(contents: &[Entry], bugs: StorageBugs) -> (Self, Vec<Entry>) {
+    pub fn open(contents: &[Entry], bugs: StorageBugs) -> RecoveredMvcc {
         let mut mvcc = Self { ignores_snapshots: bugs.gc_ignores_snapshots, ..Self::default() };
         let mut newest: Vec<Entry> = Vec::new();
-        // A missing `value_len` means two things. In an engine entry, it marks a version that GC
-        // removed. In a decoded version, it marks a user's delete. Versions of a key are adjacent,
-        // newest first.
-        for version in contents.iter().filter(|it| it.value_len.is_some()).map(key::decode) {
+        // A tombstone means two things. As an engine entry, it marks a version that GC removed. As
+        // a decoded version, it marks a user's delete. Versions of a key are adjacent, newest
+        // first.
+        for version in contents.iter().filter(|entry| !entry.is_tombstone()).map(key::decode) {
             mvcc.last_acked_ts = mvcc.last_acked_ts.max(version.seq);
             mvcc.version_count += 1;
             let is_newest = newest.last().is_none_or(|last| last.key != version.key);
-            if !is_newest || version.value_len.is_none() {
-                mvcc.gc_pending.insert(version.key, ());
+            if !is_newest || version.is_tombstone() {
+                mvcc.gc_pending.insert(version.key);
             }
             newest.extend(is_newest.then_some(version));
         }
         mvcc.gc_watermark = mvcc.last_acked_ts;
-        (mvcc, newest)
+        RecoveredMvcc { mvcc, newest_versions: newest }
     }
 
     /// The timestamp of the last acknowledged write.
@@ -123,7 +149,7 @@ impl Mvcc {
         engine: &mut DiskEngine,
         snapshot: Timestamp,
     ) -> EngineOutput {
-        if let Some(index) = self.snapshots.iter().position(|it| *it == snapshot) {
+        if let Some(index) = self.snapshots.iter().position(|open| *open == snapshot) {
             self.snapshots.swap_remove(index);
         }
         self.run(engine, /* completed_batches */ 0, EngineOutput::default())
@@ -138,26 +164,25 @@ impl Mvcc {
         op: StorageOp,
         timestamp: Option<Timestamp>,
     ) -> Result<EngineOutput, MvccError> {
+        if op.key() > key::KEY_MAX {
+            return Err(MvccError::KeyOutOfRange);
+        }
+        let read_ts = timestamp.unwrap_or(self.last_acked_ts);
         match op {
-            _ if op.key() > key::KEY_MAX => Err(MvccError::KeyOutOfRange),
-            StorageOp::Get(key) => self.read(SnapshotRead::new(
-                op_id,
-                key,
-                /* scan limit */ None,
-                timestamp.unwrap_or(self.last_acked_ts),
-            )),
-            StorageOp::Scan { start: key, limit: count } => self.read(SnapshotRead::new(
-                op_id,
-                key,
-                Some(count),
-                timestamp.unwrap_or(self.last_acked_ts),
-            )),
-            StorageOp::Put { key, value_len: len } => self.write(op_id, key, Some(len), timestamp),
-            StorageOp::Delete(key) => self.write(op_id, key, None, timestamp),
-        }?;
+            StorageOp::Get(key) => {
+                self.read(SnapshotRead::new(op_id, key, /* limit */ None, read_ts))?;
+            }
+            StorageOp::Scan { start, limit } => {
+                self.read(SnapshotRead::new(op_id, start, Some(limit), read_ts))?;
+            }
+            StorageOp::Put { .. } | StorageOp::Delete(_) => {
+                self.write(op_id, op.key(), op.value_len(), timestamp)?;
+            }
+        }
         Ok(self.run(engine, /* completed_batches */ 0, EngineOutput::default()))
     }
 
+    /// Delivers the blocks of a read that an earlier call returned.
     pub fn on_read_complete(
         &mut self,
         engine: &mut DiskEngine,
@@ -169,6 +194,7 @@ impl Mvcc {
         self.run(engine, /* completed_batches */ 0, engine_out)
     }
 
+    /// Reports that the oldest write in flight is durable.
     pub fn on_write_complete(&mut self, engine: &mut DiskEngine) -> EngineOutput {
         let completed = self.batch_counts_in_flight.pop_front().unwrap_or(0);
         self.run(engine, completed, EngineOutput::default())
@@ -192,15 +218,14 @@ impl Mvcc {
         value_len: Option<u32>,
         timestamp: Option<Timestamp>,
     ) -> Result<(), MvccError> {
-        let last =
-            self.unacked_writes.back().map_or(self.last_acked_ts, |(_, version, _)| version.seq);
+        let last = self.unacked_writes.back().map_or(self.last_acked_ts, |write| write.version.seq);
         let seq = match timestamp.unwrap_or(last + 1) {
             ts if ts <= last => return Err(MvccError::TooOld),
             ts if ts > key::MAX_TIMESTAMP => return Err(MvccError::TooNew),
             ts => ts,
         };
         let version = Entry { key, seq, value_len };
-        self.unacked_writes.push_back((op_id, version, None));
+        self.unacked_writes.push_back(UnackedWrite { op_id, version, cost: None });
         // A delete is also an engine put: it adds a version, whose encoded key marks it as deleted.
         self.enqueue(
             StorageOp::Put { key: key::encode(&version), value_len: value_len.unwrap_or(0) },
@@ -229,8 +254,8 @@ impl Mvcc {
             out.changes.append(&mut engine_out.changes);
             out.reads.append(&mut engine_out.reads);
             out.events.append(&mut engine_out.events);
-            for (engine_op_id, response, cost) in engine_out.responses.drain(..) {
-                self.on_response(engine_op_id, &response, cost, &mut out);
+            for completion in engine_out.responses.drain(..) {
+                self.on_response(&completion, &mut out);
             }
             if completed_batches > 0 {
                 completed_batches -= 1;
@@ -247,35 +272,44 @@ impl Mvcc {
         out
     }
 
-    fn on_response(
-        &mut self,
-        engine_op_id: u32,
-        response: &StorageResponse,
-        cost: IoCost,
-        out: &mut EngineOutput,
-    ) {
-        let entries =
-            if let StorageResponse::Scanned(entries) = response { &entries[..] } else { &[] };
-        match self.tasks.remove(&engine_op_id) {
+    /// Acknowledges the durable writes that no earlier write holds back.
+    fn acknowledge_writes(&mut self, out: &mut EngineOutput) {
+        while let Some(&UnackedWrite { op_id, version, cost: Some(cost) }) =
+            self.unacked_writes.front()
+        {
+            self.unacked_writes.pop_front();
+            self.last_acked_ts = version.seq;
+            self.version_count += 1;
+            self.acked_writes.push_back((version.seq, version.key));
+            out.responses.push(Completion {
+                op_id,
+                response: StorageResponse::Written(version),
+                cost,
+            });
+        }
+    }
+
+    /// Continues the task for which the engine has completed an operation.
+    fn on_response(&mut self, completion: &Completion, out: &mut EngineOutput) {
+        let entries: &[Entry] = match &completion.response {
+            StorageResponse::Scanned(entries) => entries,
+            StorageResponse::GetResult(_) | StorageResponse::Written(_) => &[],
+        };
+        match self.tasks.remove(&completion.op_id) {
             // A read may take several engine scans; `consume` returns `None` until it has its
             // result.
-            Some(Task::Read(mut read)) => match read.consume(entries, cost) {
-                Some(response) => out.responses.push((read.op_id, response, read.cost)),
+            Some(Task::Read(mut read)) => match read.consume(entries, completion.cost) {
+                Some(response) => {
+                    out.responses.push(Completion { op_id: read.op_id, response, cost: read.cost });
+                }
                 None => self.enqueue(read.next_op(), Task::Read(read)),
             },
             Some(Task::Write(write_ts)) => {
-                if let Some((.., cost_if_durable)) =
-                    self.unacked_writes.iter_mut().find(|(_, it, _)| it.seq == write_ts)
-                {
-                    *cost_if_durable = Some(cost);
+                let mut writes = self.unacked_writes.iter_mut();
+                if let Some(write) = writes.find(|write| write.version.seq == write_ts) {
+                    write.cost = Some(completion.cost);
                 }
-                while let Some(&(op_id, version, Some(cost))) = self.unacked_writes.front() {
-                    self.unacked_writes.pop_front();
-                    (self.last_acked_ts, self.version_count) =
-                        (version.seq, self.version_count + 1);
-                    self.acked_writes.push_back((version.seq, version.key));
-                    out.responses.push((op_id, StorageResponse::Written(version), cost));
-                }
+                self.acknowledge_writes(out);
             }
             Some(Task::GcScan(key)) => self.sweep(key, entries),
             Some(Task::GcDelete(key)) => {

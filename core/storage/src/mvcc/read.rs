@@ -1,17 +1,25 @@
-//! Snapshot reads: the newest version of each key at or below a timestamp.
+//! Snapshot reads, which return the newest version of each key at or below a timestamp.
 //!
-//! The underlying engine stores each version as an entry, ordered by key and then newest first.
-//! The caller runs the engine scan from `next_op` and passes its result to `consume`, repeating
-//! until that returns a response.
+//! The engine stores each version as an entry, ordered by key and then newest first (see `key`). A
+//! point read therefore needs one seek. A range read must also pass over versions that are too new
+//! or superseded, so one engine scan may yield fewer keys than were asked for. It then seeks again,
+//! which skips the remaining versions of the last key. For example, a scan for two keys that
+//! returns two versions of `a` is followed by one that starts after `a`.
+//!
+//! The caller runs the engine scan from `next_op` and passes its result to `consume`, until that
+//! returns a response.
 
 use super::key::{Timestamp, decode, seek_key};
 use crate::disk::{Entry, IoCost, Key, StorageOp, StorageResponse};
 use alloc::vec::Vec;
 
+/// A get or scan in progress.
 #[derive(Clone, Debug)]
 pub(super) struct SnapshotRead {
+    /// The caller's ID for the operation.
     pub(super) op_id: u32,
     pub(super) read_ts: Timestamp,
+    /// The total of the engine scans so far.
     pub(super) cost: IoCost,
     /// The maximum number of keys that a range read returns; `None` for a point read.
     limit: Option<u32>,
@@ -35,26 +43,28 @@ impl SnapshotRead {
     /// Consumes scanned entries; returns the response once complete.
     pub(super) fn consume(&mut self, entries: &[Entry], cost: IoCost) -> Option<StorageResponse> {
         self.cost.blocks_accessed += cost.blocks_accessed;
-        // `cache_misses` counts only the accesses that missed the cache.
         self.cost.cache_misses += cost.cache_misses;
-        // A decoded version has its timestamp in `seq`, and no `value_len` if it is a tombstone.
         let mut versions = entries.iter().map(decode);
-        let Some(limit) = self.limit.map(|it| it as usize) else {
+        let Some(limit) = self.limit else {
+            // The seek lands on a later key if this one has no version that is old enough.
+            let version = versions.next().filter(|version| version.key == self.resume_key);
             return Some(StorageResponse::GetResult(
-                versions.next().filter(|it| it.key == self.resume_key && it.value_len.is_some()),
+                version.filter(|version| !version.is_tombstone()),
             ));
         };
+        let limit = limit as usize;
         for version in versions {
             if version.key >= self.resume_key {
                 let is_visible = version.seq <= self.read_ts;
                 // Versions come newest first, so a visible one hides its key's later entries.
                 self.resume_key = if is_visible { version.key + 1 } else { version.key };
-                if is_visible && version.value_len.is_some() {
+                if is_visible && !version.is_tombstone() {
                     self.found.push(version);
                 }
             }
         }
         self.found.truncate(limit);
+        // A short engine scan has reached the end of the data.
         let is_done = self.found.len() == limit || entries.len() < limit;
         is_done.then(|| StorageResponse::Scanned(core::mem::take(&mut self.found)))
     }

@@ -38,10 +38,10 @@ struct Harness {
 
 impl Harness {
     fn open(config: EngineConfig, durable: Files) -> Self {
-        let (engine, _) = DiskEngine::open(config, StorageBugs::default(), &durable);
-        let (mvcc, mut history) =
+        let engine = DiskEngine::open(config, StorageBugs::default(), &durable).engine;
+        let crate::mvcc::RecoveredMvcc { mvcc, newest_versions: mut history } =
             Mvcc::open(&recoverable_entries(config, &durable), StorageBugs::default());
-        history.sort_by_key(|it| it.seq);
+        history.sort_by_key(|version| version.seq);
         let (in_flight_writes, in_flight_reads, pending, last_response) = Default::default();
         Self {
             config,
@@ -60,13 +60,13 @@ impl Harness {
     fn model_get(&self, key: Key, timestamp: Timestamp) -> Option<Entry> {
         self.history
             .iter()
-            .rfind(|it| it.key == key && it.seq <= timestamp)
-            .filter(|it| it.value_len.is_some())
+            .rfind(|version| version.key == key && version.seq <= timestamp)
+            .filter(|version| version.value_len.is_some())
             .copied()
     }
 
     fn latest_ts(&self) -> Timestamp {
-        self.history.last().map_or(0, |it| it.seq)
+        self.history.last().map_or(0, |version| version.seq)
     }
 
     /// With no `timestamp`, a read sees the latest acknowledged write and a write is assigned one.
@@ -85,9 +85,9 @@ impl Harness {
 
     fn handle_output(&mut self, out: EngineOutput) {
         out.changes.iter().for_each(|change| self.visible.apply(change.clone()));
-        self.in_flight_writes.extend(Some(out.changes).filter(|it| !it.is_empty()));
+        self.in_flight_writes.extend(Some(out.changes).filter(|changes| !changes.is_empty()));
         self.in_flight_reads.extend(out.reads);
-        for (op_id, response, _) in out.responses {
+        for crate::disk::Completion { op_id, response, .. } in out.responses {
             match (
                 self.pending.remove(&op_id).expect("duplicate or unsolicited response"),
                 &response,
@@ -158,8 +158,10 @@ impl Harness {
         let recovered = Self::open(self.config, files);
         for key in 0..KEY_COUNT {
             // An unacknowledged write may have survived the crash and replaced the expected value.
-            let has_newer_version =
-                recovered.history.iter().any(|it| it.key == key && it.seq > self.latest_ts());
+            let has_newer_version = recovered
+                .history
+                .iter()
+                .any(|version| version.key == key && version.seq > self.latest_ts());
             assert!(
                 has_newer_version
                     || recovered.model_get(key, MAX_TIMESTAMP)
@@ -223,7 +225,7 @@ fn reads_match_model_and_gc_completes() {
             (0..KEY_COUNT).filter_map(|key| harness.model_get(key, MAX_TIMESTAMP)).collect();
         let stored: Vec<Entry> = recoverable_entries(config, &harness.durable)
             .iter()
-            .filter(|it| it.value_len.is_some())
+            .filter(|version| version.value_len.is_some())
             .map(decode)
             .collect();
         assert_eq!(
@@ -285,8 +287,10 @@ fn visible_timestamps(config: EngineConfig, op: StorageOp, timestamp: Timestamp)
     harness.submit(op, Some(timestamp)).expect("the operation should be accepted");
     harness.run_until_idle();
     match harness.last_response {
-        Some(StorageResponse::GetResult(found)) => found.iter().map(|it| it.seq).collect(),
-        Some(StorageResponse::Scanned(found)) => found.iter().map(|it| it.seq).collect(),
+        Some(StorageResponse::GetResult(found)) => {
+            found.iter().map(|version| version.seq).collect()
+        }
+        Some(StorageResponse::Scanned(found)) => found.iter().map(|version| version.seq).collect(),
         other => panic!("{other:?}"),
     }
 }

@@ -1,35 +1,46 @@
 //! An update-in-place B+ tree with a buffer pool and a logical redo log.
 //!
-//! Full pages split; leaves are never merged. Disk pages change only during checkpoints, so
-//! recovery replays the WAL on the last checkpoint. Writes stall while the pool is full of dirty
+//! An operation descends from the root to the leaf for its key. If a page on the way is not in the
+//! buffer pool (`pool`), the operation waits for it to be read and then starts again. An overfull
+//! page splits in two and adds a key to its parent, which may split in turn. Pages are never
+//! merged.
+//!
+//! Writing a whole page for every small change would be slow. A write therefore changes its leaf
+//! only in memory, and is made durable by the WAL. From time to time, a *checkpoint* writes all
+//! changed pages (`checkpoint`) and lets the WAL start afresh. For example, a hundred puts to one
+//! leaf cost a hundred small log entries, but the page is written only at the next checkpoint.
+//! Recovery replays the WAL on the last checkpoint. Writes stall while the pool is full of changed
 //! pages.
 //!
 //! **Invariant:** a page is overwritten only after its changes are in the WAL and a copy is in the
 //! journal, a file of full page images that protects against torn writes.
 //!
-//! `bugs` switches on deliberate defects, which the simulator's checkers must detect. The tree does
-//! no I/O: it appends reads and file changes to `out`, and the changes of one call form a *batch*.
+//! The parent module defines the terms.
 
 pub mod checkpoint;
 pub mod page;
 pub mod pool;
 
-use super::engine::{BackgroundEvent, EngineOutput, StorageBugs, StorageOp, StorageResponse};
+use super::engine::{
+    BackgroundEvent, EngineOutput, Recovered, StorageBugs, StorageOp, StorageResponse,
+};
 use super::entry::{Entry, Key};
-use super::files::{Block, BlockAddr, FIRST_DYNAMIC_FILE, FileChange, Files, PAGE_FILE, ROOT_FILE};
-use super::pending_reads::{PendingReads, Task};
-use super::wal::Wal;
+use super::files::{
+    Block, BlockAddr, FIRST_DYNAMIC_FILE, FileChange, Files, PAGE_FILE, ROOT_FILE, ROOT_SLOTS,
+};
+use super::pending_reads::{PendingRead, PendingReads, Task};
+use super::wal::{RecoveredWal, Wal};
 use alloc::collections::VecDeque;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use checkpoint::{Checkpoint, CheckpointStep};
-use page::{Page, PageId, PageKind, Superblock};
+use page::{KeyRange, Page, PageId, PageKind, PageRef, Superblock};
 use pool::BufferPool;
 
-// Values for the `is_dirty` argument of `BufferPool::put`.
-const DIRTY: bool = true;
-const CLEAN: bool = false;
+/// The root of a new tree, which is an empty leaf.
+const FIRST_ROOT_PAGE: PageId = 0;
 
+/// The settings of a B+ tree.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BtreeConfig {
     pub page_bytes: u32,
@@ -49,6 +60,22 @@ struct BatchInfo {
     superblock: Option<Superblock>,
 }
 
+/// What a parent says about a page that is being read, against which the page is validated.
+#[derive(Clone, Copy, Debug)]
+struct ExpectedPage {
+    page: PageRef,
+    parent_height: u32,
+}
+
+/// The end of a descent.
+struct FoundLeaf {
+    leaf: Rc<Page>,
+    /// The highest key for which the leaf is responsible.
+    high: Key,
+    pages_accessed: u32,
+}
+
+/// The in-memory state of a B+ tree, all of which a crash loses.
 #[derive(Clone, Debug)]
 pub struct Btree {
     config: BtreeConfig,
@@ -56,6 +83,7 @@ pub struct Btree {
     wal: Wal,
     pool: BufferPool,
     root_page: PageId,
+    /// The next page ID to allocate. Pages are never freed.
     next_page: PageId,
     next_file: u32,
     /// The latest durable superblock, which names the root, journal and WAL start of a checkpoint.
@@ -63,13 +91,13 @@ pub struct Btree {
     checkpoint: Option<Checkpoint>,
     checkpoint_io_in_flight: bool,
     pending_reads: PendingReads,
-    /// Key range and parent height of each page being read, for validation.
-    expected_pages: Vec<(PageId, (Key, Key), u32)>,
+    expected_pages: Vec<ExpectedPage>,
     in_flight_batches: VecDeque<BatchInfo>,
     /// The batch being assembled.
     batch: BatchInfo,
     /// Writes that wait for a checkpoint to free space in the pool.
     stalled: VecDeque<Task>,
+    /// Removals of obsolete files, to be issued with the next batch.
     pending_file_removals: Vec<FileChange>,
 }
 
@@ -78,24 +106,23 @@ fn page_addr(id: PageId) -> BlockAddr {
 }
 
 impl Btree {
-    /// Recovers the tree; also returns the number of bytes read.
+    /// Recovers the tree from the last checkpoint and the WAL after it.
     #[must_use]
-    pub fn open(config: BtreeConfig, bugs: StorageBugs, files: &Files) -> (Self, u64) {
-        // `ROOT_FILE` has two superblock slots, which checkpoints write alternately.
-        let superblock = |block| match files.block(BlockAddr { file: ROOT_FILE, block }) {
-            Some(Block::Superblock(superblock)) => Some(*superblock),
+    pub fn open(config: BtreeConfig, bugs: StorageBugs, files: &Files) -> Recovered<Self> {
+        let superblocks = files.root_blocks().filter_map(|block| match block {
+            Block::Superblock(superblock) => Some(*superblock),
             _ => None,
-        };
-        let newest = [superblock(0), superblock(1)]
-            .into_iter()
-            .flatten()
-            .max_by_key(|it| it.checkpoint_number);
-        let superblock = newest.unwrap_or(Superblock { next_page: 1, ..Superblock::default() });
+        });
+        let newest = superblocks.max_by_key(|superblock| superblock.checkpoint_number);
+        let superblock = newest.unwrap_or(Superblock {
+            root_page: FIRST_ROOT_PAGE,
+            next_page: FIRST_ROOT_PAGE + 1,
+            ..Superblock::default()
+        });
         let mut pool =
             BufferPool::new((config.cache_bytes / u64::from(config.page_bytes.max(1))) as usize);
         if newest.is_none() {
-            let (root_id, full_range) = (0, (0, Key::MAX));
-            pool.put(Rc::new(Page::leaf(root_id, full_range, config.page_bytes)), DIRTY);
+            pool.put_dirty(Rc::new(Page::leaf(FIRST_ROOT_PAGE, KeyRange::ALL, config.page_bytes)));
         }
         let mut bytes_read = Superblock::BYTES;
         // Redo in-place writes that may not have completed.
@@ -103,23 +130,15 @@ impl Btree {
         {
             if let Block::Page(page) = block {
                 bytes_read += block.bytes();
-                pool.put(page.clone(), DIRTY);
+                pool.put_dirty(page.clone());
             }
         }
-        let (entries, wal_segments) =
+        let RecoveredWal { entries, segments: wal_segments } =
             Wal::recover(files, superblock.first_wal_segment.max(FIRST_DYNAMIC_FILE));
-        let file_ids = files.file_ids();
-        // IDs below `FIRST_DYNAMIC_FILE` belong to permanent files, such as the page file.
-        let is_live = |file: &u32| {
-            *file < FIRST_DYNAMIC_FILE
-                || wal_segments.contains(file)
-                || superblock.journal_file == Some(*file)
-        };
-        let garbage =
-            file_ids.iter().filter(|file| !is_live(file)).map(|file| FileChange::Remove(*file));
-        let pending_file_removals = garbage.collect();
-        let new_wal_segment =
-            file_ids.last().map_or(FIRST_DYNAMIC_FILE, |last| FIRST_DYNAMIC_FILE.max(last + 1));
+        let is_live =
+            |file: u32| wal_segments.contains(&file) || superblock.journal_file == Some(file);
+        let pending_file_removals = files.removals_of_garbage(is_live);
+        let new_wal_segment = files.unused_file_id();
         let seq = entries.iter().map(|entry| entry.seq).fold(superblock.last_seq, u32::max);
         let mut tree = Self {
             wal: Wal::new(wal_segments, new_wal_segment, seq, bugs.early_ack),
@@ -139,117 +158,128 @@ impl Btree {
             stalled: VecDeque::new(),
             pending_file_removals,
         };
+        // Replay the WAL. Recovery reads the pages that it needs directly from `files`.
         for entry in entries {
             bytes_read += entry.bytes();
-            while let Err(id) = tree.find_leaf(entry.key, /* pages_accessed */ &mut 0) {
+            while let Err(id) = tree.find_leaf(entry.key) {
                 let block = files.block(page_addr(id));
                 bytes_read += u64::from(config.page_bytes);
                 tree.load_page(id, block);
             }
             tree.put(entry);
         }
-        (tree, bytes_read)
+        Recovered { engine: tree, bytes_read }
     }
 
-    /// Returns the key's leaf and that leaf's inclusive upper key bound. `Err` is an uncached page
-    /// on the path, which must be read before retrying.
-    fn find_leaf(&mut self, key: Key, pages_accessed: &mut u32) -> Result<(Rc<Page>, Key), PageId> {
-        let (mut id, mut key_range, mut parent_height) = (self.root_page, (0, Key::MAX), u32::MAX);
+    /// Descends to the key's leaf. `Err` is an uncached page on the path, which must be read and
+    /// passed to `load_page` before retrying.
+    fn find_leaf(&mut self, key: Key) -> Result<FoundLeaf, PageId> {
+        let mut current = PageRef { id: self.root_page, keys: KeyRange::ALL };
+        let (mut parent_height, mut pages_accessed) = (u32::MAX, 0);
         loop {
-            let Some(page) = self.pool.get(id) else {
-                if !self.expected_pages.iter().any(|(existing, ..)| *existing == id) {
-                    self.expected_pages.push((id, key_range, parent_height));
+            let Some(page) = self.pool.get(current.id) else {
+                if !self.expected_pages.iter().any(|expected| expected.page.id == current.id) {
+                    self.expected_pages.push(ExpectedPage { page: current, parent_height });
                 }
-                return Err(id);
+                return Err(current.id);
             };
             if page.height >= parent_height {
                 // Only corruption breaks the height order. Replace the page so that the descent
                 // terminates.
-                self.pool.put(Rc::new(Page::leaf(id, key_range, self.config.page_bytes)), DIRTY);
+                let empty = Page::leaf(current.id, current.keys, self.config.page_bytes);
+                self.pool.put_dirty(Rc::new(empty));
                 continue;
             }
-            *pages_accessed += 1;
+            pages_accessed += 1;
             parent_height = page.height;
-            match page.child(key, key_range) {
-                Some((child, child_range)) => (id, key_range) = (child, child_range),
-                None => return Ok((page.clone(), key_range.1)),
-            }
+            let Some(child) = page.child(key, current.keys) else {
+                return Ok(FoundLeaf {
+                    leaf: page.clone(),
+                    high: current.keys.high,
+                    pages_accessed,
+                });
+            };
+            current = child;
         }
     }
 
-    /// Caches a fetched page. One that contradicts its parent is corrupt and becomes an empty leaf.
+    /// Caches a fetched page. One that is torn or contradicts its parent becomes an empty leaf, so that
+    /// a planted bug shows as lost data and not as a panic.
     fn load_page(&mut self, id: PageId, block: Option<&Block>) {
-        let index = self.expected_pages.iter().position(|(existing, ..)| *existing == id);
-        let Some((_, key_range, parent_height)) =
-            index.map(|index| self.expected_pages.swap_remove(index))
-        else {
-            return;
+        let index = self.expected_pages.iter().position(|expected| expected.page.id == id);
+        let Some(index) = index else { return };
+        let expected = self.expected_pages.swap_remove(index);
+        let keys = expected.page.keys;
+        let matches_parent = |page: &Page| {
+            page.height < expected.parent_height && page.low == keys.low && page.high == keys.high
         };
-        let intact = match block {
-            Some(Block::Page(page)) => Some(page.clone()),
-            _ => None,
+        let page = match block {
+            Some(Block::Page(page)) if id == self.root_page || matches_parent(page) => page.clone(),
+            _ => Rc::new(Page::leaf(id, keys, self.config.page_bytes)),
         };
-        let matches_parent =
-            |page: &Rc<Page>| page.height < parent_height && (page.low, page.high) == key_range;
-        let is_root = id == self.root_page;
-        let page = intact.filter(|page| is_root || matches_parent(page));
-        let page =
-            page.unwrap_or_else(|| Rc::new(Page::leaf(id, key_range, self.config.page_bytes)));
-        self.pool.put(page, CLEAN);
+        self.pool.put_clean(page);
     }
 
     /// Applies an entry to its leaf, which must be cached, and splits overfull pages.
     fn put(&mut self, entry: Entry) {
-        let mut path = Vec::new();
+        let mut ancestors = Vec::new();
         let mut id = self.root_page;
-        let full_range = (0, Key::MAX);
-        while let Some((child, _)) =
-            self.pool.get(id).and_then(|page| page.child(entry.key, full_range))
+        while let Some(child) =
+            self.pool.get(id).and_then(|page| page.child(entry.key, KeyRange::ALL))
         {
-            path.push(id);
-            id = child;
+            ancestors.push(id);
+            id = child.id;
         }
         let Some(page) = self.pool.get_mut(id) else { return };
         let PageKind::Leaf(entries) = &mut page.kind else { return };
         // After an append to the rightmost leaf, a split moves only the last entry, so that
         // sequential inserts leave full pages.
         let mut is_rightmost_append = false;
-        // Only the length of a value is simulated. An entry without one is a delete.
-        match (entries.binary_search_by_key(&entry.key, |existing| existing.key), entry.value_len) {
-            (Ok(index), Some(_)) => entries[index] = entry,
-            (Ok(index), None) => drop(entries.remove(index)),
-            (Err(index), Some(_)) => {
+        match entries.binary_search_by_key(&entry.key, |existing| existing.key) {
+            Ok(index) if entry.is_tombstone() => {
+                entries.remove(index);
+            }
+            Ok(index) => entries[index] = entry,
+            Err(_) if entry.is_tombstone() => {}
+            Err(index) => {
                 is_rightmost_append = index > 0 && index == entries.len() && page.high == Key::MAX;
                 entries.insert(index, entry);
             }
-            (Err(_), None) => {}
         }
+        self.split_upwards(id, ancestors, is_rightmost_append);
+    }
+
+    /// Splits the page `id` if it is overfull, and then those of its `ancestors` that this overfills.
+    /// They are listed from the root down. `at_end` is passed on to `Page::split`.
+    fn split_upwards(&mut self, mut id: PageId, mut ancestors: Vec<PageId>, at_end: bool) {
         while let Some(page) = self.pool.get_mut(id).filter(|page| page.needs_split()) {
-            let upper = page.split(self.next_page, is_rightmost_append);
+            let upper = page.split(self.next_page, at_end);
             let (low, height) = (page.low, page.height);
             self.next_page += 1;
-            let separator = (upper.low, upper.id);
-            self.pool.put(Rc::new(upper), DIRTY);
-            let Some(parent) = path.pop() else {
+            let (upper_low, upper_id) = (upper.low, upper.id);
+            self.pool.put_dirty(Rc::new(upper));
+            let Some(parent) = ancestors.pop() else {
+                // The root has split, so the tree grows by a new root above the two halves.
                 let (root_page, size) = (self.next_page, self.config.page_bytes);
                 self.next_page += 1;
-                let kind = PageKind::Inner(Vec::from([(low, id), separator]));
+                let kind = PageKind::Inner(Vec::from([(low, id), (upper_low, upper_id)]));
                 let page =
                     Page { id: root_page, height: height + 1, low: 0, high: Key::MAX, size, kind };
-                self.pool.put(Rc::new(page), DIRTY);
+                self.pool.put_dirty(Rc::new(page));
                 self.root_page = root_page;
                 return;
             };
             if let Some(PageKind::Inner(children)) =
                 self.pool.get_mut(parent).map(|page| &mut page.kind)
             {
-                let index = children.partition_point(|(low, _)| *low <= separator.0);
-                children.insert(index, separator);
+                let index = children.partition_point(|(child_low, _)| *child_low <= upper_low);
+                children.insert(index, (upper_low, upper_id));
             }
             id = parent;
         }
     }
 
+    /// Starts an operation; see `DiskEngine::submit`.
     pub fn submit(&mut self, op_id: u32, op: StorageOp, out: &mut EngineOutput) {
         self.run_task(Task::new(op_id, op), out);
         self.advance(out);
@@ -259,8 +289,7 @@ impl Btree {
     /// `task.resume_key` is the operation's key, and advances leaf by leaf during a scan.
     fn run_task(&mut self, mut task: Task, out: &mut EngineOutput) {
         loop {
-            let mut accessed = 0;
-            let (leaf, high) = match self.find_leaf(task.resume_key, &mut accessed) {
+            let FoundLeaf { leaf, high, pages_accessed } = match self.find_leaf(task.resume_key) {
                 Ok(found) => found,
                 Err(id) => {
                     let bytes = u64::from(self.config.page_bytes);
@@ -272,13 +301,15 @@ impl Btree {
                     );
                 }
             };
-            task.cost.blocks_accessed += accessed;
+            task.cost.blocks_accessed += pages_accessed;
             if task.op.is_write() {
+                // A second reference to the leaf would make the write copy it.
                 drop(leaf);
                 return self.write(task, out);
             }
             let PageKind::Leaf(entries) = &leaf.kind else { return };
-            let (from, StorageOp::Scan { limit: count, .. }) = (task.op.key(), task.op) else {
+            let StorageOp::Scan { start, limit } = task.op else {
+                // The operation is a get.
                 let key = task.op.key();
                 let found = entries.binary_search_by_key(&key, |entry| entry.key);
                 let response = StorageResponse::GetResult(found.ok().map(|index| entries[index]));
@@ -289,9 +320,9 @@ impl Btree {
                     .respond_when_durable(task.op_id, response, task.cost, depends_on, out);
             };
             task.scan_results.extend(entries.iter().filter(|entry| entry.key >= task.resume_key));
-            if task.scan_results.len() >= count as usize || high == Key::MAX {
-                task.scan_results.truncate(count as usize);
-                let depends_on = self.wal.last_unsynced_in_scan(from, count, &task.scan_results);
+            if task.scan_results.len() >= limit as usize || high == Key::MAX {
+                task.scan_results.truncate(limit as usize);
+                let depends_on = self.wal.last_unsynced_in_scan(start, limit, &task.scan_results);
                 let response = StorageResponse::Scanned(task.scan_results);
                 return self
                     .wal
@@ -310,9 +341,7 @@ impl Btree {
             self.stalled.push_back(task);
             return;
         }
-        let len =
-            if let StorageOp::Put { value_len: len, .. } = task.op { Some(len) } else { None };
-        let entry = self.wal.append(task.op.key(), len);
+        let entry = self.wal.append(task.op.key(), task.op.value_len());
         self.put(entry);
         let response = StorageResponse::Written(entry);
         self.wal.respond_when_durable(task.op_id, response, task.cost, Some(entry.seq), out);
@@ -326,8 +355,9 @@ impl Btree {
             && self.pool.dirty_pages + self.pool.checkpoint_pages >= self.pool.capacity()
     }
 
+    /// Caches a page that has been read, and runs the operations that waited for it.
     pub fn on_read_complete(&mut self, id: u32, blocks: &[Block], out: &mut EngineOutput) {
-        if let Some((addr, tasks)) = self.pending_reads.take(id) {
+        if let Some(PendingRead { addr, tasks }) = self.pending_reads.take(id) {
             self.load_page(addr.block, blocks.first());
             for task in tasks {
                 self.run_task(task, out);
@@ -336,12 +366,14 @@ impl Btree {
         self.advance(out);
     }
 
+    /// Reports that the oldest batch in flight is durable.
     pub fn on_write_complete(&mut self, out: &mut EngineOutput) {
         let Some(batch) = self.in_flight_batches.pop_front() else { return };
         if let Some(seq) = batch.wal_seq {
             self.wal.on_durable(seq, out);
         }
         self.checkpoint_io_in_flight &= !batch.has_checkpoint_step;
+        // Recovery now starts from the new checkpoint, so the old journal and WAL are obsolete.
         if let Some(superblock) = batch.superblock {
             let previous = core::mem::replace(&mut self.superblock, superblock);
             self.pending_file_removals.extend(previous.journal_file.map(FileChange::Remove));
@@ -352,33 +384,13 @@ impl Btree {
 
     /// Advances the checkpoint, retries stalled writes and emits the write batch.
     fn advance(&mut self, out: &mut EngineOutput) {
+        // Starting when half of the pool is dirty leaves the other half for writes in the meantime.
         let is_checkpoint_due = self.wal.active_segment_bytes >= self.config.max_wal_bytes
             || self.pool.dirty_pages * 2 >= self.pool.capacity();
         if self.checkpoint.is_none() && is_checkpoint_due {
             self.begin_checkpoint(out);
         }
-        if let Some(checkpoint) = self.checkpoint.as_mut().filter(|_| !self.checkpoint_io_in_flight)
-        {
-            self.checkpoint_io_in_flight = true;
-            match checkpoint.next_step() {
-                Some(CheckpointStep::Pages(changes)) => {
-                    self.batch.has_checkpoint_step = true;
-                    out.changes.extend(changes);
-                }
-                Some(CheckpointStep::Superblock(superblock)) => {
-                    (self.batch.has_checkpoint_step, self.batch.superblock) =
-                        (true, Some(superblock));
-                    let addr =
-                        BlockAddr { file: ROOT_FILE, block: superblock.checkpoint_number % 2 };
-                    out.changes.push(FileChange::Write(addr, Block::Superblock(superblock)));
-                }
-                None => {
-                    out.events.push(BackgroundEvent::Checkpointed { pages: checkpoint.page_count });
-                    self.pool.end_checkpoint();
-                    (self.checkpoint, self.checkpoint_io_in_flight) = (None, false);
-                }
-            }
-        }
+        self.step_checkpoint(out);
         if !self.stalled.is_empty() && !self.is_full() {
             out.events.push(BackgroundEvent::WritesResumed);
             for task in core::mem::take(&mut self.stalled) {
@@ -392,6 +404,32 @@ impl Btree {
         }
     }
 
+    /// Issues the running checkpoint's next write once the previous one is durable, or ends it.
+    fn step_checkpoint(&mut self, out: &mut EngineOutput) {
+        if self.checkpoint_io_in_flight {
+            return;
+        }
+        let Some(checkpoint) = &mut self.checkpoint else { return };
+        let Some(step) = checkpoint.next_step() else {
+            out.events.push(BackgroundEvent::Checkpointed { pages: checkpoint.page_count });
+            self.pool.end_checkpoint();
+            self.checkpoint = None;
+            return;
+        };
+        self.checkpoint_io_in_flight = true;
+        self.batch.has_checkpoint_step = true;
+        match step {
+            CheckpointStep::Pages(changes) => out.changes.extend(changes),
+            CheckpointStep::Superblock(superblock) => {
+                self.batch.superblock = Some(superblock);
+                let addr =
+                    BlockAddr { file: ROOT_FILE, block: superblock.checkpoint_number % ROOT_SLOTS };
+                out.changes.push(FileChange::Write(addr, Block::Superblock(superblock)));
+            }
+        }
+    }
+
+    /// Takes a snapshot of the dirty pages, and starts a new WAL segment for the writes after it.
     fn begin_checkpoint(&mut self, out: &mut EngineOutput) {
         self.batch.wal_seq = self.wal.flush(out).or(self.batch.wal_seq);
         let wal_segment = self.next_file;
@@ -399,6 +437,7 @@ impl Btree {
         // One file for the new WAL segment and one for the journal.
         self.next_file += 2;
         if self.bugs.early_wal_truncation {
+            // Planted bug: delete the old WAL before the checkpoint is durable.
             self.wal.truncate_before(wal_segment, &mut self.pending_file_removals);
         }
         let pages = self.pool.begin_checkpoint();
@@ -420,14 +459,19 @@ impl Btree {
     }
 
     #[must_use]
-    pub fn root_and_page_count(&self) -> (PageId, u32) {
-        (self.root_page, self.next_page)
+    pub fn root_page(&self) -> PageId {
+        self.root_page
+    }
+
+    #[must_use]
+    pub fn page_count(&self) -> u32 {
+        self.next_page
     }
 
     /// Number of levels above the leaves.
     #[must_use]
     pub fn height(&self) -> u32 {
-        self.pool.peek(self.root_page).map_or(0, |(page, _)| page.height)
+        self.pool.peek(self.root_page).map_or(0, |page| page.height)
     }
 
     #[must_use]

@@ -1,4 +1,8 @@
-//! B+ tree pages and the superblock.
+//! The on-disk structures of the B+ tree: its pages and the superblock.
+//!
+//! Each page is responsible for a range of keys. An inner page divides its range among its
+//! children, and a leaf holds the entries. A page also stores the ends of its range, its *fence
+//! keys*, so that the tree can notice a page that does not belong where its parent says.
 
 use super::super::entry::{self, Entry, Key};
 use alloc::vec::Vec;
@@ -8,8 +12,28 @@ pub type PageId = u32;
 
 /// Size of a separator key and child pointer in an inner page.
 const CHILD_BYTES: usize = 24;
+/// The simulated size of the fixed part of a page.
 const HEADER_BYTES: u64 = 32;
 
+/// An inclusive range of keys.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct KeyRange {
+    pub low: Key,
+    pub high: Key,
+}
+
+impl KeyRange {
+    pub const ALL: Self = Self { low: 0, high: Key::MAX };
+}
+
+/// A page and the keys for which its parent holds it responsible.
+#[derive(Clone, Copy, Debug)]
+pub struct PageRef {
+    pub id: PageId,
+    pub keys: KeyRange,
+}
+
+/// The contents of a page.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PageKind {
     /// Sorted by key.
@@ -18,6 +42,7 @@ pub enum PageKind {
     Inner(Vec<(Key, PageId)>),
 }
 
+/// A node of the tree, which occupies one block of the page file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Page {
     pub id: PageId,
@@ -56,7 +81,7 @@ impl Superblock {
 impl Page {
     /// An empty leaf.
     #[must_use]
-    pub fn leaf(id: PageId, (low, high): (Key, Key), size: u32) -> Self {
+    pub fn leaf(id: PageId, KeyRange { low, high }: KeyRange, size: u32) -> Self {
         Self { id, height: 0, low, high, size, kind: PageKind::Leaf(Vec::new()) }
     }
 
@@ -69,6 +94,7 @@ impl Page {
             }
     }
 
+    /// Whether the page is overfull. A single entry stays on its page, however large it is.
     #[must_use]
     pub fn needs_split(&self) -> bool {
         let count = match &self.kind {
@@ -78,18 +104,20 @@ impl Page {
         count > 1 && self.used_bytes() > u64::from(self.size)
     }
 
-    /// The child covering `key` and its key range, given this page's range.
+    /// The child that covers `key`, given this page's range. `None` for a leaf.
     #[must_use]
-    pub fn child(&self, key: Key, (_, high): (Key, Key)) -> Option<(PageId, (Key, Key))> {
+    pub fn child(&self, key: Key, own_keys: KeyRange) -> Option<PageRef> {
         let PageKind::Inner(children) = &self.kind else { return None };
-        let upper = children.partition_point(|(low, _)| *low <= key).max(1);
-        let (low, id) = *children.get(upper - 1)?;
-        let high = children.get(upper).map_or(high, |(next, _)| next.saturating_sub(1));
-        Some((id, (low, high)))
+        let next_index = children.partition_point(|(low, _)| *low <= key).max(1);
+        let (low, id) = *children.get(next_index - 1)?;
+        let high = children
+            .get(next_index)
+            .map_or(own_keys.high, |(next_low, _)| next_low.saturating_sub(1));
+        Some(PageRef { id, keys: KeyRange { low, high } })
     }
 
-    /// Splits off the upper half. With `at_end` only the last entry moves, so sequential inserts
-    /// leave full pages.
+    /// Moves the upper half to a new page with this `id`. With `at_end`, only the last entry moves,
+    /// so that sequential inserts leave full pages.
     #[must_use]
     pub fn split(&mut self, id: PageId, at_end: bool) -> Self {
         let split_point = |count: usize| if at_end { count - 1 } else { count / 2 };

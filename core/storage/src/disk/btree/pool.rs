@@ -1,5 +1,12 @@
-//! Buffer pool with CLOCK eviction. Only clean leaves are evicted; dirty pages stay until a
-//! checkpoint has written them.
+//! The buffer pool, which caches the B+ tree's pages and holds their unwritten changes.
+//!
+//! A page is *dirty* if it has changed since the last checkpoint began. Only a checkpoint writes
+//! pages, so a dirty page cannot be evicted. Inner pages are not evicted either, since every
+//! operation needs them. The pool may exceed its capacity if nothing else is left.
+//!
+//! Clean leaves are evicted by the CLOCK algorithm. Each use sets a page's reference bit. A hand
+//! moves over the pages in a circle, clears each bit that is set, and evicts a page whose bit is
+//! already clear.
 
 use super::super::files::{Block, BlockAddr, FileChange, PAGE_FILE};
 use super::page::{Page, PageId};
@@ -9,6 +16,7 @@ use alloc::vec::Vec;
 
 const MIN_CAPACITY_PAGES: usize = 8;
 
+/// A cached page with its state.
 #[derive(Clone, Debug)]
 struct Frame {
     page: Rc<Page>,
@@ -18,13 +26,21 @@ struct Frame {
     writing: bool,
     referenced: bool,
 }
+impl Frame {
+    fn differs_from_disk(&self) -> bool {
+        self.dirty || self.writing
+    }
+}
 
+/// The pages that are in memory.
 #[derive(Clone, Debug)]
 pub struct BufferPool {
     frames: BTreeMap<PageId, Frame>,
+    /// The hand is at the first cached page with this ID or a higher one.
     clock_hand: PageId,
     /// In pages.
     capacity: usize,
+    /// The number of dirty pages.
     pub dirty_pages: usize,
     /// Number of pages that the current checkpoint is writing.
     pub checkpoint_pages: usize,
@@ -57,10 +73,16 @@ impl BufferPool {
         self.frames.is_empty()
     }
 
-    /// A cached page and whether it differs from disk. Does not set the reference bit.
+    /// Like `get`, but does not count as a use of the page.
     #[must_use]
-    pub fn peek(&self, id: PageId) -> Option<(&Page, bool)> {
-        self.frames.get(&id).map(|frame| (&*frame.page, frame.dirty || frame.writing))
+    pub fn peek(&self, id: PageId) -> Option<&Page> {
+        self.frames.get(&id).map(|frame| &*frame.page)
+    }
+
+    /// Whether the page has changes that no finished checkpoint has written.
+    #[must_use]
+    pub fn differs_from_disk(&self, id: PageId) -> bool {
+        self.frames.get(&id).is_some_and(Frame::differs_from_disk)
     }
 
     pub fn get(&mut self, id: PageId) -> Option<&Rc<Page>> {
@@ -69,19 +91,37 @@ impl BufferPool {
         Some(&frame.page)
     }
 
-    /// Marks the page dirty.
+    /// Marks the page dirty. If a running checkpoint holds the page, the page is copied first.
     pub fn get_mut(&mut self, id: PageId) -> Option<&mut Page> {
         let frame = self.frames.get_mut(&id)?;
-        self.dirty_pages += usize::from(!core::mem::replace(&mut frame.dirty, true));
+        if !frame.dirty {
+            frame.dirty = true;
+            self.dirty_pages += 1;
+        }
         Some(Rc::make_mut(&mut frame.page))
     }
 
-    pub fn put(&mut self, page: Rc<Page>, dirty: bool) {
+    /// Caches a page as it was read from the disk.
+    pub fn put_clean(&mut self, page: Rc<Page>) {
+        self.put(page, /* dirty */ false);
+    }
+
+    /// Caches a page that the next checkpoint must write.
+    pub fn put_dirty(&mut self, page: Rc<Page>) {
+        self.put(page, /* dirty */ true);
+    }
+
+    fn put(&mut self, page: Rc<Page>, dirty: bool) {
         let id = page.id;
         let frame = Frame { page, dirty, writing: false, referenced: true };
         let replaced = self.frames.insert(id, frame);
         self.dirty_pages += usize::from(dirty);
         self.dirty_pages -= usize::from(replaced.is_some_and(|frame| frame.dirty));
+        self.evict_except(id);
+    }
+
+    /// Evicts pages other than `spared` until the pool fits, as far as that is possible.
+    fn evict_except(&mut self, spared: PageId) {
         // Two sweeps: the first may only clear reference bits.
         let mut steps_left = self.frames.len() * 2;
         while self.frames.len() > self.capacity && steps_left > 0 {
@@ -95,12 +135,8 @@ impl BufferPool {
             self.clock_hand = candidate.wrapping_add(1);
             let Some(frame) = self.frames.get_mut(&candidate) else { return };
             let was_referenced = core::mem::take(&mut frame.referenced);
-            if !was_referenced
-                && !frame.dirty
-                && !frame.writing
-                && frame.page.height == 0
-                && candidate != id
-            {
+            let is_evictable = !frame.differs_from_disk() && frame.page.height == 0;
+            if is_evictable && !was_referenced && candidate != spared {
                 self.frames.remove(&candidate);
             }
         }
@@ -118,6 +154,8 @@ impl BufferPool {
         changes
     }
 
+    /// Notes that the checkpoint's pages are on disk, which makes those evictable that have not
+    /// changed again.
     pub fn end_checkpoint(&mut self) {
         self.frames.values_mut().for_each(|frame| frame.writing = false);
         self.checkpoint_pages = 0;

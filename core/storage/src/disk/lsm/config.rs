@@ -1,7 +1,12 @@
-//! LSM configuration.
+//! The settings of an LSM tree, which a scenario chooses, and the limits that follow from them.
+//!
+//! The parent module defines the terms.
 
 use super::levels;
+/// Writes stall when level 0 has this many times the runs that trigger its compaction.
+const L0_STALL_FACTOR: usize = 3;
 
+/// How the tree trades the cost of writes against that of reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[repr(u8)]
 pub enum CompactionStyle {
@@ -11,6 +16,7 @@ pub enum CompactionStyle {
     Tiered = 1,
 }
 
+/// The settings of an LSM tree.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LsmConfig {
     pub compaction: CompactionStyle,
@@ -34,7 +40,7 @@ impl LsmConfig {
         self.memtable_bytes.saturating_mul(multiplier)
     }
 
-    /// `None` for levels limited by run count instead of bytes.
+    /// The size at which a level is compacted, or `None` if its number of runs decides that.
     #[must_use]
     pub fn level_capacity(&self, level: usize) -> Option<u64> {
         (level > 0 && self.compaction == CompactionStyle::Levelled)
@@ -45,8 +51,8 @@ impl LsmConfig {
     #[must_use]
     pub fn l0_stall_threshold(&self) -> usize {
         match self.compaction {
-            CompactionStyle::Levelled => levels::L0_COMPACTION_TRIGGER * 3,
-            CompactionStyle::Tiered => self.fanout as usize * 3,
+            CompactionStyle::Levelled => levels::L0_COMPACTION_TRIGGER * L0_STALL_FACTOR,
+            CompactionStyle::Tiered => self.fanout as usize * L0_STALL_FACTOR,
         }
     }
 }

@@ -1,7 +1,13 @@
-//! Incremental flush and compaction jobs: read the inputs, merge, write SSTables, write the
-//! manifest, delete the inputs.
+//! Flushes and compactions, divided into small steps of I/O.
 //!
-//! `StorageBugs` selects planted bugs, and `next_file` allocates a file number.
+//! A compaction reads its input tables, merges them, keeping only the newest entry of each key, and
+//! writes the result as new tables. For example, merging `a=2, b=deleted` with the older `a=1, b=1,
+//! c=1` gives `a=2, c=1`, provided that no deeper level can contain `b`. A flush has its entries in
+//! memory and only writes.
+//!
+//! A `Job` hands out these reads and writes one at a time, so that client operations can use the
+//! disk in between. The parent module issues them, writes the manifest and deletes the inputs. It
+//! also defines the terms.
 
 use super::super::engine::StorageBugs;
 use super::super::entry::{Entry, sort_and_keep_newest};
@@ -15,19 +21,38 @@ use alloc::vec::Vec;
 /// Bounded so that foreground I/O can interleave.
 const BLOCKS_PER_IO: u32 = 16;
 
+/// The parts of the tree that a job needs in order to build tables.
+#[derive(Debug)]
+pub struct JobContext<'a> {
+    pub config: &'a LsmConfig,
+    pub bugs: StorageBugs,
+    /// The next file ID to allocate.
+    pub next_file: &'a mut u32,
+}
+
+/// How far a job has come, counting both the bytes to read and those to write.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct JobProgress {
+    pub done_bytes: u64,
+    pub total_bytes: u64,
+}
+
+/// A flush or compaction in progress.
 #[derive(Clone, Debug)]
 pub struct Job {
     /// `None` for a flush.
     pub compaction_plan: Option<CompactionPlan>,
+    /// The new tables. For a compaction, this is empty until the merge.
     pub output: SortedRun,
     /// For a flush, the first WAL segment still needed afterwards.
     pub first_wal_segment: Option<u32>,
+    /// The job waits for a read or write, and issues nothing else meanwhile.
     pub io_in_flight: bool,
     /// A durable manifest references the output.
     pub installed: bool,
     /// Bytes to read plus bytes to write.
-    pub total_bytes: u64,
-    pub done_bytes: u64,
+    total_bytes: u64,
+    done_bytes: u64,
     reads: VecDeque<BlockRead>,
     input_entries: Vec<Entry>,
     write_batches: VecDeque<Vec<FileChange>>,
@@ -52,17 +77,13 @@ impl Job {
     }
 
     /// Flushes a memtable whose WAL ends before `first_wal_segment`.
-    pub fn flush(
-        entries: &[Entry],
-        first_wal_segment: u32,
-        options: (&LsmConfig, StorageBugs),
-        next_file: &mut impl FnMut() -> u32,
-    ) -> Self {
+    pub fn flush(entries: &[Entry], first_wal_segment: u32, context: &mut JobContext<'_>) -> Self {
         let mut job = Self::new(None, Some(first_wal_segment));
-        job.build_tables(entries, options, next_file);
+        job.build_tables(entries, context);
         job
     }
 
+    /// Plans the reads of a compaction. Its writes are known only after the merge.
     pub fn compaction(plan: CompactionPlan) -> Self {
         let mut reads = VecDeque::new();
         // The inputs include all overlapping tables, so a single input overlaps nothing. A table
@@ -90,23 +111,24 @@ impl Job {
     }
 
     /// Splits entries into SSTables and queues their writes.
-    fn build_tables(
-        &mut self,
-        mut entries: &[Entry],
-        (config, bugs): (&LsmConfig, StorageBugs),
-        next_file: &mut impl FnMut() -> u32,
-    ) {
+    fn build_tables(&mut self, mut entries: &[Entry], context: &mut JobContext<'_>) {
         while !entries.is_empty() {
             let mut bytes = 0;
             let fits = |entry: &&Entry| {
                 bytes += entry.bytes();
                 // A flush produces one table. A compaction cuts its tables at the memtable size.
-                self.compaction_plan.is_none() || bytes <= config.memtable_bytes
+                self.compaction_plan.is_none() || bytes <= context.config.memtable_bytes
             };
             let count = entries.iter().take_while(fits).count().max(1);
             let (table_entries, rest) = entries.split_at(count);
-            let built =
-                SsTable::build(next_file(), table_entries, config, bugs.filter_omits_tombstones);
+            let file = *context.next_file;
+            *context.next_file += 1;
+            let built = SsTable::build(
+                file,
+                table_entries,
+                context.config,
+                context.bugs.filter_omits_tombstones,
+            );
             self.output.push(built.table);
             for chunk in built.changes.chunks(BLOCKS_PER_IO as usize) {
                 self.write_batches.push_back(chunk.to_vec());
@@ -126,8 +148,7 @@ impl Job {
         &mut self,
         blocks: &[Block],
         levels: &Levels,
-        options: (&LsmConfig, StorageBugs),
-        next_file: &mut impl FnMut() -> u32,
+        context: &mut JobContext<'_>,
     ) {
         for block in blocks {
             if let Block::Data(entries) = block {
@@ -141,17 +162,20 @@ impl Job {
         let mut entries = core::mem::take(&mut self.input_entries);
         sort_and_keep_newest(&mut entries);
         if let Some(plan) = &self.compaction_plan {
-            let (_, bugs) = options;
-            // A tombstone (no `value_len`) is kept only if it may hide an entry in a deeper level.
-            let keep = |entry: &Entry| {
-                entry.value_len.is_some()
-                    || !bugs.early_tombstone_drop && levels.may_exist_below(entry.key, plan)
-            };
-            entries.retain(keep);
+            // A tombstone is kept only if it may hide an entry in a deeper level.
+            let keeps_tombstone =
+                |key| !context.bugs.early_tombstone_drop && levels.may_exist_below(key, plan);
+            entries.retain(|entry| !entry.is_tombstone() || keeps_tombstone(entry.key));
         }
-        self.build_tables(&entries, options, next_file);
+        self.build_tables(&entries, context);
     }
 
+    #[must_use]
+    pub fn progress(&self) -> JobProgress {
+        JobProgress { done_bytes: self.done_bytes, total_bytes: self.total_bytes }
+    }
+
+    /// The next blocks of the output to write.
     pub fn next_write(&mut self) -> Option<Vec<FileChange>> {
         let chunk = self.write_batches.pop_front()?;
         self.done_bytes += chunk.iter().map(FileChange::bytes).sum::<u64>();

@@ -1,11 +1,20 @@
-//! LSM levels and compaction picking.
+//! The levels of an LSM tree, and the choice of the next compaction.
 //!
-//! Level 0 has one run per flush. Under levelled compaction each deeper level is one run, and a
-//! table is merged with those it overlaps in the next level. Under tiered compaction all runs of a
-//! level merge into one run of the next.
+//! Each flush adds a run to level 0, and a read may have to look into every run. Compaction bounds
+//! their number by merging runs into the next level, in one of two styles:
+//!
+//! - Under *levelled* compaction, each deeper level is one run, `fanout` times as large as the one
+//!   above. When a level exceeds its size, one of its tables is merged with those that it overlaps
+//!   in the next. For example, a table with keys 20 to 50 is merged with the tables for 0 to 30 and
+//!   31 to 60, while one for 61 to 90 stays as it is.
+//! - Under *tiered* compaction, a level collects `fanout` runs, which then merge into one new run
+//!   of the next level. Data is rewritten only once per level, but reads have more runs to search.
+//!
+//! The parent module defines the terms.
 
 use super::super::entry::Key;
-use super::table::SsTable;
+use super::super::files::{Block, BlockAddr, Files};
+use super::table::{Manifest, SsTable};
 use super::{CompactionStyle, LsmConfig};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -23,10 +32,18 @@ pub struct Levels {
     pub runs_by_level: Vec<Vec<SortedRun>>,
 }
 
+/// The tables that one compaction merges. Its output goes to the level after `source_level`.
 #[derive(Clone, Debug)]
 pub struct CompactionPlan {
+    /// Tables of the source level and, under levelled compaction, of the next.
     pub inputs: Vec<Rc<SsTable>>,
     pub source_level: usize,
+}
+
+impl CompactionPlan {
+    fn has_input(&self, table: &SsTable) -> bool {
+        self.inputs.iter().any(|input| input.file == table.file)
+    }
 }
 
 fn bytes(run: &SortedRun) -> u64 {
@@ -34,6 +51,32 @@ fn bytes(run: &SortedRun) -> u64 {
 }
 
 impl Levels {
+    /// The levels that a manifest lists. A table whose footer is not on disk is left out, which only a
+    /// planted bug can cause.
+    pub(super) fn load(manifest: &Manifest, files: &Files) -> Self {
+        let load_table = |addr: &BlockAddr| match files.block(*addr) {
+            Some(Block::SsTableFooter(table)) => Some(table.clone()),
+            _ => None,
+        };
+        let mut runs_by_level = Vec::new();
+        for level in &manifest.levels {
+            let mut runs: Vec<SortedRun> =
+                level.iter().map(|run| run.iter().filter_map(load_table).collect()).collect();
+            runs.retain(|run| !run.is_empty());
+            runs_by_level.push(runs);
+        }
+        Self { runs_by_level }
+    }
+
+    /// The levels in the form of `Manifest::levels`.
+    pub(super) fn footer_addrs(&self) -> Vec<Vec<Vec<BlockAddr>>> {
+        let run_addrs = |run: &SortedRun| -> Vec<BlockAddr> {
+            run.iter().map(|table| table.footer_addr()).collect()
+        };
+        self.runs_by_level.iter().map(|runs| runs.iter().map(run_addrs).collect()).collect()
+    }
+
+    /// All tables. Of two that contain the same key, the one with the newer entry comes first.
     pub fn tables(&self) -> impl Iterator<Item = &Rc<SsTable>> {
         self.runs_by_level.iter().flatten().flatten()
     }
@@ -85,6 +128,7 @@ impl Levels {
                 self.runs_by_level.iter().position(full).map(whole_level)
             }
             CompactionStyle::Levelled if self.l0_runs() >= L0_COMPACTION_TRIGGER => {
+                // The runs of level 0 overlap each other, so they move down together.
                 let mut plan = whole_level(0);
                 self.add_overlapping(&mut plan);
                 Some(plan)
@@ -105,6 +149,7 @@ impl Levels {
         }
     }
 
+    /// Adds the next level's tables that overlap the inputs, so that the level remains one run.
     fn add_overlapping(&self, plan: &mut CompactionPlan) {
         let first = plan.inputs.iter().map(|table| table.first_key).min().unwrap_or(0);
         let last = plan.inputs.iter().map(|table| table.last_key).max().unwrap_or(0);
@@ -117,7 +162,7 @@ impl Levels {
     #[must_use]
     pub fn may_exist_below(&self, key: Key, plan: &CompactionPlan) -> bool {
         let deeper = self.runs_by_level.iter().skip(plan.source_level + 1).flatten().flatten();
-        let mut others = deeper.filter(|table| !plan.inputs.iter().any(|it| it.file == table.file));
+        let mut others = deeper.filter(|table| !plan.has_input(table));
         others.any(|table| table.overlaps(key, key))
     }
 
@@ -143,7 +188,7 @@ impl Levels {
             self.runs_by_level.resize(target_level + 1, Vec::new());
         }
         for run in self.runs_by_level.iter_mut().flatten() {
-            run.retain(|table| !plan.inputs.iter().any(|it| it.file == table.file));
+            run.retain(|table| !plan.has_input(table));
         }
         match (config.compaction, self.runs_by_level[target_level].first_mut()) {
             (CompactionStyle::Levelled, Some(run)) => {

@@ -1,11 +1,19 @@
 //! A log-structured merge tree (O'Neil et al., 1996), structured like LevelDB.
 //!
-//! Writes go to the WAL and the memtable. A full memtable is frozen and flushed to level 0;
-//! compaction moves data down. Writes stall if the memtable fills while a flush is running or level
-//! 0 has too many sorted runs. A *job* is a flush or a compaction; one of each may be running.
+//! Updating data in place costs a random write for each change. An LSM tree only ever writes whole,
+//! sorted files. A write goes to the WAL and to the *memtable*, a sorted map in memory. A full
+//! memtable is *frozen*, and *flushed* to a new file in level 0. Older entries of a key stay where
+//! they are, so a read looks for the newest (`read`). *Compaction* merges files into deeper levels,
+//! which drops the superseded entries and keeps the number of files to search small (`levels`,
+//! `job`).
 //!
-//! The tree does no I/O itself. Each call adds reads and one *batch* of file changes to `out`, and
-//! the caller reports their completion. `bugs` enables deliberate faults for the checkers to find.
+//! For example, if `x` is written, flushed and then deleted, the memtable holds a tombstone that
+//! hides the value in level 0. Both disappear only when a compaction brings them together.
+//!
+//! The files are called *SSTables* (`table`). A *run* is a sequence of SSTables whose key ranges do
+//! not overlap, and the *manifest* lists the runs of each level. A *job* is a flush or a
+//! compaction; one of each may be running. Writes stall if the memtable fills while a flush is
+//! running or level 0 has too many runs. The parent module defines the other terms.
 //!
 //! **Invariant:** the manifest references an SSTable only after it is durable, and replaced files
 //! are deleted only after that manifest is durable.
@@ -19,23 +27,27 @@ pub mod table;
 
 use super::cache::BlockCache;
 use super::engine::{
-    BackgroundEvent, EngineOutput, IoCost, StorageBugs, StorageOp, StorageResponse,
+    BackgroundEvent, EngineOutput, IoCost, Recovered, StorageBugs, StorageOp, StorageResponse,
 };
 use super::entry::{self, Entry, Key};
-use super::files::{Block, BlockAddr, FIRST_DYNAMIC_FILE, FileChange, Files, ROOT_FILE};
-use super::pending_reads::{PendingReads, Task};
-use super::wal::Wal;
+use super::files::{
+    Block, BlockAddr, FIRST_DYNAMIC_FILE, FileChange, Files, ROOT_FILE, ROOT_SLOTS,
+};
+use super::pending_reads::{PendingRead, PendingReads, Task};
+use super::wal::{RecoveredWal, Wal};
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 pub use config::{CompactionStyle, LsmConfig};
-use job::Job;
+use job::{Job, JobContext, JobProgress};
 pub use levels::Levels;
 use table::Manifest;
 
+/// The newest entry of each key that was written since the last flush began.
 #[derive(Clone, Debug, Default)]
 pub struct Memtable {
     pub entries: BTreeMap<Key, Entry>,
+    /// The total size of the entries.
     pub bytes: u64,
 }
 
@@ -57,6 +69,7 @@ struct BatchInfo {
     manifest_job: Option<usize>,
 }
 
+/// The in-memory state of an LSM tree, all of which a crash loses.
 #[derive(Clone, Debug)]
 pub struct Lsm {
     config: LsmConfig,
@@ -72,6 +85,7 @@ pub struct Lsm {
     compaction_read_id: Option<u32>,
     /// For each level, the key from which the next table to compact is picked.
     compaction_cursors: Vec<Key>,
+    /// The latest manifest, which may still be in flight.
     manifest: Manifest,
     /// Levels to install once the in-flight manifest is durable.
     next_levels: Option<Levels>,
@@ -87,37 +101,24 @@ pub struct Lsm {
     pending_deletes: Vec<FileChange>,
 }
 
+// The indexes of the two kinds of job.
 const FLUSH: usize = 0;
 const COMPACTION: usize = 1;
 
 impl Lsm {
-    /// Recovers the tree; also returns the number of bytes read.
+    /// Recovers the levels from the newest manifest, and the memtable from the WAL.
     #[must_use]
-    pub fn open(config: LsmConfig, bugs: StorageBugs, files: &Files) -> (Self, u64) {
-        // Manifests alternate between two blocks, so that one always survives a torn write.
-        let manifest_in_slot = |block| match files.block(BlockAddr { file: ROOT_FILE, block }) {
-            Some(Block::Manifest(manifest)) => Some(manifest),
+    pub fn open(config: LsmConfig, bugs: StorageBugs, files: &Files) -> Recovered<Self> {
+        let manifests = files.root_blocks().filter_map(|block| match block {
+            Block::Manifest(manifest) => Some(&**manifest),
             _ => None,
-        };
-        let newest = [manifest_in_slot(0), manifest_in_slot(1)]
-            .into_iter()
-            .flatten()
-            .max_by_key(|it| it.version);
-        let manifest = newest.map_or_else(Manifest::default, |it| (**it).clone());
+        });
+        let manifest: Manifest =
+            manifests.max_by_key(|manifest| manifest.version).cloned().unwrap_or_default();
+        let levels = Levels::load(&manifest, files);
         let mut bytes_read = manifest.bytes();
-        let mut levels = Levels::default();
-        for runs in &manifest.levels {
-            let table = |addr: &BlockAddr| match files.block(*addr) {
-                Some(Block::SsTableFooter(table)) => Some(table.clone()),
-                _ => None,
-            };
-            let runs = runs.iter().map(|run| run.iter().filter_map(table).collect());
-            levels
-                .runs_by_level
-                .push(runs.filter(|run: &levels::SortedRun| !run.is_empty()).collect());
-        }
         bytes_read += levels.tables().map(|table| table.footer_bytes()).sum::<u64>();
-        let (entries, wal_segments) =
+        let RecoveredWal { entries, segments: wal_segments } =
             Wal::recover(files, manifest.first_wal_segment.max(FIRST_DYNAMIC_FILE));
         let mut memtable = Memtable::default();
         let mut seq = manifest.max_seq;
@@ -126,17 +127,11 @@ impl Lsm {
             seq = seq.max(entry.seq);
             memtable.put(entry);
         }
-        let file_ids = files.file_ids();
-        let in_manifest = |file: u32| levels.tables().any(|table| table.file == file);
-        let is_live = |file: &u32| {
-            // Lower IDs are fixed files, such as `ROOT_FILE` with the manifests.
-            *file < FIRST_DYNAMIC_FILE || wal_segments.contains(file) || in_manifest(*file)
+        let is_live = |file: u32| {
+            wal_segments.contains(&file) || levels.tables().any(|table| table.file == file)
         };
-        let garbage =
-            file_ids.iter().filter(|file| !is_live(file)).map(|file| FileChange::Remove(*file));
-        let pending_deletes = garbage.collect();
-        let new_wal_segment =
-            file_ids.last().map_or(FIRST_DYNAMIC_FILE, |last| FIRST_DYNAMIC_FILE.max(last + 1));
+        let pending_deletes = files.removals_of_garbage(is_live);
+        let new_wal_segment = files.unused_file_id();
         let lsm = Self {
             wal: Wal::new(wal_segments, new_wal_segment, seq, bugs.early_ack),
             cache: BlockCache::new(config.cache_bytes),
@@ -157,9 +152,10 @@ impl Lsm {
             stalled_writes: VecDeque::new(),
             pending_deletes,
         };
-        (lsm, bytes_read)
+        Recovered { engine: lsm, bytes_read }
     }
 
+    /// Starts an operation; see `DiskEngine::submit`.
     pub fn submit(&mut self, op_id: u32, op: StorageOp, out: &mut EngineOutput) {
         if !op.is_write() {
             self.read(Task::new(op_id, op), out);
@@ -175,10 +171,7 @@ impl Lsm {
     }
 
     fn write(&mut self, op_id: u32, op: StorageOp, out: &mut EngineOutput) {
-        // Only a value's length is modelled. `None` makes the entry a tombstone.
-        let value_len =
-            if let StorageOp::Put { value_len, .. } = op { Some(value_len) } else { None };
-        let entry = self.wal.append(op.key(), value_len);
+        let entry = self.wal.append(op.key(), op.value_len());
         self.memtable.put(entry);
         // The WAL holds the response back until the entry is durable.
         self.wal.respond_when_durable(
@@ -200,12 +193,8 @@ impl Lsm {
         }
         // Write out buffered WAL records before rotating: they belong to the old memtable.
         self.batch.wal_seq = self.wal.flush(out).or(self.batch.wal_seq);
-        let mut next_file = self.next_file;
-        let mut allocate_file = || {
-            next_file += 1;
-            next_file - 1
-        };
-        let wal_segment = allocate_file();
+        let wal_segment = self.next_file;
+        self.next_file += 1;
         self.wal.rotate(wal_segment);
         if self.bugs.early_wal_truncation {
             // Planted bug: delete the old WAL before its memtable is flushed.
@@ -213,18 +202,19 @@ impl Lsm {
         }
         let full = core::mem::take(&mut self.memtable);
         let entries: Vec<Entry> = full.entries.values().copied().collect();
-        let options = (&self.config, self.bugs);
-        self.jobs[FLUSH] = Some(Job::flush(&entries, wal_segment, options, &mut allocate_file));
-        self.next_file = next_file;
+        let mut context =
+            JobContext { config: &self.config, bugs: self.bugs, next_file: &mut self.next_file };
+        self.jobs[FLUSH] = Some(Job::flush(&entries, wal_segment, &mut context));
         self.frozen = Some(Rc::new(full));
         true
     }
 
+    /// Passes blocks that have been read to the compaction or to the operations that wait for them.
     pub fn on_read_complete(&mut self, id: u32, blocks: &[Block], out: &mut EngineOutput) {
         if self.compaction_read_id == Some(id) {
             self.compaction_read_id = None;
             self.on_compaction_read(blocks);
-        } else if let Some((addr, tasks)) = self.pending_reads.take(id) {
+        } else if let Some(PendingRead { addr, tasks }) = self.pending_reads.take(id) {
             let block = match blocks.first() {
                 Some(Block::Data(entries)) => {
                     self.cache.put(addr, entries.clone(), entry::bytes(entries));
@@ -243,23 +233,14 @@ impl Lsm {
     }
 
     fn on_compaction_read(&mut self, blocks: &[Block]) {
-        let mut next_file = self.next_file;
-        let mut allocate_file = || {
-            next_file += 1;
-            next_file - 1
-        };
-        if let Some(job) = &mut self.jobs[COMPACTION] {
-            job.io_in_flight = false;
-            job.on_read_complete(
-                blocks,
-                &self.levels,
-                (&self.config, self.bugs),
-                &mut allocate_file,
-            );
-        }
-        self.next_file = next_file;
+        let Some(job) = &mut self.jobs[COMPACTION] else { return };
+        job.io_in_flight = false;
+        let mut context =
+            JobContext { config: &self.config, bugs: self.bugs, next_file: &mut self.next_file };
+        job.on_read_complete(blocks, &self.levels, &mut context);
     }
 
+    /// Reports that the oldest batch in flight is durable.
     pub fn on_write_complete(&mut self, out: &mut EngineOutput) {
         let Some(batch) = self.in_flight_batches.pop_front() else { return };
         if let Some(seq) = batch.wal_seq {
@@ -290,7 +271,9 @@ impl Lsm {
         }
         let inputs = job.compaction_plan.iter().flat_map(|plan| &plan.inputs);
         // A table that only moved to another level is both input and output, and must be kept.
-        for table in inputs.filter(|table| !job.output.iter().any(|it| it.file == table.file)) {
+        for table in
+            inputs.filter(|table| !job.output.iter().any(|output| output.file == table.file))
+        {
             self.cache.evict_file(table.file);
             self.pending_deletes.push(FileChange::Remove(table.file));
         }
@@ -322,19 +305,23 @@ impl Lsm {
         }
     }
 
+    fn start_compaction_if_due(&mut self, out: &mut EngineOutput) {
+        let Some(plan) = self.levels.pick_compaction(&self.config, &mut self.compaction_cursors)
+        else {
+            return;
+        };
+        out.events.push(BackgroundEvent::CompactionStarted {
+            source_level: plan.source_level as u32,
+            input_bytes: plan.inputs.iter().map(|table| table.bytes).sum(),
+        });
+        self.jobs[COMPACTION] = Some(Job::compaction(plan));
+    }
+
+    /// Issues a job's next I/O once its previous one has completed. A job reads its inputs, writes its
+    /// tables, writes the manifest, and then ends.
     fn step_job(&mut self, job_index: usize, out: &mut EngineOutput) {
         if job_index == COMPACTION && self.jobs[COMPACTION].is_none() {
-            let Some(plan) =
-                self.levels.pick_compaction(&self.config, &mut self.compaction_cursors)
-            else {
-                return;
-            };
-            let bytes = plan.inputs.iter().map(|table| table.bytes).sum();
-            out.events.push(BackgroundEvent::CompactionStarted {
-                source_level: plan.source_level as u32,
-                input_bytes: bytes,
-            });
-            self.jobs[COMPACTION] = Some(Job::compaction(plan));
+            self.start_compaction_if_due(out);
         }
         let Some(job) = self.jobs[job_index].as_mut().filter(|job| !job.io_in_flight) else {
             return;
@@ -371,6 +358,7 @@ impl Lsm {
         }
     }
 
+    /// Writes a manifest with the job's result. Reads use the old levels until it is durable.
     fn write_manifest(&mut self, job_index: usize, out: &mut EngineOutput) {
         let Some(job) = &self.jobs[job_index] else { return };
         let mut levels = self.levels.clone();
@@ -378,28 +366,23 @@ impl Lsm {
             None => levels.apply_flush(job.output.clone()),
             Some(plan) => levels.apply_compaction(plan, job.output.clone(), &self.config),
         }
-        let addrs = |runs: &Vec<levels::SortedRun>| {
-            let addrs =
-                |run: &levels::SortedRun| run.iter().map(|table| table.footer_addr()).collect();
-            runs.iter().map(addrs).collect()
-        };
         self.manifest = Manifest {
             version: self.manifest.version + 1,
             first_wal_segment: job.first_wal_segment.unwrap_or(self.manifest.first_wal_segment),
             max_seq: self.wal.last_seq,
-            levels: levels.runs_by_level.iter().map(addrs).collect(),
+            levels: levels.footer_addrs(),
         };
-        let addr = BlockAddr { file: ROOT_FILE, block: self.manifest.version % 2 };
+        let addr = BlockAddr { file: ROOT_FILE, block: self.manifest.version % ROOT_SLOTS };
         out.changes.push(FileChange::Write(addr, Block::Manifest(Rc::new(self.manifest.clone()))));
         self.next_levels = Some(levels);
         self.batch.has_job_write[job_index] = true;
         self.batch.manifest_job = Some(job_index);
     }
 
-    /// The active and the frozen memtable.
+    /// The memtable that takes new writes.
     #[must_use]
-    pub fn memtables(&self) -> (&Memtable, Option<&Memtable>) {
-        (&self.memtable, self.frozen.as_deref())
+    pub fn memtable(&self) -> &Memtable {
+        &self.memtable
     }
 
     #[must_use]
@@ -412,17 +395,22 @@ impl Lsm {
         &self.config
     }
 
-    /// The plan, bytes done and total bytes.
+    /// The plan of the running compaction.
     #[must_use]
-    pub fn compaction_progress(&self) -> Option<(&levels::CompactionPlan, u64, u64)> {
-        let job = self.jobs[COMPACTION].as_ref()?;
-        Some((job.compaction_plan.as_ref()?, job.done_bytes, job.total_bytes))
+    pub fn compaction_plan(&self) -> Option<&levels::CompactionPlan> {
+        self.jobs[COMPACTION].as_ref()?.compaction_plan.as_ref()
     }
 
-    /// Bytes done and total bytes.
+    /// `None` if no compaction is running.
     #[must_use]
-    pub fn flush_progress(&self) -> Option<(u64, u64)> {
-        self.jobs[FLUSH].as_ref().map(|job| (job.done_bytes, job.total_bytes))
+    pub fn compaction_progress(&self) -> Option<JobProgress> {
+        self.jobs[COMPACTION].as_ref().map(Job::progress)
+    }
+
+    /// `None` if no flush is running.
+    #[must_use]
+    pub fn flush_progress(&self) -> Option<JobProgress> {
+        self.jobs[FLUSH].as_ref().map(Job::progress)
     }
 
     #[must_use]

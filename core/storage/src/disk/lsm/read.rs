@@ -1,11 +1,16 @@
-//! The LSM read path: memtables first, then runs from newest to oldest.
+//! Gets and scans in an LSM tree.
 //!
-//! An entry without a `value_len` is a tombstone. A response waits until the latest write to the
-//! keys that it covers is durable in the WAL.
-//! `wal.respond_when_durable` does the waiting.
+//! A key may have entries in the memtables and in several runs, and only the newest counts. A get
+//! therefore searches them from newest to oldest and stops at the first entry, skipping the tables
+//! whose Bloom filter rules the key out. If that entry is a tombstone, the key is absent.
 //!
-//! `frozen` is the immutable memtable that is being flushed. A `Task` is a read in progress; it is
-//! parked on a cache miss and runs again once the block is loaded.
+//! A scan has to merge all of them. It works in rounds, each of which takes one block per run. For
+//! example, if the next blocks of two runs begin at keys 40 and 25, the round's result is complete
+//! only up to 24, and the next round starts at 25.
+//!
+//! A read that needs an uncached block is parked, and runs again once the block is loaded. Its
+//! response waits until the writes that it has observed are durable (see `wal`). The parent module
+//! defines the terms.
 
 use super::super::engine::{EngineOutput, StorageOp, StorageResponse};
 use super::super::entry::{Entry, Key, sort_and_keep_newest};
@@ -24,55 +29,50 @@ type PinnedBlocks = [(BlockAddr, Rc<[Entry]>)];
 impl Lsm {
     /// Runs a read until it completes or misses the cache.
     pub(super) fn read(&mut self, mut task: Task, out: &mut EngineOutput) {
-        let mut blocks_accessed = 0;
-        let uncached_block = match task.op {
-            StorageOp::Scan { start: from, limit: count } => {
-                match self.scan(&mut task, count as usize, &mut blocks_accessed) {
-                    Ok(()) => {
-                        let found = core::mem::take(&mut task.scan_results);
-                        task.cost.blocks_accessed = task.cost.blocks_accessed.max(blocks_accessed);
-                        let unsynced_seq = self.wal.last_unsynced_in_scan(from, count, &found);
-                        self.wal.respond_when_durable(
-                            task.op_id,
-                            StorageResponse::Scanned(found),
-                            task.cost,
-                            unsynced_seq,
-                            out,
-                        );
-                        return;
-                    }
-                    Err(addr) => addr,
-                }
-            }
-            // Writes never take this path; they are listed only to make the match exhaustive.
-            StorageOp::Get(key) | StorageOp::Put { key, .. } | StorageOp::Delete(key) => match self
-                .find(key, &task.pinned_blocks, &mut blocks_accessed)
-            {
-                Ok(found) => {
-                    task.cost.blocks_accessed = blocks_accessed;
-                    let response =
-                        StorageResponse::GetResult(found.filter(|entry| entry.value_len.is_some()));
-                    let unsynced_seq = self.wal.last_unsynced(key, key);
-                    self.wal.respond_when_durable(
-                        task.op_id,
-                        response,
-                        task.cost,
-                        unsynced_seq,
-                        out,
-                    );
-                    return;
-                }
-                Err(addr) => addr,
-            },
+        let result = match task.op {
+            StorageOp::Scan { start, limit } => self.try_scan(&mut task, start, limit, out),
+            // Writes never take this path.
+            op => self.try_get(&mut task, op.key(), out),
         };
-        self.pending_reads.wait_for_block(
-            task,
-            uncached_block,
-            u64::from(self.config.block_bytes),
-            &mut out.reads,
-        );
+        if let Err(uncached_block) = result {
+            let bytes = u64::from(self.config.block_bytes);
+            self.pending_reads.wait_for_block(task, uncached_block, bytes, &mut out.reads);
+        }
     }
 
+    /// Answers a get. `Err` is an uncached block that must be read first.
+    fn try_get(
+        &mut self,
+        task: &mut Task,
+        key: Key,
+        out: &mut EngineOutput,
+    ) -> Result<(), BlockAddr> {
+        // Each attempt starts from the beginning, so only the last one counts.
+        task.cost.blocks_accessed = 0;
+        let newest = self.find(key, &task.pinned_blocks, &mut task.cost.blocks_accessed)?;
+        let response = StorageResponse::GetResult(newest.filter(|entry| !entry.is_tombstone()));
+        let unsynced_seq = self.wal.last_unsynced(key, key);
+        self.wal.respond_when_durable(task.op_id, response, task.cost, unsynced_seq, out);
+        Ok(())
+    }
+
+    /// Answers a scan. `Err` is an uncached block that must be read first.
+    fn try_scan(
+        &mut self,
+        task: &mut Task,
+        start: Key,
+        limit: u32,
+        out: &mut EngineOutput,
+    ) -> Result<(), BlockAddr> {
+        self.scan(task, limit as usize)?;
+        let found = core::mem::take(&mut task.scan_results);
+        let unsynced_seq = self.wal.last_unsynced_in_scan(start, limit, &found);
+        let response = StorageResponse::Scanned(found);
+        self.wal.respond_when_durable(task.op_id, response, task.cost, unsynced_seq, out);
+        Ok(())
+    }
+
+    /// A block that the task has pinned or the cache holds. `Err` is its address otherwise.
     fn block_in_memory(
         &mut self,
         addr: BlockAddr,
@@ -114,16 +114,12 @@ impl Lsm {
     /// Collects up to `count` entries in `task.scan_results`. A round merges one block per run, and
     /// keeps keys only up to the lowest end of these blocks, since that run's next block may hold
     /// newer versions of later keys. `Err` is an uncached block that must be read first.
-    fn scan(
-        &mut self,
-        task: &mut Task,
-        count: usize,
-        blocks_accessed: &mut u32,
-    ) -> Result<(), BlockAddr> {
+    fn scan(&mut self, task: &mut Task, count: usize) -> Result<(), BlockAddr> {
         loop {
             let from = task.resume_key;
             let mut complete_through = Key::MAX;
             let mut batch: Vec<Entry> = Vec::new();
+            // Take a batch from each memtable.
             for table in [Some(&self.memtable), self.frozen.as_deref()].into_iter().flatten() {
                 let previous_len = batch.len();
                 batch.extend(table.entries.range(from..).take(SCAN_BATCH).map(|(_, entry)| *entry));
@@ -132,6 +128,7 @@ impl Lsm {
                         complete_through.min(batch.last().map_or(Key::MAX, |entry| entry.key));
                 }
             }
+            // Find the block of each run that covers `from`.
             let mut addrs = Vec::new();
             for run in self.levels.runs_by_level.iter().flatten() {
                 let index = run.partition_point(|table| table.last_key < from);
@@ -144,15 +141,15 @@ impl Lsm {
                     complete_through.min(next.map_or(Key::MAX, |next| next.saturating_sub(1)));
                 addrs.push(addr);
             }
-            for addr in addrs {
-                let block = self.block_in_memory(addr, &task.pinned_blocks)?;
-                *blocks_accessed += 1;
+            // Merge. A miss leaves the task unchanged, so that the round can be repeated.
+            for addr in &addrs {
+                let block = self.block_in_memory(*addr, &task.pinned_blocks)?;
                 batch.extend(block.iter().filter(|entry| entry.key >= from));
             }
             batch.retain(|entry| entry.key <= complete_through);
             sort_and_keep_newest(&mut batch);
-            task.scan_results.extend(batch.iter().filter(|entry| entry.value_len.is_some()));
-            task.cost.blocks_accessed += core::mem::take(blocks_accessed);
+            task.scan_results.extend(batch.iter().filter(|entry| !entry.is_tombstone()));
+            task.cost.blocks_accessed += addrs.len() as u32;
             if task.scan_results.len() >= count || complete_through == Key::MAX {
                 task.scan_results.truncate(count);
                 return Ok(());

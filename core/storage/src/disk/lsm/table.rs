@@ -1,4 +1,11 @@
-//! Immutable sorted tables (SSTables) and the manifest.
+//! Immutable sorted tables (SSTables), and the manifest that lists them.
+//!
+//! An SSTable is a file of data blocks in key order, followed by a footer. The footer stays in
+//! memory. It has the first key of each block and a Bloom filter, so a lookup reads at most one
+//! block. For example, if the blocks begin at keys 10, 40 and 70, only the second can hold key 55.
+//!
+//! Writing a table does not yet make it part of the tree. That happens atomically, when a manifest
+//! that lists it becomes durable.
 
 use super::super::entry::{self, Entry, Key};
 use super::super::files::{Block, BlockAddr, FileChange};
@@ -26,6 +33,7 @@ pub struct SsTable {
     pub bytes: u64,
 }
 
+/// A new SSTable that has not been written yet.
 #[derive(Clone, Debug)]
 pub struct BuiltTable {
     pub table: Rc<SsTable>,
@@ -34,8 +42,9 @@ pub struct BuiltTable {
 }
 
 impl SsTable {
-    /// `entries` must be sorted and non-empty. `filter_omits_tombstones` enables a planted bug that
-    /// leaves tombstones (entries without a `value_len`) out of the Bloom filter.
+    /// Divides `entries`, which must be sorted and non-empty, into blocks.
+    /// `filter_omits_tombstones` enables a planted bug that leaves tombstones out of the Bloom
+    /// filter.
     #[must_use]
     pub fn build(
         file: u32,
@@ -52,6 +61,7 @@ impl SsTable {
                 bytes += entry.bytes();
                 bytes <= u64::from(config.block_bytes)
             };
+            // An entry that is larger than a block gets one to itself.
             let count = rest.iter().take_while(fits).count().max(1);
             let (block, tail) = rest.split_at(count);
             let addr = BlockAddr { file, block: block_first_keys.len() as u32 };
@@ -61,7 +71,7 @@ impl SsTable {
         }
         let filter_keys: Vec<Key> = entries
             .iter()
-            .filter(|entry| !filter_omits_tombstones || entry.value_len.is_some())
+            .filter(|entry| !filter_omits_tombstones || !entry.is_tombstone())
             .map(|entry| entry.key)
             .collect();
         let table = Rc::new(Self {
@@ -70,8 +80,7 @@ impl SsTable {
             last_key: entries.last().map_or(0, |entry| entry.key),
             filter: BloomFilter::new(filter_keys.into_iter(), config.bloom_bits_per_key),
             entry_count: entries.len() as u32,
-            tombstone_count: entries.iter().filter(|entry| entry.value_len.is_none()).count()
-                as u32,
+            tombstone_count: entries.iter().filter(|entry| entry.is_tombstone()).count() as u32,
             bytes: entry::bytes(entries),
             block_first_keys,
         });
@@ -89,6 +98,7 @@ impl SsTable {
         HEADER_BYTES + self.block_first_keys.len() as u64 * FIELD_BYTES + self.filter.bytes()
     }
 
+    /// Whether the table's key range intersects `first..=last`.
     #[must_use]
     pub fn overlaps(&self, first: Key, last: Key) -> bool {
         self.first_key <= last && first <= self.last_key

@@ -28,7 +28,7 @@ pub(super) struct Driver {
 
 impl Driver {
     pub(super) fn open(config: EngineConfig, bugs: StorageBugs, files: Files) -> Self {
-        let (engine, _) = DiskEngine::open(config, bugs, &files);
+        let engine = DiskEngine::open(config, bugs, &files).engine;
         Self {
             engine,
             visible: files.clone(),
@@ -50,7 +50,7 @@ impl Driver {
         }
         self.in_flight_reads.extend(out.reads);
         self.events.extend(out.events);
-        for (op_id, response, _) in out.responses {
+        for crate::disk::Completion { op_id, response, .. } in out.responses {
             assert!(self.pending_ops.remove(&op_id).is_some(), "duplicate or unsolicited response");
             if let StorageResponse::Written(entry) = response {
                 let previous = self.acked.insert(entry.key, entry);
