@@ -9,7 +9,9 @@
 use std::fmt::Write as _;
 
 use serde_json::json;
-use shardlab::check::isolation::{IsolationReport, LEVELS, TxnHistory, check, implied_anomalies};
+use shardlab::check::isolation::{
+    IsolationReport, LEVELS, TxnHistory, ViolatedLevels, check, implied_anomalies,
+};
 use shardlab::check::reader::parse_transactions;
 
 use super::CheckError;
@@ -78,7 +80,7 @@ impl ElleReport {
         if analysis.hit_work_limit {
             return "unknown (search budget exhausted)".into();
         }
-        let (weakest_violated, _) = analysis.violated_levels();
+        let weakest_violated = analysis.violated_levels().weakest;
         if weakest_violated.is_empty() {
             return self.headline_without_violations().into();
         }
@@ -109,7 +111,7 @@ impl ElleReport {
     /// The verdict and the anomalies. With `explain`, also the dependencies that prove each one.
     pub(crate) fn render(&self, explain: bool) -> String {
         let Self { name, transaction_count, analysis, .. } = self;
-        let (_, also_violated) = analysis.violated_levels();
+        let also_violated = analysis.violated_levels().stronger;
         let mut text = format!("{name}: {}\n", self.headline());
         let committed = analysis.committed_count;
         let _ = writeln!(text, "  {transaction_count} transactions, {committed} committed");
@@ -138,7 +140,7 @@ impl ElleReport {
 
     /// As in Elle, `not` lists the weakest violated levels and `also-not` the stronger ones.
     pub(super) fn json(&self) -> serde_json::Value {
-        let (not, also_not) = self.analysis.violated_levels();
+        let ViolatedLevels { weakest: not, stronger: also_not } = self.analysis.violated_levels();
         let anomalies = self.analysis.anomalies.iter().map(|anomaly| {
             // Report transactions by their 1-based position in the history.
             let cycle: Vec<u32> = anomaly.cycle.iter().map(|edge| edge.from + 1).collect();

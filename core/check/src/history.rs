@@ -141,7 +141,8 @@ impl Operation {
     }
 
     /// Whether the response shows that the store executed the operation. A compare-and-set that
-    /// found another value was executed, whereas a rejected or unanswered request may not have been.
+    /// found another value was executed, whereas a rejected or unanswered request may not have
+    /// been.
     #[must_use]
     pub fn was_executed(&self) -> bool {
         !matches!(self.output, Output::Unknown | Output::Failed)

@@ -35,7 +35,8 @@ pub struct PendingCall {
     pub input: Input,
 }
 
-/// A history under construction. Calls and returns must be recorded in the order of their occurrence.
+/// A history under construction. Calls and returns must be recorded in the order of their
+/// occurrence.
 #[derive(Clone, Debug, Default)]
 pub struct HistoryRecorder {
     history: History,

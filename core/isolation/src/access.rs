@@ -1,9 +1,9 @@
 //! The log of the versions that transactions read and wrote, which the isolation checker examines.
 //!
-//! Not finding a row is an observation too, and it matters why the row was absent. A read that comes
-//! before the insert must precede the inserter, whereas a read that comes after a deletion must
-//! follow the deleter. The log therefore lists the tombstone of a deleted row even after garbage
-//! collection has removed it from the table.
+//! Not finding a row is an observation too, and it matters why the row was absent. A read that
+//! comes before the insert must precede the inserter, whereas a read that comes after a deletion
+//! must follow the deleter. The log therefore lists the tombstone of a deleted row even after
+//! garbage collection has removed it from the table.
 
 use super::{Filter, Key, KeyBounds, Statement, TransactionId, Value};
 use alloc::collections::BTreeMap;

@@ -1,7 +1,7 @@
 //! The entry points of the engine, which begin transactions, start statements and resume them.
 //!
-//! `Engine::execute` takes the snapshot that the transaction's level calls for, finds the statement's rows
-//! and passes it on to the level's concurrency control (`execute`, `locking` or
+//! `Engine::execute` takes the snapshot that the transaction's level calls for, finds the
+//! statement's rows and passes it on to the level's concurrency control (`execute`, `locking` or
 //! `timestamp_ordering`).
 //!
 //! The engine has no threads and never blocks its caller. A statement that must wait returns

@@ -26,8 +26,8 @@ impl Engine {
         core::mem::take(&mut self.pruned_versions) + self.prune_versions(watermark)
     }
 
-    /// The active transaction whose snapshot holds back the watermark. Of several, it is the one that
-    /// began first.
+    /// The active transaction whose snapshot holds back the watermark. Of several, it is the one
+    /// that began first.
     #[must_use]
     pub fn watermark_holder(&self) -> Option<OpenSnapshot> {
         let watermark = self.oldest_snapshot()?;

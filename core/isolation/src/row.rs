@@ -25,7 +25,8 @@ pub(super) struct RowId {
 }
 
 impl RowId {
-    /// The key's first incarnation, which sorts before its others. Levels that reuse a deleted row have no others.
+    /// The key's first incarnation, which sorts before its others. Levels that reuse a deleted row
+    /// have no others.
     pub(super) fn first(key: Key) -> Self {
         Self { key, incarnation: 0 }
     }

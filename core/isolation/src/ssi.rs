@@ -229,7 +229,8 @@ impl SsiTracker {
         })
     }
 
-    /// Whether a dangerous structure with these ends is noticed, which only the planted bug prevents.
+    /// Whether a dangerous structure with these ends is noticed, which only the planted bug
+    /// prevents.
     fn can_detect(&self, t1: TransactionId, t3: TransactionId) -> bool {
         !self.two_cycles_only || t1 == t3
     }

@@ -50,6 +50,7 @@ impl PartialOrd for Key {
         Some(self.cmp(other))
     }
 }
+
 /// Orders by ring position, then by text.
 impl Ord for Key {
     fn cmp(&self, other: &Self) -> Ordering {
@@ -85,8 +86,8 @@ pub struct Version(pub u64);
 const NODE_BITS: u32 = 8;
 
 impl Version {
-    /// The clock reading `now`, followed by the low bits of the node ID, which break ties. The result
-    /// is raised if necessary to exceed `previous`.
+    /// The clock reading `now`, followed by the low bits of the node ID, which break ties. The
+    /// result is raised if necessary to exceed `previous`.
     #[must_use]
     pub fn next(now: u64, node: u32, previous: Self) -> Self {
         let tie_breaker = u64::from(node) % (1 << NODE_BITS);

@@ -42,7 +42,8 @@ struct Insertion<K, V> {
     sibling: Option<Child<K, V>>,
 }
 
-/// An ordered map whose clones share their unmodified nodes. Most of its methods belong to `OrderedStore`.
+/// An ordered map whose clones share their unmodified nodes. Most of its methods belong to
+/// `OrderedStore`.
 #[derive(Clone, Debug)]
 pub struct CowTree<K, V> {
     root: Rc<Node<K, V>>,
@@ -185,7 +186,8 @@ impl<K: Ord + Clone, V: Clone> Node<K, V> {
         self.rank(key, |other| other <= key)
     }
 
-    /// Counts the entries in the leaves before that of `key`, and those in its leaf that satisfy `precedes`.
+    /// Counts the entries in the leaves before that of `key`, and those in its leaf that satisfy
+    /// `precedes`.
     fn rank(&self, key: &K, precedes: impl Fn(&K) -> bool) -> u64 {
         let (mut node, mut rank) = (self, 0);
         loop {

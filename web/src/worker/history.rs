@@ -43,7 +43,8 @@ pub(super) async fn run(job: HistoryJob) {
         } else if step_ms > REPORT_INTERVAL_MS * 2.0 {
             budget = budget.div_ceil(2);
         }
-        let (done, total) = check.progress();
+        let progress = check.progress();
+        let (done, total) = (progress.decided_operations, progress.total_operations);
         respond::<HistoryJob>(HistoryResponse::Progress { done, total });
         yield_now().await;
     }

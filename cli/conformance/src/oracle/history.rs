@@ -4,6 +4,7 @@
 //! search. The report is JSON so that it can also leave a wasm module.
 
 use serde_json::{Value, json};
+use shardlab::check::linear::SearchCost;
 use shardlab::check::reader::{Format, HistoryParseError};
 use shardlab::check::{Budget, History, Input, LinearizabilityChecker, Operation, Verdict};
 use std::rc::Rc;
@@ -60,7 +61,7 @@ pub(super) fn check_history(
     let elapsed = clock() - start;
     // Keep going after the verdict to minimize the counterexample.
     while !checker.advance(STEPS_PER_SLICE) {}
-    let (work, states) = checker.search_cost();
+    let SearchCost { work, configurations_visited: states } = checker.search_cost();
     let mut report = json!({
         "kind": format_name,
         "verdict": verdict.to_string(),

@@ -34,7 +34,8 @@ const ENUMERATION_WORK: usize = 50_000;
 /// The budget of the linearizability checker, in its units of work.
 const LINEARIZATION_WORK: u64 = 20_000_000;
 
-/// The edges along which information flows. Every level from read committed up forbids their cycles.
+/// The edges along which information flows. Every level from read committed up forbids their
+/// cycles.
 const FLOW_EDGES: EdgeKinds = EdgeKinds::WW.union(EdgeKinds::WR);
 
 /// A register whose reads do not determine its version order. The unread end of a list counts as a

@@ -59,7 +59,8 @@ pub(super) struct CycleClass {
 }
 
 impl CycleClass {
-    /// The anomaly's name if its cycle needs `order`, or `None` if that variant is not searched for.
+    /// The anomaly's name if its cycle needs `order`, or `None` if that variant is not searched
+    /// for.
     pub(super) fn name(&self, order: ExtraOrder) -> Option<&'static str> {
         Some(self.names[order as usize]).filter(|name| !name.is_empty())
     }

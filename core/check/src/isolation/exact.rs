@@ -364,8 +364,8 @@ impl ExactChecker<'_> {
         self.add_read_edges(statement, key, ReadPosition { past, uninstalled, future });
     }
 
-    /// Checks a statement that saw no version of `key`. Even a deleted key has a visible version, so
-    /// that contradicts an initial version which the statement would have returned.
+    /// Checks a statement that saw no version of `key`. Even a deleted key has a visible version,
+    /// so that contradicts an initial version which the statement would have returned.
     fn check_missing_row<F: Fn(Symbol, Symbol) -> bool>(
         &mut self,
         statement: &StatementRead<F>,
@@ -416,8 +416,9 @@ impl ExactChecker<'_> {
             }
             return;
         }
-        // The reader knows only whether the row matched. It follows the last write that changed this
-        // and precedes the next one. A row that has always matched began to do so with its insert.
+        // The reader knows only whether the row matched. It follows the last write that changed
+        // this and precedes the next one. A row that has always matched began to do so with its
+        // insert.
         let has_other_result =
             |version: &InstalledVersion| is_match(version) != seen_match.is_some();
         let newest_first = || uninstalled.iter().chain(past.iter().rev());

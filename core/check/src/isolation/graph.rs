@@ -283,7 +283,7 @@ impl DependencyGraph {
     pub(super) fn has_cycle(&self, kinds: EdgeKinds) -> bool {
         let mut found = false;
         self.for_each_scc(kinds, RootOrder::LatestFirst, &mut |nodes| {
-            found |= self.is_cyclic(nodes)
+            found |= self.is_cyclic(nodes);
         });
         found
     }

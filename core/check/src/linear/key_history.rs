@@ -71,7 +71,8 @@ impl Effect {
 /// One of several accesses that a batch makes to the key.
 #[derive(Clone, Copy, Debug)]
 struct BatchStep {
-    /// Whether the access is a CAS. It then sees the state before the batch instead of the batch's earlier writes.
+    /// Whether the access is a CAS. It then sees the state before the batch instead of the batch's
+    /// earlier writes.
     is_comparison: bool,
     effect: Effect,
 }
@@ -446,6 +447,7 @@ impl KeyHistory {
         }
         self.produced_offsets.push(self.produced_states.len() as u32);
     }
+
     /// Fills `producer_counts` and `unobserved_exit_count`.
     fn count_producers(&mut self) {
         self.producer_counts = alloc::vec![0; self.space.len()];
@@ -518,6 +520,7 @@ impl KeyHistory {
         }
     }
 }
+
 /// The operation as it appears in the history cut off at `cutoff_time`. Returns `None` if it has
 /// not been called by then, or if it failed and so has no effect.
 fn cut_off(operation: Operation, cutoff_time: u32) -> Option<Operation> {

@@ -21,7 +21,8 @@ use shardlab_base::hash::mix;
 /// Identifies a stored configuration by the offset of its record in `Memo::words`.
 pub(super) type ConfigId = u32;
 
-/// A configuration without its use of open operations. Dominance relates only configurations with equal keys.
+/// A configuration without its use of open operations. Dominance relates only configurations with
+/// equal keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct ConfigKey<'a> {
     pub(super) frontier: u32,
@@ -43,8 +44,9 @@ pub(super) enum MemoInsert {
 /// The visited configurations. There may be millions, so they are packed into one vector.
 #[derive(Clone, Debug)]
 pub(super) struct Memo {
-    /// One record per configuration. A record consists of the header described below, the holes, and a
-    /// group index and use count for each group that was used. Records with equal keys form a chain.
+    /// One record per configuration. A record consists of the header described below, the holes,
+    /// and a group index and use count for each group that was used. Records with equal keys form a
+    /// chain.
     words: Vec<u32>,
     /// A hash table of the chains, with linear probing. It doubles when it is half full.
     table: Vec<Slot>,
@@ -108,8 +110,8 @@ impl Memo {
 
     /// Inserts a configuration unless it is dominated or would exceed the memory limit.
     /// `external_words` is memory used outside the memo that also counts towards the limit. Each
-    /// dominance test adds one to `work`. `holes_hash` is the XOR of `hole_hash` over the holes, and
-    /// `use_counts` is indexed by group.
+    /// dominance test adds one to `work`. `holes_hash` is the XOR of `hole_hash` over the holes,
+    /// and `use_counts` is indexed by group.
     pub(super) fn insert(
         &mut self,
         key: ConfigKey<'_>,

@@ -172,7 +172,8 @@ pub struct CheckProgress {
     pub total_operations: u32,
 }
 
-/// A resumable check with bounded work and memory. The page advances it in slices, so that it stays responsive.
+/// A resumable check with bounded work and memory. The page advances it in slices, so that it stays
+/// responsive.
 #[derive(Clone, Debug)]
 pub struct LinearizabilityChecker {
     history: Rc<History>,

@@ -39,7 +39,8 @@ struct KeyTarget {
 
 const INITIAL_SLOTS: usize = 64;
 
-/// The compiled operations of a partition with several keys, and the states that the search has met.
+/// The compiled operations of a partition with several keys, and the states that the search has
+/// met.
 #[derive(Clone, Debug)]
 pub(super) struct MultiKeyModel {
     rows: OperationTable,

@@ -26,7 +26,8 @@ use super::space::StateId;
 use crate::history::{History, OPEN};
 use alloc::vec::Vec;
 
-/// How promising a move is, from most to least. Ranks affect the speed of the search, but not its verdict.
+/// How promising a move is, from most to least. Ranks affect the speed of the search, but not its
+/// verdict.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Rank {
     /// A row that produces the target.

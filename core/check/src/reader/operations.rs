@@ -239,7 +239,8 @@ impl OperationReader {
             Function::Append => matches!(input, Input::Append(_)),
             Function::Cas => matches!(input, Input::Cas { .. }),
             Function::Transaction => matches!(input, Input::Transaction(_)),
-            // One format records a delete as a put, so compare with what the call would have become.
+            // One format records a delete as a put, so compare with what the call would have
+            // become.
             Function::Delete => self.input(key, access) == Ok(input),
             Function::Batch => false,
         };

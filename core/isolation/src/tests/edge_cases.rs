@@ -4,8 +4,8 @@
 //! Scripted schedules start with the rows 1=10 and 2=20, and `lock` is SELECT FOR UPDATE. Each step
 //! yields one outcome. `blocked` means that it waits, and a later `T2:ok` is its result on
 //! resuming; `locked` means that it failed on a lock instead of waiting.
-//! `none` is a read without rows, and `conflict` reports a concurrent update. `update 1+1` adds 1 to
-//! row 1, and `read *` reads all rows. `run_with_levels` takes the levels of T1, T2 and T3.
+//! `none` is a read without rows, and `conflict` reports a concurrent update. `update 1+1` adds 1
+//! to row 1, and `read *` reads all rows. `run_with_levels` takes the levels of T1, T2 and T3.
 
 use super::checker::check_run;
 use super::{INITIAL_ROWS, RandomRun, Schedule, random_statement};

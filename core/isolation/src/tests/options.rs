@@ -58,8 +58,8 @@ fn a_safe_snapshot_is_not_tracked_and_a_deferrable_reader_waits_for_one() {
     assert_eq!(run("T1 begin-read-only; T1 read *; T1 read 1").engine.ssi_read_count(), 0);
     assert_eq!(run("T1 read *; T1 read 1").engine.ssi_read_count(), 2);
     // Skip the outcomes of the four setup steps.
-    // T1 must precede T2, whose update it missed. T3 sees T2's update but not T1's, closing a cycle,
-    // so T1 aborts. A deferrable T3 instead waits for T1 and then takes a new snapshot.
+    // T1 must precede T2, whose update it missed. T3 sees T2's update but not T1's, closing a
+    // cycle, so T1 aborts. A deferrable T3 instead waits for T1 and then takes a new snapshot.
     let outcomes = |steps| run(steps).outcomes[4..].join(" ");
     assert_eq!(
         outcomes(

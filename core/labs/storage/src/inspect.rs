@@ -16,6 +16,7 @@ use shardlab_base::{NodeTable, Time};
 use shardlab_runtime::lab::{LabView, MetricsCollector};
 use shardlab_storage::disk::btree::page::PageKind;
 use shardlab_storage::disk::files::{Block, BlockAddr, PAGE_FILE};
+use shardlab_storage::disk::lsm::job::JobProgress;
 use shardlab_storage::disk::{Btree, DiskEngine, Files, Lsm};
 
 fn format_bytes(count: u64) -> String {
@@ -33,14 +34,12 @@ pub fn state_fields(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
     ]);
     match process.engine() {
         DiskEngine::Lsm(lsm) => {
-            let (active_memtable, _) = lsm.memtables();
-            rows.push(line("Memtable", format_bytes(active_memtable.bytes)));
+            rows.push(line("Memtable", format_bytes(lsm.memtable().bytes)));
             let runs_by_level = &lsm.levels().runs_by_level;
             rows.push(line("Levels", runs_by_level.len().to_string()));
         }
         DiskEngine::Btree(tree) => {
-            let (_, page_count) = tree.root_and_page_count();
-            rows.push(line("Pages", page_count.to_string()));
+            rows.push(line("Pages", tree.page_count().to_string()));
             rows.push(line("Dirty pages", tree.pool().dirty_pages.to_string()));
         }
     }
@@ -138,9 +137,9 @@ pub struct PageView {
 }
 
 fn lsm_view(tree: &Lsm) -> LsmView {
-    let (memtable, _) = tree.memtables();
-    let (config, compaction) = (tree.config(), tree.compaction_progress());
-    let inputs = compaction.map(|(plan, ..)| &plan.inputs);
+    let memtable = tree.memtable();
+    let (config, compaction) = (tree.config(), tree.compaction_plan());
+    let inputs = compaction.map(|plan| &plan.inputs);
     let is_compacting =
         |file: u32| inputs.is_some_and(|tables| tables.iter().any(|it| it.file == file));
     let levels = tree.levels().runs_by_level.iter().enumerate().map(|(level, runs)| {
@@ -158,11 +157,14 @@ fn lsm_view(tree: &Lsm) -> LsmView {
             bytes: (tree.levels().bytes(level), capacity),
         }
     });
+    let done_and_total = |progress: JobProgress| (progress.done_bytes, progress.total_bytes);
     LsmView {
         memtable: (memtable.bytes, config.memtable_bytes),
-        flush: tree.flush_progress(),
+        flush: tree.flush_progress().map(done_and_total),
         levels: levels.collect(),
-        compaction: compaction.map(|(plan, done, total)| (plan.source_level, (done, total))),
+        compaction: compaction
+            .map(|plan| plan.source_level)
+            .zip(tree.compaction_progress().map(done_and_total)),
         cache: (tree.cached_bytes(), config.cache_bytes),
     }
 }
@@ -171,14 +173,13 @@ fn btree_view(tree: &Btree, files: &Files) -> BtreeView {
     const MAX_DEPTH: usize = 16;
     let pool = tree.pool();
     let mut levels = Vec::new();
-    let mut level_page_ids = Vec::from([tree.root_and_page_count().0]);
+    let mut level_page_ids = Vec::from([tree.root_page()]);
     while !level_page_ids.is_empty() {
         let (mut level, mut child_page_ids) = (Vec::new(), Vec::new());
         for id in &level_page_ids {
             let (page, state) = match pool.peek(*id) {
-                Some((page, is_dirty)) => {
-                    (page, if is_dirty { PageState::Dirty } else { PageState::Cached })
-                }
+                Some(page) if pool.differs_from_disk(*id) => (page, PageState::Dirty),
+                Some(page) => (page, PageState::Cached),
                 None => match files.block(BlockAddr { file: PAGE_FILE, block: *id }) {
                     Some(Block::Page(page)) => (&**page, PageState::Cold),
                     _ => continue,

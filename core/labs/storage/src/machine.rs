@@ -17,8 +17,10 @@ use shardlab_runtime::client::workload::KeyGenerator;
 use shardlab_runtime::client::{NodeEvent, Reply};
 use shardlab_storage::disk::engine::recoverable_entries;
 use shardlab_storage::disk::files::{BlockRead, FileChange, Files, count_seeks};
-use shardlab_storage::disk::{DiskEngine, EngineConfig, EngineOutput, StorageBugs, StorageOp};
-use shardlab_storage::mvcc::{Mvcc, Timestamp};
+use shardlab_storage::disk::{
+    Completion, DiskEngine, EngineConfig, EngineOutput, Recovered, StorageBugs, StorageOp,
+};
+use shardlab_storage::mvcc::{Mvcc, RecoveredMvcc, Timestamp};
 
 #[derive(Clone, Debug)]
 pub struct EngineNodeConfig {
@@ -169,7 +171,7 @@ impl Process {
         for event in events {
             ctx.trace(EngineEvent::Background { event, compaction_debt });
         }
-        for (worker, response, io_cost) in responses {
+        for Completion { op_id: worker, response, cost: io_cost } in responses {
             let in_flight = self.workers.get_mut(worker as usize).and_then(Option::take);
             let Some(InFlightOp { op, started_at, acked_writes_at_start }) = in_flight else {
                 continue;
@@ -247,7 +249,8 @@ impl Machine for Process {
     type TraceEvent = NodeEvent<EngineEvent>;
 
     fn boot(config: &Rc<EngineNodeConfig>, disk: &EngineDisk, ctx: &mut Context<'_, Self>) -> Self {
-        let (engine, mut bytes_read) = DiskEngine::open(config.engine, config.bugs, &disk.files);
+        let Recovered { engine, mut bytes_read } =
+            DiskEngine::open(config.engine, config.bugs, &disk.files);
         // Put the recovered entries in the trace, where the checker looks for lost writes.
         let mut entries = if disk.was_ever_written || config.workload.is_preloaded() {
             recoverable_entries(config.engine, &disk.files)
@@ -256,8 +259,8 @@ impl Machine for Process {
         };
         let mvcc = config.workload.mvcc.then(|| {
             // MVCC recovery scans everything to find the last timestamp and obsolete versions.
-            let (mvcc, newest_version_per_key) = Mvcc::open(&entries, config.bugs);
-            (entries, bytes_read) = (newest_version_per_key, bytes_read.max(disk.files.bytes()));
+            let RecoveredMvcc { mvcc, newest_versions } = Mvcc::open(&entries, config.bugs);
+            (entries, bytes_read) = (newest_versions, bytes_read.max(disk.files.bytes()));
             Box::new(mvcc)
         });
         ctx.trace(EngineEvent::Opened(Rc::new(RecoveryReport {

@@ -20,8 +20,8 @@ enum PendingIo {
 
 pub(super) fn initial_files(spec: &Spec) -> Files {
     let (files, bugs) = (Files::default(), StorageBugs::default());
-    let (engine, _) = DiskEngine::open(spec.engine, bugs, &files);
-    let mvcc = spec.workload.mvcc.then(|| Mvcc::open(&[], bugs).0);
+    let engine = DiskEngine::open(spec.engine, bugs, &files).engine;
+    let mvcc = spec.workload.mvcc.then(|| Mvcc::open(&[], bugs).mvcc);
     let mut loader = Loader { engine, mvcc, files, pending_io: VecDeque::new() };
     for key in 0..spec.workload.key_count {
         loader.submit(StorageOp::Put { key: key.into(), value_len: spec.workload.value_bytes });

@@ -155,10 +155,10 @@ impl Database {
             group_count: durable.group_count,
         };
         let versions = database.engine.latest_committed_versions().into_iter();
-        let written = versions.map(|(key, version, value)| WrittenVersion {
-            row: database.row_name(key),
-            version,
-            value: Some(value),
+        let written = versions.map(|committed| WrittenVersion {
+            row: database.row_name(committed.key),
+            version: committed.version,
+            value: Some(committed.value),
         });
         ctx.trace(DatabaseEvent::Opened(written.collect()));
         database

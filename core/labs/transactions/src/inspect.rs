@@ -306,20 +306,23 @@ pub fn database(view: LabView<'_, Process>) -> Option<DatabaseView> {
 
 fn snapshots(database: &Database, history: &History) -> Vec<SnapshotView> {
     let index = |id: shardlab_isolation::TransactionId| history.transaction_position(id.0);
-    let snapshots = database.engine.active_snapshots().filter_map(|(holder, later)| {
-        let later_commits = later.into_iter().filter_map(index).collect();
-        Some(SnapshotView { transaction: index(holder)?, later_commits })
+    let snapshots = database.engine.active_snapshots().filter_map(|snapshot| {
+        let later_commits = snapshot.later_commits.into_iter().filter_map(index).collect();
+        Some(SnapshotView { transaction: index(snapshot.holder)?, later_commits })
     });
     snapshots.collect()
 }
 
 /// Computes `DatabaseView::watermark`; `None` if no transaction holds a snapshot.
 fn watermark(database: &Database, history: &History) -> Option<(Arc<str>, u32)> {
-    let (holder, committed_later) = database.engine.watermark_holder()?;
-    let first_invisible_step =
-        committed_later.iter().filter_map(|id| history.transaction_by_id(id.0)?.end_step).min();
+    let snapshot = database.engine.watermark_holder()?;
+    let first_invisible_step = snapshot
+        .later_commits
+        .iter()
+        .filter_map(|id| history.transaction_by_id(id.0)?.end_step)
+        .min();
     Some((
-        database.session_name_of(holder),
+        database.session_name_of(snapshot.holder),
         first_invisible_step.unwrap_or(history.steps.len() as u32),
     ))
 }

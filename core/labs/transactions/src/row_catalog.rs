@@ -66,8 +66,9 @@ impl RowCatalog {
     pub(super) fn missing_rows(&self, read: LoggedRead<'_>) -> Vec<Key> {
         let mut found: Vec<Key> = read.visible.iter().map(|(key, _)| *key).collect();
         found.sort();
-        let (first, last) = read.filter.bounds();
-        let in_bounds = self.keys.range(first..).copied().take_while(|key| *key <= last);
+        let bounds = read.filter.bounds();
+        let in_bounds =
+            self.keys.range(bounds.first..).copied().take_while(|key| *key <= bounds.last);
         in_bounds
             .filter(|key| read.filter.covers_key(*key) && found.binary_search(key).is_err())
             .collect()

@@ -164,8 +164,8 @@ pub fn check_history(history: &History) -> IsolationVerdict {
         .collect();
 
     let report = check_exact(&TxnHistory { transactions, symbols }, &versions, &predicate_reads);
-    let (weakest_violated, stronger_violated) = report.violated_levels();
-    let violated_levels = weakest_violated.into_iter().chain(stronger_violated).collect();
+    let violated = report.violated_levels();
+    let violated_levels = violated.weakest.into_iter().chain(violated.stronger).collect();
     let has_writes =
         |index: u32| history.versions.iter().any(|version| version.writer == Some(index));
     // These suffixes mark cycles that need a session-order or real-time edge.

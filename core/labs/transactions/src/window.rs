@@ -226,11 +226,11 @@ pub(super) fn check_window(window: &[&WorkloadTxn], catalog: &RowCatalog) -> Iso
     let statements: Vec<_> = statements.into_iter().map(with_closure).collect();
     let versions: Vec<Version> = versions.into_values().collect();
     let report = check_exact(&TxnHistory { transactions, symbols }, &versions, &statements);
-    let (weakest, stronger) = report.violated_levels();
+    let violated = report.violated_levels();
     let has_writes = |index: u32| versions.iter().any(|version| version.writer == Some(index));
     IsolationVerdict {
         findings: classify_anomalies(&has_writes, report.anomalies),
-        violated_levels: weakest.into_iter().chain(stronger).collect(),
+        violated_levels: violated.weakest.into_iter().chain(violated.stronger).collect(),
         realtime_cycle_description: None,
         hit_work_limit: report.hit_work_limit,
     }

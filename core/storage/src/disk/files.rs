@@ -170,8 +170,8 @@ impl Files {
         (0..ROOT_SLOTS).filter_map(move |block| self.block(BlockAddr { file: ROOT_FILE, block }))
     }
 
-    /// The removals of the files that were created at run time and are not `is_live`. A crash leaves
-    /// such files behind if it interrupts background work.
+    /// The removals of the files that were created at run time and are not `is_live`. A crash
+    /// leaves such files behind if it interrupts background work.
     pub(super) fn removals_of_garbage(&self, is_live: impl Fn(u32) -> bool) -> Vec<FileChange> {
         let is_garbage = |file: &u32| *file >= FIRST_DYNAMIC_FILE && !is_live(*file);
         self.file_ids().into_iter().filter(is_garbage).map(FileChange::Remove).collect()

@@ -11,8 +11,8 @@
 //!
 //! - An *entry* is one write of an integer key. Only the length of its value is modelled. An entry
 //!   without a value is a *tombstone*, which records a delete.
-//! - A file consists of numbered *blocks*. A block is *torn*, and unreadable, if a crash interrupted
-//!   its write.
+//! - A file consists of numbered *blocks*. A block is *torn*, and unreadable, if a crash
+//!   interrupted its write.
 //! - The file changes that one call of an engine emits form a *batch*. A batch is *in flight* until
 //!   the caller reports that it is durable.
 //! - The *WAL* (write-ahead log) makes a write durable before the engine's main structure has it on

@@ -46,7 +46,8 @@ impl Mvcc {
             let Some(key) = candidates.copied().find(is_idle) else { return };
             self.gc_cursor = key + 1;
             self.gc_pending.remove(&key);
-            // `gc_ops_outstanding` counts each key's outstanding operations, starting with this scan.
+            // `gc_ops_outstanding` counts each key's outstanding operations, starting with this
+            // scan.
             self.gc_ops_outstanding.insert(key, 1);
             self.enqueue(
                 StorageOp::Scan { start: seek_key(key, self.gc_watermark), limit: SWEEP_BATCH },

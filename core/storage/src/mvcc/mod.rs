@@ -70,7 +70,8 @@ pub struct RecoveredMvcc {
     pub newest_versions: Vec<Entry>,
 }
 
-/// The state of the multi-version layer. Every call must pass the same engine, which no other code may use.
+/// The state of the multi-version layer. Every call must pass the same engine, which no other code
+/// may use.
 #[derive(Clone, Debug, Default)]
 pub struct Mvcc {
     /// The timestamp of the last acknowledged write.

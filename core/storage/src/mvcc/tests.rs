@@ -6,12 +6,12 @@
 //! and an arbitrary stream number. `StorageBugs::default()` enables no planted bugs.
 
 use super::key::{KEY_MAX, MAX_TIMESTAMP, decode, encode};
-use super::{Mvcc, MvccError, Timestamp};
+use super::{Mvcc, MvccError, RecoveredMvcc, Timestamp};
 use crate::disk::engine::recoverable_entries;
 use crate::disk::tests::configs;
 use crate::disk::{
-    BlockRead, DiskEngine, EngineConfig, EngineOutput, Entry, FileChange, Files, Key, StorageBugs,
-    StorageOp, StorageResponse,
+    BlockRead, Completion, DiskEngine, EngineConfig, EngineOutput, Entry, FileChange, Files, Key,
+    StorageBugs, StorageOp, StorageResponse,
 };
 use shardlab_base::Rng;
 use std::collections::{BTreeMap, VecDeque};
@@ -39,7 +39,7 @@ struct Harness {
 impl Harness {
     fn open(config: EngineConfig, durable: Files) -> Self {
         let engine = DiskEngine::open(config, StorageBugs::default(), &durable).engine;
-        let crate::mvcc::RecoveredMvcc { mvcc, newest_versions: mut history } =
+        let RecoveredMvcc { mvcc, newest_versions: mut history } =
             Mvcc::open(&recoverable_entries(config, &durable), StorageBugs::default());
         history.sort_by_key(|version| version.seq);
         let (in_flight_writes, in_flight_reads, pending, last_response) = Default::default();
@@ -87,7 +87,7 @@ impl Harness {
         out.changes.iter().for_each(|change| self.visible.apply(change.clone()));
         self.in_flight_writes.extend(Some(out.changes).filter(|changes| !changes.is_empty()));
         self.in_flight_reads.extend(out.reads);
-        for crate::disk::Completion { op_id, response, .. } in out.responses {
+        for Completion { op_id, response, .. } in out.responses {
             match (
                 self.pending.remove(&op_id).expect("duplicate or unsolicited response"),
                 &response,

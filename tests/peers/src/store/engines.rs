@@ -70,7 +70,7 @@ struct ShardlabStore {
 
 impl ShardlabStore {
     fn new(config: EngineConfig, dir: &Path, sync_writes: bool) -> Self {
-        let (engine, _) = DiskEngine::open(config, StorageBugs::default(), &Files::default());
+        let engine = DiskEngine::open(config, StorageBugs::default(), &Files::default()).engine;
         let disk = Disk::new(dir, sync_writes);
         Self { engine, disk, reads: Vec::new(), unacked_writes: 0, response: None }
     }
@@ -81,8 +81,8 @@ impl ShardlabStore {
             self.unacked_writes += 1;
         }
         self.reads.extend(out.reads);
-        if let Some((_, response, _)) = out.responses.into_iter().next() {
-            self.response = Some(response);
+        if let Some(completion) = out.responses.into_iter().next() {
+            self.response = Some(completion.response);
         }
     }
 

@@ -124,7 +124,8 @@ impl<'h> Analyzer<'h> {
             }
         }
 
-        // Each reader follows the writer of its version and precedes the writer of the next element.
+        // Each reader follows the writer of its version and precedes the writer of the next
+        // element.
         let mut longest_list_readers = Vec::new();
         for &ListRead { txn, statement_index, values } in &accesses.reads {
             if !order.starts_with(values) {
@@ -242,8 +243,9 @@ impl<'h> Analyzer<'h> {
 
     /// Reports a read that is no prefix of `order`, the longest read of its list.
     ///
-    /// Lists only grow, unless an append is rolled back. If the reads first differ at an append that
-    /// was never acknowledged, one of them may thus be a dirty read, which read uncommitted permits.
+    /// Lists only grow, unless an append is rolled back. If the reads first differ at an append
+    /// that was never acknowledged, one of them may thus be a dirty read, which read uncommitted
+    /// permits.
     fn report_diverging_read(
         &mut self,
         txn_index: u32,

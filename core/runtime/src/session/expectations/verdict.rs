@@ -25,7 +25,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::number::pluralize;
 use shardlab_base::{Duration, Time};
-use shardlab_check::{Decision, PropertyMonitor, TemporalOperator};
+use shardlab_check::{Decision, PropertyMonitor, TemporalOperator, TracePosition};
 
 /// Everything that is known about one expectation.
 pub(super) struct VerdictInput<'a> {
@@ -144,7 +144,7 @@ impl VerdictInput<'_> {
                 seq,
             });
         }
-        self.monitor.decision(self.end_seq.map(|seq| (at, seq)))
+        self.monitor.decision(self.end_seq.map(|seq| TracePosition { time: at, seq }))
     }
 
     /// Explains why a finished run neither confirms nor refutes the expectation.
@@ -198,8 +198,8 @@ impl VerdictInput<'_> {
     /// A cluster has not failed to recover merely because no client has tried it again in time.
     fn unobserved_recovery(&self, decision: Decision) -> Option<String> {
         let TemporalOperator::Eventually(_) = self.monitor.operator() else { return None };
-        let optimistic =
-            self.optimistic_monitor.decision(Some((self.source.now, self.end_seq?)))?;
+        let end = TracePosition { time: self.source.now, seq: self.end_seq? };
+        let optimistic = self.optimistic_monitor.decision(Some(end))?;
         (optimistic.holds && !decision.holds).then(|| {
             String::from("No operation showed in time whether the earlier violations had stopped")
         })

@@ -13,6 +13,7 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use shardlab_check::history::{Input, Operation};
 use shardlab_check::isolation::{self, IsolationReport};
+use shardlab_check::linear::CheckProgress;
 use shardlab_check::reader::{self, Format, HistoryParseError};
 use shardlab_check::{Budget, LinearizabilityChecker};
 
@@ -61,7 +62,7 @@ impl Summary {
 fn summarize(result: &IsolationResult) -> Summary {
     let report = &result.report;
     if !report.anomalies.is_empty() {
-        let (weakest_violated, _) = report.violated_levels();
+        let weakest_violated = report.violated_levels().weakest;
         let anomalies = report.anomalies.iter();
         let sentences =
             anomalies.map(|anomaly| format!("{}: {}. ", anomaly.name, anomaly.description));
@@ -123,9 +124,9 @@ impl HistoryFileCheck {
         self.checker.advance(work)
     }
 
-    /// The number of operations that have been decided, and the number of all operations.
+    /// How many of the operations have been decided.
     #[must_use]
-    pub fn progress(&self) -> (u32, u32) {
+    pub fn progress(&self) -> CheckProgress {
         self.checker.progress()
     }
 
@@ -195,8 +196,7 @@ INFO  jepsen.util - 3 :ok :read 2\nINFO  jepsen.util - 2 :ok :read 1\n";
         let mut check = HistoryFileCheck::open(DETECT_FORMAT, STALE_READ_LOG.as_bytes())
             .expect("valid Jepsen log");
         while !check.advance(/* work */ 5) {}
-        let (_, total_operations) = check.progress();
-        assert_eq!(total_operations, 4);
+        assert_eq!(check.progress().total_operations, 4);
         let full_view = check.to_view(/* key */ None, /* counterexample_only */ false);
         assert_eq!(
             (full_view.verdict.as_str(), full_view.bars.len(), full_view.counterexample_len),

@@ -107,9 +107,9 @@ impl HistoryChecker {
         // Run the checkers one after another, each from where the previous call left it.
         for history in &mut self.checked {
             while !history.checker.is_done() {
-                let (work_before, _) = history.checker.search_cost();
+                let work_before = history.checker.search_cost().work;
                 history.checker.advance(work.max(1));
-                let (work_after, _) = history.checker.search_cost();
+                let work_after = history.checker.search_cost().work;
                 work = work.saturating_sub(work_after - work_before);
                 if work == 0 {
                     return None;
@@ -197,7 +197,7 @@ impl CheckedHistory {
                 String::from("No client received a response, so there is no history to check.")
             }
             (None, None) => {
-                let (work, _) = self.checker.search_cost();
+                let work = self.checker.search_cost().work;
                 format!("The checker exhausted its budget after {work} steps without a result.")
             }
         }

@@ -63,6 +63,7 @@ impl Checkpoint {
         self.steps.len() as u32
     }
 }
+
 fn page_steps(writes: &[FileChange]) -> impl Iterator<Item = CheckpointStep> {
     writes.chunks(PAGES_PER_IO).map(|chunk| CheckpointStep::Pages(chunk.to_vec()))
 }

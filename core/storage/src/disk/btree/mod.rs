@@ -203,8 +203,8 @@ impl Btree {
         }
     }
 
-    /// Caches a fetched page. One that is torn or contradicts its parent becomes an empty leaf, so that
-    /// a planted bug shows as lost data and not as a panic.
+    /// Caches a fetched page. One that is torn or contradicts its parent becomes an empty leaf, so
+    /// that a planted bug shows as lost data and not as a panic.
     fn load_page(&mut self, id: PageId, block: Option<&Block>) {
         let index = self.expected_pages.iter().position(|expected| expected.page.id == id);
         let Some(index) = index else { return };
@@ -249,8 +249,8 @@ impl Btree {
         self.split_upwards(id, ancestors, is_rightmost_append);
     }
 
-    /// Splits the page `id` if it is overfull, and then those of its `ancestors` that this overfills.
-    /// They are listed from the root down. `at_end` is passed on to `Page::split`.
+    /// Splits the page `id` if it is overfull, and then those of its `ancestors` that this
+    /// overfills. They are listed from the root down. `at_end` is passed on to `Page::split`.
     fn split_upwards(&mut self, mut id: PageId, mut ancestors: Vec<PageId>, at_end: bool) {
         while let Some(page) = self.pool.get_mut(id).filter(|page| page.needs_split()) {
             let upper = page.split(self.next_page, at_end);

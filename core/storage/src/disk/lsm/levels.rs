@@ -51,8 +51,8 @@ fn bytes(run: &SortedRun) -> u64 {
 }
 
 impl Levels {
-    /// The levels that a manifest lists. A table whose footer is not on disk is left out, which only a
-    /// planted bug can cause.
+    /// The levels that a manifest lists. A table whose footer is not on disk is left out, which
+    /// only a planted bug can cause.
     pub(super) fn load(manifest: &Manifest, files: &Files) -> Self {
         let load_table = |addr: &BlockAddr| match files.block(*addr) {
             Some(Block::SsTableFooter(table)) => Some(table.clone()),

@@ -317,8 +317,8 @@ impl Lsm {
         self.jobs[COMPACTION] = Some(Job::compaction(plan));
     }
 
-    /// Issues a job's next I/O once its previous one has completed. A job reads its inputs, writes its
-    /// tables, writes the manifest, and then ends.
+    /// Issues a job's next I/O once its previous one has completed. A job reads its inputs, writes
+    /// its tables, writes the manifest, and then ends.
     fn step_job(&mut self, job_index: usize, out: &mut EngineOutput) {
         if job_index == COMPACTION && self.jobs[COMPACTION].is_none() {
             self.start_compaction_if_due(out);

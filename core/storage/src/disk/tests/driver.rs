@@ -1,7 +1,7 @@
 //! A test driver with explicit control over I/O completion.
 
 use crate::disk::engine::{
-    BackgroundEvent, DiskEngine, EngineConfig, EngineOutput, StorageBugs, StorageOp,
+    BackgroundEvent, Completion, DiskEngine, EngineConfig, EngineOutput, StorageBugs, StorageOp,
     StorageResponse,
 };
 use crate::disk::entry::{Entry, Key};
@@ -10,6 +10,7 @@ use shardlab_base::Rng;
 use std::collections::{BTreeMap, VecDeque};
 use std::vec::Vec;
 
+/// Plays the disk for an engine under test, so that a test decides when each I/O completes.
 #[derive(Clone)]
 pub(super) struct Driver {
     pub(super) engine: DiskEngine,
@@ -50,7 +51,7 @@ impl Driver {
         }
         self.in_flight_reads.extend(out.reads);
         self.events.extend(out.events);
-        for crate::disk::Completion { op_id, response, .. } in out.responses {
+        for Completion { op_id, response, .. } in out.responses {
             assert!(self.pending_ops.remove(&op_id).is_some(), "duplicate or unsolicited response");
             if let StorageResponse::Written(entry) = response {
                 let previous = self.acked.insert(entry.key, entry);
