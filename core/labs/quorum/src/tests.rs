@@ -29,7 +29,7 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, Time};
-use shardlab_runtime::client::{NodeEvent, Outcome, Reply};
+use shardlab_runtime::client::{NodeEvent, Outcome, Reply, Timeouts};
 use shardlab_sim::{
     DiskProfile, Event, LinkProfile, NetworkPartition, NodeSelector, SimEventKind, World,
 };
@@ -71,8 +71,9 @@ impl TestCluster {
                 read_quorum: spec.read_quorum(),
                 write_quorum: spec.write_quorum(),
             };
-            let (timeout, deadline) = (Duration::millis(150), Duration::seconds(1));
-            let config = ClientConfig::new((timeout, deadline), router_config);
+            let timeouts =
+                Timeouts { attempt: Duration::millis(150), deadline: Duration::seconds(1) };
+            let config = ClientConfig::new(timeouts, router_config);
             let config = Config::Client(Rc::new(config));
             let rng_stream = 100 + client;
             world.add_node(rng_stream, config, DiskProfile::default());

@@ -209,7 +209,7 @@ impl Machine for Node {
                     }
                 }
                 Request::Read(group, shard) => {
-                    self.0.read(group, /* lease */ false, shard, ctx)
+                    self.0.read(group, /* lease */ false, shard, ctx);
                 }
                 Request::Submit(command) => self.0.submit(0, &Rc::new(command), ctx),
             },

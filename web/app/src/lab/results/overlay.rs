@@ -18,7 +18,7 @@ use shardlab_ui::widgets::button::Button;
 const FORK_NAME: &str = "fork";
 
 /// The results of the overlaid run.
-pub(super) struct OverlayRun {
+pub struct OverlayRun {
     latencies: Vec<LatencyView>,
     /// A sentence about the run's requests, or empty if there is nothing to say.
     summary: String,

@@ -25,7 +25,7 @@ const TIME_AXIS: AxisSpec = AxisSpec { title: "time", unit: "us", log: false };
 
 /// The data of the request charts, and the conditions under which they are worth showing.
 #[derive(Clone, Copy)]
-pub(super) struct RequestPlots {
+pub struct RequestPlots {
     latency: Memo<Plot>,
     cdf: Memo<Plot>,
     pub(super) throughput: Memo<Plot>,

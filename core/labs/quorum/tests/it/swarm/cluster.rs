@@ -14,7 +14,7 @@ use shardlab_lab_quorum::layout::{Layout, Member};
 use shardlab_lab_quorum::replication::{ConsistencyLevel, NodeLocation};
 use shardlab_lab_quorum::router::{ClientConfig, QuorumRouterConfig};
 use shardlab_lab_quorum::{Config, Process, QuorumEvent, Request, Spec};
-use shardlab_runtime::client::NodeEvent;
+use shardlab_runtime::client::{NodeEvent, Timeouts};
 use shardlab_sim::{
     DiskProfile, Event, LinkProfile, NetworkPartition, NodeSelector, PowerState, SimEventKind,
     World,
@@ -121,10 +121,9 @@ impl SwarmRun {
                 read_quorum: spec.read_quorum(),
                 write_quorum: spec.write_quorum(),
             };
-            let (attempt_timeout, operation_deadline) =
-                (Duration::millis(150), Duration::millis(800));
-            let config =
-                Rc::new(ClientConfig::new((attempt_timeout, operation_deadline), router_config));
+            let timeouts =
+                Timeouts { attempt: Duration::millis(150), deadline: Duration::millis(800) };
+            let config = Rc::new(ClientConfig::new(timeouts, router_config));
             let rng_stream = 100 + u64::from(client);
             world.add_node(rng_stream, Config::Client(config), DiskProfile::default());
         }
