@@ -1,7 +1,8 @@
-//! The metrics and summary used to compare commit protocols.
+//! The metrics and the summary by which the page compares commit protocols.
 //!
-//! Each cluster runs bank transfers under one protocol. `inconsistent-time` is the time during
-//! which the total balance was wrong.
+//! Each cluster runs bank transfers under one protocol. A protocol can be fast because it gives up
+//! isolation, so the summary ranks by latency only those that kept the total balance right. The
+//! metric `inconsistent-time` is the time during which the total was wrong.
 
 use shardlab_layout::comparison::{ComparedMetric, find_cells};
 use shardlab_layout::comparison_spec::{ComparisonSpec, REQUEST_COMPARISON, SummaryInput};
@@ -21,10 +22,11 @@ pub(super) const TRANSFER_COMPARISON: ComparisonSpec = ComparisonSpec {
     ..REQUEST_COMPARISON
 };
 
-/// Returns the latency ranking. It is omitted if several clusters are compared and there is a more
-/// relevant finding: the page already summarizes how they differ in the metrics of the scenario's
-/// `expect` statements, or the scenario expects an invariant violation. An expectation about
-/// `inconsistent-time` always keeps the ranking, which reports that metric.
+/// Returns the latency ranking, unless the page has a more relevant finding about several clusters.
+///
+/// Such a finding is a summary of the metrics in the scenario's `expect` statements, or an expected
+/// invariant violation. An expectation about `inconsistent-time` always keeps the ranking, which
+/// reports that metric.
 fn summarize(input: &SummaryInput<'_>) -> Option<String> {
     let has_inconsistency_expectation =
         input.expectation_metrics.iter().any(|name| name == "inconsistent-time");
@@ -42,16 +44,21 @@ fn summarize_transfers(metrics: &[ComparedMetric], cluster_names: &[String]) -> 
     let formatted =
         |name: &str, index: usize| cell(name, index).map_or("0", |cell| cell.formatted.as_str());
     let is_consistent = |index: &usize| value("inconsistent-time", *index) == 0;
-    let (local, protocols): (Vec<usize>, Vec<usize>) = (0..cluster_names.len())
-        .filter(|index| value("p99", *index) > 0)
-        .partition(|index| value("transfer-messages", *index) == 0 && is_consistent(index));
+    let is_local = |index: &usize| value("transfer-messages", *index) == 0 && is_consistent(index);
+
+    // Sort the clusters into three classes. One without a measured latency belongs to none.
+    let measured = (0..cluster_names.len()).filter(|index| value("p99", *index) > 0);
+    let (local, cross_shard): (Vec<usize>, Vec<usize>) = measured.partition(is_local);
     let (consistent, inconsistent): (Vec<usize>, Vec<usize>) =
-        protocols.into_iter().partition(is_consistent);
+        cross_shard.into_iter().partition(is_consistent);
+
+    // Write one sentence about each class.
     let name = |index: usize| match cluster_names {
         [_] => "The cluster".to_owned(),
         _ => format!("“{}”", cluster_names[index]),
     };
-    let fastest = consistent.iter().min_by_key(|index| value("p99", **index)).map(|&index| {
+    let fastest = consistent.iter().min_by_key(|index| value("p99", **index));
+    let fastest = fastest.map(|&index| {
         let rank = if consistent.len() > 1 { "is the fastest protocol that " } else { "" };
         format!(
             "{} {rank}keeps the total correct across shards (p99 {}, {} messages per transfer).",

@@ -1,6 +1,7 @@
-//! Recent bank transfers, and the sequence diagram of the selected one.
+//! The panel that lists a bank's recent transfers and shows the sequence diagram of one of them.
 //!
-//! A participant is *in doubt* when it has prepared but cannot learn the commit decision.
+//! A *lane* is the part that one participant shard played in a transfer. The crate root defines the
+//! other terms.
 
 use leptos::prelude::*;
 use shardlab_lab_commit::inspect::BankView;
@@ -10,9 +11,10 @@ use shardlab_ui::player::Player;
 use shardlab_ui::views::display::short_name;
 use shardlab_ui::views::figure;
 
+/// The selected transfer is listed in addition, however old it is.
 const MAX_LISTED_TRANSFERS: usize = 5;
 
-/// Lists recent transfers. Selects by default one that was in doubt, else the newest committed one.
+/// The sequence diagram of the selected transfer, above the list from which to select one.
 #[component]
 pub(crate) fn Transfers(
     player: Player,
@@ -25,14 +27,7 @@ pub(crate) fn Transfers(
     });
     let selected_index = move || {
         let selected_name = selected_name.get();
-        transfers.with(|transfers| {
-            let by_name = transfers.iter().position(|it| Some(&it.name) == selected_name.as_ref());
-            let in_doubt =
-                || transfers.iter().position(|it| it.lanes.iter().any(|lane| lane.was_in_doubt));
-            let committed =
-                || transfers.iter().position(|it| it.status == TransferStatus::Committed);
-            by_name.or_else(in_doubt).or_else(committed).unwrap_or(0)
-        })
+        transfers.with(|transfers| index_to_show(transfers, selected_name.as_deref()))
     };
     let selected = Memo::new(move |_| {
         let index = selected_index();
@@ -45,17 +40,42 @@ pub(crate) fn Transfers(
         let listed =
             listed.filter(|(index, _)| *index < MAX_LISTED_TRANSFERS || *index == selected_index);
         listed
-            .map(|(index, it)| transfer_item(selected_name, it, index == selected_index))
+            .map(|(index, transfer)| {
+                transfer_item(selected_name, transfer, index == selected_index)
+            })
             .collect_view()
+    };
+    let protocol = move || bank.with(|bank| Some(bank.as_ref()?.protocol));
+    let summary = move || match selected.get() {
+        Some(transfer) => format!("move {}, {}", transfer.description, transfer.summary),
+        None => "no transfer yet".to_owned(),
+    };
+    let draw = move |width: f64| {
+        events.read().as_ref().map(|events| crate::sequence::diagram(events, width))
     };
     view! {
         <section class="sheet sequence" data-sheet="sequence">
-            <h3 data-role="transfer-summary">{move || bank.with(|bank| Some(bank.as_ref()?.protocol))}": "{move || selected.get().map_or_else(|| "no transfer yet".to_owned(), |it| format!("move {}, {}", it.description, it.summary))}</h3>
-            {figure::responsive("sequence", move |width| events.read().as_ref().map(|it| crate::sequence::diagram(it, width)))}
+            <h3 data-role="transfer-summary">{protocol}": "{summary}</h3>
+            {figure::responsive("sequence", draw)}
             {move || selected.read().as_ref().map(transfer_details)}
             <ol class="recent-transfers" reversed=true aria-label="Transfers, newest first" data-role="transfers-list">{items}</ol>
         </section>
     }
+}
+
+/// The transfer that the user selected, while it is among `transfers`, which are newest first.
+/// Otherwise the most instructive one: the newest that was in doubt, or else that committed.
+fn index_to_show(transfers: &[TransferView], selected_name: Option<&str>) -> usize {
+    let is_selected = |transfer: &TransferView| Some(transfer.name.as_str()) == selected_name;
+    let was_in_doubt =
+        |transfer: &TransferView| transfer.lanes.iter().any(|lane| lane.was_in_doubt);
+    let is_committed = |transfer: &TransferView| transfer.status == TransferStatus::Committed;
+    transfers
+        .iter()
+        .position(is_selected)
+        .or_else(|| transfers.iter().position(was_in_doubt))
+        .or_else(|| transfers.iter().position(is_committed))
+        .unwrap_or(0)
 }
 
 fn transfer_item(

@@ -1,7 +1,13 @@
 //! Views of the atomic commit lab: accounts, locks and recent bank transfers.
 //!
-//! The lab simulates a bank whose accounts are spread over shards. An audit is a read of all
-//! balances, whose sum should never change.
+//! The lab simulates a bank whose accounts are spread over shards, and each cluster is one such
+//! bank. The views use these terms of [`shardlab_lab_commit`]:
+//!
+//! - A *transfer* is a transaction that moves money between accounts. The shards that it touches
+//!   are its *participants*.
+//! - A participant is *in doubt* when it has prepared a transfer but has to ask for the outcome. It
+//!   keeps the accounts locked meanwhile.
+//! - An *audit* is a read of all balances, whose sum should never change.
 
 mod comparison;
 pub mod lanes;
@@ -16,9 +22,9 @@ use shardlab_ui::lab::LabUi;
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::{MessageClass, Session};
 
+/// This lab's entry in the application's registry of views.
 pub const UI: LabUi = LabUi {
     clusters: Session::clusters_of::<Process>,
-    // Each cluster is shown as an HTML panel instead of an SVG drawing.
     sheet: Some(|player, cluster, is_thumbnail| {
         view! { <BankPanel player cluster is_thumbnail /> }.into_any()
     }),
@@ -26,7 +32,6 @@ pub const UI: LabUi = LabUi {
     legend: &LEGEND,
     charts: |player| view! { <results::Charts player /> }.into_any(),
     time_series_metrics: &["latency", "throughput", "failed"],
-    // Event names offered in the "Run until" field.
     run_until_suggestions: &[
         "in-doubt",
         "prepared",
@@ -35,7 +40,6 @@ pub const UI: LabUi = LabUi {
         "compensated",
         "audited",
     ],
-    // Show metrics as of the playback position, not for the whole run.
     has_live_metrics: true,
     comparison: Some(&comparison::TRANSFER_COMPARISON),
     starter_declaration: "transfers a: 3 shards, 12 accounts = 100, 4 clients, two-phase",
@@ -50,6 +54,7 @@ const LEGEND: [(MessageClass, &str); 5] = [
     (MessageClass::Control, "commit"),
 ];
 
+/// Everything that the stage shows of one bank. A thumbnail has only the title and the picture.
 #[component]
 fn BankPanel(player: Player, cluster: usize, is_thumbnail: bool) -> impl IntoView {
     let bank = player.watch(move |session| view_model::bank(session, cluster));
@@ -81,30 +86,32 @@ fn title(bank: &BankView) -> String {
         name if name == bank.protocol => name.to_owned(),
         name => format!("{name}: {}", bank.protocol),
     };
-    // `clock` names the timestamp source, if there is one.
-    bank.timestamp_source_label.iter().fold(title, |title, clock| format!("{title}, {clock}"))
+    match bank.timestamp_source_label {
+        Some(timestamp_source) => format!("{title}, {timestamp_source}"),
+        None => title,
+    }
 }
 
-fn status(bank: &BankView) -> impl IntoView + use<> {
+/// The CSS class that colors the bank's summary by the worst condition present.
+fn status_class(bank: &BankView) -> &'static str {
     let accounts = || bank.shards.iter().flat_map(|shard| &shard.accounts);
-    // The summary's color. An account is in doubt while its shard has prepared a transfer but
-    // cannot learn the decision. `observed_total` is the sum seen by a reader that waits for locks,
-    // and should equal the initial `initial_total`.
-    let class = match () {
-        () if accounts().any(|account| account.in_doubt)
-            || bank.observed_total != bank.initial_total =>
-        {
-            "fault"
-        }
-        // Some protocols split one shared account across all shards; it must not be overdrawn.
-        () if bank.deadlocked_transfers.is_some()
-            || bank.shared_account.is_some_and(|(balance, _)| balance < 0) =>
-        {
-            "fault"
-        }
-        () if accounts().any(|account| account.locked_for.is_some()) => "waiting",
-        () => "good",
-    };
+    let is_in_doubt = accounts().any(|account| account.in_doubt);
+    let is_total_wrong = bank.observed_total != bank.initial_total;
+    let is_deadlocked = bank.deadlocked_transfers.is_some();
+    // Some protocols split one shared account across all shards; it must not be overdrawn.
+    let is_overdrawn = bank.shared_account.is_some_and(|(balance, _)| balance < 0);
+    if is_in_doubt || is_total_wrong || is_deadlocked || is_overdrawn {
+        "fault"
+    } else if accounts().any(|account| account.locked_for.is_some()) {
+        "waiting"
+    } else {
+        "good"
+    }
+}
+
+/// The bank's summary, and the result of the last audit if there was one.
+fn status(bank: &BankView) -> impl IntoView + use<> {
+    let class = status_class(bank);
     let audit = bank.audit_summary().map(|audit| {
         let class = if audit.is_consistent { "muted" } else { "state fault" };
         view! { <p class=class data-role="audit">{audit.text}</p> }

@@ -1,4 +1,7 @@
-//! The cluster picture of a bank: coordinators in front, and shards with their accounts and locks.
+//! The picture of a bank: coordinators in front, and shards with their accounts and locks.
+//!
+//! This module only translates a `BankView` into the `ClusterModel` that the shared
+//! `ClusterPicture` component draws. The crate root defines the terms.
 
 use leptos::prelude::*;
 use shardlab_lab_commit::inspect::{AccountView, BankNodeView, BankShardView, BankView};
@@ -7,10 +10,18 @@ use shardlab_ui::picture::{ClusterPicture, Picture};
 use shardlab_ui::player::Player;
 use shardlab_ui::views::display::short_name;
 
+/// In pixels.
 const MAX_HEIGHT: f64 = 400.0;
 /// If a shard has more accounts, all shards show only counts.
 const MAX_LISTED_ACCOUNTS: usize = 6;
+const MAX_LISTED_ACCOUNTS_IN_THUMBNAIL: usize = 4;
+/// The room for a line such as `#100 in doubt`.
+const ACCOUNT_LINE_CHARS: usize = 13;
 
+/// One colored line of text below a shard's name.
+type DetailLine = (Tone, String);
+
+/// The picture, with buttons that resolve each shard that is in doubt.
 #[component]
 pub(crate) fn BankPicture(
     player: Player,
@@ -19,13 +30,13 @@ pub(crate) fn BankPicture(
     is_thumbnail: bool,
 ) -> impl IntoView {
     let model = Memo::new(move |_| {
-        bank.read().as_ref().map(|it| model(it, is_thumbnail)).unwrap_or_default()
+        bank.read().as_ref().map(|bank| model(bank, is_thumbnail)).unwrap_or_default()
     });
     let picture = Picture::new(player, cluster, model);
     let in_doubt_nodes = Memo::new(move |_| {
         let bank = bank.read();
-        let shards = bank.iter().flat_map(|it| &it.shards);
-        let in_doubt = shards.filter(|it| it.accounts.iter().any(|it| it.in_doubt));
+        let shards = bank.iter().flat_map(|bank| &bank.shards);
+        let in_doubt = shards.filter(|shard| shard.accounts.iter().any(|account| account.in_doubt));
         in_doubt.filter_map(active_node).collect::<Vec<_>>()
     });
     view! {
@@ -45,61 +56,76 @@ fn resolve_buttons(player: Player, node: &str) -> impl IntoView + use<> {
     view! { <span class="button-row">{buttons}</span> }
 }
 
+/// The node that serves a shard: its Raft leader or, without replication, its only node while up.
 fn active_node(shard: &BankShardView) -> Option<String> {
-    let node = shard.nodes.iter().find(|it| it.is_leader || it.is_up && shard.nodes.len() == 1)?;
+    let is_unreplicated = shard.nodes.len() == 1;
+    let node = shard.nodes.iter().find(|node| node.is_leader || (is_unreplicated && node.is_up))?;
     Some(node.name.clone())
 }
 
 fn model(bank: &BankView, is_thumbnail: bool) -> ClusterModel {
-    let max_accounts = if is_thumbnail { 4 } else { MAX_LISTED_ACCOUNTS };
-    let is_listed =
-        bank.shards.iter().all(|it| it.accounts.len() <= max_accounts && it.nodes.len() == 1);
+    let max_accounts =
+        if is_thumbnail { MAX_LISTED_ACCOUNTS_IN_THUMBNAIL } else { MAX_LISTED_ACCOUNTS };
+    // Replicas take up the room that a line per account would need.
+    let lists_accounts = bank
+        .shards
+        .iter()
+        .all(|shard| shard.accounts.len() <= max_accounts && shard.nodes.len() == 1);
     let group = |shard: &BankShardView| Group {
         name: String::new(),
-        members: shard.nodes.iter().map(|it| it.name.clone()).collect(),
+        members: shard.nodes.iter().map(|node| node.name.clone()).collect(),
         leader: active_node(shard),
     };
     let shard = |(group, shard): (usize, &BankShardView)| {
-        let mut details = match is_listed {
-            true => shard.accounts.iter().map(account_line).collect(),
-            false => account_counts(&shard.accounts),
+        let mut details = if lists_accounts {
+            shard.accounts.iter().map(account_line).collect()
+        } else {
+            account_counts(&shard.accounts)
         };
+        // Only Calvin queues transfers for their locks.
         if bank.protocol == "calvin" {
             details.push((Tone::Neutral, format!("{} queued", shard.queued_transfers)));
         }
         Shard { name: format!("s{}", group + 1), group, details, ..Shard::default() }
     };
     ClusterModel {
-        services: bank.control_groups.iter().flat_map(|it| services(it)).collect(),
+        services: bank.control_groups.iter().flat_map(|replicas| services(replicas)).collect(),
         groups: bank.shards.iter().map(group).collect(),
         shards: bank.shards.iter().enumerate().map(shard).collect(),
-        detail_chars: if is_listed { 13 } else { "12 accounts".len() },
+        detail_chars: if lists_accounts { ACCOUNT_LINE_CHARS } else { "12 accounts".len() },
         ..ClusterModel::default()
     }
 }
 
-/// The first replica is named after the group's role.
+/// The replicas of a coordinator, timestamp oracle or sequencer. The view model does not state the
+/// role, but the first replica is named after it.
 fn services(replicas: &[BankNodeView]) -> impl Iterator<Item = Service> {
-    let name = replicas.first().map_or("", |it| short_name(&it.name));
-    let role = ["oracle", "sequencer"].into_iter().find(|it| *it == name).unwrap_or("coordinator");
-    replicas.iter().map(move |it| Service { node: it.name.clone(), role, is_leader: it.is_leader })
+    let name = replicas.first().map_or("", |replica| short_name(&replica.name));
+    let role = ["oracle", "sequencer"].into_iter().find(|role| *role == name).unwrap_or("coordinator");
+    replicas.iter().map(move |replica| Service { node: replica.name.clone(), role, is_leader: replica.is_leader })
 }
 
-fn account_line(account: &AccountView) -> (Tone, String) {
+fn account_line(account: &AccountView) -> DetailLine {
     let AccountView { number, balance, .. } = account;
-    match (account.in_doubt, account.locked_for) {
-        (true, _) => (Tone::Fault, format!("#{number} in doubt")),
-        (false, Some(_)) => (Tone::Waiting, format!("#{number} locked")),
-        (false, None) => (Tone::Neutral, format!("#{number}: ${balance}")),
+    if account.in_doubt {
+        (Tone::Fault, format!("#{number} in doubt"))
+    } else if account.locked_for.is_some() {
+        (Tone::Waiting, format!("#{number} locked"))
+    } else {
+        (Tone::Neutral, format!("#{number}: ${balance}"))
     }
 }
 
-fn account_counts(accounts: &[AccountView]) -> Vec<(Tone, String)> {
-    let in_doubt = accounts.iter().filter(|it| it.in_doubt).count();
-    let locks = match (in_doubt, accounts.iter().filter(|it| it.locked_for.is_some()).count()) {
-        (0, 0) => (Tone::Neutral, "no locks".to_owned()),
-        (0, locked) => (Tone::Waiting, format!("{locked} locked")),
-        _ => (Tone::Fault, format!("{in_doubt} in doubt")),
+/// Two lines that stand in for a long list: the number of accounts, and the state of their locks.
+fn account_counts(accounts: &[AccountView]) -> Vec<DetailLine> {
+    let in_doubt = accounts.iter().filter(|account| account.in_doubt).count();
+    let locked = accounts.iter().filter(|account| account.locked_for.is_some()).count();
+    let locks = if in_doubt > 0 {
+        (Tone::Fault, format!("{in_doubt} in doubt"))
+    } else if locked > 0 {
+        (Tone::Waiting, format!("{locked} locked"))
+    } else {
+        (Tone::Neutral, "no locks".to_owned())
     };
     let count = shardlab_layout::unit::format_value(accounts.len() as f64, "accounts");
     vec![(Tone::Neutral, count), locks]

@@ -32,6 +32,7 @@ fn imbalance_plot(banks: &[Imbalance]) -> Plot {
     }
 }
 
+/// A table of text whose first column holds the row headers.
 #[component]
 fn Table(
     label: &'static str,
@@ -51,13 +52,18 @@ fn Table(
     }
 }
 
-fn format_range((min, max): (u32, u32)) -> String {
+/// How many shards the bank's transfers touch, such as `2` or `2 to 5`.
+fn shard_counts(cost: &TransferCost) -> String {
+    let (min, max) = cost.participant_count_range;
     if min == max { min.to_string() } else { format!("{min} to {max}") }
 }
 
+/// A row of the cost table. Each measured count is followed by its prediction from the number of
+/// shards n, if the protocol has one, as in `8.2 (4n = 8)`.
 fn cost_row(cost: &TransferCost) -> [String; 4] {
-    // `messages_and_writes` and `formulas` both hold messages, then forced log writes. A formula predicts the
-    // count from the number of shards, n.
+    // The indices into `messages_and_writes` and `formulas`.
+    const MESSAGES: usize = 0;
+    const FORCED_WRITES: usize = 1;
     let cell = |index: usize| {
         let measured = cost.messages_and_writes[index].format();
         match cost.formulas.map(|formulas| formulas[index]) {
@@ -65,20 +71,18 @@ fn cost_row(cost: &TransferCost) -> [String; 4] {
             None => measured,
         }
     };
-    let (messages, forced_writes) = (cell(0), cell(1));
-    [cost.name.clone(), format_range(cost.participant_count_range), messages, forced_writes]
+    [cost.name.clone(), shard_counts(cost), cell(MESSAGES), cell(FORCED_WRITES)]
 }
 
+/// The rows of the latency table: one for each bank, followed by Spanner's published numbers.
 fn latency_rows(costs: &[TransferCost]) -> Vec<[String; 4]> {
-    let row = |name: &str, shards: (u32, u32), [mean, p99]: [u64; 2]| {
-        [name.to_owned(), format_range(shards), unit::time(mean as f64), unit::time(p99 as f64)]
-    };
     let measured = costs.iter().map(|cost| {
-        row(&cost.name, cost.participant_count_range, cost.mean_and_p99_latency.map(|time| time.0))
+        let [mean, p99] = cost.mean_and_p99_latency.map(|time| unit::time(time.0 as f64));
+        [cost.name.clone(), shard_counts(cost), mean, p99]
     });
     let published = SPANNER_LATENCIES.iter().map(|latency| {
-        let shards = (latency.participants, latency.participants);
-        row("Spanner (published)", shards, [latency.mean.0, latency.p99.0])
+        let [mean, p99] = [latency.mean, latency.p99].map(|time| unit::time(time.0 as f64));
+        ["Spanner (published)".to_owned(), latency.participants.to_string(), mean, p99]
     });
     measured.chain(published).collect()
 }

@@ -1,5 +1,16 @@
-//! Lays out a transfer's sequence diagram. Rows are evenly spaced in event order, so that a round
-//! of milliseconds stays readable beside an outage of seconds.
+//! Lays out the sequence diagram of one transfer as a `Figure`. Lengths are in pixels.
+//!
+//! Each node has a vertical *lifeline*, and each event has a row: an arrow for a message, or a box
+//! for a local step or fault. A *span* is a bar along a lifeline that lasts while the node holds
+//! locks or is down. Rows are evenly spaced in event order rather than by time, so that a round of
+//! milliseconds stays readable beside an outage of seconds.
+//!
+//! ```text
+//!         coordinator          s1
+//! 0 ms         │── prepare ───▶│
+//! 1 ms         │         [log: prepared]
+//! 2 ms         │◀──── yes ─────┃   the span: s1 holds locks
+//! ```
 
 use shardlab_lab_commit::sequence::{
     Delivery, LockChange, RowKind, SequenceRow, SequenceView, Tone,
@@ -10,10 +21,25 @@ use shardlab_layout::unit;
 use shardlab_ui::player::session::NodeId;
 use shardlab_ui::views::display::short_name;
 
+/// The column on the left that shows the elapsed time.
 const TIME_WIDTH: f64 = 52.0;
 const HEADER_HEIGHT: f64 = 26.0;
+const HEADER_CENTER_Y: f64 = 14.0;
+const MAX_HEADER_WIDTH: f64 = 112.0;
+/// A narrower header gets a small font.
+const MIN_BOLD_HEADER_WIDTH: f64 = 96.0;
 const ROW_HEIGHT: f64 = 24.0;
+const STEP_HEIGHT: f64 = 19.0;
 const SPAN_WIDTH: f64 = 12.0;
+const ARROWHEAD_LENGTH: f64 = 7.0;
+/// The arrow of a message in flight stops this fraction of a column short of the receiver.
+const IN_FLIGHT_GAP: f64 = 0.3;
+/// The relative SVG path of the cross that ends the arrow of a lost message.
+const CROSS: &str = "m-4 -4l8 8m0 -8l-8 8";
+/// In narrower columns, only the cross says that a message was lost.
+const MIN_WIDTH_FOR_LOST_LABEL: f64 = 150.0;
+/// The width of bold text relative to regular text.
+const BOLD_SCALE: f64 = 1.15;
 
 fn row_y(index: usize) -> f64 {
     HEADER_HEIGHT + (index + 1) as f64 * ROW_HEIGHT
@@ -31,7 +57,8 @@ pub(crate) fn diagram(sequence: &SequenceView, width: f64) -> Figure {
         diagram.lifeline(*node, short_name(name));
     }
     for (index, row) in sequence.rows.iter().enumerate() {
-        if index == 0 || sequence.rows[index - 1].elapsed != row.elapsed {
+        let is_new_time = index == 0 || sequence.rows[index - 1].elapsed != row.elapsed;
+        if is_new_time {
             diagram.figure.text("start small", 0.0, row_y(index), unit::time(row.elapsed.0 as f64));
         }
         diagram.row(row, row_y(index));
@@ -44,8 +71,12 @@ pub(crate) fn diagram(sequence: &SequenceView, width: f64) -> Figure {
     figure
 }
 
+/// The diagram as text, for screen readers.
 fn describe(sequence: &SequenceView) -> String {
-    let name = |node| sequence.lifelines.iter().find(|it| it.0 == node).map_or("", |it| &it.1);
+    let name = |node: NodeId| {
+        let lifeline = sequence.lifelines.iter().find(|(id, _)| *id == node);
+        lifeline.map_or("", |(_, name)| name.as_str())
+    };
     let rows = sequence.rows.iter().map(|row| match row.kind {
         RowKind::Message { to, .. } => format!("{} to {}: {}", name(row.node), name(to), row.label),
         _ => format!("{}: {}", name(row.node), row.label),
@@ -53,6 +84,7 @@ fn describe(sequence: &SequenceView) -> String {
     format!("Sequence diagram. {}", rows.collect::<Vec<_>>().join("; "))
 }
 
+/// A figure that is being drawn, with one column for each lifeline.
 struct Diagram<'a> {
     figure: Figure,
     sequence: &'a SequenceView,
@@ -61,41 +93,44 @@ struct Diagram<'a> {
 }
 
 impl Diagram<'_> {
+    /// The horizontal position of a node's lifeline.
     fn x(&self, node: NodeId) -> f64 {
         let column = self.sequence.lifelines.iter().position(|(id, _)| *id == node).unwrap_or(0);
         TIME_WIDTH + (column as f64 + 0.5) * self.column_width
     }
 
     /// Shifts a label's center so that the label stays inside the figure.
-    fn inside(&self, x: f64, label_width: f64) -> f64 {
+    fn keep_inside(&self, x: f64, label_width: f64) -> f64 {
         x.min(self.width - label_width / 2.0 - 1.0).max(TIME_WIDTH + label_width / 2.0)
     }
 
+    /// Draws a node's vertical line, the header with its name, and its spans.
     fn lifeline(&mut self, node: NodeId, name: &str) {
-        let (x, width) = (self.x(node), (self.column_width - 2.0).min(112.0));
+        let x = self.x(node);
+        let width = (self.column_width - 2.0).min(MAX_HEADER_WIDTH);
         self.figure.line("guide", Point::new(x, HEADER_HEIGHT), Point::new(x, self.figure.height));
-        self.figure.rect("box", centered(x, 14.0, width, HEADER_HEIGHT), 4.0);
-        let class = if width < 96.0 { "small" } else { "strong" };
-        self.figure.text(
-            class,
-            x,
-            14.0,
-            unit::truncate(name.to_owned(), width / (CHAR_WIDTH * 0.9)),
-        );
+        self.figure.rect("box", centered(x, HEADER_CENTER_Y, width, HEADER_HEIGHT), 4.0);
+        let class = if width < MIN_BOLD_HEADER_WIDTH { "small" } else { "strong" };
+        let max_chars = width / (CHAR_WIDTH * 0.9);
+        self.figure.text(class, x, HEADER_CENTER_Y, unit::truncate(name.to_owned(), max_chars));
+        self.spans(node);
+    }
+
+    /// A span that no later row of the node ends extends to the bottom of the diagram.
+    fn spans(&mut self, node: NodeId) {
+        let x = self.x(node) - SPAN_WIDTH / 2.0;
         let rows = &self.sequence.rows;
         for (start, row) in rows.iter().enumerate().filter(|(_, row)| row.node == node) {
-            let Some((class, is_end)) = span_started_by(row.kind) else { continue };
-            let end =
-                (start + 1..rows.len()).find(|it| rows[*it].node == node && is_end(rows[*it].kind));
-            let (y, bottom) = (row_y(start), row_y(end.unwrap_or(rows.len())));
-            self.figure.rect(
-                class,
-                Rect { x: x - SPAN_WIDTH / 2.0, y, width: SPAN_WIDTH, height: bottom - y },
-                0.0,
-            );
+            let Some(span) = span_started_by(row.kind) else { continue };
+            let end = (start + 1..rows.len())
+                .find(|&later| rows[later].node == node && (span.is_ended_by)(rows[later].kind))
+                .unwrap_or(rows.len());
+            let (y, bottom) = (row_y(start), row_y(end));
+            self.figure.rect(span.class, Rect { x, y, width: SPAN_WIDTH, height: bottom - y }, 0.0);
         }
     }
 
+    /// Draws a message between two nodes as an arrow, and anything else as a box on the lifeline.
     fn row(&mut self, row: &SequenceRow, y: f64) {
         let (class, prefix) = match row.kind {
             RowKind::Message { to, .. } if to == row.node => ("box", "local "),
@@ -111,52 +146,60 @@ impl Diagram<'_> {
         };
         let label = format!("{prefix}{}", row.label);
         let width = text_width(&label) + 10.0;
-        let x = self.inside(self.x(row.node), width);
-        self.figure.rect(class, centered(x, y, width, 19.0), 3.0);
+        let x = self.keep_inside(self.x(row.node), width);
+        self.figure.rect(class, centered(x, y, width, STEP_HEIGHT), 3.0);
         self.figure.text("ink", x, y, label);
     }
 
     fn arrow(&mut self, row: &SequenceRow, y: f64, to: NodeId, tone: Tone, delivery: Delivery) {
-        let (from, to) = (self.x(row.node), self.x(to));
-        let step = (to - from).signum() * 7.0;
+        let (from_x, to_x) = (self.x(row.node), self.x(to));
+        let direction = (to_x - from_x).signum();
         let (line_class, text_class) = match (delivery, tone) {
             (Delivery::Lost, _) | (_, Tone::Failure) => ("wire fault", "strong halo fault"),
             (_, Tone::Success) => ("wire good", "strong halo good"),
             (_, Tone::Neutral) => ("wire", "strong halo"),
         };
-        let arrowhead = format!("m{} -4l{step} 4l{} 4", -step, -step);
-        let (tip, head) = match delivery {
-            Delivery::Delivered => (to - step, arrowhead.as_str()),
+        let head_dx = direction * ARROWHEAD_LENGTH;
+        let arrowhead = format!("m{} -4l{head_dx} 4l{} 4", -head_dx, -head_dx);
+        let (tip_x, head) = match delivery {
+            Delivery::Delivered => (to_x - head_dx, arrowhead.as_str()),
             Delivery::InFlight => {
-                (to - (to - from).signum() * self.column_width * 0.3, arrowhead.as_str())
+                (to_x - direction * self.column_width * IN_FLIGHT_GAP, arrowhead.as_str())
             }
-            Delivery::Lost => (to - step * 2.0, "m-4 -4l8 8m0 -8l-8 8"),
+            Delivery::Lost => (to_x - head_dx * 2.0, CROSS),
         };
-        self.figure.path(line_class, format!("M{from:.1} {y}H{tip:.1}{head}"));
-        let lost =
-            if delivery == Delivery::Lost && self.column_width > 150.0 { " (lost)" } else { "" };
+        self.figure.path(line_class, format!("M{from_x:.1} {y}H{tip_x:.1}{head}"));
+
+        let has_room = self.column_width > MIN_WIDTH_FOR_LOST_LABEL;
+        let lost = if delivery == Delivery::Lost && has_room { " (lost)" } else { "" };
         let repeats = if row.count > 1 { format!(" ×{}", row.count) } else { String::new() };
         let label = format!("{}{repeats}{lost}", row.label);
         // A label in the leftmost gap that the arrow crosses is clear of the lifelines.
-        let x = self.inside(from.min(to) + self.column_width / 2.0, text_width(&label) * 1.15);
+        let gap_center = from_x.min(to_x) + self.column_width / 2.0;
+        let x = self.keep_inside(gap_center, text_width(&label) * BOLD_SCALE);
         self.figure.text(text_class, x, y - 9.0, label);
     }
 }
 
-type EndsSpan = fn(RowKind) -> bool;
+/// A period during which a node holds locks or is down.
+struct Span {
+    class: &'static str,
+    is_ended_by: fn(RowKind) -> bool,
+}
 
-/// The class of the lock span or outage that a row starts, and the test for its last row.
-fn span_started_by(kind: RowKind) -> Option<(&'static str, EndsSpan)> {
-    let releases: EndsSpan =
+fn span_started_by(kind: RowKind) -> Option<Span> {
+    let releases_locks: fn(RowKind) -> bool =
         |kind| matches!(kind, RowKind::Step { lock: Some(LockChange::Released), .. });
     match kind {
         RowKind::Step { lock: Some(LockChange::Acquired), .. } => {
-            Some(("box waiting lock-span", releases))
+            Some(Span { class: "box waiting lock-span", is_ended_by: releases_locks })
         }
         RowKind::Step { lock: Some(LockChange::InDoubt), .. } => {
-            Some(("box fault lock-span", releases))
+            Some(Span { class: "box fault lock-span", is_ended_by: releases_locks })
         }
-        RowKind::Crash => Some(("outage", |kind| kind == RowKind::Restart)),
+        RowKind::Crash => {
+            Some(Span { class: "outage", is_ended_by: |kind| kind == RowKind::Restart })
+        }
         _ => None,
     }
 }

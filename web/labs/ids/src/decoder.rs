@@ -1,4 +1,7 @@
-//! Detects the format of a pasted ID and shows its bit fields.
+//! The inspector panel that takes a pasted ID apart and shows its bit fields.
+//!
+//! `shardlab_ids::decode` does the decoding. A 64-bit integer does not say which scheme made it, so
+//! one ID can have several decodings. The panel lists them all and expands the first.
 
 use leptos::either::Either;
 use leptos::prelude::*;
@@ -10,6 +13,7 @@ use shardlab_lab_ids::view_model;
 use shardlab_ui::player::Player;
 use shardlab_ui::widgets::button::Button;
 
+/// The name of a scheme and an ID in it, offered as buttons while the input is empty.
 const EXAMPLES: [(&str, &str); 5] = [
     ("UUIDv4", "9b2f0c1e-6d3a-4f57-8a41-2f6d1c0b7e93"),
     ("UUIDv7", "017f22e2-79b0-7cc3-98c4-dc0c0c07398f"),
@@ -18,6 +22,10 @@ const EXAMPLES: [(&str, &str); 5] = [
     ("Instagram", "1387263000000005002"),
 ];
 
+/// The style sheet defines the colors `--node-1` to `--node-8`.
+const PALETTE_SIZE: usize = 8;
+
+/// A text field for an ID, and the decodings of its contents.
 #[component]
 pub fn IdDecoder(player: Player) -> impl IntoView {
     let text = RwSignal::new(String::new());
@@ -53,15 +61,18 @@ pub fn IdDecoder(player: Player) -> impl IntoView {
                 </div>
             </Show>
             {move || (!is_empty()).then(|| match decodings.get() {
-                Ok(decodings) => Either::Left(decodings.iter().enumerate().map(|(index, decoded)| interpretation(decoded, index == 0)).collect_view()),
+                Ok(decodings) => {
+                    let numbered = decodings.iter().enumerate();
+                    Either::Left(numbered.map(|(index, decoded)| interpretation(decoded, index == 0)).collect_view())
+                }
                 Err(error) => Either::Right(view! { <p class="state fault" role="alert">{error.message()}</p> }),
             })}
         </div>
     }
 }
 
-/// One possible decoding of the ID, collapsed unless `open`. Its fields cycle through the eight
-/// palette colors `--node-1` to `--node-8`.
+/// One possible decoding of the ID, collapsed unless `open`: a bar in which each field is as wide
+/// as its bit count, and a list of the fields' values.
 fn interpretation(decoded: &DecodedId, open: bool) -> impl IntoView + use<> {
     let mut summary = decoded.name.clone();
     if let Some(created_at) = decoded.timestamp {
@@ -79,16 +90,14 @@ fn interpretation(decoded: &DecodedId, open: bool) -> impl IntoView + use<> {
             <summary>{summary}</summary>
             <ol class="bits" aria-hidden="true">
                 {decoded.fields.iter().enumerate().map(|(index, field)| view! {
-                    <li class="bits-part" style=("flex-grow", field.bits.to_string()) style=("--hue", format!("var(--node-{})", index % 8 + 1))>
-                        // A field's width is proportional to its bit count. Show the name only if
-                        // the field has more than 0.4 bits per letter.
-                        <span>{if field.bits * 5 > field.name.len() as u32 * 2 { field.name } else { "" }}</span>
+                    <li class="bits-part" style=("flex-grow", field.bits.to_string()) style=("--hue", field_color(index))>
+                        <span>{if has_room_for_name(field) { field.name } else { "" }}</span>
                     </li>
                 }).collect_view()}
             </ol>
             <dl class="rows bits-rows">
                 {decoded.fields.iter().enumerate().map(|(index, field)| view! {
-                    <div style=("--hue", format!("var(--node-{})", index % 8 + 1))>
+                    <div style=("--hue", field_color(index))>
                         <dt><i class="bits-legend"></i>{field.name}<small>{bit_range(field)}</small></dt>
                         <dd>{field.description.clone()}<code>{field_bits(field, id, total_bits)}</code></dd>
                     </div>
@@ -96,6 +105,15 @@ fn interpretation(decoded: &DecodedId, open: bool) -> impl IntoView + use<> {
             </dl>
         </details>
     }
+}
+
+fn field_color(index: usize) -> String {
+    format!("var(--node-{})", index % PALETTE_SIZE + 1)
+}
+
+/// A field's part of the bar fits its name if the field has more than 2 bits for every 5 letters.
+fn has_room_for_name(field: &DecodedField) -> bool {
+    field.bits * 5 > field.name.len() as u32 * 2
 }
 
 /// Bit positions count from the most significant bit.
@@ -114,7 +132,8 @@ fn field_bits(field: &DecodedField, id: u128, total_bits: u32) -> String {
             text.push(' ');
         }
         let shift = total_bits.saturating_sub(index + 1);
-        text.push(if id.checked_shr(shift).unwrap_or(0) & 1 == 1 { '1' } else { '0' });
+        let bit = id.checked_shr(shift).unwrap_or(0) & 1;
+        text.push(if bit == 1 { '1' } else { '0' });
     }
     text
 }

@@ -1,4 +1,8 @@
 //! Views of the ID generation lab.
+//!
+//! Each cluster generates IDs with one scheme and inserts them into a B-tree index. The stage draws
+//! the index's leaf pages as bars, which shows how the order of the IDs affects the pages' fill. The
+//! inspector has a decoder for pasted IDs.
 
 pub mod decoder;
 
@@ -11,6 +15,7 @@ use shardlab_ui::lab::{LabUi, Panel};
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::Session;
 
+/// This lab's entry in the application's registry of views.
 pub const UI: LabUi = LabUi {
     clusters: Session::clusters_of::<ids::Process>,
     // A sheet shows a cluster as HTML instead of as a drawing of its nodes.
@@ -33,6 +38,7 @@ pub const UI: LabUi = LabUi {
 #[component]
 fn Generators(player: Player, cluster: usize, is_thumbnail: bool) -> impl IntoView {
     let ids = player.watch(move |session| view_model::generators(session, cluster));
+    // Turns a formatting function into reactive text, which is empty until the cluster exists.
     let text_of = move |format_text: fn(&GeneratorsView) -> String| {
         move || ids.with(|ids| ids.as_ref().map(format_text).unwrap_or_default())
     };
@@ -59,7 +65,7 @@ const MAX_LATEST_IDS: usize = 8;
 /// The part of its slot that a bar fills; the rest is the gap to the next bar.
 const BAR_WIDTH_FRACTION: f64 = 0.86;
 
-/// Lists (node name, latest ID) pairs.
+/// The latest ID of each node, keyed by the node's name.
 fn latest_id_list(latest_ids: Memo<Vec<(String, String)>>) -> impl IntoView {
     view! {
         <ul class="latest">
@@ -111,9 +117,11 @@ fn leaf_bars(ids: &GeneratorsView) -> String {
     let width = 400.0 / ids.leaf_fill_per_mille.len().max(1) as f64;
     let mut path = String::new();
     for (index, fill_permille) in ids.leaf_fill_per_mille.iter().enumerate() {
-        let (x, height) = (index as f64 * width, f64::from(*fill_permille) / 10.0);
-        let (x, height, bar_width) =
-            (format_px(x), format_px(height), format_fixed(width * BAR_WIDTH_FRACTION, 2));
+        let x = format_px(index as f64 * width);
+        let fill_percent = f64::from(*fill_permille) / 10.0;
+        let height = format_px(fill_percent);
+        // With hundreds of leaves, a bar is too thin to round to a tenth of a unit.
+        let bar_width = format_fixed(width * BAR_WIDTH_FRACTION, /* decimals */ 2);
         path.push_str(&format!("M{x} 100v-{height}h{bar_width}v{height}z"));
     }
     path

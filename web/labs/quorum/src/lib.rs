@@ -1,4 +1,17 @@
-//! Views of the leaderless replication lab: preference lists, hinted handoff and Merkle trees.
+//! Views of the leaderless replication lab, which simulates a store like Dynamo.
+//!
+//! The stage shows the ring with an [`overlay`], and beside it the read and write [`sets`] of a
+//! recent request. The inspector shows what each node stores for one key, and which [`merkle`] trees
+//! differ.
+//!
+//! # Terms
+//!
+//! - A key's *preference list* is the N nodes that should store it, its *replicas*, ranked from 1. A
+//!   write waits for W of them, and a read for R.
+//! - Under a *sloppy* quorum, a *fallback* node outside that list stands in for a replica that is
+//!   down. It keeps the write as a *hint*, and hands it off when the replica is back.
+//! - *Siblings* are concurrent values of one key. The views separate them with `|`.
+//! - The *selected key* is the one in the page's key lookup field (`Player::lookup_key`).
 
 pub mod merkle;
 pub mod overlay;
@@ -16,6 +29,7 @@ use shardlab_ui::player::session::{MessageClass, Session};
 use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::views::chart::Tables;
 
+/// This lab's entry in the application's registry of views.
 pub const UI: LabUi = LabUi {
     clusters: Session::clusters_of::<quorum::Process>,
     stage,
@@ -51,7 +65,7 @@ fn stage(context: StageContext) -> StageLayers {
         return cluster::ring_layers(context, overlay);
     }
     let ring_bounds = Memo::new(move |_| {
-        cluster_bounds.get().into_iter().map(|frame| sets::split_frame(frame).1).collect::<Vec<_>>()
+        cluster_bounds.get().into_iter().map(|frame| sets::split_frame(frame).ring).collect::<Vec<_>>()
     });
     let rings =
         cluster::ring_layers(StageContext { cluster_bounds: ring_bounds, ..context }, overlay);
@@ -71,7 +85,8 @@ const LEGEND: [(MessageClass, &str); 5] = [
     (MessageClass::Bulk, "bulk transfer"),
 ];
 
-/// Shows what each replica stores for the selected key.
+/// Shows what each replica stores for the selected key. If none is selected, shows the key on which
+/// the replicas diverge most.
 #[component]
 pub fn KeyReplicas(player: Player) -> impl IntoView {
     let key_state = player.watch_text(move |session| {
@@ -115,36 +130,38 @@ pub fn KeyReplicas(player: Player) -> impl IntoView {
     }
 }
 
-/// A node without a `preference_rank` is a fallback: it is not one of the key's replicas, but may
-/// hold hints for them. Concurrent values (siblings) are separated by `|`.
+/// The row of one node that is a replica of the key or a fallback for it.
 fn replica_row(player: Player, replica: KeyReplicaView) -> impl IntoView {
-    let rank = replica
+    let role = replica
         .preference_rank
         .map_or_else(|| "fallback".to_owned(), |rank| format!("replica {rank}"));
-    let contents = match (&replica.values[..], replica.preference_rank) {
-        ([], Some(_)) => "no value".to_owned(),
-        ([], None) => String::new(),
-        (values, _) => values.join(" | "),
+    // A fallback is not expected to have the value, so it is neither empty nor stale.
+    let is_replica = replica.preference_rank.is_some();
+    let is_stale = is_replica && !replica.is_up_to_date;
+    let contents = if is_replica && replica.values.is_empty() {
+        "no value".to_owned()
+    } else {
+        replica.values.join(" | ")
     };
     let mut notes = Vec::new();
     if !replica.is_up {
         notes.push("down".to_owned());
     }
-    if replica.preference_rank.is_some() && !replica.is_up_to_date {
+    if is_stale {
         notes.push("stale".to_owned());
     }
     notes.extend(replica.hints.iter().map(|(target, value)| format!("hint for {target}: {value}")));
     let row_class = if !replica.is_up {
         "fault"
-    } else if replica.is_up_to_date || replica.preference_rank.is_none() {
-        "good"
-    } else {
+    } else if is_stale {
         "waiting"
+    } else {
+        "good"
     };
     let (name, label) = (replica.name.clone(), replica.name.clone());
     view! {
         <tr class=row_class data-role="key-replica" data-node=replica.name>
-            <th scope="row">{rank}</th>
+            <th scope="row">{role}</th>
             <td><button type="button" class="link" on:click=move |_| player.toggle_selection(SelectedItem::Node(name.clone()), /* extend */ false)>{label}</button></td>
             <td>
                 <code>{contents}</code>

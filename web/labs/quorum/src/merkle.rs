@@ -1,4 +1,8 @@
-//! Merkle tree differences: one row of leaves per pair of diverged nodes.
+//! The inspector's list of the pairs of nodes whose Merkle trees differ.
+//!
+//! Two nodes find the keys on which they disagree by comparing hash trees over the keys that they
+//! share. Each row here draws the leaves of one pair's trees and darkens those that differ, which
+//! are the ones that anti-entropy has yet to repair.
 
 use std::fmt::Write as _;
 
@@ -9,8 +13,9 @@ use shardlab_lab_quorum::view_model::{self, MERKLE_LEAVES, MerkleDiffView};
 use shardlab_ui::player::Player;
 
 const MAX_PAIRS: usize = 12;
-/// Width and height of a drawn leaf, in SVG units.
-const LEAF_SIZE: (u32, u32) = (4, 12);
+/// In SVG units, like the height.
+const LEAF_WIDTH: u32 = 4;
+const LEAF_HEIGHT: u32 = 12;
 
 #[component]
 pub fn MerkleDiffs(player: Player) -> impl IntoView {
@@ -41,7 +46,8 @@ pub fn MerkleDiffs(player: Player) -> impl IntoView {
 }
 
 fn pair_row(diff: MerkleDiffView) -> impl IntoView {
-    let (width, height) = LEAF_SIZE;
+    let (width, height) = (LEAF_WIDTH, LEAF_HEIGHT);
+    // A single path holds a rectangle for each differing leaf.
     let mut path = String::new();
     for leaf in &diff.differing_leaves {
         let _ = write!(path, "M{} 0h{width}v{height}h-{width}z", leaf * width);

@@ -1,12 +1,22 @@
-//! Ring overlay: the selected key's preference list and pending hinted handoffs.
+//! The lines that this lab draws on top of the shared ring diagram.
+//!
+//! A numbered line leads from the selected key's position on the ring to each node of its preference
+//! list. Another kind of line leads from each node that holds hints to the replica for which they
+//! are meant. The crate root defines the terms.
 
 use leptos::prelude::*;
 
 use shardlab_lab_quorum::view_model::{self, HintView};
 use shardlab_layout::chord::Chord;
-use shardlab_layout::point::{Circle, Point, format_px, ring_angle};
+use shardlab_layout::point::{Point, format_px, ring_angle};
 use shardlab_ui::cluster::layout::ClusterLayout;
 use shardlab_ui::player::Player;
+
+/// The radius of the dot that marks the key, in pixels.
+const KEY_RADIUS: f64 = 4.0;
+/// A negative bend curves a line toward the ring's center, and a positive one away from it.
+const HINT_BEND: f64 = -0.3;
+const PREFERENCE_BEND: f64 = 0.2;
 
 /// A line from the node that holds hints to their target replica.
 #[derive(Clone, Debug, PartialEq)]
@@ -17,14 +27,51 @@ struct HintLine {
     tooltip: String,
 }
 
-/// A key's ring position, and a line to each replica as (path, label position, rank).
+/// A line from the selected key to one of its replicas.
+#[derive(Clone, Debug, PartialEq)]
+struct PreferenceLine {
+    path: String,
+    label_position: Point,
+    /// The replica's rank in the preference list, from 1.
+    rank: usize,
+}
+
+/// The selected key, its position on the ring, and a line to each of its replicas.
 #[derive(Clone, Debug, PartialEq)]
 struct PreferenceLines {
     key: String,
     key_position: Point,
-    lines: Vec<(String, Point, usize)>,
+    lines: Vec<PreferenceLine>,
 }
 
+/// `None` if either node is not drawn.
+fn hint_line(layout: &ClusterLayout, hint: &HintView, tooltip: String) -> Option<HintLine> {
+    let center = layout.geometry.center;
+    let from = layout.node_circles.get(&hint.holder.0)?;
+    let to = layout.node_circles.get(&hint.target.0)?;
+    let chord = Chord::between(from.center, from.radius, to.center, to.radius, /* right_offset */ 0.0);
+    // The label sits near the holder, pulled inward to follow the curve.
+    let label_position = from.center.lerp(to.center, 0.3).lerp(center, 0.15);
+    let path = chord.curved_path(center, HINT_BEND);
+    Some(HintLine { path, label_position, count: hint.count, tooltip })
+}
+
+/// `None` if the replica `node_id` is not drawn.
+fn preference_line(
+    layout: &ClusterLayout,
+    key_position: Point,
+    node_id: u32,
+    rank: usize,
+) -> Option<PreferenceLine> {
+    let center = layout.geometry.center;
+    let to = layout.node_circles.get(&node_id)?;
+    let chord = Chord::between(key_position, KEY_RADIUS, to.center, to.radius, /* right_offset */ 0.0);
+    // The label sits halfway, pulled slightly inward.
+    let label_position = key_position.lerp(to.center, 0.5).lerp(center, 0.12);
+    Some(PreferenceLine { path: chord.curved_path(center, PREFERENCE_BEND), label_position, rank })
+}
+
+/// The hint lines and preference lines of one cluster.
 #[component]
 pub fn RingOverlay(player: Player, cluster: usize, layout: Memo<ClusterLayout>) -> impl IntoView {
     let pending_hints = player.watch(move |session| {
@@ -37,19 +84,7 @@ pub fn RingOverlay(player: Player, cluster: usize, layout: Memo<ClusterLayout>) 
     });
     let hint_lines = Memo::new(move |_| {
         layout.with(|layout| {
-            let line = |(hint, tooltip): (HintView, String)| {
-                let Circle { center: from, radius: from_radius } =
-                    *layout.node_circles.get(&hint.holder.0)?;
-                let Circle { center: to, radius: to_radius } =
-                    *layout.node_circles.get(&hint.target.0)?;
-                let path =
-                    Chord::between(from, from_radius, to, to_radius, /* right_offset */ 0.0);
-                // A negative bend curves the line toward the ring's center.
-                let path = path.curved_path(layout.geometry.center, -0.3);
-                // The label sits near the holder, pulled inward to follow the curve.
-                let label_position = from.lerp(to, 0.3).lerp(layout.geometry.center, 0.15);
-                Some(HintLine { path, label_position, count: hint.count, tooltip })
-            };
+            let line = |(hint, tooltip): (HintView, String)| hint_line(layout, &hint, tooltip);
             pending_hints.get().into_iter().filter_map(line).collect::<Vec<_>>()
         })
     });
@@ -63,24 +98,18 @@ pub fn RingOverlay(player: Player, cluster: usize, layout: Memo<ClusterLayout>) 
         let key_state = view_model::key_replicas(session, cluster, &key)?;
         // A copy without a rank is on a node outside the key's preference list.
         let replicas = key_state.copies.iter().filter(|replica| replica.preference_rank.is_some());
-        Some((key, key_state.position, replicas.map(|replica| replica.node.0).collect::<Vec<_>>()))
+        let replica_ids: Vec<u32> = replicas.map(|replica| replica.node.0).collect();
+        Some((key, key_state.position, replica_ids))
     });
     let preference_lines = Memo::new(move |_| {
-        let (key, position, replicas) = preference_list.get()?;
+        let (key, key_hash, replica_ids) = preference_list.get()?;
         layout.with(|layout| {
             let key_position =
-                layout.geometry.center.polar(ring_angle(position), layout.geometry.radius);
-            let line = |(rank, node): (usize, u32)| {
-                let Circle { center: node_center, radius } = *layout.node_circles.get(&node)?;
-                let (key_radius, right_offset, outward_bend) = (4.0, 0.0, 0.2);
-                let path =
-                    Chord::between(key_position, key_radius, node_center, radius, right_offset)
-                        .curved_path(layout.geometry.center, outward_bend);
-                let label_position =
-                    key_position.lerp(node_center, 0.5).lerp(layout.geometry.center, 0.12);
-                Some((path, label_position, rank))
+                layout.geometry.center.polar(ring_angle(key_hash), layout.geometry.radius);
+            let line = |(rank, node_id): (usize, u32)| {
+                preference_line(layout, key_position, node_id, rank)
             };
-            let lines = (1..).zip(replicas).filter_map(line).collect();
+            let lines = (1..).zip(replica_ids).filter_map(line).collect();
             Some(PreferenceLines { key, key_position, lines })
         })
     });
@@ -95,7 +124,7 @@ pub fn RingOverlay(player: Player, cluster: usize, layout: Memo<ClusterLayout>) 
             }).collect_view()}
             {move || preference_lines.get().map(|replicas| view! {
                 <g class="preference-list" data-role="preference-list">
-                    {replicas.lines.iter().map(|(path, label_position, rank)| view! {
+                    {replicas.lines.iter().map(|PreferenceLine { path, label_position, rank }| view! {
                         <path class="preference-line" d=path.clone()></path>
                         <text class="preference-rank" x=format_px(label_position.x) y=format_px(label_position.y) text-anchor="middle">{rank.to_string()}</text>
                     }).collect_view()}

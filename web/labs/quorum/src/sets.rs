@@ -1,4 +1,19 @@
 //! A Venn diagram of a key's write set and read set, shown beside the ring.
+//!
+//! The *write set* is the nodes whose acknowledgments completed a write, and the *read set* is those
+//! whose answers completed the read that followed. If R + W > N, the two must share a node, through
+//! which the read finds the write. The diagram shows whether they did. It puts the nodes in one row,
+//! ordered so that each set is contiguous, and draws a rounded box around each set:
+//!
+//! ```text
+//! ╭─ write set ────╮
+//! │   n1    ╭──────┼─────────╮
+//! │         │  n2  │    n3   │    n4
+//! ╰─────────┼──────╯         │
+//!           ╰───── read set ─╯
+//! ```
+//!
+//! Lengths are in pixels. The crate root defines the other terms.
 
 use leptos::prelude::*;
 use shardlab_lab_quorum::quorum_sets::{QuorumSet, QuorumSetsView, quorum_sets};
@@ -10,38 +25,64 @@ use shardlab_ui::player::Player;
 use shardlab_ui::views::display::short_name;
 use shardlab_ui::views::figure;
 
+const MIN_SIDE_BY_SIDE_WIDTH: f64 = 640.0;
+/// The height of the diagram's panel when it is above the ring instead of beside it.
 const STACKED_HEIGHT: f64 = 300.0;
 const MIN_RING_HEIGHT: f64 = 180.0;
+/// A panel that exceeds both of these sizes gets the tall diagram.
+const TALL_PANEL_WIDTH: f64 = 480.0;
+const TALL_PANEL_HEIGHT: f64 = 420.0;
+const TALL_DIAGRAM_HEIGHT: f64 = 280.0;
+const SHORT_DIAGRAM_HEIGHT: f64 = 176.0;
+/// The part of the diagram's height that a set's box leaves free, for the labels of both sets.
+const LABELS_HEIGHT: f64 = 62.0;
+const BOLD_CHAR_WIDTH: f64 = CHAR_WIDTH * 1.25;
 
-/// Divides a cluster's frame between the diagram, if it fits, and the ring.
-pub(crate) fn split_frame(frame: Rect) -> (Option<Rect>, Rect) {
-    if frame.width >= 640.0 {
+/// The two parts of a cluster's frame on the stage.
+pub(crate) struct FrameParts {
+    /// `None` if the diagram does not fit.
+    pub(crate) diagram: Option<Rect>,
+    pub(crate) ring: Rect,
+}
+
+/// Puts the diagram left of the ring, or else above it.
+pub(crate) fn split_frame(frame: Rect) -> FrameParts {
+    if frame.width >= MIN_SIDE_BY_SIDE_WIDTH {
         let half = Rect { width: frame.width / 2.0, ..frame };
-        (Some(half), Rect { x: frame.x + half.width, ..half })
+        FrameParts { diagram: Some(half), ring: Rect { x: frame.x + half.width, ..half } }
     } else if frame.height >= STACKED_HEIGHT + MIN_RING_HEIGHT {
         let ring =
             Rect { y: frame.y + STACKED_HEIGHT, height: frame.height - STACKED_HEIGHT, ..frame };
-        (Some(Rect { height: STACKED_HEIGHT, ..frame }), ring)
+        FrameParts { diagram: Some(Rect { height: STACKED_HEIGHT, ..frame }), ring }
     } else {
-        (None, frame)
+        FrameParts { diagram: None, ring: frame }
     }
 }
 
+/// The panel of one cluster: the quorum inequality, the diagram, and a sentence on the outcome.
 #[component]
 pub(crate) fn QuorumSets(player: Player, cluster: usize, frame: Memo<Rect>) -> impl IntoView {
     let sets = player.watch_text(move |session| {
+        // `watch_text` reruns on scenario edits; this also follows playback, at a limited rate.
         player.coarse_revision.track();
         quorum_sets(session, cluster, &player.lookup_key.read()).unwrap_or_default()
     });
-    let bounds = move || split_frame(frame.get()).0;
+    let bounds = move || split_frame(frame.get()).diagram;
     let px = move |side: fn(Rect) -> f64| move || format!("{}px", bounds().map_or(0.0, side));
-    let is_tall = move || bounds().is_some_and(|it| it.height > 420.0 && it.width > 480.0);
+    let is_tall = move || {
+        bounds().is_some_and(|panel| panel.height > TALL_PANEL_HEIGHT && panel.width > TALL_PANEL_WIDTH)
+    };
+    let draw = move |width: f64| {
+        let sets = sets.read();
+        let height = if is_tall() { TALL_DIAGRAM_HEIGHT } else { SHORT_DIAGRAM_HEIGHT };
+        Some(diagram(&sets, width, height))
+    };
     view! {
         <div class="quorum-sets" class:tall=is_tall data-role="quorum-sets" hidden=move || bounds().is_none()
             tabindex="0" role="group" aria-label="Read and write sets"
-            style:left=px(|it| it.x) style:top=px(|it| it.y) style:width=px(|it| it.width) style:height=px(|it| it.height)>
+            style:left=px(|rect| rect.x) style:top=px(|rect| rect.y) style:width=px(|rect| rect.width) style:height=px(|rect| rect.height)>
             <p class="quorum-rule" data-role="quorum-rule"><b>{move || sets.with(inequality)}</b>{move || sets.with(guarantee)}</p>
-            {figure::responsive("quorum-venn", move |width| Some(diagram(&sets.read(), width, if is_tall() { 280.0 } else { 176.0 })))}
+            {figure::responsive("quorum-venn", draw)}
             <p class="quorum-outcome" data-role="quorum-outcome">{move || sets.with(outcome)}</p>
         </div>
     }
@@ -56,6 +97,7 @@ fn inequality(sets: &QuorumSetsView) -> String {
     format!("R + W {sign} N: {} + {} {sign} {}", sets.read_quorum, sets.write_quorum, sets.replicas)
 }
 
+/// What the configured N, R and W promise, whatever happened to this request.
 fn guarantee(sets: &QuorumSetsView) -> &'static str {
     if sets.write.iter().chain(&sets.read).any(|set| set.level.is_some()) {
         "A consistency level overrides these defaults here."
@@ -68,42 +110,76 @@ fn guarantee(sets: &QuorumSetsView) -> &'static str {
     }
 }
 
-/// Whether a node is in the write set and in the read set.
-fn membership(sets: &QuorumSetsView, node: &KeyReplicaView) -> [bool; 2] {
-    [&sets.write, &sets.read]
-        .map(|set| set.as_ref().is_some_and(|it| it.members.contains(&node.node)))
+/// The sets to which a node belongs. The variants are in the diagram's order from left to right.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Membership {
+    WriteOnly,
+    Both,
+    ReadOnly,
+    Neither,
 }
 
-fn outcome(sets: &QuorumSetsView) -> String {
-    let shared = sets.nodes.iter().filter(|node| membership(sets, node) == [true, true]);
-    let shared = shared.map(|node| short_name(&node.name)).collect::<Vec<_>>().join(", ");
-    let succeeded = [&sets.write, &sets.read].map(|set| set.as_ref().map(|it| it.value.is_some()));
-    let key = &sets.key;
-    match succeeded {
-        [None, None] => "Waiting for a read or write.".to_owned(),
-        [_, Some(false)] => format!("Too few replicas answered the read of {key}."),
-        [Some(false), _] => format!("Too few nodes acknowledged the write of {key}."),
-        [Some(_), None] => format!("The write of {key} is acknowledged; no read has followed."),
-        [None, Some(_)] => format!("No recent write of {key} finished before this read."),
-        _ => match (shared.is_empty(), sets.read_covers_write) {
-            (false, true) => format!("The sets overlap at {shared}, so the read found the write."),
-            (false, false) => {
-                format!("The sets overlap at {shared}, but the write was no longer there.")
-            }
-            (true, true) => {
-                "No overlap, but the write had reached the read set in time.".to_owned()
-            }
-            (true, false) => "No overlap: the read missed the write.".to_owned(),
-        },
+fn membership(sets: &QuorumSetsView, node: &KeyReplicaView) -> Membership {
+    let is_in = |set: &QuorumSet| set.members.contains(&node.node);
+    let in_write_set = sets.write.as_ref().is_some_and(is_in);
+    let in_read_set = sets.read.as_ref().is_some_and(is_in);
+    if in_write_set && in_read_set {
+        Membership::Both
+    } else if in_write_set {
+        Membership::WriteOnly
+    } else if in_read_set {
+        Membership::ReadOnly
+    } else {
+        Membership::Neither
     }
 }
 
-/// Shortens each generated sibling value, such as `#1391241164 (100 B)`, to its last digits.
+/// A sentence on what became of the write and the read.
+fn outcome(sets: &QuorumSetsView) -> String {
+    let key = &sets.key;
+    let missed_quorum = |set: &QuorumSet| set.value.is_none();
+    match (&sets.write, &sets.read) {
+        (None, None) => "Waiting for a read or write.".to_owned(),
+        (_, Some(read)) if missed_quorum(read) => {
+            format!("Too few replicas answered the read of {key}.")
+        }
+        (Some(write), _) if missed_quorum(write) => {
+            format!("Too few nodes acknowledged the write of {key}.")
+        }
+        (Some(_), None) => format!("The write of {key} is acknowledged; no read has followed."),
+        (None, Some(_)) => format!("No recent write of {key} finished before this read."),
+        (Some(_), Some(_)) => overlap_outcome(sets),
+    }
+}
+
+/// The outcome when both the write and the read succeeded. An overlap does not settle it: a node
+/// can lose a write, and a write also reaches replicas that were too slow to join its set.
+fn overlap_outcome(sets: &QuorumSetsView) -> String {
+    let shared = sets.nodes.iter().filter(|node| membership(sets, node) == Membership::Both);
+    let shared = shared.map(|node| short_name(&node.name)).collect::<Vec<_>>().join(", ");
+    let overlaps = !shared.is_empty();
+    if overlaps && sets.read_covers_write {
+        format!("The sets overlap at {shared}, so the read found the write.")
+    } else if overlaps {
+        format!("The sets overlap at {shared}, but the write was no longer there.")
+    } else if sets.read_covers_write {
+        "No overlap, but the write had reached the read set in time.".to_owned()
+    } else {
+        "No overlap: the read missed the write.".to_owned()
+    }
+}
+
+/// The number in a value that a workload generated, such as `#1391241164 (100 B)`.
+fn generated_number(value: &str) -> Option<u64> {
+    let (number, _size) = value.strip_prefix('#')?.split_once(" (")?;
+    number.parse().ok()
+}
+
+/// Shortens each generated value among the siblings to its last four digits.
 fn abbreviate(values: &str) -> String {
-    let siblings = values.split(" | ").map(|value| {
-        let stamp =
-            value.strip_prefix('#').and_then(|it| it.split_once(" (")?.0.parse::<u64>().ok());
-        stamp.map_or_else(|| value.to_owned(), |stamp| format!("#{}", stamp % 10_000))
+    let siblings = values.split(" | ").map(|value| match generated_number(value) {
+        Some(number) => format!("#{}", number % 10_000),
+        None => value.to_owned(),
     });
     siblings.collect::<Vec<_>>().join(" | ")
 }
@@ -116,57 +192,86 @@ fn set_label(title: &str, key: &str, set: &QuorumSet) -> String {
     }
 }
 
+/// How the box of one set is drawn. The two boxes are offset, so that their outlines stay apart.
+struct SetStyle {
+    title: &'static str,
+    box_class: &'static str,
+    label_class: &'static str,
+    top: f64,
+    /// The gap between the box and the outer edges of its members' columns.
+    inset: f64,
+    label_y: f64,
+}
+
 fn diagram(sets: &QuorumSetsView, width: f64, height: f64) -> Figure {
     let mut figure = Figure { height, description: outcome(sets), ..Figure::default() };
-    // This order makes each set contiguous.
-    let order = [[true, false], [true, true], [false, true], [false, false]];
-    let mut nodes: Vec<_> = sets.nodes.iter().map(|node| (node, membership(sets, node))).collect();
-    nodes.sort_by_key(|(_, member)| order.iter().position(|it| it == member));
-    let column = width / nodes.len().max(1) as f64;
-    let styles = [
-        (&sets.write, "Write set", "write-set", "strong moved", 24.0, 10.0),
-        (&sets.read, "Read set", "read-set", "strong good", 38.0, height - 10.0),
-    ];
-    for (index, (set, title, class, text_class, y, label_y)) in styles.into_iter().enumerate() {
+    let mut nodes: Vec<&KeyReplicaView> = sets.nodes.iter().collect();
+    nodes.sort_by_key(|node| membership(sets, node));
+    let column_width = width / nodes.len().max(1) as f64;
+
+    let write_style = SetStyle {
+        title: "Write set",
+        box_class: "write-set",
+        label_class: "strong moved",
+        top: 24.0,
+        inset: 2.0,
+        label_y: 10.0,
+    };
+    let read_style = SetStyle {
+        title: "Read set",
+        box_class: "read-set",
+        label_class: "strong good",
+        top: 38.0,
+        inset: 6.0,
+        label_y: height - 10.0,
+    };
+    for (set, style) in [(&sets.write, write_style), (&sets.read, read_style)] {
         let Some(set) = set else { continue };
-        let first = nodes.iter().position(|(_, member)| member[index]).unwrap_or(0);
-        let inset = 2.0 + 4.0 * index as f64;
+        let first_column =
+            nodes.iter().position(|node| set.members.contains(&node.node)).unwrap_or(0);
         let bounds = Rect {
-            x: first as f64 * column + inset,
-            y,
-            width: set.members.len() as f64 * column - 2.0 * inset,
-            height: height - 62.0,
+            x: first_column as f64 * column_width + style.inset,
+            y: style.top,
+            width: set.members.len() as f64 * column_width - 2.0 * style.inset,
+            height: height - LABELS_HEIGHT,
         };
-        figure.rect(class, bounds, 20.0);
-        let bold_char_width = CHAR_WIDTH * 1.25;
-        let label = unit::truncate(set_label(title, &sets.key, set), width / bold_char_width);
-        let margin = label.chars().count() as f64 * bold_char_width / 2.0;
-        figure.text(text_class, bounds.center().x.min(width - margin).max(margin), label_y, label);
+        figure.rect(style.box_class, bounds, /* corner_radius */ 20.0);
+        // The label is centered on the box as far as the figure's edges allow.
+        let label = unit::truncate(set_label(style.title, &sets.key, set), width / BOLD_CHAR_WIDTH);
+        let half_label = label.chars().count() as f64 * BOLD_CHAR_WIDTH / 2.0;
+        let label_x = bounds.center().x.min(width - half_label).max(half_label);
+        figure.text(style.label_class, label_x, style.label_y, label);
     }
-    for (index, (node, member)) in nodes.into_iter().enumerate() {
-        draw_node(&mut figure, node, member == [true, true], (index as f64 + 0.5) * column, column);
+
+    for (column, node) in nodes.into_iter().enumerate() {
+        let is_shared = membership(sets, node) == Membership::Both;
+        let x = (column as f64 + 0.5) * column_width;
+        draw_node(&mut figure, node, is_shared, x, column_width);
     }
     figure
 }
 
+/// Draws a node as a circle in a column of `width` centered on `x`. Two lines below it give its
+/// role and what it stores now, which may be newer than the request shown.
 fn draw_node(figure: &mut Figure, node: &KeyReplicaView, is_shared: bool, x: f64, width: f64) {
-    let (y, size) = (figure.height / 2.0 - 18.0, (figure.height * 0.23).min(width - 16.0));
-    figure.rect(
-        if node.is_up { "box" } else { "box fault" },
-        centered(x, y, size, size),
-        size / 2.0,
-    );
+    let y = figure.height / 2.0 - 18.0;
+    let size = (figure.height * 0.23).min(width - 16.0);
+    let circle_class = if node.is_up { "box" } else { "box fault" };
+    figure.rect(circle_class, centered(x, y, size, size), size / 2.0);
     figure.text("strong", x, y, short_name(&node.name));
     let (class, role) = match node.preference_rank {
         _ if is_shared => ("strong", "overlap"),
         Some(_) => ("", "replica"),
         None => ("", "fallback"),
     };
-    let state = match node.hints.first() {
-        _ if !node.is_up => "now down".to_owned(),
-        Some((target, _)) if node.values.is_empty() => format!("hint for {}", short_name(target)),
-        _ if node.values.is_empty() => "now empty".to_owned(),
-        _ => format!("now {}", abbreviate(&node.values.join(" | "))),
+    let state = if !node.is_up {
+        "now down".to_owned()
+    } else if !node.values.is_empty() {
+        format!("now {}", abbreviate(&node.values.join(" | ")))
+    } else if let Some((target, _value)) = node.hints.first() {
+        format!("hint for {}", short_name(target))
+    } else {
+        "now empty".to_owned()
     };
     let fit = |text| unit::truncate(text, (width - 20.0) / CHAR_WIDTH);
     figure.text(class, x, y + size / 2.0 + 14.0, fit(role.to_owned()));

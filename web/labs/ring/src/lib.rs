@@ -1,4 +1,7 @@
 //! Views of the consistent hashing lab.
+//!
+//! The ring diagram and its inspector are shared with other labs and live in `shardlab_ui::cluster`.
+//! This crate selects them, and adds a chart of the keys that moved between nodes.
 
 use leptos::prelude::*;
 use shardlab_lab_ring::{self as ring, view_model};
@@ -8,6 +11,7 @@ use shardlab_ui::player::Player;
 use shardlab_ui::player::session::{MessageClass, Session};
 use shardlab_ui::views::matrix;
 
+/// This lab's entry in the application's registry of views.
 pub const UI: LabUi = LabUi {
     clusters: Session::clusters_of::<ring::Process>,
     // `stage` is the main drawing: the shared ring diagram, here with an empty overlay.

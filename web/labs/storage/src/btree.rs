@@ -1,4 +1,9 @@
 //! The B-tree diagram: as many pages as fit, drawn as a tree above a strip of all leaves.
+//!
+//! A tree has far more pages than a screen can show, so each drawn page shows an evenly spaced
+//! sample of its children and divides its width among them. For example, a root with 101 children
+//! and room for three shows children 0, 50 and 100, with an ellipsis between them. The strip has a
+//! thin bar for each leaf, and a line leads from each drawn leaf to its place there.
 
 use std::fmt::Write as _;
 
@@ -7,20 +12,27 @@ use shardlab_layout::figure::{CHAR_WIDTH, Figure, centered};
 use shardlab_layout::point::{Point, Rect};
 use shardlab_layout::unit;
 
-use super::gauges;
 use super::labels::bytes;
+use super::{Gauge, draw_gauges};
 
 /// Pairs of CSS class and label.
 pub const LEGEND: &[(&str, &str)] =
     &[("moved", "page on disk"), ("good", "cached page"), ("waiting", "dirty page")];
 
-const PAGE_WIDTH: f64 = 64.0;
+const TOP_MARGIN: f64 = 2.0;
+const MIN_PAGE_WIDTH: f64 = 64.0;
+const MAX_PAGE_WIDTH: f64 = 120.0;
+/// A narrower page shows only the lower bound of its keys.
+const MIN_WIDTH_FOR_KEY_RANGE: f64 = 84.0;
 const PAGE_HEIGHT: f64 = 36.0;
 /// A page and the gap beside it.
 const SLOT_WIDTH: f64 = 78.0;
 const LEVEL_HEIGHT: f64 = 72.0;
 const STRIP_HEIGHT: f64 = 24.0;
+/// The strip shows a sample of the leaves if there are more.
 const MAX_STRIP_BARS: usize = 160;
+/// The part of its slot in the strip that a bar fills.
+const BAR_WIDTH_FRACTION: f64 = 0.75;
 /// The default WAL size that triggers a checkpoint. The WAL gauge is full from this size on.
 const WAL_GAUGE_BYTES: u64 = 1_000_000;
 
@@ -28,18 +40,20 @@ const WAL_GAUGE_BYTES: u64 = 1_000_000;
 pub fn diagram(tree: &BtreeView, wal_bytes: u64, width: f64) -> Figure {
     let description = format!("A B-tree with {} levels of pages", tree.levels.len());
     let mut figure = Figure { description, ..Figure::default() };
-    draw_subtree(&mut figure, &tree.levels, 0, Rect { x: 0.0, y: 2.0, width, height: 0.0 }, width);
-    figure.height = 2.0 + tree.levels.len() as f64 * LEVEL_HEIGHT;
+    let root_area = Rect { x: 0.0, y: TOP_MARGIN, width, height: 0.0 };
+    draw_subtree(&mut figure, &tree.levels, /* index */ 0, root_area, width);
+    figure.height = TOP_MARGIN + tree.levels.len() as f64 * LEVEL_HEIGHT;
     draw_leaf_strip(&mut figure, tree.levels.last().map_or(&[], Vec::as_slice), width);
-    gauges(
-        &mut figure,
-        width,
-        [
-            (format!("WAL {}", bytes(wal_bytes)), Some((wal_bytes, WAL_GAUGE_BYTES))),
-            (format!("cache {} pages", tree.cache.0), Some(tree.cache)),
-            ("checkpoint".to_owned(), tree.checkpoint),
-        ],
-    );
+    let (cached_pages, _capacity) = tree.cache;
+    let gauges = [
+        Gauge {
+            label: format!("WAL {}", bytes(wal_bytes)),
+            value: Some((wal_bytes, WAL_GAUGE_BYTES)),
+        },
+        Gauge { label: format!("cache {cached_pages} pages"), value: Some(tree.cache) },
+        Gauge { label: "checkpoint".to_owned(), value: tree.checkpoint },
+    ];
+    draw_gauges(&mut figure, width, gauges);
     figure
 }
 
@@ -53,29 +67,29 @@ fn draw_subtree(
 ) {
     let Some((level, below)) = levels.split_first() else { return };
     let Some(page) = level.get(index) else { return };
-    let (bottom, y) = (Point::new(area.center().x, area.y + PAGE_HEIGHT), area.y + LEVEL_HEIGHT);
+    let page_bottom = Point::new(area.center().x, area.y + PAGE_HEIGHT);
+    // The top of the next level or, below a leaf, of the strip.
+    let y = area.y + LEVEL_HEIGHT;
     draw_page(figure, page, area);
     if below.is_empty() {
         let x = (index as f64 + 0.5) / level.len() as f64 * strip_width;
-        return figure.line("guide", bottom, Point::new(x, y));
+        return figure.line("guide", page_bottom, Point::new(x, y));
     }
-    // Every remaining level gets about the same fan-out.
-    let fan_out = (area.width / SLOT_WIDTH).floor().powf(1.0 / below.len() as f64).ceil() as usize;
+    // Every remaining level gets about the same fan-out: with room for 9 leaves two levels below,
+    // it is the square root of 9.
+    let leaf_slots = (area.width / SLOT_WIDTH).floor();
+    let fan_out = leaf_slots.powf(1.0 / below.len() as f64).ceil() as usize;
     let children = spread(page.children.len(), fan_out.max(1));
     let width = area.width / children.len().max(1) as f64;
     for (slot, child) in children.iter().enumerate() {
         let x = area.x + slot as f64 * width;
-        figure.line("wire", bottom, Point::new(x + width / 2.0, y));
-        if slot > 0 && children[slot - 1] + 1 < *child {
+        figure.line("wire", page_bottom, Point::new(x + width / 2.0, y));
+        let follows_omitted_pages = slot > 0 && children[slot - 1] + 1 < *child;
+        if follows_omitted_pages {
             figure.text("small", x, y + PAGE_HEIGHT / 2.0, "…");
         }
-        draw_subtree(
-            figure,
-            below,
-            page.children.start + child,
-            Rect { x, y, width, ..area },
-            strip_width,
-        );
+        let child_area = Rect { x, y, width, ..area };
+        draw_subtree(figure, below, page.children.start + child, child_area, strip_width);
     }
 }
 
@@ -85,9 +99,10 @@ fn spread(count: usize, limit: usize) -> Vec<usize> {
     (0..shown).map(|slot| slot * (count - 1) / (shown - 1).max(1)).collect()
 }
 
+/// Draws a page at the top of `area`, with its key range and its fill or number of children.
 fn draw_page(figure: &mut Figure, page: &PageView, area: Rect) {
     let (x, y) = (area.center().x, area.y + PAGE_HEIGHT / 2.0);
-    let width = (area.width - 20.0).clamp(PAGE_WIDTH, 120.0);
+    let width = (area.width - 20.0).clamp(MIN_PAGE_WIDTH, MAX_PAGE_WIDTH);
     let class = match page.state {
         PageState::Cold => "box moved",
         PageState::Cached => "box good",
@@ -95,7 +110,7 @@ fn draw_page(figure: &mut Figure, page: &PageView, area: Rect) {
     };
     let range = match page.key_range {
         (0, u64::MAX) => "root".to_owned(),
-        (low, high) if high == u64::MAX || width < 84.0 => format!("≥ {low}"),
+        (low, high) if high == u64::MAX || width < MIN_WIDTH_FOR_KEY_RANGE => format!("≥ {low}"),
         (low, high) => format!("{low}–{high}"),
     };
     let contents = match page.children.len() {
@@ -107,6 +122,7 @@ fn draw_page(figure: &mut Figure, page: &PageView, area: Rect) {
     figure.text("small", x, y + 8.0, contents);
 }
 
+/// Appends a bar for each leaf, as high as the leaf is full. The bars of one color share a path.
 fn draw_leaf_strip(figure: &mut Figure, leaves: &[PageView], width: f64) {
     let shown = spread(leaves.len(), MAX_STRIP_BARS);
     let (pitch, bottom) = (width / shown.len().max(1) as f64, figure.height + STRIP_HEIGHT);
@@ -117,12 +133,12 @@ fn draw_leaf_strip(figure: &mut Figure, leaves: &[PageView], width: f64) {
         (PageState::Dirty, "solid waiting"),
     ] {
         let mut path = String::new();
-        for (slot, leaf) in
-            shown.iter().map(|it| &leaves[*it]).enumerate().filter(|(_, it)| it.state == state)
-        {
-            let (x, height) =
-                (slot as f64 * pitch, STRIP_HEIGHT * f64::from(leaf.fill_permille) / 1e3);
-            let _ = write!(path, "M{x:.1} {bottom}v-{height:.1}h{:.1}V{bottom}z", pitch * 0.75);
+        let shown_leaves = shown.iter().map(|&index| &leaves[index]);
+        for (slot, leaf) in shown_leaves.enumerate().filter(|(_, leaf)| leaf.state == state) {
+            let x = slot as f64 * pitch;
+            let height = STRIP_HEIGHT * f64::from(leaf.fill_permille) / 1e3;
+            let bar_width = pitch * BAR_WIDTH_FRACTION;
+            let _ = write!(path, "M{x:.1} {bottom}v-{height:.1}h{bar_width:.1}V{bottom}z");
         }
         figure.path(class, path);
     }

@@ -1,4 +1,4 @@
-//! User-visible text for the storage lab.
+//! The text of an engine's panel: its title, status line and amplification table.
 
 use shardlab_lab_storage::inspect::EngineView;
 use shardlab_layout::unit;
@@ -18,36 +18,53 @@ pub fn title(engine: &EngineView) -> String {
     }
 }
 
-/// The CSS class and text of the status line.
-/// A worker is one of the concurrent clients of the engine's workload.
-#[must_use]
-pub fn status(engine: &EngineView) -> (&'static str, String) {
-    match (engine.is_up, engine.stalled_writes) {
-        (false, _) => ("fault", "Node is down".to_owned()),
-        (true, 0) => ("good", "Accepting writes".to_owned()),
-        (true, 1) => ("waiting", "Write stall: 1 worker blocked".to_owned()),
-        (true, count) => ("waiting", format!("Write stall: {count} workers blocked")),
-    }
+/// The line below an engine's title.
+pub struct Status {
+    /// The CSS class that colors the line.
+    pub class: &'static str,
+    pub text: String,
 }
 
-/// The measured value and the theoretical range of `AMPLIFICATIONS[index]`, as text. `engine`
-/// holds both as factors in millionths.
+/// Says whether the engine accepts writes. A worker is one of the workload's concurrent clients.
 #[must_use]
-pub fn amplification(engine: &EngineView, index: usize) -> (String, String) {
-    let format_factor =
-        |millionths: i64| format!("{} ×", unit::significant(millionths as f64 / 1e6));
-    let measured = engine.measured_amplification[index]
-        .map_or_else(|| "–".to_owned(), |it| format_factor(it.millionths));
-    let expected = engine.expected_amplification.map(|it| [it.write, it.read, it.space][index]);
-    let expected = expected.map_or_else(
-        || "–".to_owned(),
-        |(low, high)| match low {
-            low if low == high => format_factor(high),
-            0 => format!("up to {}", format_factor(high)),
-            low => format!("{} to {}", unit::significant(low as f64 / 1e6), format_factor(high)),
-        },
-    );
-    (measured, expected)
+pub fn status(engine: &EngineView) -> Status {
+    let (class, text) = match engine.stalled_writes {
+        _ if !engine.is_up => ("fault", "Node is down".to_owned()),
+        0 => ("good", "Accepting writes".to_owned()),
+        1 => ("waiting", "Write stall: 1 worker blocked".to_owned()),
+        count => ("waiting", format!("Write stall: {count} workers blocked")),
+    };
+    Status { class, text }
+}
+
+/// The cells of one row of the amplification table. An unknown value is a dash.
+pub struct Amplification {
+    pub measured: String,
+    /// The range that theory predicts, such as `2 to 5 ×`.
+    pub expected: String,
+}
+
+/// The row for `AMPLIFICATIONS[index]`.
+#[must_use]
+pub fn amplification(engine: &EngineView, index: usize) -> Amplification {
+    let measured = match engine.measured_amplification[index] {
+        Some(factor) => format!("{} ×", format_millionths(factor.millionths)),
+        None => "–".to_owned(),
+    };
+    let expected_range = engine
+        .expected_amplification
+        .map(|expected| [expected.write, expected.read, expected.space][index]);
+    let expected = match expected_range {
+        Some((low, high)) if low == high => format!("{} ×", format_millionths(high)),
+        Some((0, high)) => format!("up to {} ×", format_millionths(high)),
+        Some((low, high)) => format!("{} to {} ×", format_millionths(low), format_millionths(high)),
+        None => "–".to_owned(),
+    };
+    Amplification { measured, expected }
+}
+
+fn format_millionths(millionths: i64) -> String {
+    unit::significant(millionths as f64 / 1e6)
 }
 
 /// `part / total`, at most 1.
@@ -80,10 +97,9 @@ mod tests {
         session.seek(session.end());
         let engine = view_model::engine(&session, 0).expect("cluster 0 is a storage engine");
         assert_eq!(title(&engine), "a: LSM, tiered");
-        let (_class, status_text) = status(&engine);
-        assert_eq!(status_text, "Accepting writes");
+        assert_eq!(status(&engine).text, "Accepting writes");
         let write_amplification_index = 0;
-        let (measured, expected) = amplification(&engine, write_amplification_index);
+        let Amplification { measured, expected } = amplification(&engine, write_amplification_index);
         assert!(measured.ends_with('×') && expected.contains(" to "), "{measured}, {expected}");
         assert_eq!((fraction(1, 4), fraction(9, 4), fraction(0, 0)), (0.25, 1.0, 0.0));
     }

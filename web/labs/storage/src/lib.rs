@@ -1,4 +1,8 @@
 //! Views of the storage lab: engine structure, and measured versus expected amplification.
+//!
+//! Each cluster is one node that runs a storage engine. Its panel draws the engine as an [`lsm`]
+//! tree or a [`btree`], above gauges for the write-ahead log (WAL), the cache and the background
+//! task. Lengths are in pixels.
 
 pub mod btree;
 pub mod labels;
@@ -15,6 +19,7 @@ use shardlab_ui::player::session::Session;
 use shardlab_ui::views::chart::Tables;
 use shardlab_ui::views::figure;
 
+/// This lab's entry in the application's registry of views.
 pub const UI: LabUi = LabUi {
     clusters: Session::clusters_of::<Process>,
     // A sheet is an HTML panel that shows a cluster, in place of the usual SVG drawing of nodes.
@@ -32,6 +37,7 @@ pub const UI: LabUi = LabUi {
     ..LabUi::DEFAULT
 };
 
+/// One engine's status and diagram. Unless it is a thumbnail, a legend and a cost table follow.
 #[component]
 fn EnginePanel(player: Player, cluster: usize, is_thumbnail: bool) -> impl IntoView {
     let engine = player.watch(move |session| view_model::engine(session, cluster));
@@ -53,13 +59,14 @@ fn EnginePanel(player: Player, cluster: usize, is_thumbnail: bool) -> impl IntoV
 }
 
 fn heading(engine: &EngineView) -> impl IntoView + use<> {
-    let (class, status) = labels::status(engine);
+    let labels::Status { class, text } = labels::status(engine);
     view! {
         <h3>{labels::title(engine)}</h3>
-        <p class=format!("state {class}") data-role="engine-state">{status}</p>
+        <p class=format!("state {class}") data-role="engine-state">{text}</p>
     }
 }
 
+/// `None` while the node is down.
 fn diagram(engine: &EngineView, width: f64) -> Option<Figure> {
     Some(match engine.layout.as_ref()? {
         EngineLayout::Lsm(lsm) => lsm::diagram(lsm, engine.wal_bytes, width),
@@ -67,6 +74,7 @@ fn diagram(engine: &EngineView, width: f64) -> Option<Figure> {
     })
 }
 
+/// The diagram's legend and, with MVCC, the backlog of garbage collection.
 fn notes(engine: &EngineView) -> impl IntoView + use<> {
     let legend = match engine.layout {
         Some(EngineLayout::Lsm(_)) => lsm::LEGEND,
@@ -84,27 +92,39 @@ fn notes(engine: &EngineView) -> impl IntoView + use<> {
 
 fn cost_rows(engine: &EngineView) -> impl IntoView + use<> {
     let rows = labels::AMPLIFICATIONS.iter().enumerate().map(|(index, (name, description))| {
-        let (measured, expected) = labels::amplification(engine, index);
+        let labels::Amplification { measured, expected } = labels::amplification(engine, index);
         view! { <tr><th scope="row" title=*description>{*name}</th><td>{measured}</td><td>{expected}</td></tr> }
     });
     rows.collect_view()
 }
 
-/// Appends a row of labelled gauges. A gauge without a value belongs to an idle task.
-fn gauges(figure: &mut Figure, width: f64, gauges: [(String, Option<PartOfTotal>); 3]) {
-    let pitch = (width + 8.0) / gauges.len() as f64;
-    for (index, (label, value)) in gauges.into_iter().enumerate() {
+/// A labelled progress bar below a diagram.
+struct Gauge {
+    label: String,
+    /// `None` for a background task that is idle.
+    value: Option<PartOfTotal>,
+}
+
+const GAUGE_GAP: f64 = 8.0;
+const GAUGE_LABEL_HEIGHT: f64 = 20.0;
+const GAUGE_TRACK_HEIGHT: f64 = 5.0;
+const GAUGE_ROW_HEIGHT: f64 = 28.0;
+
+/// Appends a row of gauges to the bottom of a figure.
+fn draw_gauges(figure: &mut Figure, width: f64, gauges: [Gauge; 3]) {
+    let pitch = (width + GAUGE_GAP) / gauges.len() as f64;
+    for (index, Gauge { label, value }) in gauges.into_iter().enumerate() {
         let track = Rect {
             x: index as f64 * pitch,
-            y: figure.height + 20.0,
-            width: pitch - 8.0,
-            height: 5.0,
+            y: figure.height + GAUGE_LABEL_HEIGHT,
+            width: pitch - GAUGE_GAP,
+            height: GAUGE_TRACK_HEIGHT,
         };
         let filled = value.map_or(0.0, |(part, total)| labels::fraction(part, total));
         let label = if value.is_some() { label } else { format!("{label} idle") };
-        figure.text("start small", track.x, track.y - 10.0, label);
+        figure.text("start small", track.x, track.y - GAUGE_LABEL_HEIGHT / 2.0, label);
         figure.rect("trough", track, 2.0);
         figure.rect("solid", Rect { width: track.width * filled, ..track }, 2.0);
     }
-    figure.height += 28.0;
+    figure.height += GAUGE_ROW_HEIGHT;
 }

@@ -1,11 +1,17 @@
-//! The LSM tree diagram: the memtable above levels of files, each spanning its key range.
+//! The LSM tree diagram: the memtable above the levels of files.
+//!
+//! The horizontal axis is the key space, so each file is a box that spans its key range. A level has
+//! one row for each sorted run, which is a sequence of files that do not overlap. Boxes that lie
+//! above one another are therefore files that a read of one key may all have to search.
+//!
+//! The figure grows downward: each step draws at `figure.height` and then increases it.
 
 use shardlab_lab_storage::inspect::{LsmLevelView, LsmView, TableView};
 use shardlab_layout::figure::{Figure, centered, text_width};
 use shardlab_layout::point::Rect;
 
-use super::gauges;
 use super::labels::{bytes, fraction};
+use super::{Gauge, draw_gauges};
 
 /// Pairs of CSS class and label.
 pub const LEGEND: &[(&str, &str)] =
@@ -14,15 +20,28 @@ pub const LEGEND: &[(&str, &str)] =
 /// Fixed, so that the levels stay in place while runs come and go.
 const LEVEL_HEIGHT: f64 = 48.0;
 const HEADING_HEIGHT: f64 = 24.0;
+const MEMTABLE_WIDTH: f64 = 230.0;
+/// Includes a margin of 2 pixels above and below the box.
+const MEMTABLE_ROW_HEIGHT: f64 = 38.0;
+const MEMTABLE_BAR_HEIGHT: f64 = 5.0;
+/// The horizontal gap between the boxes of adjacent files.
+const FILE_GAP: f64 = 3.0;
+/// The part of its row's height that a file's box fills.
+const FILE_HEIGHT_FRACTION: f64 = 0.8;
+const MIN_LABELLED_HEIGHT: f64 = 12.0;
 
 #[must_use]
 pub fn diagram(lsm: &LsmView, wal_bytes: u64, width: f64) -> Figure {
     let description = format!("An LSM tree with {} levels", lsm.levels.len());
     let mut figure = Figure { description, ..Figure::default() };
-    draw_memtable(&mut figure, lsm.memtable, width);
+    let (memtable_bytes, memtable_capacity) = lsm.memtable;
+    draw_memtable(&mut figure, memtable_bytes, memtable_capacity, width);
+
     let tables = lsm.levels.iter().flat_map(|level| level.runs.iter().flatten());
-    let max_key = tables.map(|table| table.key_range.1).max().unwrap_or(0);
+    let last_keys = tables.map(|&TableView { key_range: (_, last), .. }| last);
+    let max_key = last_keys.max().unwrap_or(0);
     for (number, level) in lsm.levels.iter().enumerate() {
+        // The heading names the task that feeds this level, highlighted while that task runs.
         let (class, inflow) = match (number, lsm.compaction) {
             (0, _) if lsm.flush.is_some() => ("strong waiting", "↓ flushing"),
             (0, _) => ("small", "↓ flush"),
@@ -41,41 +60,47 @@ pub fn diagram(lsm: &LsmView, wal_bytes: u64, width: f64) -> Figure {
         figure.text("end small", width, figure.height + 11.0, format!("key {max_key}"));
     }
     figure.height += HEADING_HEIGHT;
-    // The WAL has no fixed capacity; its gauge is scaled to two memtables.
-    gauges(
-        &mut figure,
-        width,
-        [
-            (format!("WAL {}", bytes(wal_bytes)), Some((wal_bytes, lsm.memtable.1 * 2))),
-            (format!("cache {}", bytes(lsm.cache.0)), Some(lsm.cache)),
-            ("compaction".to_owned(), lsm.compaction.map(|(_, progress)| progress)),
-        ],
-    );
+
+    let (cached_bytes, _capacity) = lsm.cache;
+    let gauges = [
+        // The WAL has no fixed capacity; its gauge is scaled to two memtables.
+        Gauge {
+            label: format!("WAL {}", bytes(wal_bytes)),
+            value: Some((wal_bytes, memtable_capacity * 2)),
+        },
+        Gauge { label: format!("cache {}", bytes(cached_bytes)), value: Some(lsm.cache) },
+        Gauge {
+            label: "compaction".to_owned(),
+            value: lsm.compaction.map(|(_, progress)| progress),
+        },
+    ];
+    draw_gauges(&mut figure, width, gauges);
     figure
 }
 
-fn draw_memtable(figure: &mut Figure, (used, capacity): (u64, u64), width: f64) {
-    let bounds = centered(width / 2.0, 19.0, 230.0, 34.0);
+/// Draws the memtable as a box with a fill bar along its bottom edge.
+fn draw_memtable(figure: &mut Figure, used: u64, capacity: u64, width: f64) {
+    let (x, y) = (width / 2.0, MEMTABLE_ROW_HEIGHT / 2.0);
+    let bounds = centered(x, y, MEMTABLE_WIDTH, MEMTABLE_ROW_HEIGHT - 4.0);
     figure.rect("box good", bounds, 3.0);
-    figure.rect(
-        "solid good",
-        Rect { y: 31.0, height: 5.0, width: bounds.width * fraction(used, capacity), ..bounds },
-        0.0,
-    );
-    figure.text(
-        "ink",
-        width / 2.0,
-        17.0,
-        format!("memtable: {} of {}", bytes(used), bytes(capacity)),
-    );
-    figure.height = 38.0;
+    let fill_bar = Rect {
+        x: bounds.x,
+        y: bounds.y + bounds.height - MEMTABLE_BAR_HEIGHT,
+        width: bounds.width * fraction(used, capacity),
+        height: MEMTABLE_BAR_HEIGHT,
+    };
+    figure.rect("solid good", fill_bar, 0.0);
+    figure.text("ink", x, y - 2.0, format!("memtable: {} of {}", bytes(used), bytes(capacity)));
+    figure.height = MEMTABLE_ROW_HEIGHT;
 }
 
+/// A level's size, with its target size if it has one and otherwise with its number of runs.
 fn size_label(level: &LsmLevelView) -> String {
-    match (level.bytes, level.runs.len()) {
-        ((size, Some(limit)), _) => format!("{} / {}", bytes(size), bytes(limit)),
-        ((size, None), 1) => format!("{}, 1 run", bytes(size)),
-        ((size, None), runs) => format!("{}, {runs} runs", bytes(size)),
+    let (size, target_size) = level.bytes;
+    match (target_size, level.runs.len()) {
+        (Some(target_size), _) => format!("{} / {}", bytes(size), bytes(target_size)),
+        (None, 1) => format!("{}, 1 run", bytes(size)),
+        (None, runs) => format!("{}, {runs} runs", bytes(size)),
     }
 }
 
@@ -88,15 +113,12 @@ fn draw_level(figure: &mut Figure, level: &LsmLevelView, max_key: u64, width: f6
         for &TableView { key_range: (first, last), is_compacting } in run {
             let [left, right] = [first, last].map(|key| fraction(key, max_key) * width);
             let y = top + (index as f64 + 0.5) * pitch;
-            let bounds =
-                centered(left.midpoint(right), y, (right - left - 3.0).max(1.0), pitch * 0.8);
-            figure.rect(
-                if is_compacting { "box waiting dashed" } else { "box moved" },
-                bounds,
-                2.0,
-            );
+            let file_width = (right - left - FILE_GAP).max(1.0);
+            let bounds = centered(left.midpoint(right), y, file_width, pitch * FILE_HEIGHT_FRACTION);
+            let class = if is_compacting { "box waiting dashed" } else { "box moved" };
+            figure.rect(class, bounds, 2.0);
             let label = format!("{first}–{last}");
-            if bounds.height >= 12.0 && text_width(&label) + 4.0 < bounds.width {
+            if bounds.height >= MIN_LABELLED_HEIGHT && text_width(&label) + 4.0 < bounds.width {
                 figure.text("small", bounds.center().x, y, label);
             }
         }
