@@ -1,4 +1,7 @@
-//! Modulo placement: one bucket per node, with the keys that the last change moved into it.
+//! The diagram of modulo hashing: one bucket for each node, with marks for its keys.
+//!
+//! The keys that the last membership change moved into a bucket have their own color, which shows
+//! that nearly all keys move when the divisor changes. `shardlab_layout::buckets` does the drawing.
 
 use leptos::prelude::*;
 use shardlab_lab_placement::view_model::AnalysisView;
@@ -8,6 +11,7 @@ use shardlab_ui::views::figure;
 
 use super::geometry::Geometry;
 
+/// `caption` is the position of the formula and legend; `None` if there is no room for them.
 pub(super) fn draw(
     placement: &AnalysisView,
     geometry: &Geometry,

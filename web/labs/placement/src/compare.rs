@@ -15,11 +15,28 @@ use shardlab_ui::widgets::button::Button;
 use shardlab_worker::compare::{CompareJob, CompareResponse, Row};
 use shardlab_worker::{Attachments, Worker};
 
-/// Heading and tooltip of the column measured in wall-clock time.
-const LOOKUP_COLUMN: (&str, &str) =
-    ("lookup", "wall-clock time to look up a key's node, measured in this browser");
+/// The last column, which the worker adds to those that the engine computes.
+const LOOKUP_HEADING: Heading = Heading {
+    name: "lookup",
+    tooltip: "wall-clock time to look up a key's node, measured in this browser",
+};
+const NAME_HEADING: Heading = Heading { name: "placement", tooltip: "placement name and strategy" };
 /// Node count for "Compare all strategies" if the scenario has no placement to take it from.
 const DEFAULT_NODE_COUNT: usize = 10;
+
+#[derive(Clone, Copy)]
+struct Heading {
+    name: &'static str,
+    tooltip: &'static str,
+}
+
+/// The state of the scenario that a measurement describes.
+#[derive(Clone, Default)]
+struct MeasuredState {
+    scenario: String,
+    /// The playback position.
+    at_micros: u64,
+}
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Column {
@@ -43,8 +60,7 @@ struct Comparison {
     placement_count: RwSignal<u32>,
     /// Percentage of keys placed.
     percent_placed: RwSignal<u32>,
-    /// The scenario text and the simulated time, in microseconds, that the rows describe.
-    measured_scenario_and_time: RwSignal<(String, u64)>,
+    measured_state: RwSignal<MeasuredState>,
     /// `None` keeps the scenario's order.
     sort: RwSignal<Option<SortOrder>>,
     worker: Worker,
@@ -57,19 +73,20 @@ impl Comparison {
             rows: RwSignal::new(Vec::new()),
             placement_count: RwSignal::new(0),
             percent_placed: RwSignal::new(0),
-            measured_scenario_and_time: RwSignal::new((String::new(), 0)),
+            measured_state: RwSignal::new(MeasuredState::default()),
             sort: RwSignal::new(None),
             worker: Worker::default(),
         }
     }
 
+    /// Discards the rows, and has the worker measure the scenario at the playback position.
     fn start(self) {
         self.rows.set(Vec::new());
         self.placement_count.set(0);
         self.percent_placed.set(0);
         let scenario = self.player.text.get_untracked();
         let at_micros = self.player.clock.get_untracked();
-        self.measured_scenario_and_time.set((scenario.clone(), at_micros));
+        self.measured_state.set(MeasuredState { scenario: scenario.clone(), at_micros });
         let files = self.player.read(|session| Attachments::new(&session.files()));
         self.worker.start(
             CompareJob { scenario, files, at_micros },
@@ -88,22 +105,46 @@ impl Comparison {
     fn sorted_rows(self) -> Vec<Row> {
         let mut rows = self.rows.get();
         if let Some(SortOrder { column, descending }) = self.sort.get() {
-            rows.sort_by(|a, b| {
-                let (a, b) = if descending { (b, a) } else { (a, b) };
-                let Column::Metric(index) = column else { return a.name.cmp(&b.name) };
-                match (a.values.get(index), b.values.get(index)) {
-                    (Some(a), Some(b)) => a.total_cmp(b),
-                    _ => a.name.cmp(&b.name),
+            rows.sort_by(|left, right| {
+                let (left, right) = if descending { (right, left) } else { (left, right) };
+                let Column::Metric(index) = column else { return left.name.cmp(&right.name) };
+                match (left.values.get(index), right.values.get(index)) {
+                    (Some(left), Some(right)) => left.total_cmp(right),
+                    _ => left.name.cmp(&right.name),
                 }
             });
         }
         rows
     }
 
+    /// Out of 200: the first half is the assignment of keys, and the second the rows measured.
+    fn progress(self) -> usize {
+        let (done, total) = (self.rows.with(Vec::len), self.placement_count.get().max(1));
+        self.percent_placed.get() as usize + done * 100 / total as usize
+    }
+
+    /// `is_stale` tells whether the scenario or the playback position has changed since `start`.
+    fn status(self, is_stale: Memo<bool>) -> String {
+        let (done, total) = (self.rows.with(Vec::len), self.placement_count.get());
+        if let Some(error) = self.worker.error() {
+            return error.to_string();
+        }
+        let is_running = self.worker.is_running();
+        if is_running && total == 0 {
+            format!("Placing keys: {} %", self.percent_placed.get())
+        } else if is_running {
+            format!("{done} of {total} measured")
+        } else if is_stale.get() {
+            "The results are out of date. Measure again.".to_owned()
+        } else {
+            String::new()
+        }
+    }
+
     /// The table as rows of cells, header first.
     fn export_rows(self) -> Vec<Vec<String>> {
         let mut lines = vec![vec!["name".to_owned(), "strategy".to_owned()]];
-        lines[0].extend(headings().into_iter().map(|(heading, _)| heading.to_owned()));
+        lines[0].extend(headings().into_iter().map(|heading| heading.name.to_owned()));
         for row in untrack(|| self.sorted_rows()) {
             let mut line = vec![row.name, row.strategy];
             line.extend(row.cells);
@@ -113,9 +154,23 @@ impl Comparison {
     }
 }
 
-/// The heading and tooltip of each metric column.
-fn headings() -> Vec<(&'static str, &'static str)> {
-    COLUMNS.into_iter().chain([LOOKUP_COLUMN]).collect()
+/// The heading of each metric column.
+fn headings() -> Vec<Heading> {
+    let computed = COLUMNS.into_iter().map(|(name, tooltip)| Heading { name, tooltip });
+    computed.chain([LOOKUP_HEADING]).collect()
+}
+
+/// Rewrites the scenario to have one `place` statement for each strategy.
+fn declare_all_strategies(player: Player) {
+    // Use the initial node count; later joins and leaves are already in the scenario.
+    let node_count = player.read(|session| {
+        // Only the clusters of `place` statements are analyses.
+        let clusters = session.scenario().key_holding_clusters();
+        let placements = clusters.filter(|spec| spec.lab_spec.lab().is_analysis());
+        placements.map(|spec| spec.lab_spec.capabilities().nodes(&spec.common) as usize).max()
+    });
+    let declarations = place_arguments_per_strategy(node_count.unwrap_or(DEFAULT_NODE_COUNT));
+    player.apply_edit(&Edit::Clusters { keyword: "place", declarations });
 }
 
 fn csv(lines: &[Vec<String>]) -> String {
@@ -135,14 +190,16 @@ fn markdown(lines: &[Vec<String>]) -> String {
     text
 }
 
+/// The "Compare" panel: buttons that start a measurement, its progress, and the sortable results.
 #[component]
 pub fn Compare(player: Player) -> impl IntoView {
     let table = Comparison::new(player);
     let label =
         Memo::new(move |_| if table.worker.is_running() { "Stop" } else { "Measure" }.to_owned());
-    let stale = Memo::new(move |_| {
-        let (text, at) = table.measured_scenario_and_time.get();
-        !table.rows.with(Vec::is_empty) && (player.text.get() != text || player.clock.get() != at)
+    let is_stale = Memo::new(move |_| {
+        let MeasuredState { scenario, at_micros } = table.measured_state.get();
+        !table.rows.with(Vec::is_empty)
+            && (player.text.get() != scenario || player.clock.get() != at_micros)
     });
     view! {
         <div class="compare" data-role="compare">
@@ -152,47 +209,20 @@ pub fn Compare(player: Player) -> impl IntoView {
                 <Button label=label class="small" data_role="compare-start" on_press=move |()| {
                     if table.worker.is_running() { table.worker.stop() } else { table.start() }
                 } />
-                <Button label="Compare all strategies on these keys" class="small" data_role="compare-all" on_press=move |()| {
-                    // Use the initial node count; later joins and leaves are already in the
-                    // scenario.
-                    let nodes = player.read(|session| {
-                        // Only the clusters of `place` statements are analyses.
-                        let placements = session.scenario().key_holding_clusters().filter(|spec| spec.lab_spec.lab().is_analysis());
-                        placements.map(|spec| spec.lab_spec.capabilities().nodes(&spec.common) as usize).max()
-                    });
-                    // Rewrite the scenario to have one `place` statement per strategy.
-                    player.apply_edit(&Edit::Clusters { keyword: "place", declarations: place_arguments_per_strategy(nodes.unwrap_or(DEFAULT_NODE_COUNT)) });
-                } />
+                <Button label="Compare all strategies on these keys" class="small" data_role="compare-all"
+                    on_press=move |()| declare_all_strategies(player) />
             </div>
             <Show when=move || table.worker.is_running()>
-                // The first half of the bar is key assignment, the second the rows measured.
-                <progress aria-label="Strategies measured" max="200"
-                    prop:value=move || {
-                        let (done, total) = (table.rows.with(Vec::len), table.placement_count.get().max(1));
-                        (table.percent_placed.get() as usize + done * 100 / total as usize).to_string()
-                    }></progress>
+                <progress aria-label="Strategies measured" max="200" prop:value=move || table.progress().to_string()></progress>
             </Show>
-            <p role="status" data-role="compare-status">
-                {move || {
-                    let (done, total) = (table.rows.with(Vec::len), table.placement_count.get());
-                    if let Some(error) = table.worker.error() {
-                        error.to_string()
-                    } else if table.worker.is_running() {
-                        if total == 0 { format!("Placing keys: {} %", table.percent_placed.get()) } else { format!("{done} of {total} measured") }
-                    } else if stale.get() {
-                        "The results are out of date. Measure again.".to_owned()
-                    } else {
-                        String::new()
-                    }
-                }}
-            </p>
+            <p role="status" data-role="compare-status">{move || table.status(is_stale)}</p>
             <Show when=move || !table.rows.with(Vec::is_empty)>
                 <Tables title="Strategies">
                     <div class="compare-scroll" tabindex="0" role="region" aria-label="Comparison of strategies">
                         <table class="metrics compare-table">
                             <thead><tr>
-                                {sortable_header(table, Column::Name, "placement", "placement name and strategy")}
-                                {headings().into_iter().enumerate().map(|(index, (name, description))| sortable_header(table, Column::Metric(index), name, description)).collect_view()}
+                                {sortable_header(table, Column::Name, NAME_HEADING)}
+                                {headings().into_iter().enumerate().map(|(index, heading)| sortable_header(table, Column::Metric(index), heading)).collect_view()}
                             </tr></thead>
                             <tbody>
                                 {move || table.sorted_rows().into_iter().map(row).collect_view()}
@@ -211,19 +241,16 @@ pub fn Compare(player: Player) -> impl IntoView {
     }
 }
 
-fn sortable_header(
-    table: Comparison,
-    column: Column,
-    name: &'static str,
-    description: &'static str,
-) -> impl IntoView {
+/// A click sorts by the column in ascending order, and a second click reverses the order.
+fn sortable_header(table: Comparison, column: Column, heading: Heading) -> impl IntoView {
+    let Heading { name, tooltip } = heading;
     let order = move || {
         let sort = table.sort.get().filter(|sort| sort.column == column)?;
         Some(if sort.descending { "descending" } else { "ascending" })
     };
     view! {
         <th scope="col" aria-sort=order>
-            <button type="button" title=description data-role="compare-sort" on:click=move |_| {
+            <button type="button" title=tooltip data-role="compare-sort" on:click=move |_| {
                 let was_ascending = table.sort.get_untracked() == Some(SortOrder { column, descending: false });
                 table.sort.set(Some(SortOrder { column, descending: was_ascending }));
             }>{name}{move || match order() { Some("descending") => " ↓", Some(_) => " ↑", None => "" }}</button>

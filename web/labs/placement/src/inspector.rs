@@ -1,8 +1,8 @@
-//! The inspector for a placement node: its keys, recent movement and actions.
+//! The inspector for a node of a placement: its keys, recent movement and actions.
 //!
-//! A *placement* is a cluster that only computes which node owns each key (placement analysis); its
-//! nodes are not simulated. A qualified node name includes the cluster, as in `a.n1`. Weights are
-//! stored in hundredths, and shares of the key space in millionths.
+//! The actions add `leave` and `weight` statements to the scenario. A statement that gives only the
+//! node's own name applies to every placement, so that the strategies stay comparable. The crate
+//! root defines the terms.
 
 use leptos::prelude::*;
 use web_sys::Event;
@@ -15,6 +15,9 @@ use shardlab_ui::player::Player;
 use shardlab_ui::views::action::{Actions, action};
 use shardlab_ui::views::row::Rows;
 
+/// The view model stores weights in hundredths.
+const WEIGHT_SCALE: f64 = 100.0;
+
 #[derive(Clone, PartialEq)]
 struct NodeDetails {
     placement_name: String,
@@ -25,6 +28,7 @@ struct NodeDetails {
     keys_handed_off: u64,
 }
 
+/// `None` if the node is not a member at the playback position.
 fn find_node(player: Player, qualified_name: &str) -> Option<NodeDetails> {
     placements(player).with(|placements| {
         placements.iter().find_map(|(_, placement)| {
@@ -70,7 +74,7 @@ pub fn PlacementNodePanel(
         let mut rows = vec![
             ("Keys".to_owned(), unit::with_commas(u64::from(node.keys))),
             ("Share of key space".to_owned(), unit::percent(f64::from(node.key_space_ppm) / 1e6)),
-            ("Weight".to_owned(), unit::significant(f64::from(node.weight) / 100.0)),
+            ("Weight".to_owned(), unit::significant(f64::from(node.weight) / WEIGHT_SCALE)),
         ];
         if keys_gained + keys_handed_off > 0 {
             rows.push((
@@ -89,16 +93,16 @@ pub fn PlacementNodePanel(
             return Vec::new();
         };
         let icon = "leave";
-        let mut list = vec![action("Remove", icon, format!("leave {}", node.name))];
+        let mut actions = vec![action("Remove", icon, format!("leave {}", node.name))];
         if has_multiple_placements.get() && !placement_name.is_empty() {
             let text = format!("Remove from cluster “{placement_name}” only");
-            list.push(action(&text, icon, format!("leave {placement_name}.{}", node.name)));
+            actions.push(action(&text, icon, format!("leave {placement_name}.{}", node.name)));
         }
-        list
+        actions
     });
     let weight = move || {
         unit::significant(
-            details.get().map_or(1.0, |NodeDetails { node, .. }| f64::from(node.weight) / 100.0),
+            details.get().map_or(1.0, |NodeDetails { node, .. }| f64::from(node.weight) / WEIGHT_SCALE),
         )
     };
     let set_weight = move |event: Event| {

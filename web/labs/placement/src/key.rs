@@ -1,7 +1,8 @@
-//! Highlights the selected key's position, owner and replicas in each diagram.
+//! Highlights the selected key in each diagram, and selects the key nearest to the pointer.
 //!
-//! Each diagram shows a placement analysis (`AnalysisView`): the assignment of keys to nodes that
-//! one strategy computes.
+//! The highlight consists of a diamond at the key's position, a line from there to its owner,
+//! outlines around the owner and the other replicas, and a caption. All placements highlight the
+//! same key, which shows how differently they place it. The crate root defines the terms.
 
 use leptos::prelude::*;
 use web_sys::PointerEvent;
@@ -35,6 +36,26 @@ pub(super) fn locate(player: Player, cluster: usize, key: &str) -> Option<KeyLoo
     placements.into_iter().find(|placement| placement.cluster == Some(cluster))
 }
 
+/// The point of a diagram that stands for a key. `position` is a ring position, a slot or a range
+/// index, depending on the diagram. A bar chart of the nodes has no such point.
+fn marker_point(placement: &AnalysisView, geometry: &Geometry, position: u64) -> Option<Point> {
+    match &geometry.diagram {
+        DiagramKind::Ring(_) => Some(geometry.ring_point(position, /* inset */ 0.0)),
+        // The grid has one cell for every `stride` slots.
+        DiagramKind::SlotMap { frame, columns, stride } => {
+            let cell = position as usize / stride;
+            let (row, column) = (cell / columns, cell % columns);
+            let rows = placement.slot_owners.len().div_ceil(*stride).div_ceil(*columns).max(1);
+            let cell_left = frame.x + column as f64 * frame.width / *columns as f64;
+            let cell_middle = frame.y + (row as f64 + 0.5) * frame.height / rows as f64;
+            Some(Point::new(cell_left + SLOT_MARKER_INSET_PX, cell_middle))
+        }
+        DiagramKind::Ranges(bars) => bars.get(position as usize).map(|bar| bar.center()),
+        DiagramKind::Bars | DiagramKind::Buckets { .. } => None,
+    }
+}
+
+/// Draws the highlight in one placement; `None` if no key is selected.
 pub(super) fn highlight(
     player: Player,
     cluster: usize,
@@ -49,24 +70,7 @@ pub(super) fn highlight(
         geometry.node_bounds.get(index).copied()
     };
     let owner = node_bounds(&location.owner);
-    // `position` is a ring position, a slot or a range index, depending on the diagram.
-    let key_point = match &geometry.diagram {
-        DiagramKind::Ring(_) => Some(geometry.ring_point(location.position, /* inset */ 0.0)),
-        // Keys hash to a fixed number of slots. The grid has one cell for every `stride` slots.
-        DiagramKind::SlotMap { frame, columns, stride } => {
-            let cell_index = location.position as usize / stride;
-            let rows = placement.slot_owners.len().div_ceil(*stride).div_ceil(*columns).max(1);
-            Some(Point::new(
-                frame.x
-                    + (cell_index % columns) as f64 * frame.width / *columns as f64
-                    + SLOT_MARKER_INSET_PX,
-                frame.y + ((cell_index / columns) as f64 + 0.5) * frame.height / rows as f64,
-            ))
-        }
-        DiagramKind::Ranges(bars) => bars.get(location.position as usize).map(|bar| bar.center()),
-        // A bar chart of the nodes has no place for an individual key.
-        DiagramKind::Bars | DiagramKind::Buckets { .. } => None,
-    };
+    let key_point = marker_point(placement, geometry, location.position);
     let is_ring = matches!(geometry.diagram, DiagramKind::Ring(_));
     let outline = |class: &'static str, frame: Rect| {
         let padding = 4.0;
@@ -95,7 +99,7 @@ pub(super) fn highlight(
                 let to = if is_ring { frame.center() } else { Point::new(frame.center().x, frame.y) };
                 view! { <path class="key-path" d=format!("M{} {}L{} {}", format_px(from.x), format_px(from.y), format_px(to.x), format_px(to.y))></path> }
             })}
-            {key_point.map(|at| view! { <path class="key-position" d=format!("M{} {}l5 5l-5 5l-5 -5z", format_px(at.x), format_px(at.y - 5.0))></path> })}
+            {key_point.map(|point| view! { <path class="key-position" d=format!("M{} {}l5 5l-5 5l-5 -5z", format_px(point.x), format_px(point.y - 5.0))></path> })}
             {geometry.has_labels.then(|| svg_label("key-label", center, geometry.frame.y + CAPTION_OFFSET_PX, super::truncate_to_width(caption, geometry.frame.width)))}
         </g>
     })
@@ -109,10 +113,10 @@ pub(super) fn select_nearest(
     center: Point,
     event: &PointerEvent,
 ) {
-    let Some(at) = pointer_position(event) else { return };
+    let Some(pointer) = pointer_position(event) else { return };
     let player = stage_state.player;
     let ring_zoom = stage_state.ring_zoom.get_untracked();
-    let ring_fraction = placement_layout::circle_fraction(at, center);
+    let ring_fraction = placement_layout::circle_fraction(pointer, center);
     let position = (ring_fraction * HASH_SPACE_SIZE) as u64;
     let sample_count = (HOVER_SAMPLES_PER_ZOOM * ring_zoom.zoom) as usize;
     let samples = player.read(|session| {

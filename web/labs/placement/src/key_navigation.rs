@@ -1,15 +1,16 @@
-//! Keyboard navigation through a placement's keys. Each key is highlighted and announced with its
-//! position, owner and replicas.
+//! Lets the user step through a placement's keys with the keyboard.
 //!
-//! An `AnalysisView` describes how one placement strategy distributes the scenario's keys.
-//! `player.lookup_key` is the selected data key, or empty; `pressed` is a key on the keyboard.
+//! A focusable rectangle covers the diagram and acts as an ARIA slider over a sample of the keys.
+//! Each step selects a key, which the diagrams highlight and a screen reader announces with its
+//! position, owner and replicas. Here a `key` is always a data key, and `pressed` is the name of a
+//! key on the keyboard. The crate root defines the other terms.
 
 use leptos::prelude::*;
 use web_sys::{FocusEvent, KeyboardEvent};
 
 use super::geometry::DiagramKind;
 use super::key::{HASH_SPACE_SIZE, locate};
-use super::{PlacementLayout, derive_from_layout};
+use super::{PlacementLayout, derive_from_layout, display_name};
 use shardlab_lab_placement::view_model::{self, AnalysisView, SampledKey};
 use shardlab_layout::point::format_px;
 use shardlab_layout::unit;
@@ -24,12 +25,13 @@ fn ordered_keys(session: &Session, cluster: usize, placement: &AnalysisView) -> 
     if placement.ranges.is_empty() {
         keys.sort_by_key(|sample| sample.position);
     } else {
-        keys.sort_by(|a, b| a.key.cmp(&b.key));
+        keys.sort_by(|left, right| left.key.cmp(&right.key));
     }
     keys
 }
 
-/// Arrows move to the adjacent key; Page Up and Page Down to the nearest key on another node.
+/// Arrows move to the adjacent key, and Page Up and Page Down to the nearest key on another node.
+/// Both wrap around. Returns `None` if `pressed` does not navigate or there are no keys.
 fn next_index(keys: &[SampledKey], from: Option<usize>, pressed: &str) -> Option<usize> {
     let last = keys.len().checked_sub(1)?;
     let navigation_keys =
@@ -51,6 +53,7 @@ fn next_index(keys: &[SampledKey], from: Option<usize>, pressed: &str) -> Option
     })
 }
 
+/// The slider of one placement. It selects the first key when it gains focus, and Escape deselects.
 #[component]
 pub fn KeyNavigator(
     player: Player,
@@ -86,6 +89,7 @@ pub fn KeyNavigator(
         };
         format!("{key}{ring_position}, on {}{replicas}", location.owner)
     });
+    // Returns whether `pressed` was handled.
     let navigate = move |pressed: &str| {
         let from = selected_index.get_untracked();
         let next =
@@ -95,7 +99,7 @@ pub fn KeyNavigator(
         true
     };
     let label = derive_from_layout(layout, |placement, _| {
-        let name = if placement.name.is_empty() { placement.strategy } else { &placement.name };
+        let name = display_name(placement);
         format!(
             "Keys of {name}. Arrow keys select the adjacent key; Page Up and Page Down skip \
          to another node."

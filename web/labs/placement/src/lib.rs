@@ -1,9 +1,20 @@
 //! Views of the placement lab: one diagram per strategy, with moved keys and cost metrics.
 //!
-//! A *placement* (`AnalysisView`) is a cluster that only computes which node owns each key under
-//! one strategy; its nodes are not simulated. The *stage* is the page's drawing area, in which each
-//! placement has a frame. A *compact* frame has only two labels, the name and the share of keys
-//! moved. The `Player` holds the running scenario and its playback position.
+//! For each placement, [`geometry`] computes positions, [`diagram`] draws the strategy's picture and
+//! [`nodes`] adds the nodes that the user can select and drag. This file stacks those layers and
+//! writes the title and metrics around them. Lengths are in pixels.
+//!
+//! # Terms
+//!
+//! - A *placement* (`AnalysisView`) is a cluster that only computes which node owns each key under
+//!   one strategy. A `place` statement declares it, and its nodes are not simulated. A parameter
+//!   named `cluster` is its index among the scenario's clusters.
+//! - A node's *qualified name* includes its placement, as in `a.n1`.
+//! - A *token* is a position on a hash ring that a node owns, also called a virtual node or *vnode*.
+//! - A *slot* is one of a fixed number of hash buckets, each of which is assigned to a node.
+//! - The *selected key* is the one in the page's key lookup field (`Player::lookup_key`).
+//! - The *stage* is the page's drawing area, in which each placement has a *frame*. A *compact*
+//!   frame has only two labels, the name and the share of keys moved.
 
 mod buckets;
 pub mod compare;
@@ -40,7 +51,7 @@ pub const UI: LabUi = LabUi {
     stage,
     stage_label: Some("Placement"),
     // The toolbar wraps to two rows on a narrow stage.
-    footer_height: |width| if width < 560.0 { TOOLBAR_HEIGHT * 2.0 } else { TOOLBAR_HEIGHT },
+    footer_height: |width| if width < TOOLBAR_WIDTH { TOOLBAR_HEIGHT * 2.0 } else { TOOLBAR_HEIGHT },
     result_panels: &[
         Panel {
             name: "compare",
@@ -71,7 +82,7 @@ pub const UI: LabUi = LabUi {
     ..LabUi::DEFAULT
 };
 
-/// The placements at the current time, with their cluster indices.
+/// The placements at the current time, keyed by cluster index. All callers share one memo.
 fn placements(player: Player) -> Memo<Vec<(usize, Arc<AnalysisView>)>> {
     player.shared_memo(|player| {
         // Building the views is expensive, so do it only when the scenario text or a placement's
@@ -95,12 +106,7 @@ fn SortedLoad(player: Player) -> impl IntoView {
         placements(player).with(|all_placements| {
             let loads =
                 all_placements.iter().map(|(_, placement)| load_distribution::PlacementLoad {
-                    name: if placement.name.is_empty() {
-                        placement.strategy
-                    } else {
-                        &placement.name
-                    }
-                    .to_owned(),
+                    name: display_name(placement).to_owned(),
                     key_counts: placement.nodes.iter().map(|node| node.keys).collect(),
                     node_capacity: placement.max_keys_per_node,
                 });
@@ -117,6 +123,7 @@ fn SortedLoad(player: Player) -> impl IntoView {
 
 /// Height of one toolbar row; a narrow stage needs two.
 const TOOLBAR_HEIGHT: f64 = 44.0;
+const TOOLBAR_WIDTH: f64 = 560.0;
 
 fn stage(context: StageContext) -> StageLayers {
     let StageContext { player, thumbnail: is_thumbnail, clusters, .. } = context;
@@ -140,6 +147,7 @@ fn stage(context: StageContext) -> StageLayers {
 const MAX_NODES_PER_PLACEMENT: usize = 128;
 const MAX_NODES_PER_STAGE: usize = 256;
 
+/// A finger that is on a ring.
 #[derive(Clone, Copy)]
 pub struct Touch {
     pointer_id: i32,
@@ -177,6 +185,7 @@ impl StageState {
     }
 }
 
+/// A placement and its positions on the stage, from which every layer of its diagram is drawn.
 #[derive(PartialEq)]
 pub struct PlacementLayout {
     placement: Arc<AnalysisView>,
@@ -210,6 +219,7 @@ fn redraw<V: IntoView + 'static>(
     }
 }
 
+/// All layers of one placement, from back to front.
 #[component]
 pub fn PlacementDiagram(
     stage_state: StageState,
@@ -278,10 +288,11 @@ fn svg_label(class: &'static str, x: f64, y: f64, text: String) -> impl IntoView
     view! { <text class=class text-anchor="middle" x=format_px(x) y=format_px(y)>{text}</text> }
 }
 
+/// The name at the top of a compact frame, and the share of keys moved at the bottom.
 fn compact_labels(placement: &AnalysisView, geometry: &Geometry) -> impl IntoView + use<> {
     let x = geometry.frame.center().x;
     let moved = placement.total_moved as f64 / f64::from(placement.keys.max(1));
-    let name = if placement.name.is_empty() { placement.strategy } else { &placement.name };
+    let name = display_name(placement);
     view! {
         {svg_label("placement-label", x, geometry.frame.y + 14.0, name.to_owned())}
         <text class="placement-note strong" text-anchor="middle" x=format_px(x) y=format_px(geometry.frame.y + geometry.frame.height - 7.0)
@@ -289,6 +300,7 @@ fn compact_labels(placement: &AnalysisView, geometry: &Geometry) -> impl IntoVie
     }
 }
 
+/// The name and strategy, above a line that counts the placement's keys, nodes and partitions.
 fn title(placement: &AnalysisView, geometry: &Geometry) -> impl IntoView + use<> {
     let (x, y) = (geometry.frame.center().x, geometry.frame.y);
     let mut heading = placement.strategy.to_owned();
@@ -315,27 +327,34 @@ fn title(placement: &AnalysisView, geometry: &Geometry) -> impl IntoView + use<>
     }
 }
 
-/// Measured and expected key movement, followed by balance, fan-out and memory.
+/// The width of the bar of moved keys, if the frame has room.
+const MAX_MOVED_BAR_WIDTH: f64 = 220.0;
+/// The caption below that bar has a wider font than `max_chars` assumes.
+const CAPTION_CHAR_WIDTH: f64 = 8.0;
+
+/// The metrics at the bottom of a frame. A bar shows the share of keys moved so far, with a tick at
+/// the share that theory predicts. Two lines follow on balance, cost and the last change.
 fn metric_labels(placement: &AnalysisView, geometry: &Geometry) -> impl IntoView + use<> {
+    let frame_width = geometry.frame.width;
     let x = geometry.frame.center().x;
     let y = geometry.frame.y + geometry.frame.height;
-    let total_keys = f64::from(placement.keys.max(1));
-    let moved = placement.total_moved as f64 / total_keys;
-    // `expected_total_moved_ppm` is the theoretical fraction of keys moved, in millionths.
+
+    // Both shares are summed over all changes, so they can exceed 1.
+    let moved = placement.total_moved as f64 / f64::from(placement.keys.max(1));
     let expected = placement.expected_total_moved_ppm as f64 / 1e6;
-    let (bar_width, full_scale) =
-        ((geometry.frame.width - 60.0).min(220.0), moved.max(expected).max(1.0));
+    let full_scale = moved.max(expected).max(1.0);
+    let bar_width = (frame_width - 60.0).min(MAX_MOVED_BAR_WIDTH);
     let left = x - bar_width / 2.0;
     let mut caption = format!("moved {}", unit::percent(moved));
     if placement.expected_total_moved_ppm > 0 {
         let with_expected = format!("{caption}, expected {}", unit::percent(expected));
-        // This line's font is about 8 px per character, wider than `max_chars` assumes.
-        if with_expected.chars().count() as f64 * 8.0 < geometry.frame.width {
+        if with_expected.chars().count() as f64 * CAPTION_CHAR_WIDTH < frame_width {
             caption = with_expected;
         }
     }
+
+    // Each of the two lines has several wordings, and shows the longest that fits.
     let load = format!("max/mean {}×", placement.max_to_mean_load.format());
-    // `fan_out` is the number of nodes per range query, in thousandths.
     let fan_out = unit::significant(f64::from(placement.fan_out_thousandths) / 1e3);
     let bytes = unit::bytes(placement.routing_bytes as f64);
     let cost_line_variants = [
@@ -356,11 +375,12 @@ fn metric_labels(placement: &AnalysisView, geometry: &Geometry) -> impl IntoView
         <path class="placement-expected" d=format!("M{} {}v11", format_px(left + bar_width * expected / full_scale), format_px(y - 65.0))></path>
         <text class="placement-metric" text-anchor="middle" x=format_px(x) y=format_px(y - 42.0) data-role="placement-moved"
             data-moved=placement.total_moved data-expected=placement.expected_total_moved_ppm>{caption}</text>
-        {svg_label("ring-subtitle", x, y - 25.0, truncate_to_width(longest_fitting(&cost_line_variants, geometry.frame.width), geometry.frame.width))}
-        {svg_label("ring-subtitle", x, y - 9.0, truncate_to_width(longest_fitting(&change_line_variants, geometry.frame.width), geometry.frame.width))}
+        {svg_label("ring-subtitle", x, y - 25.0, longest_fitting(&cost_line_variants, frame_width))}
+        {svg_label("ring-subtitle", x, y - 9.0, longest_fitting(&change_line_variants, frame_width))}
     }
 }
 
+/// How many characters of a subtitle fit into a frame of `width`.
 fn max_chars(width: f64) -> f64 {
     const PADDING: f64 = 20.0;
     const CHAR_WIDTH: f64 = 6.9;
@@ -371,10 +391,15 @@ fn truncate_to_width(text: String, width: f64) -> String {
     unit::truncate(text, max_chars(width))
 }
 
-/// The first of `lines` (ordered longest first) that fits, or else the last.
+/// The first of `lines` (ordered longest first) that fits, or else the last, truncated.
 fn longest_fitting(lines: &[String], width: f64) -> String {
     let fitting = lines.iter().find(|line| line.chars().count() as f64 <= max_chars(width));
-    fitting.or(lines.last()).cloned().unwrap_or_default()
+    truncate_to_width(fitting.or(lines.last()).cloned().unwrap_or_default(), width)
+}
+
+/// A placement's name or, if it has none, its strategy.
+fn display_name(placement: &AnalysisView) -> &str {
+    if placement.name.is_empty() { placement.strategy } else { &placement.name }
 }
 
 /// A node's name, qualified by its placement.

@@ -1,4 +1,6 @@
-//! Matrices of the keys moved between nodes by the last membership change.
+//! Matrices that count the keys that the last membership change moved from each node to each other.
+//!
+//! There is one matrix for each placement. The crate root defines the terms.
 
 use leptos::prelude::*;
 
@@ -6,8 +8,8 @@ use shardlab_lab_placement::view_model;
 use shardlab_ui::player::Player;
 use shardlab_ui::views::matrix::{self, TitledMatrix, TransferCount, matrices};
 
-/// A titled matrix for each placement (a cluster's assignment of keys) that has moved keys.
-fn to_matrices(moves: Memo<Vec<view_model::KeyMovement>>) -> Memo<Vec<TitledMatrix>> {
+/// A matrix for each placement that has moved keys.
+fn to_matrices(moves: Memo<Vec<view_model::KeyMovement>>) -> Memo<Vec<(String, TransferMatrix)>> {
     let to_matrix = |moves: &view_model::KeyMovement| {
         let node_order: Vec<&str> = moves.nodes.iter().map(String::as_str).collect();
         let counts = moves.moves.iter().map(|(source, destination, count)| TransferCount {

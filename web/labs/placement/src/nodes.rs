@@ -1,9 +1,8 @@
 //! The interactive nodes of a placement: one shape each, or a single control if there are too many.
 //!
-//! An `AnalysisView` describes how one placement strategy distributes keys over nodes. The *stage*
-//! is the area of the page that holds the diagrams. The `player` holds the running scenario and the
-//! selection. `derive_from_layout` makes a memo of a value computed from the current `AnalysisView`
-//! and its `Geometry` (where each node is drawn). `redraw` does the same for a piece of SVG.
+//! These elements take keyboard focus, so they must outlive a change of the layout. Each is built
+//! once and follows the layout through memos (`derive_from_layout`); only the shapes inside it are
+//! rebuilt (`redraw`). The crate root defines the terms.
 
 use leptos::either::Either;
 use leptos::prelude::*;
@@ -12,14 +11,16 @@ use shardlab_layout::{ring, unit};
 use shardlab_ui::cluster::pointer_position;
 use shardlab_ui::player::SelectedItem;
 use shardlab_ui::widgets::keyboard::navigate_index;
-use web_sys::{KeyboardEvent, MouseEvent};
+use web_sys::{KeyboardEvent, MouseEvent, PointerEvent};
 
 use crate::diagram::{self, paths_by_hue, rects_path};
+use crate::drag::DragPurpose;
 use crate::geometry::{Geometry, node_color};
 use crate::{PlacementLayout, StageState, derive_from_layout, qualified_node_name, redraw};
 
 const MIN_HIGHLIGHT_WIDTH_PX: f64 = 14.0;
 
+/// Draws the nodes individually or merged, depending on their number.
 #[component]
 pub fn Nodes(stage_state: StageState, layout: Memo<Option<PlacementLayout>>) -> impl IntoView {
     let is_merged =
@@ -59,7 +60,6 @@ impl NodeAppearance {
     fn new(placement: &AnalysisView, geometry: &Geometry, index: usize) -> Option<Self> {
         let (node, bounds) = (placement.nodes.get(index)?, geometry.node_bounds.get(index)?);
         let keys = unit::with_commas(u64::from(node.keys));
-        // `node.share` is in millionths.
         let share = unit::percent(f64::from(node.key_space_ppm) / 1e6);
         Some(Self {
             name: node.name.clone(),
@@ -127,7 +127,10 @@ fn NodeMark(
         }
     };
     // Dropping the node outside the diagram adds a `leave` statement to the scenario.
-    let removes_node = true;
+    let on_pointerdown = move |event: PointerEvent| {
+        let statement = format!("leave {}", appearance.read_untracked().name);
+        drag_controller.start(&event, statement, DragPurpose::RemoveNode);
+    };
     Either::Right(view! {
         <g
             class=class
@@ -139,7 +142,7 @@ fn NodeMark(
             style=("--hue", hue)
             on:click=on_click
             on:keydown=on_keydown
-            on:pointerdown=move |event| drag_controller.start(&event, format!("leave {}", appearance.read_untracked().name), removes_node)
+            on:pointerdown=on_pointerdown
             on:pointermove=move |event| drag_controller.move_to(&event)
             on:pointerup=move |_| drag_controller.release(player)
         >
@@ -195,7 +198,7 @@ fn MergedNodes(stage_state: StageState, layout: Memo<Option<PlacementLayout>>) -
                 (&layout.as_ref()?.geometry.node_bounds, pointer_position(&event)?);
             let distances =
                 node_bounds.iter().map(|bounds| bounds.center().distance(pointer)).enumerate();
-            distances.min_by(|(_, a), (_, b)| a.total_cmp(b)).map(|(index, _)| index)
+            distances.min_by(|(_, left), (_, right)| left.total_cmp(right)).map(|(index, _)| index)
         });
         select_node(nearest, event.shift_key());
     };

@@ -1,4 +1,8 @@
-//! The sheets that show a scenario's vertically partitioned tables in the main drawing area.
+//! The panels that show a scenario's vertically partitioned tables on the stage.
+//!
+//! Vertical partitioning splits a table's columns into groups that are stored apart, so that a query
+//! reads only the groups that it needs. A panel lists the groups and what each query saves. It is a
+//! *sheet* in the terms of `LabUi`: HTML that takes the place of a drawing.
 
 use leptos::prelude::*;
 
@@ -23,9 +27,9 @@ fn column_layout_sheet(layout: ColumnLayoutView, thumbnail: bool) -> impl IntoVi
     let key_column = layout.columns.first().map(|(name, _)| name.clone()).unwrap_or_default();
     let group = move |group: &ColumnGroupView| {
         let names = [std::slice::from_ref(&key_column), &group.columns].concat().join(" ");
-        let page_density = match (group.rows_per_page, group.pages_per_row) {
-            (0, pages) => format!("{pages} pages per row"),
-            (rows, _) => format!("{rows} rows per page"),
+        let page_density = match group.rows_per_page {
+            0 => format!("{} pages per row", group.pages_per_row),
+            rows => format!("{rows} rows per page"),
         };
         let pages = unit::with_commas(group.pages);
         view! { <li><code>{names}</code><span>{format!("{page_density}, {pages} pages")}</span></li> }
@@ -52,12 +56,12 @@ fn column_layout_sheet(layout: ColumnLayoutView, thumbnail: bool) -> impl IntoVi
     }
 }
 
-fn query_row(query_row: &QueryCostView) -> impl IntoView + use<> {
-    let scan_suffix = if query_row.is_full_scan { " of all rows" } else { "" };
+fn query_row(query: &QueryCostView) -> impl IntoView + use<> {
+    let scan_suffix = if query.is_full_scan { " of all rows" } else { "" };
     // The query's share of the workload is stored in millionths.
-    let share = unit::percent(f64::from(query_row.share) / 1e6);
-    let label = format!("{share} {}{scan_suffix}", query_row.columns.join(" "));
-    let (bytes_before, bytes_after) = query_row.bytes_read;
+    let share = unit::percent(f64::from(query.share) / 1e6);
+    let label = format!("{share} {}{scan_suffix}", query.columns.join(" "));
+    let (bytes_before, bytes_after) = query.bytes_read;
     view! {
         <tr><th scope="row">{label}</th><td>{format_bytes(bytes_before)}</td><td>{format_bytes(bytes_after)}</td></tr>
     }

@@ -1,12 +1,12 @@
-//! The placement toolbar: add a node, set the vnode count, zoom into rings.
+//! The toolbar below the diagrams, which adds a node, sets the vnode count and zooms into rings.
 //!
-//! A placement is a cluster, declared by a `place` statement, that only assigns keys to nodes. The
-//! stage is the drawing area that shows them.
+//! Each control applies to all placements at once. The crate root defines the terms.
 
 use leptos::prelude::*;
 use web_sys::{Event, MouseEvent, PointerEvent};
 
 use super::StageState;
+use super::drag::{Drag, DragPurpose};
 use super::placements;
 use shardlab_layout::placement_analysis::RingZoom;
 use shardlab_ui::player::session::Edit;
@@ -21,7 +21,6 @@ pub fn PlacementToolbar(stage_state: StageState) -> impl IntoView {
     let drag_controller = stage_state.drag_controller;
     // `None` asks for a name that is unused in all clusters.
     let new_node_name = player.watch_text(|session| session.next_node_name(None));
-    // `ring_tokens` are ring tokens.
     let has_rings = Memo::new(move |_| {
         placements(player).with(|placements| {
             placements.iter().any(|(_, placement)| !placement.ring_tokens.is_empty())
@@ -30,14 +29,13 @@ pub fn PlacementToolbar(stage_state: StageState) -> impl IntoView {
     let vnodes = player.watch_text(|session| session.option_value("place", "vnodes"));
     let join_statement = move || format!("join {}", new_node_name.get_untracked());
     // The button adds a node when clicked or dragged onto a diagram. The click event that ends a
-    // drag is ignored (`take_just_dragged`). The drag ghost also serves drags that remove a node.
-    let removes_node = false;
+    // drag is ignored (`take_just_dragged`).
     view! {
         <div class="placement-toolbar" role="group" aria-label="Controls for all placements">
             <button type="button" class="button small toolbar-add-node" data-role="add-node"
                 title="Click, or drag onto a diagram"
                 on:click=move |_: MouseEvent| if !drag_controller.take_just_dragged() { player.inject_statement(&join_statement()) }
-                on:pointerdown=move |event: PointerEvent| drag_controller.start(&event, join_statement(), removes_node)
+                on:pointerdown=move |event: PointerEvent| drag_controller.start(&event, join_statement(), DragPurpose::AddNode)
                 on:pointermove=move |event: PointerEvent| drag_controller.move_to(&event)
                 on:pointerup=move |_: PointerEvent| drag_controller.release(player)
             >
@@ -60,13 +58,24 @@ pub fn PlacementToolbar(stage_state: StageState) -> impl IntoView {
                         } />
                 </span>
             </Show>
-            {move || stage_state.drag_controller.drag.get().filter(|drag| drag.past_drag_threshold).map(|drag| view! {
-                <span class=if drag.can_drop { "drag-ghost ready" } else { "drag-ghost" } data-role="drag-ghost"
-                    style:left=format!("{}px", drag.position.0 as i64) style:top=format!("{}px", drag.position.1 as i64)>
-                    {if drag.can_drop { format!("Drop: {}", drag.statement) } else if drag.removes_node { "Drag off the diagram to remove".to_owned() } else { "Drop on a diagram to add".to_owned() }}
-                </span>
-            })}
+            {move || stage_state.drag_controller.drag.get().filter(|drag| drag.past_drag_threshold).map(|drag| drag_ghost(&drag))}
         </div>
+    }
+}
+
+/// The hint that follows the pointer during any drag, including one that removes a node.
+fn drag_ghost(drag: &Drag) -> impl IntoView + use<> {
+    let class = if drag.can_drop { "drag-ghost ready" } else { "drag-ghost" };
+    let hint = match drag.purpose {
+        _ if drag.can_drop => format!("Drop: {}", drag.statement),
+        DragPurpose::RemoveNode => "Drag off the diagram to remove".to_owned(),
+        DragPurpose::AddNode => "Drop on a diagram to add".to_owned(),
+    };
+    view! {
+        <span class=class data-role="drag-ghost"
+            style:left=format!("{}px", drag.position.x as i64) style:top=format!("{}px", drag.position.y as i64)>
+            {hint}
+        </span>
     }
 }
 
@@ -78,6 +87,7 @@ fn zoom_by(ring_zoom: RwSignal<RingZoom>, factor: f64) {
     ring_zoom.update(|ring_zoom| *ring_zoom = ring_zoom.zoom_by(factor, ring_zoom.angle));
 }
 
+/// A slider whose positions are the indices of `VNODE_STOPS`.
 #[component]
 fn VnodesSlider(stage_state: StageState, vnodes: Signal<u32>) -> impl IntoView {
     // The value under the thumb, until it is released and written to the scenario.

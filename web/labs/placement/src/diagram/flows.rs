@@ -1,0 +1,75 @@
+//! Draws the keys that the last membership change moved, as curves across a ring.
+//!
+//! A *flow* is the set of keys that moved from one node to another. The more keys it has, the
+//! thicker its curve is.
+
+use std::cmp::Reverse;
+
+use leptos::prelude::*;
+use shardlab_lab_placement::view_model::AnalysisView;
+use shardlab_layout::chord::Chord;
+use shardlab_layout::point::{Point, format_px};
+use shardlab_layout::unit;
+
+use super::BASELINE_OFFSET;
+use crate::geometry::Geometry;
+use crate::svg_label;
+
+/// Only the largest flows are drawn, and only the largest of those are labelled.
+const MAX_FLOWS: usize = 60;
+const MAX_FLOW_LABELS: usize = 5;
+/// With more flows than this, or on a ring with no larger radius than this, none is labelled.
+const MAX_FLOWS_WITH_LABELS: usize = 15;
+const MIN_RADIUS_FOR_LABELS: f64 = 90.0;
+/// The distance that a label keeps from the center of every node.
+const LABEL_CLEARANCE: f64 = 28.0;
+/// A stroke is as wide as the base, plus a share of the extra width that the largest flow gets.
+const BASE_STROKE_WIDTH: f64 = 1.0;
+const EXTRA_STROKE_WIDTH: f64 = 7.0;
+
+/// Draws the flows of the unzoomed ring around `center`.
+pub(super) fn key_flows(
+    placement: &AnalysisView,
+    geometry: &Geometry,
+    center: Point,
+) -> impl IntoView + use<> {
+    let mut flows: Vec<_> = placement.moves.iter().collect();
+    flows.sort_by_key(|(_, _, count)| Reverse(*count));
+    flows.truncate(MAX_FLOWS);
+    let max_count = flows.first().map_or(0, |(_, _, count)| *count).max(1);
+    let has_labels = geometry.has_labels
+        && flows.len() <= MAX_FLOWS_WITH_LABELS
+        && geometry.ring.radius > MIN_RADIUS_FOR_LABELS;
+
+    let node_center = |name: &str| {
+        let index = placement.nodes.iter().position(|node| node.name == name)?;
+        geometry.node_bounds.get(index).map(|bounds| bounds.center())
+    };
+    let clears_nodes = |point: Point| {
+        geometry.node_bounds.iter().all(|bounds| bounds.center().distance(point) > LABEL_CLEARANCE)
+    };
+    flows
+        .into_iter()
+        .enumerate()
+        .filter_map(|(rank, (from, to, count))| {
+            // The keys of a removed node start at the center.
+            let start = node_center(from).unwrap_or(center);
+            let end = node_center(to).unwrap_or(center);
+            if start == end {
+                return None;
+            }
+            let (start_radius, end_radius, sideways_shift) = (12.0, 14.0, 3.0);
+            let chord = Chord::between(start, start_radius, end, end_radius, sideways_shift);
+            let width = BASE_STROKE_WIDTH + EXTRA_STROKE_WIDTH * f64::from(*count) / f64::from(max_count);
+            let middle = chord.at(0.5);
+            let has_label = has_labels && rank < MAX_FLOW_LABELS && clears_nodes(middle);
+            let title = format!("{} keys from {from} to {to}", unit::with_commas(u64::from(*count)));
+            Some(view! {
+                <g class="placement-stream" data-role="placement-stream" data-count=*count>
+                    <path class="stream-track" d=chord.curved_path(center, /* bend */ 0.16) stroke-width=format_px(width)><title>{title}</title></path>
+                    {has_label.then(|| svg_label("placement-count", middle.x, middle.y + BASELINE_OFFSET, unit::count(f64::from(*count))))}
+                </g>
+            })
+        })
+        .collect_view()
+}

@@ -1,0 +1,239 @@
+//! The diagram of consistent hashing: a ring whose arcs are colored by the node that owns them.
+//!
+//! A token owns the hash positions between its predecessor and itself. Consecutive tokens of one
+//! node form a *slice*, which is drawn as one arc. Inside the ring, each key is a dot at its hash
+//! position, or a density plot stands in for the keys if there are too many.
+//!
+//! A ring can have many thousands of tokens, so the detail depends on the zoom: tick marks, token
+//! labels and dots appear once they can be told apart. The crate root defines the other terms.
+
+use leptos::prelude::*;
+use shardlab_lab_placement::view_model::{self, AnalysisView};
+use shardlab_layout::point::{Circle, format_px, ring_angle};
+use shardlab_layout::ring::{self, RingSlice};
+use shardlab_layout::ring_layout::RingGeometry;
+use shardlab_layout::unit;
+use shardlab_ui::player::session::NodeId;
+use web_sys::{PointerEvent, WheelEvent};
+
+use super::flows::key_flows;
+use super::zoom::{TouchPhase, track_pinch, zoom_on_wheel};
+use super::{BASELINE_OFFSET, drop_target, node_path};
+use crate::geometry::{Geometry, index_of};
+use crate::{StageState, key, svg_label};
+
+/// Above this count, keys are drawn as a density plot. A zoomed ring shows only a part of the
+/// keys, so it samples this many per unit of zoom, up to `MAX_SAMPLED_KEYS`.
+const MAX_KEY_DOTS: usize = 500;
+const MAX_SAMPLED_KEYS: usize = 200_000;
+/// The distance of the dots from the ring's inner edge.
+const DOT_INSET: f64 = 9.0;
+/// A ring with a smaller radius gets finer dots.
+const SMALL_RING_RADIUS: f64 = 80.0;
+/// How far the density plot reaches inward, as a fraction of the radius.
+const DENSITY_DEPTH: f64 = 0.22;
+/// The number of paths, and so of hues, into which a crowded ring's arcs are merged. The other
+/// diagrams use the whole palette of `ring::HUES`.
+const MERGED_RING_HUES: usize = 8;
+/// Above this many slices, arcs are styled as dense unless the ring is zoomed in enough.
+const DENSE_SLICE_COUNT: usize = 300;
+const ZOOM_FOR_SEPARATE_ARCS: f64 = 4.0;
+/// Above this many slices, some arcs are too thin to see, and a backdrop fills the gaps.
+const THIN_SLICE_COUNT: usize = 4_000;
+/// Above this many tokens, their tick marks are drawn only if the ring is zoomed in enough.
+const MAX_TOKEN_TICKS: usize = 400;
+const ZOOM_FOR_TICKS: f64 = 3.0;
+/// How far a tick mark sticks out on each side of the ring.
+const TICK_OVERHANG: f64 = 2.0;
+const MAX_TOKEN_LABELS: usize = 60;
+/// The distance of a token's label from the ring's outer edge.
+const TOKEN_LABEL_GAP: f64 = 14.0;
+/// A zoomed ring is clipped by these margins, so that it does not cover the title or the metrics.
+const CLIP_TOP: f64 = 42.0;
+const CLIP_BOTTOM: f64 = 70.0;
+
+/// `ring_geometry` describes the ring before zooming, and `geometry` has its zoomed position.
+pub(super) fn ring_diagram(
+    stage_state: StageState,
+    cluster: usize,
+    placement: &AnalysisView,
+    ring_geometry: &RingGeometry,
+    geometry: &Geometry,
+) -> impl IntoView + use<> {
+    let Circle { center, radius } = geometry.ring;
+    let band_width = ring_geometry.band_width;
+    let (inner_radius, outer_radius) = (radius - band_width / 2.0, radius + band_width / 2.0);
+    let zoomed = geometry.zoom > 1.0;
+
+    // The arcs, and a tick mark at each token.
+    let tokens: Vec<ring::Token> = placement
+        .ring_tokens
+        .iter()
+        .filter_map(|(position, node)| Some(ring::Token { position: *position, owner: index_of(placement, *node)? }))
+        .collect();
+    let slices = ring::token_slices(&tokens);
+    let merge_by_hue = geometry.node_bounds.is_empty() || stage_state.has_too_many_nodes(placement);
+    let has_thin_arcs = slices.len() > THIN_SLICE_COUNT;
+    let positions: Vec<u64> = placement.ring_tokens.iter().map(|(position, _)| *position).collect();
+    let has_ticks = positions.len() <= MAX_TOKEN_TICKS || geometry.zoom > ZOOM_FOR_TICKS;
+
+    // The keys.
+    let has_many_keys = placement.keys as usize > MAX_KEY_DOTS;
+    let sample_count =
+        if has_many_keys { (MAX_KEY_DOTS as f64 * geometry.zoom) as usize } else { MAX_KEY_DOTS };
+    let dots = if !stage_state.is_thumbnail && (!has_many_keys || zoomed) {
+        stage_state.player.read(|session| {
+            view_model::sample_keys(session, cluster, sample_count.min(MAX_SAMPLED_KEYS))
+        })
+    } else {
+        Vec::new()
+    };
+    let densities: Vec<f64> =
+        placement.hash_histogram.iter().map(|count| f64::from(*count)).collect();
+    let max_density = densities.iter().copied().fold(0.0, f64::max);
+
+    // A zoomed ring is larger than its frame.
+    let clip_id = format!("lens-{cluster}");
+    let clip_url = format!("url(#{clip_id})");
+    let frame = geometry.frame;
+    let (top_margin, bottom_margin) =
+        if geometry.has_labels { (CLIP_TOP, CLIP_BOTTOM) } else { (0.0, 0.0) };
+    view! {
+        {zoomed.then(|| view! {
+            <clipPath id=clip_id><rect x=format_px(frame.x + 4.0) y=format_px(frame.y + top_margin) width=format_px(frame.width - 8.0) height=format_px((frame.height - top_margin - bottom_margin).max(1.0))></rect></clipPath>
+        })}
+        <g clip-path=zoomed.then_some(clip_url)
+            on:pointermove=move |event: PointerEvent| if !stage_state.is_thumbnail {
+                track_pinch(stage_state, center, &event, TouchPhase::Pressed);
+                key::select_nearest(stage_state, cluster, center, &event);
+            }
+            on:pointerdown=move |event: PointerEvent| track_pinch(stage_state, center, &event, TouchPhase::Pressed)
+            on:pointerup=move |event: PointerEvent| track_pinch(stage_state, center, &event, TouchPhase::Released)
+            on:pointercancel=move |event: PointerEvent| track_pinch(stage_state, center, &event, TouchPhase::Released)
+            on:pointerleave=move |event: PointerEvent| track_pinch(stage_state, center, &event, TouchPhase::Released)
+            on:wheel=move |event: WheelEvent| if !stage_state.is_thumbnail { zoom_on_wheel(stage_state, center, &event) }
+        >
+            // A zoomed ring fills its frame, so a pinch may start anywhere in it.
+            {zoomed.then(|| drop_target(frame))}
+            <circle class="placement-background" data-role="placement-background" cx=format_px(center.x) cy=format_px(center.y)
+                r=format_px(radius + band_width + ring_geometry.node_radius)></circle>
+            {has_thin_arcs.then(|| view! {
+                <circle class="placement-thin-arcs" cx=format_px(center.x) cy=format_px(center.y) r=format_px(radius) stroke-width=format_px(band_width)></circle>
+            })}
+            {arcs(placement, geometry, &slices, band_width, merge_by_hue)}
+            {has_ticks.then(|| view! {
+                <path class="arc-ticks" d=ring::ticks_path(&positions, center, inner_radius - TICK_OVERHANG, outer_radius + TICK_OVERHANG)></path>
+            })}
+            {(has_many_keys && !zoomed).then(|| view! {
+                <path class="placement-density" d=ring::density_path(&densities, center, inner_radius - TICK_OVERHANG, radius * DENSITY_DEPTH, max_density)></path>
+            })}
+            {key_dots(&dots, geometry, band_width)}
+            {zoomed.then(|| token_labels(placement, geometry, outer_radius + TOKEN_LABEL_GAP))}
+        </g>
+        {(!zoomed).then(|| key_flows(placement, geometry, ring_geometry.center))}
+    }
+}
+
+/// Draws the slices, with one path for each node or, if `merge_by_hue`, for each hue.
+fn arcs(
+    placement: &AnalysisView,
+    geometry: &Geometry,
+    slices: &[RingSlice],
+    band_width: f64,
+    merge_by_hue: bool,
+) -> impl IntoView + use<> {
+    let radius = geometry.ring.radius;
+    let path_count = if merge_by_hue { MERGED_RING_HUES } else { placement.nodes.len() };
+    let mut paths = vec![String::new(); path_count];
+    // The angle up to which the ring has been drawn.
+    let mut drawn_until = slices.first().map_or(0.0, |slice| slice.start);
+    for slice in slices {
+        // With many nodes, skip slices until they add up to a pixel, then draw them as one sector
+        // in the hue of the last.
+        let undrawn_length = (slice.end - drawn_until) * radius;
+        if merge_by_hue && (0.0..1.0).contains(&undrawn_length) {
+            continue;
+        }
+        let start = if merge_by_hue { drawn_until.min(slice.start) } else { slice.start };
+        drawn_until = slice.end;
+        ring::push_sector(
+            &mut paths[slice.owner % path_count],
+            geometry.ring.center,
+            radius - band_width / 2.0,
+            radius + band_width / 2.0,
+            start,
+            slice.end,
+        );
+    }
+
+    let is_dense = slices.len() > DENSE_SLICE_COUNT && geometry.zoom < ZOOM_FOR_SEPARATE_ARCS;
+    let class = if is_dense { "arc dense" } else { "arc" };
+    let arc = |(index, path): (usize, String)| {
+        // A merged path has no single owner, so it has no tooltip and its index selects the hue.
+        let owner = placement.nodes.get(index).filter(|_| !merge_by_hue);
+        let hue = owner.map_or(NodeId(index as u32), |owner| owner.node);
+        let title = owner.map(|owner| {
+            let share = unit::percent(f64::from(owner.key_space_ppm) / 1e6);
+            format!("{}: {share} of the ring", owner.name)
+        });
+        node_path(class, hue, path, title.unwrap_or_default())
+    };
+    paths.into_iter().enumerate().map(arc).collect_view()
+}
+
+/// Draws each visible key as a dot in its owner's hue, and marks those that the last change moved.
+fn key_dots(
+    keys: &[view_model::SampledKey],
+    geometry: &Geometry,
+    band_width: f64,
+) -> impl IntoView + use<> {
+    // One path per hue for unmoved keys, then one per hue for moved keys.
+    let mut paths = vec![String::new(); 2 * ring::HUES];
+    for key in keys {
+        let point = geometry.ring_point(key.position, band_width / 2.0 + DOT_INSET);
+        if geometry.contains(point) {
+            let path_offset = if key.node == key.previous_node { 0 } else { ring::HUES };
+            // A line of length zero (`h0`) is drawn as a dot.
+            paths[path_offset + key.node.0 as usize % ring::HUES] +=
+                &format!("M{} {}h0", format_px(point.x), format_px(point.y));
+        }
+    }
+
+    let (unmoved_class, moved_class) = if geometry.ring.radius < SMALL_RING_RADIUS {
+        ("placement-dots fine", "placement-dots moved fine")
+    } else {
+        ("placement-dots", "placement-dots moved")
+    };
+    let dots = |(index, path): (usize, String)| {
+        let class = if index < ring::HUES { unmoved_class } else { moved_class };
+        // The ID only selects the hue, modulo `HUES`; it does not name a real node.
+        node_path(class, NodeId(index as u32), path, String::new())
+    };
+    paths.into_iter().enumerate().filter(|(_, path)| !path.is_empty()).map(dots).collect_view()
+}
+
+/// Labels the visible tokens with their node, at `radius`, unless there are too many.
+fn token_labels(
+    placement: &AnalysisView,
+    geometry: &Geometry,
+    radius: f64,
+) -> impl IntoView + use<> {
+    let center = geometry.ring.center;
+    let visible: Vec<_> = placement
+        .ring_tokens
+        .iter()
+        .map(|(position, node)| (center.polar(ring_angle(*position), radius), *node))
+        .filter(|(point, _)| geometry.contains(*point))
+        .take(MAX_TOKEN_LABELS + 1)
+        .collect();
+    if visible.len() > MAX_TOKEN_LABELS {
+        return Vec::new();
+    }
+    visible
+        .into_iter()
+        .filter_map(|(point, node)| {
+            let name = placement.nodes.get(index_of(placement, node)?)?.name.clone();
+            Some(svg_label("client-name", point.x, point.y + BASELINE_OFFSET, name))
+        })
+        .collect()
+}
