@@ -9,7 +9,7 @@ use shardlab_ui::player::Player;
 use shardlab_ui::views::matrix::{self, TitledMatrix, TransferCount, matrices};
 
 /// A matrix for each placement that has moved keys.
-fn to_matrices(moves: Memo<Vec<view_model::KeyMovement>>) -> Memo<Vec<(String, TransferMatrix)>> {
+fn to_matrices(moves: Memo<Vec<view_model::KeyMovement>>) -> Memo<Vec<TitledMatrix>> {
     let to_matrix = |moves: &view_model::KeyMovement| {
         let node_order: Vec<&str> = moves.nodes.iter().map(String::as_str).collect();
         let counts = moves.moves.iter().map(|(source, destination, count)| TransferCount {

@@ -1,9 +1,15 @@
-//! The shape and labels of a replica in the cluster diagram.
+//! Decides the shape, color and labels of a replica in the cluster drawing.
+//!
+//! These are pure functions of the view model, which `node` turns into SVG elements. Each state has a
+//! shape, badge or label besides its color, so that color is never the only cue.
 
 use shardlab_lab_raft::view_model::{MembershipStatus, RaftRole, ReplicaView};
+use shardlab_layout::point::format_px;
 use shardlab_layout::unit;
 use shardlab_ui::player::session::{NodeSnapshot, PowerState, Time};
 
+/// The one word that best describes a replica. It combines the node's power state, its membership
+/// and its Raft role; if several variants apply, the first one wins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReplicaState {
     Crashed,
@@ -80,6 +86,21 @@ impl ReplicaState {
     }
 }
 
+/// A period of simulated time, in microseconds, that is drawn as a shrinking arc.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Countdown {
+    start: u64,
+    end: u64,
+}
+
+impl Countdown {
+    /// Falls from 1 at the start to 0 at the end.
+    pub(super) fn remaining_fraction(self, now: u64) -> f64 {
+        self.end.saturating_sub(now) as f64 / self.end.saturating_sub(self.start).max(1) as f64
+    }
+}
+
+/// Everything that a replica's symbol and labels show.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ReplicaAppearance {
     pub name: String,
@@ -87,18 +108,21 @@ pub struct ReplicaAppearance {
     pub term: u32,
     /// Node ID of the candidate voted for in this term, unless the replica voted for itself.
     pub voted_for_peer: Option<u32>,
+    /// The line below the term, such as `follower` or `2 of 5 votes`.
     pub status: String,
     pub fault_labels: String,
-    /// Start and deadline, in microseconds.
-    pub election_timer: Option<(u64, u64)>,
-    /// Start and expiry, in microseconds.
-    pub lease: Option<(u64, u64)>,
+    /// `None` if no timer is running or the node is not up.
+    pub election_timer: Option<Countdown>,
+    /// `None` unless the replica is a leader with a lease.
+    pub lease: Option<Countdown>,
     /// In microseconds; positive if the clock is ahead.
     pub clock_offset: i64,
     /// No longer a member, though the replica may not know it.
     pub removed: bool,
 }
 
+/// Describes how to draw `replica`, which runs on `node`.
+///
 /// A removed replica may never learn of its removal, so `removed` is judged by the membership
 /// of `membership_source`, the replica that the caller treats as authoritative. Without such a
 /// replica, `removed` is false.
@@ -115,7 +139,11 @@ pub fn appearance(
         !members.any(|member| *member == replica.id)
     });
     let election_timer = replica.election_timer.filter(|_| node.power == PowerState::Up);
-    let to_micros = |(start, end): (Time, Time)| (start.0, end.0);
+    let countdown = |(start, end): (Time, Time)| Countdown { start: start.0, end: end.0 };
+    let mut status = status_text(state, replica);
+    if removed && state != ReplicaState::NonMember {
+        status += ", removed";
+    }
     ReplicaAppearance {
         name: replica.name.clone(),
         state,
@@ -124,12 +152,11 @@ pub fn appearance(
             .voted_for
             .filter(|candidate| *candidate != replica.id)
             .map(|candidate| candidate.0),
-        status: status_text(state, replica)
-            + if removed && state != ReplicaState::NonMember { ", removed" } else { "" },
+        status,
         fault_labels: node.fault_labels.join(", "),
         removed,
-        election_timer: election_timer.map(to_micros),
-        lease: replica.lease.filter(|_| state == ReplicaState::Leader).map(to_micros),
+        election_timer: election_timer.map(countdown),
+        lease: replica.lease.filter(|_| state == ReplicaState::Leader).map(countdown),
         clock_offset: node.clock_error_micros,
     }
 }
@@ -153,7 +180,6 @@ fn status_text(state: ReplicaState, replica: &ReplicaView) -> String {
 /// An SVG path around the origin: a diamond for candidates, a square for learners, else a circle.
 #[must_use]
 pub fn outline(state: ReplicaState, radius: f64) -> String {
-    use shardlab_layout::point::format_px;
     match state {
         ReplicaState::Candidate | ReplicaState::PreCandidate => {
             // A diamond looks smaller, and a square larger, than a circle of the same radius.
@@ -171,12 +197,12 @@ pub fn outline(state: ReplicaState, radius: f64) -> String {
     }
 }
 
-/// The SVG path that marks a leader.
+/// The SVG path of the crown that sits on a leader's circle: a flat base and three points.
 #[must_use]
 pub fn crown(radius: f64) -> String {
-    use shardlab_layout::point::format_px;
     let (half_width, height) = (radius * 0.62, radius * 0.5);
     let base = radius + 2.5;
+    // Here `y` is the height above the replica's center, whereas SVG's y axis points down.
     let point = |x: f64, y: f64| format!("{} -{}", format_px(x), format_px(y));
     format!(
         "M{}L{}L{}L{}L{}L{}L{}Z",
@@ -190,6 +216,7 @@ pub fn crown(radius: f64) -> String {
     )
 }
 
+/// Describes a replica for screen readers and its tooltip. `name` looks up a node's name by its ID.
 #[must_use]
 pub fn accessible_label(
     appearance: &ReplicaAppearance,

@@ -1,14 +1,20 @@
-//! Display data for the Raft log grid, which has a row per replica and a cell per log entry.
+//! Computes the rows and cells of the log grid, which the `logs` module renders.
+//!
+//! A cell's classes and description say how far the entry has got on its replica, and whether it
+//! differs from the leader's entry at the same index. Such an entry will be overwritten.
 
 use shardlab_lab_raft::view_model::{EntryKind, LogEntryView, ReplicaView};
 
+/// One entry of one replica's log, ready for display.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct EntryCell {
     pub index: u64,
     pub term: u32,
     /// CSS classes, such as `committed`, `applied` and `differs`.
     pub class: String,
+    /// The entry's command, shown if the cell is wide enough.
     pub text: String,
+    /// The tooltip and accessible label.
     pub description: String,
 }
 
@@ -20,8 +26,17 @@ pub struct ReplicaLog {
     /// The last index included in the snapshot.
     pub snapshot_index: u64,
     pub cells: Vec<EntryCell>,
-    /// The leader's `matchIndex` and `nextIndex` for this replica.
-    pub match_and_next_index: Option<(u64, u64)>,
+    /// `None` if there is no leader or it does not track this replica.
+    pub progress: Option<FollowerProgress>,
+}
+
+/// The leader's view of a follower's log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct FollowerProgress {
+    /// The follower's log is known to equal the leader's up to here.
+    pub match_index: u64,
+    /// The next entry that the leader will send.
+    pub next_index: u64,
 }
 
 /// A replica's log from index `first_index`, compared with the leader's.
@@ -32,17 +47,26 @@ pub fn replica_log(
     first_index: u64,
 ) -> ReplicaLog {
     let visible = replica.entries.iter().filter(|entry| entry.index >= first_index);
-    let match_and_next_index = leader.and_then(|leader| {
+    let progress = leader.and_then(|leader| {
         let follower = leader.progress.iter().find(|progress| progress.node == replica.id)?;
-        Some((follower.match_index, follower.next_index))
+        Some(FollowerProgress { match_index: follower.match_index, next_index: follower.next_index })
     });
     ReplicaLog {
         name: replica.name.clone(),
         id: replica.id.0,
         snapshot_index: replica.snapshot_index,
         cells: visible.map(|entry| entry_cell(replica, leader, entry)).collect(),
-        match_and_next_index,
+        progress,
     }
+}
+
+/// Whether the leader has another entry at this index, or none. Entries that the leader has
+/// compacted cannot be compared, and count as equal.
+fn differs_from_leader(entry: &LogEntryView, leader: &ReplicaView) -> bool {
+    let leader_has_entry = leader.entries.iter().any(|other| {
+        other.index == entry.index && other.term == entry.term && other.digest == entry.digest
+    });
+    entry.index > leader.snapshot_index && !leader_has_entry
 }
 
 fn entry_cell(
@@ -53,13 +77,7 @@ fn entry_cell(
     let applied = entry.index <= replica.applied_index;
     let committed = entry.index <= replica.commit_index;
     let other_leader = leader.filter(|leader| leader.id != replica.id);
-    let differs = other_leader.is_some_and(|leader| {
-        // Entries that the leader has compacted cannot be compared.
-        let is_same_entry =
-            |other: &LogEntryView| (other.term, other.digest) == (entry.term, entry.digest);
-        let other = leader.entries.iter().find(|other| other.index == entry.index);
-        entry.index > leader.snapshot_index && other.is_none_or(|other| !is_same_entry(other))
-    });
+    let differs = other_leader.is_some_and(|leader| differs_from_leader(entry, leader));
     let mut class = String::from("cell");
     let mut description = format!("entry {}, term {}: {}", entry.index, entry.term, entry.text);
     let mut append_if = |condition: bool, class_suffix: &str, description_suffix: &str| {

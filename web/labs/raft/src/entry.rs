@@ -1,4 +1,7 @@
 //! The inspector for a log entry: its command, status and replication history.
+//!
+//! The user selects a position in one replica's log. The entry there can change during playback,
+//! when a new leader overwrites it, so the panel always describes the present one.
 
 use leptos::prelude::*;
 
@@ -8,6 +11,14 @@ use shardlab_ui::player::Player;
 use shardlab_ui::views::event::EventList;
 use shardlab_ui::views::row::Rows;
 
+/// Together with an index, this identifies an entry on all replicas (Raft's Log Matching property).
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct EntryIdentity {
+    cluster: usize,
+    term: u32,
+}
+
+/// The panel for the entry at `index` of one replica's log.
 #[component]
 pub fn EntryPanel(
     player: Player,
@@ -24,17 +35,17 @@ pub fn EntryPanel(
             rows(replica_index.get().and_then(|position| replicas.get(position)), index)
         })
     });
-    // At a given index, the cluster and the term identify an entry.
     let entry_identity = move |replica: &ReplicaView| {
         let entry = replica.entries.iter().find(|entry| entry.index == index)?;
-        Some((replica.cluster as usize, entry.term))
+        Some(EntryIdentity { cluster: replica.cluster as usize, term: entry.term })
     };
     let entry = Memo::new(move |_| entry_identity(replicas.read().get(replica_index.get()?)?));
     let history = player.watch_whole_run(move |session| {
-        entry.get().map_or_else(Vec::new, |(cluster, term)| {
+        entry.get().map_or_else(Vec::new, |EntryIdentity { cluster, term }| {
             view_model::entry_history(session, cluster, index, term)
         })
     });
+    // The entry is committed if any replica that holds it knows so.
     let committed = Memo::new(move |_| {
         let entry = entry.get();
         replicas
@@ -56,6 +67,7 @@ pub fn EntryPanel(
     }
 }
 
+/// The panel's table, as labels and values.
 fn rows(replica: Option<&ReplicaView>, index: u64) -> Vec<(String, String)> {
     let mut rows = Vec::new();
     let mut add = |label: &str, value: String| rows.push((label.to_owned(), value));
@@ -64,10 +76,12 @@ fn rows(replica: Option<&ReplicaView>, index: u64) -> Vec<(String, String)> {
         Some(entry) => {
             add("Command", entry.text.clone());
             add("Term", entry.term.to_string());
-            let status = match () {
-                () if index <= replica.applied_index => "applied",
-                () if index <= replica.commit_index => "committed",
-                () => "not known to be committed",
+            let status = if index <= replica.applied_index {
+                "applied"
+            } else if index <= replica.commit_index {
+                "committed"
+            } else {
+                "not known to be committed"
             };
             add("Status", status.to_owned());
         }

@@ -1,4 +1,7 @@
-//! Inspector content for replicas and log entries.
+//! This lab's two hooks into the inspector, the page's panel for the selected item.
+//!
+//! A log entry gets a panel of its own. A replica gets the panel of every node, to which this module
+//! adds a status badge and Raft's actions.
 
 use leptos::prelude::*;
 
@@ -11,11 +14,13 @@ use shardlab_ui::player::session::{NodeSnapshot, PowerState};
 use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::views::action::{ScenarioAction, action, isolate_and_slow_actions};
 
+/// `None` unless a log entry is selected.
 pub(super) fn log_entry_panel(player: Player, selected: &SelectedItem) -> Option<AnyView> {
     let SelectedItem::LogEntry { node: name, index } = selected.clone() else { return None };
     Some(view! { <EntryPanel player=player name=name index=index /> }.into_any())
 }
 
+/// `None` if the node is not a Raft replica.
 pub(super) fn node_details(player: Player, node: &NodeSnapshot) -> Option<NodeDetails> {
     replicas(player).with(|replicas| {
         let replica = replicas.iter().find(|replica| replica.id == node.id)?;
@@ -35,12 +40,12 @@ fn actions(
     replicas: &[ReplicaView],
 ) -> Vec<ScenarioAction> {
     let name = &node.name;
-    let mut list = Vec::new();
+    let mut actions = Vec::new();
     if node.power == PowerState::Up {
         let has_leader =
             replicas.iter().any(|peer| peer.cluster == replica.cluster && peer.is_leader());
         if !replica.is_leader() && replica.membership == MembershipStatus::Voter {
-            list.push(action("Start election", "next", format!("campaign {name}")));
+            actions.push(action("Start election", "next", format!("campaign {name}")));
             if has_leader {
                 // A node name may be qualified by its cluster, as in `a.n1`.
                 let statement = match name.split_once('.') {
@@ -49,16 +54,16 @@ fn actions(
                     }
                     None => format!("transfer leader to {name}"),
                 };
-                list.push(action("Transfer leadership", "redo", statement));
+                actions.push(action("Transfer leadership", "redo", statement));
             }
         }
-        list.push(action("Snapshot", "export", format!("snapshot {name}")));
+        actions.push(action("Snapshot", "export", format!("snapshot {name}")));
     }
     if replica.membership != MembershipStatus::NonMember {
-        list.push(action("Remove", "leave", format!("leave {name}")));
+        actions.push(action("Remove", "leave", format!("leave {name}")));
     }
-    list.extend(isolate_and_slow_actions(node));
-    list.push(action("Clock +50 ms", "plus", format!("skew {name} 50ms")));
-    list.push(action("Clock drift +20 %", "plus", format!("drift {name} 20%")));
-    list
+    actions.extend(isolate_and_slow_actions(node));
+    actions.push(action("Clock +50 ms", "plus", format!("skew {name} 50ms")));
+    actions.push(action("Clock drift +20 %", "plus", format!("drift {name} 20%")));
+    actions
 }

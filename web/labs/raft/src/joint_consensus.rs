@@ -1,4 +1,7 @@
-//! Outlines the old and new voter sets during joint consensus.
+//! Outlines the old and the new set of voters during a membership change.
+//!
+//! Raft changes its members through a *joint* configuration, in which every decision needs a
+//! majority of both sets. The outlines show the two sets for as long as that lasts.
 
 use leptos::prelude::*;
 
@@ -11,7 +14,34 @@ use shardlab_ui::player::Player;
 use shardlab_ui::player::session::NodeId;
 
 const MIN_Y_RADIUS_FOR_LEGEND_PX: f64 = 70.0;
+/// The outlines run inside the replicas, at different distances so that both stay visible.
+const OLD_VOTERS_INSET_PX: f64 = 19.0;
+const NEW_VOTERS_INSET_PX: f64 = 11.0;
 
+#[derive(Clone, PartialEq)]
+struct JointConfiguration {
+    old_voters: Vec<NodeId>,
+    new_voters: Vec<NodeId>,
+}
+
+/// The SVG path that marks `voters`, at `gap` pixels from their symbols.
+fn outline_path(layout: &ClusterLayout, voters: &[NodeId], gap: f64) -> String {
+    // `storage_ids` lists the cluster's replicas in drawing order.
+    let is_voter: Vec<bool> =
+        layout.storage_ids.iter().map(|id| voters.contains(&NodeId(*id))).collect();
+    // Replicas lie on an ellipse. The geometry type is shared with the hash ring drawing: here
+    // `radius` is the x radius and `band_width` the y radius.
+    let geometry = &layout.geometry;
+    let inset = geometry.node_radius + gap;
+    let outline = Ellipse {
+        center: geometry.center,
+        radius_x: geometry.radius - inset,
+        radius_y: geometry.band_width - inset,
+    };
+    membership_path(outline, &is_voter)
+}
+
+/// The two outlines and their legend. Draws nothing outside joint consensus.
 #[component]
 pub fn JointConsensus(
     player: Player,
@@ -23,36 +53,27 @@ pub fn JointConsensus(
         replicas(player).with(|replicas| {
             let replica = leader_or_most_recent_replica(replicas, cluster)?;
             let joint = !replica.outgoing_voters.is_empty();
-            joint.then(|| (replica.voters.clone(), replica.outgoing_voters.clone()))
+            joint.then(|| JointConfiguration {
+                old_voters: replica.outgoing_voters.clone(),
+                new_voters: replica.voters.clone(),
+            })
         })
     });
-    let outline_path = move |is_old_config: bool| {
-        let Some((voters, outgoing)) = voter_sets.get() else { return String::new() };
-        let voter_ids: Vec<NodeId> = if is_old_config { outgoing } else { voters };
-        layout.with(|layout| {
-            // `storage_ids` lists the cluster's replicas in drawing order.
-            let is_voter: Vec<bool> =
-                layout.storage_ids.iter().map(|id| voter_ids.contains(&NodeId(*id))).collect();
-            let geometry = &layout.geometry;
-            // Replicas lie on an ellipse. The geometry type is shared with the hash ring drawing:
-            // here `radius` is the x radius and `band_width` the y radius. The outlines run inside
-            // the replicas, at different pixel distances so that both stay visible.
-            let inset = geometry.node_radius + if is_old_config { 19.0 } else { 11.0 };
-            let outline = Ellipse {
-                center: geometry.center,
-                radius_x: geometry.radius - inset,
-                radius_y: geometry.band_width - inset,
-            };
-            membership_path(outline, &is_voter)
-        })
+    let new_outline = move || {
+        let Some(sets) = voter_sets.get() else { return String::new() };
+        layout.with(|layout| outline_path(layout, &sets.new_voters, NEW_VOTERS_INSET_PX))
+    };
+    let old_outline = move || {
+        let Some(sets) = voter_sets.get() else { return String::new() };
+        layout.with(|layout| outline_path(layout, &sets.old_voters, OLD_VOTERS_INSET_PX))
     };
     let x = move || format_px(layout.with(|layout| layout.geometry.center.x));
     let y = move |offset: f64| format_px(layout.with(|layout| layout.geometry.center.y) + offset);
     view! {
         <Show when=move || voter_sets.with(Option::is_some)>
             <g class="outlines" data-role="joint">
-                <path class="voters-new" d=move || outline_path(false)></path>
-                <path class="voters-old" d=move || outline_path(true)></path>
+                <path class="voters-new" d=new_outline></path>
+                <path class="voters-old" d=old_outline></path>
                 <Show when=move || !is_thumbnail && layout.with(|layout| layout.geometry.band_width > MIN_Y_RADIUS_FOR_LEGEND_PX)>
                     <text class="outline-label" x=x y=move || y(-6.0) text-anchor="middle">"old voters ╌╌"</text>
                     <text class="outline-label" x=x y=move || y(10.0) text-anchor="middle">"new voters ──"</text>

@@ -1,8 +1,12 @@
 //! Views of the Raft lab: replicas, messages in flight and logs.
 //!
-//! The *stage* is the area in which clusters are drawn. Each cluster is one Raft group.
-//! The `Player` gives reactive access to the simulation at the playback position, and a `frame` is
-//! the rectangle of the stage that one cluster occupies.
+//! Each cluster is one Raft group. Its replicas ([`node`]) are drawn on an ellipse around its
+//! clients, and its [`logs`] as a grid next to that drawing. The timeline gets a lane for the
+//! leaders' [`terms`].
+//!
+//! The *stage* is the area of the page in which clusters are drawn, and a `frame` is the rectangle
+//! of it that one cluster occupies. A *thumbnail* is a small, non-interactive preview of the stage.
+//! The `Player` gives reactive access to the simulation at the playback position.
 
 pub mod appearance;
 pub mod cell;
@@ -22,7 +26,7 @@ use leptos::prelude::*;
 use logs::Logs;
 use shardlab_lab_raft as raft;
 use shardlab_lab_raft::view_model::{self, ReplicaView};
-use shardlab_layout::point::{Rect, format_px};
+use shardlab_layout::point::{Point, Rect, format_px};
 use shardlab_layout::unit;
 use shardlab_ui::cluster::clients::InnerNodes;
 use shardlab_ui::cluster::layout::{COMPACT_HEIGHT, ClusterLayout};
@@ -34,6 +38,7 @@ use shardlab_ui::player::Player;
 use shardlab_ui::player::session::{MessageClass, Session};
 use shardlab_ui::views::display;
 
+/// This lab's entry in the application's registry of views.
 pub const UI: LabUi = LabUi {
     clusters: Session::clusters_of::<raft::Process>,
     stage,
@@ -133,6 +138,7 @@ fn stage(context: StageContext) -> StageLayers {
     }
 }
 
+/// The drawing of one Raft group: its title and status line, clients, messages and replicas.
 #[component]
 pub fn GroupView(
     player: Player,
@@ -155,19 +161,21 @@ pub fn GroupView(
         None => "raft".to_owned(),
     });
     let is_short = Memo::new(move |_| frame.get().height < COMPACT_HEIGHT);
-    // The (x, y) of the drawing's top center. A short frame has no status line under the title.
-    let title_anchor =
-        Memo::new(move |_| layout.with(|layout| (layout.geometry.center.x, layout.geometry.top)));
+    // The top center of the drawing.
+    let title_anchor = Memo::new(move |_| {
+        layout.with(|layout| Point::new(layout.geometry.center.x, layout.geometry.top))
+    });
+    // A short frame has no status line under the title.
     let title_y =
-        Memo::new(move |_| title_anchor.get().1 - if is_short.get() { 8.0 } else { 28.0 });
-    let x = move || format_px(title_anchor.get().0);
+        Memo::new(move |_| title_anchor.get().y - if is_short.get() { 8.0 } else { 28.0 });
+    let x = move || format_px(title_anchor.get().x);
     view! {
         <g class="group" data-role="group" data-cluster=move || name.get()>
             <Show when=move || !is_thumbnail>
                 <text class="ring-title" x=x y=move || format_px(title_y.get()) text-anchor="middle">
                     {move || title.get()}
                 </text>
-                <text class="ring-subtitle" display=move || is_short.get().then_some("none") x=x y=move || format_px(title_anchor.get().1 - 10.0) text-anchor="middle" data-role="group-state">
+                <text class="ring-subtitle" display=move || is_short.get().then_some("none") x=x y=move || format_px(title_anchor.get().y - 10.0) text-anchor="middle" data-role="group-state">
                     {move || status_text.get()}
                 </text>
             </Show>
@@ -185,6 +193,8 @@ pub fn GroupView(
     }
 }
 
+/// Names the group's leader, with as much detail as fits into `width`. There can be several,
+/// because a deposed leader does not know it until it hears of the newer term.
 fn status_line(replicas: &[ReplicaView], cluster: usize, width: f64) -> String {
     let members = || replicas.iter().filter(move |replica| replica.cluster as usize == cluster);
     let short_name = |replica: &ReplicaView| display::short_name(&replica.name).to_owned();

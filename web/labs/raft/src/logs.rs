@@ -1,6 +1,10 @@
 //! The log grid: one row per replica, one column per index, colored by term.
 //!
-//! The grid shares a Raft group's area with the drawing of its nodes. This module also places the
+//! All rows show the same *window* of log indices, so that entries which must agree lie above one
+//! another. The grid handles the events of all its cells, and finds out which cell was meant from the
+//! `data-node` and `data-index` attributes.
+//!
+//! The grid shares a Raft group's frame with the drawing of its nodes. This module also places the
 //! "Add a node" button on that drawing. `index` is a log index, and `id` is a node ID.
 
 use leptos::either::Either;
@@ -8,7 +12,7 @@ use leptos::prelude::*;
 use wasm_bindgen::JsCast;
 use web_sys::{Event, KeyboardEvent, MouseEvent};
 
-use super::cell::{EntryCell, ReplicaLog, replica_log};
+use super::cell::{EntryCell, FollowerProgress, ReplicaLog, replica_log};
 use super::leader_or_most_recent_replica;
 use super::node::term_color;
 use super::replicas;
@@ -44,12 +48,43 @@ struct LogWindow {
     longest_log_end: u64,
 }
 
+impl LogWindow {
+    fn new(replicas: &[ReplicaView], cluster: usize) -> Self {
+        let members = || replicas.iter().filter(move |replica| replica.cluster as usize == cluster);
+        // The prefix that every replica has compacted needs only one column.
+        let min_snapshot = members().map(|replica| replica.snapshot_index).min().unwrap_or(0);
+        let longest_log_end = members().map(|replica| replica.last_index).max().unwrap_or(0);
+        // A long divergent tail must not push the shared entries out of view.
+        // Without a leader, the replica with the highest term and longest log stands in.
+        let leader_last = leader_or_most_recent_replica(replicas, cluster)
+            .map_or(longest_log_end, |replica| replica.last_index);
+        let end = longest_log_end.min(leader_last + MAX_TAIL_COLUMNS);
+        let indexes = log_window(min_snapshot, end, MAX_COLUMNS);
+        Self { first_index: *indexes.start(), last_index: *indexes.end(), longest_log_end }
+    }
+
+    fn column_count(&self) -> u64 {
+        self.last_index + 1 - self.first_index
+    }
+}
+
 #[derive(Clone, Copy, PartialEq)]
 struct CellPosition {
     node_id: u32,
     index: u64,
 }
 
+/// The text below the grid about one cell; `None` if the cell no longer exists.
+fn describe_cell(replicas: &[ReplicaView], cluster: usize, cell: CellPosition) -> Option<String> {
+    let CellPosition { node_id, index } = cell;
+    let replica = replicas.iter().find(|replica| replica.id.0 == node_id)?;
+    let leader = leader_or_most_recent_replica(replicas, cluster);
+    let row = replica_log(replica, leader, /* first_index */ index);
+    let cell = row.cells.into_iter().find(|cell| cell.index == index)?;
+    Some(format!("{}: {}", replica.name, cell.description))
+}
+
+/// The grid of one Raft group. Hovering over a cell describes it, and a click selects its entry.
 #[component]
 pub fn Logs(
     player: Player,
@@ -64,38 +99,14 @@ pub fn Logs(
             replicas.iter().filter(in_cluster).map(|replica| replica.id.0).collect::<Vec<_>>()
         })
     });
-    let log_range = Memo::new(move |_| {
-        replicas(player).with(|replicas| {
-            let members = || replicas.iter().filter(in_cluster);
-            // The prefix that every replica has compacted needs only one column.
-            let min_snapshot = members().map(|replica| replica.snapshot_index).min().unwrap_or(0);
-            let longest_log_end = members().map(|replica| replica.last_index).max().unwrap_or(0);
-            // A long divergent tail must not push the shared entries out of view.
-            // Without a leader, the replica with the highest term and longest log stands in.
-            let leader_last = leader_or_most_recent_replica(replicas, cluster)
-                .map_or(longest_log_end, |replica| replica.last_index);
-            let indexes = log_window(
-                min_snapshot,
-                longest_log_end.min(leader_last + MAX_TAIL_COLUMNS),
-                MAX_COLUMNS,
-            );
-            LogWindow { first_index: *indexes.start(), last_index: *indexes.end(), longest_log_end }
-        })
-    });
-    // The cell that was last hovered or focused.
+    let log_range =
+        Memo::new(move |_| replicas(player).with(|replicas| LogWindow::new(replicas, cluster)));
+
+    // Interaction. `hovered` is the cell that was last hovered or focused.
     let hovered = RwSignal::new(None::<CellPosition>);
     let hovered_description = Memo::new(move |_| {
-        let CellPosition { node_id: id, index } = hovered.get()?;
-        replicas(player).with(|replicas| {
-            let replica = replicas.iter().find(|replica| replica.id.0 == id)?;
-            let row = replica_log(
-                replica,
-                leader_or_most_recent_replica(replicas, cluster),
-                /* first_index */ index,
-            );
-            let cell = row.cells.into_iter().find(|cell| cell.index == index)?;
-            Some(format!("{}: {}", replica.name, cell.description))
-        })
+        let cell = hovered.get()?;
+        replicas(player).with(|replicas| describe_cell(replicas, cluster, cell))
     });
     let on_hover = move |event: Event| {
         if let Some(position) = event_cell(&event) {
@@ -130,12 +141,13 @@ pub fn Logs(
             })
         })
     });
+
+    // Layout.
     let grid_frame = move || split_frame(frame.get(), ids.with(Vec::len)).logs;
     let has_room = Memo::new(move |_| grid_frame().height >= 1.0);
     // With few columns, cells are wide enough to show their commands.
     let column_width = Memo::new(move |_| {
-        let log_range = log_range.get();
-        let columns = (log_range.last_index + 1 - log_range.first_index) as f64;
+        let columns = log_range.get().column_count() as f64;
         let available = (grid_frame().width - ROW_HEADER_WIDTH) / columns - CELL_GAP;
         available.clamp(MIN_CELL_WIDTH, MAX_CELL_WIDTH) as u32
     });
@@ -150,6 +162,8 @@ pub fn Logs(
         })
     };
     let drawing_frame = move || split_frame(frame.get(), ids.with(Vec::len)).ring;
+    let is_narrow = move || drawing_frame().width < NARROW_GROUP_WIDTH;
+    let add_button_left = move || drawing_frame().x + if is_narrow() { 4.0 } else { 12.0 };
     let add_node = move |()| {
         let name = player.read(|session| session.next_node_name(Some(cluster)));
         // Adds the command to the scenario's text, at the current playback time.
@@ -158,9 +172,9 @@ pub fn Logs(
     view! {
         <div
             class="group-tools"
-            class:narrow=move || drawing_frame().width < NARROW_GROUP_WIDTH
+            class:narrow=is_narrow
             style:display=move || if drawing_frame().width < MIN_WIDTH_FOR_ADD_BUTTON { "none" } else { "block" }
-            style:left=move || format!("{}px", format_px(drawing_frame().x + if drawing_frame().width < NARROW_GROUP_WIDTH { 4.0 } else { 12.0 }))
+            style:left=move || format!("{}px", format_px(add_button_left()))
             style:top=move || format!("{}px", format_px(drawing_frame().y + 8.0))
         >
             <Button label="Add a node" icon="plus" class="small" data_role="group-add" on_press=add_node />
@@ -178,7 +192,7 @@ pub fn Logs(
                     class="logs-grid"
                     role="grid"
                     aria-label="Logs"
-                    style=("--columns", move || { let log_range = log_range.get(); (log_range.last_index + 1 - log_range.first_index).to_string() })
+                    style=("--columns", move || log_range.get().column_count().to_string())
                     style=("--column-width", move || format!("{}px", column_width.get()))
                     on:mouseover=move |event: MouseEvent| on_hover(event.into())
                     on:focusin=move |event| on_hover(event.into())
@@ -223,6 +237,7 @@ fn legend() -> impl IntoView {
     LEGEND.into_iter().map(entry).collect_view()
 }
 
+/// One replica's name and term, followed by its snapshot, its entries and the leader's marks.
 #[component]
 fn LogRow(
     player: Player,
@@ -236,8 +251,8 @@ fn LogRow(
     let log = Memo::new(move |_| {
         replicas(player).with(|replicas| {
             let replica = replicas.iter().find(|replica| replica.id.0 == id)?;
-            let leader = replicas.iter().filter(|peer| peer.cluster as usize == cluster);
-            let leader = leader.filter(|peer| peer.is_leader()).max_by_key(|peer| peer.term);
+            let peers = replicas.iter().filter(|peer| peer.cluster as usize == cluster);
+            let leader = peers.filter(|peer| peer.is_leader()).max_by_key(|peer| peer.term);
             let mut row = replica_log(replica, leader, first_index.get());
             row.cells.retain(|cell| cell.index <= log_range.get().last_index);
             Some(row)
@@ -268,7 +283,7 @@ fn LogRow(
     });
     let snapshot_index =
         Memo::new(move |_| log.read().as_ref().map_or(0, |log| log.snapshot_index));
-    let progress = Memo::new(move |_| log.read().as_ref()?.match_and_next_index);
+    let progress = Memo::new(move |_| log.read().as_ref()?.progress);
     let indices = Memo::new(move |_| {
         log.read().iter().flat_map(|log| &log.cells).map(|cell| cell.index).collect::<Vec<_>>()
     });
@@ -279,7 +294,7 @@ fn LogRow(
             <For each=move || indices.get() key=|index| *index let:index>
                 <LogCell id=id index=index log=log first_index=first_index tab_stop=tab_stop selected_index=selected_index show_commands=show_commands />
             </For>
-            {move || progress.get().map(|(match_index, next_index)| progress_marks(match_index, next_index, first_index.get()))}
+            {move || progress.get().map(|progress| progress_marks(progress, first_index.get()))}
         </div>
     }
 }
@@ -340,7 +355,8 @@ fn snapshot_block(snapshot_index: u64, first_index: u64) -> impl IntoView {
 
 /// The leader's view of a follower: a line up to `matchIndex`, and a marker at `nextIndex` unless
 /// that follows directly.
-fn progress_marks(match_index: u64, next_index: u64, first_index: u64) -> impl IntoView {
+fn progress_marks(progress: FollowerProgress, first_index: u64) -> impl IntoView {
+    let FollowerProgress { match_index, next_index } = progress;
     let line = (match_index >= first_index).then(|| {
         view! { <i class="log-match-index" style:grid-column=columns_through(match_index, first_index) aria-hidden="true"></i> }
     });
@@ -359,6 +375,7 @@ fn event_cell(event: &Event) -> Option<CellPosition> {
     Some(CellPosition { node_id: element.get_attribute("data-node")?.parse().ok()?, index })
 }
 
+/// Moves the focus to the neighboring cell in the direction of an arrow key, if there is one.
 fn move_focus(event: &KeyboardEvent) {
     let Some(CellPosition { index, .. }) = event_cell(event) else { return };
     let focused = event.target().and_then(|target| target.dyn_into::<web_sys::Element>().ok());

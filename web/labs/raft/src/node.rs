@@ -1,27 +1,33 @@
-//! The symbol ("mark") of a replica in the cluster drawing. Shape shows its role, hue its term, an
-//! arc its election timer and an arrow its vote.
+//! The symbol, or *mark*, of a replica in the cluster drawing.
 //!
-//! `Player` holds the playback state, and its `snapshot` is the simulation at the displayed time.
-//! `layout.storage_ids` lists the replicas in the order of `layout.geometry.nodes`. A `Gauge` shows
-//! the node's utilization and queue length. A `Badge` shows the symbol of its state or, failing
-//! that, `!` for an active fault. A thumbnail is a small, non-interactive preview.
+//! Its shape shows the replica's role, its hue the term, an arc the election timer or lease, and an
+//! arrow the vote. The `appearance` module decides what to show. The mark's elements are built once
+//! and each attribute follows its own signal, so that the mark keeps the keyboard focus during
+//! playback. Lengths are in pixels, relative to the mark's center.
 
 use leptos::prelude::*;
 use web_sys::{KeyboardEvent, MouseEvent};
 
 use super::appearance::{
-    ReplicaAppearance, ReplicaState, accessible_label, appearance, crown, outline,
+    Countdown, ReplicaAppearance, ReplicaState, accessible_label, appearance, crown, outline,
 };
 use super::leader_or_most_recent_replica;
 use super::replicas;
+use shardlab_lab_raft::view_model::ReplicaView;
 use shardlab_layout::point::{Circle, Point, format_px};
 use shardlab_layout::replica_group::arc_path;
 use shardlab_layout::unit;
 use shardlab_ui::cluster::layout::ClusterLayout;
+use shardlab_ui::player::session::NodeSnapshot;
 use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::views::badge::Badge;
 use shardlab_ui::views::display;
 use shardlab_ui::views::gauge::Gauge;
+
+/// The gap between the mark and the arc of its timer or lease.
+const ARC_GAP: f64 = 5.0;
+/// A smaller clock error is not labelled.
+const MIN_LABELLED_OFFSET_MICROS: u64 = 1_000;
 
 /// Cycles through the stylesheet's eight node colors.
 #[must_use]
@@ -35,6 +41,53 @@ struct ReplicaDisplay {
     accessible_label: String,
 }
 
+impl ReplicaDisplay {
+    /// `None` if replica `id` does not exist at the playback position.
+    fn new(nodes: &[NodeSnapshot], replicas: &[ReplicaView], id: u32) -> Option<Self> {
+        let node = nodes.iter().find(|node| node.id.0 == id)?;
+        let replica = replicas.iter().find(|replica| replica.id.0 == id)?;
+        let name = |peer_id: u32| {
+            let peer = replicas.iter().find(|peer| peer.id.0 == peer_id);
+            peer.map(|peer| peer.name.clone()).unwrap_or_default()
+        };
+        // A removed replica may not know it, so membership is read from this one.
+        let membership_source = leader_or_most_recent_replica(replicas, replica.cluster as usize);
+        let appearance = appearance(node, replica, membership_source);
+        let accessible_label = accessible_label(&appearance, replica, name);
+        Some(Self { appearance, accessible_label })
+    }
+}
+
+/// Reads one part of a replica's appearance, with tracking; `None` if the replica does not exist.
+fn read_appearance<T>(
+    display: Memo<Option<ReplicaDisplay>>,
+    part: impl FnOnce(&ReplicaAppearance) -> T,
+) -> Option<T> {
+    display.with(|display| display.as_ref().map(|display| part(&display.appearance)))
+}
+
+/// A triangle at the edge of `mark` that points toward `to`.
+fn arrow_path(mark: Circle, to: Point) -> String {
+    let Circle { center: from, radius } = mark;
+    let distance = from.distance(to).max(1.0);
+    let (unit_x, unit_y) = ((to.x - from.x) / distance, (to.y - from.y) / distance);
+    let point = |along: f64, across: f64| {
+        let (x, y) = (unit_x * along - unit_y * across, unit_y * along + unit_x * across);
+        format!("{} {}", format_px(x), format_px(y))
+    };
+    let (base, length, half_width) = (radius + 2.0, 8.0, 4.5);
+    let tip = point(base + length, 0.0);
+    format!("M{}L{tip}L{}Z", point(base, -half_width), point(base, half_width))
+}
+
+fn format_clock_offset(offset_micros: i64) -> Option<String> {
+    (offset_micros.unsigned_abs() >= MIN_LABELLED_OFFSET_MICROS).then(|| {
+        let sign = if offset_micros < 0 { "−" } else { "+" };
+        format!("clock {sign}{}", unit::time(offset_micros.unsigned_abs() as f64))
+    })
+}
+
+/// The mark of replica `id`. A click or the Enter key selects the replica.
 #[component]
 pub fn ReplicaMark(
     player: Player,
@@ -42,43 +95,23 @@ pub fn ReplicaMark(
     id: u32,
     is_thumbnail: bool,
 ) -> impl IntoView {
+    // What to show. The narrow memos keep an attribute from updating when only another changes.
     let display: Memo<Option<ReplicaDisplay>> = Memo::new(move |_| {
         player.snapshot.with(|snapshot| {
-            replicas(player).with(|replicas| {
-                let node = snapshot.nodes.iter().find(|node| node.id.0 == id)?;
-                let replica = replicas.iter().find(|replica| replica.id.0 == id)?;
-                let name = |other: u32| {
-                    let peer = replicas.iter().find(|replica| replica.id.0 == other);
-                    peer.map(|replica| replica.name.clone()).unwrap_or_default()
-                };
-                let replica_appearance = appearance(
-                    node,
-                    replica,
-                    // A removed replica may not know it, so membership is read from this one.
-                    leader_or_most_recent_replica(replicas, replica.cluster as usize),
-                );
-                let label = accessible_label(&replica_appearance, replica, name);
-                Some(ReplicaDisplay { appearance: replica_appearance, accessible_label: label })
-            })
+            replicas(player).with(|replicas| ReplicaDisplay::new(&snapshot.nodes, replicas, id))
         })
     });
     let state = Memo::new(move |_| {
-        display.with(|display| {
-            display.as_ref().map_or(ReplicaState::NonMember, |display| display.appearance.state)
-        })
+        read_appearance(display, |replica| replica.state).unwrap_or(ReplicaState::NonMember)
     });
-    // Whether the replica has been removed from the Raft group.
-    let removed = Memo::new(move |_| {
-        display.with(|display| display.as_ref().is_some_and(|display| display.appearance.removed))
-    });
+    let removed =
+        Memo::new(move |_| read_appearance(display, |replica| replica.removed).unwrap_or(false));
     let name = Memo::new(move |_| {
-        display.with(|display| {
-            display.as_ref().map(|display| display.appearance.name.clone()).unwrap_or_default()
-        })
+        read_appearance(display, |replica| replica.name.clone()).unwrap_or_default()
     });
-    let term = Memo::new(move |_| {
-        display.with(|display| display.as_ref().map_or(0, |display| display.appearance.term))
-    });
+    let term = Memo::new(move |_| read_appearance(display, |replica| replica.term).unwrap_or(0));
+
+    // Where to show it. `storage_ids` lists the replicas in the order of `geometry.nodes`.
     let circle = Memo::new(move |_| {
         layout.with(|layout| layout.node_circles.get(&id).copied().unwrap_or_default())
     });
@@ -92,6 +125,8 @@ pub fn ReplicaMark(
     });
     let has_labels =
         Memo::new(move |_| !is_thumbnail && layout.with(|layout| layout.geometry.show_labels));
+
+    // Selection.
     let is_selected =
         Memo::new(move |_| name.with(|name| player.is_selected(&SelectedItem::Node(name.clone()))));
     let select_node = move |extend_selection: bool| {
@@ -108,42 +143,24 @@ pub fn ReplicaMark(
             select_node(event.shift_key());
         }
     };
-    // Arcs show the remaining fraction of the election timeout or lease.
-    // An interval is a start and an end time; `render_time` is the simulated time being drawn.
-    let remaining_fraction = move |interval_of: fn(&ReplicaAppearance) -> Option<(u64, u64)>| {
-        let interval = display
-            .with(|display| display.as_ref().and_then(|display| interval_of(&display.appearance)));
-        interval.map_or(0.0, |(since, until)| {
-            let now = player.render_time();
-            until.saturating_sub(now) as f64 / until.saturating_sub(since).max(1) as f64
-        })
+
+    // The parts of the mark. An arc shows the remaining fraction of the election timeout or lease
+    // at `render_time`, the simulated time being drawn.
+    let countdown_arc = move |countdown_of: fn(&ReplicaAppearance) -> Option<Countdown>| {
+        let arc_radius = radius.get() + ARC_GAP;
+        let remaining = match read_appearance(display, countdown_of).flatten() {
+            Some(countdown) => countdown.remaining_fraction(player.render_time()),
+            None => 0.0,
+        };
+        arc_path(arc_radius, remaining)
     };
-    let timer_arc = move || {
-        arc_path(
-            radius.get() + 5.0,
-            remaining_fraction(|replica_appearance| replica_appearance.election_timer),
-        )
-    };
-    let lease_arc = move || {
-        arc_path(
-            radius.get() + 5.0,
-            remaining_fraction(|replica_appearance| replica_appearance.lease),
-        )
-    };
+    let timer_arc = move || countdown_arc(|replica| replica.election_timer);
+    let lease_arc = move || countdown_arc(|replica| replica.lease);
     // The arrow points at the candidate that this replica voted for.
     let vote_arrow = move || {
-        let to = display.with(|display| {
-            display.as_ref().and_then(|display| display.appearance.voted_for_peer)
-        })?;
-        let to = layout.with(|layout| layout.node_circles.get(&to).copied())?.center;
-        let Circle { center: from, radius } = circle.get();
-        let length = from.distance(to).max(1.0);
-        let (x, y) = ((to.x - from.x) / length, (to.y - from.y) / length);
-        let point = |along: f64, across: f64| {
-            format!("{} {}", format_px(x * along - y * across), format_px(y * along + x * across))
-        };
-        let base = radius + 2.0;
-        Some(format!("M{}L{}L{}Z", point(base, -4.5), point(base + 8.0, 0.0), point(base, 4.5)))
+        let candidate = read_appearance(display, |replica| replica.voted_for_peer).flatten()?;
+        let to = layout.with(|layout| layout.node_circles.get(&candidate).copied())?;
+        Some(arrow_path(circle.get(), to.center))
     };
     let label_offset = move || {
         node_position.get().map_or_else(Point::default, |node_position| {
@@ -153,24 +170,23 @@ pub fn ReplicaMark(
             )
         })
     };
-    let status = move || {
-        display.with(|display| display.as_ref().map(|display| display.appearance.status.clone()))
-    };
-    let faults = move || {
-        display
-            .with(|display| display.as_ref().map(|display| display.appearance.fault_labels.clone()))
+    let status = move || read_appearance(display, |replica| replica.status.clone());
+    let faults = move || read_appearance(display, |replica| replica.fault_labels.clone());
+    let has_faults = move || {
+        read_appearance(display, |replica| !replica.fault_labels.is_empty()).unwrap_or(false)
     };
     let clock_offset_label = move || {
-        let offset_micros = display
-            .with(|display| display.as_ref().map_or(0, |display| display.appearance.clock_offset));
-        (offset_micros.unsigned_abs() >= 1_000).then(|| {
-            let sign = if offset_micros < 0 { "−" } else { "+" };
-            format!("clock {sign}{}", unit::time(offset_micros.unsigned_abs() as f64))
-        })
+        read_appearance(display, |replica| replica.clock_offset).and_then(format_clock_offset)
+    };
+    let class = move || {
+        let state = state.get();
+        let selected = if is_selected.get() { " selected" } else { "" };
+        let out = if removed.get() { " out" } else { "" };
+        format!("node replica {} {}{selected}{out}", state.dom_name(), state.css_class())
     };
     view! {
         <g
-            class=move || format!("node replica {} {}{}", state.get().dom_name(), state.get().css_class(), if is_selected.get() { " selected" } else { "" }) + if removed.get() { " out" } else { "" }
+            class=class
             data-node=move || name.get()
             data-role="replica"
             data-state=move || state.get().dom_name()
@@ -193,9 +209,11 @@ pub fn ReplicaMark(
             <text class="node-name" text-anchor="middle" dy="0.36em" style:font-size=move || format!("{}px", format_px((radius.get() * 0.66).clamp(7.0, 14.0)))>
                 {move || name.with(|name| display::short_name(name).to_owned())}
             </text>
+            // The gauge shows the node's utilization and queue length.
             {(!is_thumbnail).then(|| view! { <Gauge player=player id=id radius=radius /> })}
+            // The badge shows the symbol of the state or, failing that, `!` for an active fault.
             <Badge radius=radius symbol=Memo::new(move |_| match state.get().badge() {
-                "" if display.with(|display| display.as_ref().is_some_and(|display| !display.appearance.fault_labels.is_empty())) => "!",
+                "" if has_faults() => "!",
                 sign => sign,
             }) />
             <Show when=move || has_labels.get()>

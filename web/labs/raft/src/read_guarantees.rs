@@ -1,5 +1,6 @@
-//! Each read mode's guarantee beside the stale reads observed. Observing none does not prove a mode
-//! safe.
+//! A table that sets the guarantee of each cluster's read mode beside the stale reads observed.
+//!
+//! Observing no stale read does not prove a mode safe, so the table says when a zero is only luck.
 
 use leptos::prelude::*;
 
@@ -9,31 +10,38 @@ use shardlab_ui::player::Player;
 use shardlab_ui::player::session::MetricView;
 use shardlab_ui::views::chart::Tables;
 
-/// Describes the guarantee, and whether it rules out stale reads.
-fn guarantee(mode: ReadMode) -> (&'static str, bool) {
+fn guarantee(mode: ReadMode) -> &'static str {
     match mode {
-        ReadMode::Log | ReadMode::Index | ReadMode::Follower => ("linearizable", true),
-        ReadMode::Lease => ("linearizable while clock drift is within the lease margin", true),
-        ReadMode::Within(_) => ("bounded staleness", false),
-        ReadMode::Session => ("read-your-writes", false),
-        ReadMode::Monotonic => ("monotonic reads", false),
-        ReadMode::Local => ("none", false),
+        ReadMode::Log | ReadMode::Index | ReadMode::Follower => "linearizable",
+        ReadMode::Lease => "linearizable while clock drift is within the lease margin",
+        ReadMode::Within(_) => "bounded staleness",
+        ReadMode::Session => "read-your-writes",
+        ReadMode::Monotonic => "monotonic reads",
+        ReadMode::Local => "none",
     }
 }
 
+fn forbids_stale_reads(mode: ReadMode) -> bool {
+    match mode {
+        ReadMode::Log | ReadMode::Index | ReadMode::Follower | ReadMode::Lease => true,
+        ReadMode::Within(_) | ReadMode::Session | ReadMode::Monotonic | ReadMode::Local => false,
+    }
+}
+
+/// One row for each Raft cluster, with the stale reads of the whole run.
 #[component]
 pub fn ReadGuarantees(player: Player) -> impl IntoView {
     // Each Raft cluster's name and default read mode; depends only on the scenario text.
     let modes = player.watch_text(view_model::read_modes);
     let metrics = player.final_metrics();
     let row = |(cluster_name, mode): &(String, ReadMode), metrics: &[MetricView]| {
-        let (description, forbids_stale_reads) = guarantee(*mode);
-        let stale_reads = match metrics
+        let description = guarantee(*mode);
+        let observed = metrics
             .iter()
-            .find(|it| it.matches("stale-reads", cluster_name) && it.value != 0)
-        {
-            Some(stale) => &stale.formatted,
-            None if forbids_stale_reads => "0",
+            .find(|metric| metric.matches("stale-reads", cluster_name) && metric.value != 0);
+        let stale_reads = match observed {
+            Some(metric) => metric.formatted.as_str(),
+            None if forbids_stale_reads(*mode) => "0",
             None => "0, not guaranteed",
         };
         view! {
@@ -47,7 +55,7 @@ pub fn ReadGuarantees(player: Player) -> impl IntoView {
     view! {
         <Tables title="Reads: guaranteed and observed"><table class="metrics" data-role="read-guarantees">
             <thead><tr><th scope="col">"Read mode"</th><th scope="col">"Guarantee"</th><th scope="col">"Stale reads observed"</th></tr></thead>
-            <tbody>{move || modes.with(|modes| metrics.with(|metrics| modes.iter().map(|it| row(it, metrics)).collect_view()))}</tbody>
+            <tbody>{move || modes.with(|modes| metrics.with(|metrics| modes.iter().map(|cluster| row(cluster, metrics)).collect_view()))}</tbody>
         </table></Tables>
     }
 }

@@ -1,7 +1,8 @@
 //! A form that adds one client operation to the scenario at the current time.
 //!
-//! The `Player` runs the scenario. Its `inject_statement` adds a statement such as `c1: put x 1` to
-//! the scenario's text, and `watch` memoizes a query of the simulation's current state.
+//! Submitting it writes a statement such as `c1: put x 1` into the scenario's text, so the operation
+//! can be replayed, shared and undone like any other. Below the form are the client's latest
+//! requests and responses.
 
 use leptos::prelude::*;
 use web_sys::{Event, SubmitEvent};
@@ -15,8 +16,10 @@ const OPERATIONS: [&str; 6] = ["put", "get", "cas", "append", "delete", "scan"];
 
 const MAX_LISTED_EVENTS: usize = 6;
 const MAX_LISTED_CLIENTS: usize = 20;
+/// The form has no field for the number of keys that a scan returns.
 const SCAN_LIMIT: u32 = 10;
 
+/// The form shows only the fields that the chosen operation takes.
 #[component]
 pub fn RequestForm(player: Player) -> impl IntoView {
     let clients = player.watch(clients);
@@ -45,7 +48,7 @@ pub fn RequestForm(player: Player) -> impl IntoView {
         let quote = |field: RwSignal<String>| {
             shardlab_ui::player::session::quote_if_needed(&field.get_untracked())
         };
-        let [key, expected, value] = [key, expected, value].map(|it| quote(it).unwrap_or_default());
+        let [key, expected, value] = [key, expected, value].map(|field| quote(field).unwrap_or_default());
         let operation = match verb.get_untracked().as_str() {
             "cas" => format!("cas {key} {expected} {value}"),
             verb @ ("put" | "append") => format!("{verb} {key} {value}"),

@@ -1,4 +1,7 @@
-//! The timeline lane that shows each term's leader.
+//! The lane of the playback timeline that shows who led a Raft group when.
+//!
+//! Each leadership is a bar in the color of its term, so a gap is a time without a leader. A click on
+//! a bar seeks to the election and selects that event.
 
 use leptos::prelude::*;
 
@@ -39,6 +42,7 @@ pub fn TermLane(
     }
 }
 
+/// `None` if the term lies outside the visible time range. The current term extends to `end`.
 fn term_bar(
     player: Player,
     term: &LeaderTermView,
@@ -48,7 +52,7 @@ fn term_bar(
     let until = term.until.map_or(end, |until| until.0);
     let left = scale.x(term.from.0).clamp(0.0, scale.width);
     let right = scale.x(until).clamp(0.0, scale.width);
-    // Skip terms outside the visible time range.
+    // Clamping leaves such a term less than half a pixel wide, but so is a very short one.
     if right - left < 0.5 && !scale.contains(term.from.0) {
         return None;
     }
@@ -62,10 +66,10 @@ fn term_bar(
         term.leader_name,
         term.term
     );
-    let (at, event_seq) = (term.from.0, term.seq);
+    let (elected_at, event_seq) = (term.from.0, term.seq);
     let seek = move |_| {
         player.pause();
-        player.seek(at);
+        player.seek(elected_at);
         player.selection.set(vec![SelectedItem::Event(event_seq)]);
     };
     Some(view! {
@@ -73,7 +77,7 @@ fn term_bar(
             type="button"
             class="term-band"
             data-mark="term"
-            data-at=at
+            data-at=elected_at
             tabindex="-1"
             title=title
             style:left=format!("{}px", format_px(left))

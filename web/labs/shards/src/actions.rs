@@ -1,4 +1,7 @@
-//! Commands for a store, and for its selected machine or shard.
+//! The buttons below a store's picture, which add machines, limit migrations and move shards.
+//!
+//! Selecting a machine adds buttons to drain it and to remove its groups. Each button adds a
+//! statement to the scenario. The crate root defines the terms.
 
 use leptos::prelude::*;
 use shardlab_lab_shards::inspect::ShardedStoreView;
@@ -7,8 +10,9 @@ use shardlab_ui::player::Player;
 use shardlab_ui::views::display::short_name;
 use shardlab_ui::widgets::button::Button;
 
-use crate::labels;
+use crate::labels::{self, ThrottleToggle};
 
+/// A button and the scenario statement that it adds.
 #[derive(Clone, PartialEq)]
 struct Command {
     data_role: &'static str,
@@ -27,20 +31,22 @@ pub(crate) fn StoreActions(
         let name = player.read(|session| session.next_node_name(Some(cluster)));
         player.inject_statement(&format!("join {name}"));
     };
+    // The groups to which a shard can be moved.
     let groups = Memo::new(move |_| {
         let store = store.read();
-        let members = store.iter().flat_map(|it| &it.groups).filter(|it| it.is_member);
-        members.map(|it| it.name.clone()).collect::<Vec<_>>()
+        let all_groups = store.iter().flat_map(|store| &store.groups);
+        let members = all_groups.filter(|group| group.is_member);
+        members.map(|group| group.name.clone()).collect::<Vec<_>>()
     });
     let on_move = move |command: String| {
-        let name = store.read_untracked().as_ref().map(|it| it.name.clone()).unwrap_or_default();
+        let name = store.read_untracked().as_ref().map(|store| store.name.clone()).unwrap_or_default();
         player.inject_statement(&labels::with_store_prefix(&name, &command));
     };
     let commands = Memo::new(move |_| {
         store
             .read()
             .as_ref()
-            .map(|it| commands(it, picture.selected_node.get().as_deref()))
+            .map(|store| commands(store, picture.selected_node.get().as_deref()))
             .unwrap_or_default()
     });
     let button = move |Command { data_role, label, statement }| {
@@ -53,11 +59,12 @@ pub(crate) fn StoreActions(
     }
 }
 
+/// The throttle button, followed by those for the selected node if it is one of the machines.
 fn commands(store: &ShardedStoreView, selected_node: Option<&str>) -> Vec<Command> {
-    let (statement, label) = labels::throttle_toggle(store);
+    let ThrottleToggle { statement, label } = labels::throttle_toggle(store);
     let mut commands = vec![Command { data_role: "throttle", label: label.to_owned(), statement }];
-    let Some(machine) = store.machines.iter().find(|it| Some(it.name.as_str()) == selected_node)
-    else {
+    let selected = store.machines.iter().find(|machine| Some(machine.name.as_str()) == selected_node);
+    let Some(machine) = selected else {
         return commands;
     };
     // `None` means that the cluster cannot move replicas.
@@ -72,8 +79,9 @@ fn commands(store: &ShardedStoreView, selected_node: Option<&str>) -> Vec<Comman
     let hosted = store
         .groups
         .iter()
-        .filter(|group| machine.replicas.iter().any(|it| it.group == group.name));
-    commands.extend(hosted.filter(|it| labels::may_leave(store, it)).map(|group| Command {
+        .filter(|group| machine.replicas.iter().any(|replica| replica.group == group.name));
+    let removable = hosted.filter(|group| labels::may_leave(store, group));
+    commands.extend(removable.map(|group| Command {
         data_role: "group-leave",
         label: format!("Remove {}", group.name),
         statement: format!("leave {}", labels::qualified_group(store, &group.name)),

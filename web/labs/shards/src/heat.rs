@@ -33,6 +33,7 @@ enum HeatMetric {
     Failed,
 }
 
+/// The label of each metric's button.
 const METRICS: [(HeatMetric, &str); 8] = [
     (HeatMetric::Operations, "All"),
     (HeatMetric::Reads, "Reads"),
@@ -61,6 +62,7 @@ impl HeatMetric {
         }
     }
 
+    /// The unit that `unit::format_value` takes; `us` is microseconds.
     fn unit(self) -> &'static str {
         match self {
             Self::Operations => "operations",
@@ -111,6 +113,7 @@ fn StoreChart(player: Player, cluster: usize, metric: RwSignal<HeatMetric>) -> i
     }
 }
 
+/// Reduces each cell of the map to the one number that `metric` selects.
 fn to_chart(map: &HeatMap, metric: HeatMetric) -> HeatMapData {
     // The total waiting time divided by the length of the interval is the mean queue length.
     let (unit, divisor) = if metric == HeatMetric::Queue {
@@ -195,8 +198,9 @@ fn selectable_grid(
     .render()
 }
 
-fn time_to_x(map: &HeatMap, at: Time) -> f64 {
-    (at.0 as f64 - map.grid.from.0 as f64) * CELL_WIDTH as f64 / map.grid.column_width.0 as f64
+/// The horizontal position of a time in the grid's SVG coordinates.
+fn time_to_x(map: &HeatMap, time: Time) -> f64 {
+    (time.0 as f64 - map.grid.from.0 as f64) * CELL_WIDTH as f64 / map.grid.column_width.0 as f64
 }
 
 /// A vertical line for each migration, at the time when the new owner began to serve.

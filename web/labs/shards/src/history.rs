@@ -1,25 +1,27 @@
-//! Lists shard configurations, newest first, with their reasons and migrations.
+//! The inspector panel that lists shard configurations, newest first, with their migrations.
 //!
-//! A configuration assigns shards to replica groups, and is numbered by its epoch. A scenario may
-//! run several stores side by side to compare their migration strategies.
+//! Each migration has buttons to pause, resume, cancel or revert it. If the scenario runs several
+//! stores with different migration strategies, a sentence above the list compares them. The crate
+//! root defines the terms.
 
 use leptos::prelude::*;
-use shardlab_lab_shards::inspect::{MigrationView, ShardedStoreView};
+use shardlab_lab_shards::inspect::{ConfigurationView, MigrationView, ShardedStoreView};
 use shardlab_lab_shards::view_model;
 use shardlab_layout::unit;
 use shardlab_ui::player::Player;
 use shardlab_ui::views::chart::Tables;
 use shardlab_ui::widgets::focus::focus;
 
-use super::labels;
+use super::labels::{self, MigrationCommand};
 
 #[component]
 pub(crate) fn ConfigurationHistory(player: Player) -> impl IntoView {
     let stores = player.watch(view_model::stores);
+    // Items are keyed by store and epoch, so that they stay in place when a new one is added.
     let store_epochs = Memo::new(move |_| {
         let stores = stores.read();
         let keys = stores.iter().enumerate().flat_map(|(index, store)| {
-            store.configurations.iter().map(move |it| (index, it.epoch))
+            store.configurations.iter().map(move |configuration| (index, configuration.epoch))
         });
         keys.collect::<Vec<_>>()
     });
@@ -33,6 +35,12 @@ pub(crate) fn ConfigurationHistory(player: Player) -> impl IntoView {
     }
 }
 
+#[derive(Clone, PartialEq)]
+struct HistoryEntry {
+    store_name: String,
+    configuration: ConfigurationView,
+}
+
 /// One configuration of the sharded store at index `store` in `stores`.
 #[component]
 fn Configuration(
@@ -44,35 +52,32 @@ fn Configuration(
     let entry = Memo::new(move |_| {
         let stores = stores.read();
         let store = stores.get(store)?;
-        let configuration = store.configurations.iter().find(|it| it.epoch == epoch)?;
-        Some((store.name.clone(), configuration.clone()))
+        let configuration = store.configurations.iter().find(|configuration| configuration.epoch == epoch)?;
+        Some(HistoryEntry { store_name: store.name.clone(), configuration: configuration.clone() })
     });
     let heading = move || {
-        let (store_name, configuration) = entry.get()?;
-        let at = configuration.at.0;
+        let HistoryEntry { store_name, configuration } = entry.get()?;
+        let at_micros = configuration.at.0;
         let seek = move |_| {
             player.pause();
-            player.seek(at);
+            player.seek(at_micros);
         };
         Some(view! {
             <b>{labels::with_store_prefix(&store_name, &epoch.to_string())}</b>": "{configuration.reason}" at "
-            <button type="button" class="link" on:click=seek>{unit::timestamp(at)}</button>
+            <button type="button" class="link" on:click=seek>{unit::timestamp(at_micros)}</button>
         })
     };
     let moves = move || {
-        let (store_name, configuration) = entry.get()?;
-        Some(
-            configuration
-                .moves
-                .iter()
-                .map(|it| migration_row(player, &store_name, it))
-                .collect_view(),
-        )
+        let HistoryEntry { store_name, configuration } = entry.get()?;
+        let row = |migration: &MigrationView| migration_row(player, &store_name, migration);
+        Some(configuration.moves.iter().map(row).collect_view())
     };
+    let has_moves =
+        move || entry.read().as_ref().is_some_and(|entry| !entry.configuration.moves.is_empty());
     view! {
         <li data-role="configuration">
             <p>{heading}</p>
-            <Show when=move || entry.read().as_ref().is_some_and(|(_, it)| !it.moves.is_empty())>
+            <Show when=has_moves>
                 <Tables title="Migrations">
                     <table class="metrics">
                         <thead><tr>
@@ -96,22 +101,23 @@ fn migration_row(
     // Only a running or paused migration has commands (pause, resume, cancel).
     let is_unfinished = !labels::migration_commands(migration).is_empty();
     let class = if is_unfinished { "waiting" } else { "" };
-    let revert = migration
-        .can_revert
-        .then(|| (format!("move {} to {}", migration.shard, migration.from), "Revert"));
-    let commands = labels::migration_commands(migration)
-        .iter()
-        .map(|(command, label)| (format!("{command} {}", migration.shard), *label));
-    let commands = commands.chain(revert).map(|(command, label)| {
-        let command = labels::with_store_prefix(store_name, &command);
+    let button = |label: &'static str, statement: &str| {
+        let statement = labels::with_store_prefix(store_name, statement);
         let on_click = move |_| {
             // Move focus first, because this button is about to be removed.
             focus("configurations");
-            player.inject_statement(&command);
+            player.inject_statement(&statement);
         };
         let accessible_label = format!("{label} migration of {}", migration.shard);
         view! { " "<button type="button" class="button small" data-role="move-command" aria-label=accessible_label on:click=on_click>{label}</button> }
-    });
+    };
+    let mut buttons = Vec::new();
+    for &MigrationCommand { keyword, label } in labels::migration_commands(migration) {
+        buttons.push(button(label, &format!("{keyword} {}", migration.shard)));
+    }
+    if migration.can_revert {
+        buttons.push(button("Revert", &format!("move {} to {}", migration.shard, migration.from)));
+    }
     view! {
         <tr class=class data-role="shard-move">
             <th scope="row">{migration.shard.clone()}</th>
@@ -119,7 +125,7 @@ fn migration_row(
             <td>
                 {labels::migration_summary(migration)}
                 {labels::progress(migration).map(|progress| view! { " "<small data-role="move-progress">{progress}</small> })}
-                {commands.collect_view()}
+                {buttons}
             </td>
             <td>{unit::time(migration.downtime.0 as f64)}</td>
             <td>{labels::key_waits_summary(migration)}</td>

@@ -1,9 +1,7 @@
-//! User-visible text for the sharding lab.
+//! The text that the sharding lab's views show, and the statements that their buttons issue.
 //!
-//! A *store* is one sharded cluster, and a *tile* is a shard as drawn inside one replica group.
-//! A *configuration* is the controller's assignment of shards to groups; the newest is listed
-//! first. A group `is_member` if it belongs to the newest one. Buttons issue scenario statements,
-//! in which a migration is called a *move*.
+//! These are pure functions of the view model, so they can be tested without a browser. The crate
+//! root defines the terms.
 
 use std::collections::BTreeSet;
 
@@ -16,16 +14,17 @@ use shardlab_layout::unit;
 /// Range-partitioned shards are called regions.
 #[must_use]
 pub fn shard_noun(store: &ShardedStoreView) -> &'static str {
-    let mut tiles = store.groups.iter().flat_map(|it| &it.tiles);
-    if tiles.any(|it| it.region.is_some()) { "region" } else { "shard" }
+    let mut tiles = store.groups.iter().flat_map(|group| &group.tiles);
+    if tiles.any(|tile| tile.region.is_some()) { "region" } else { "shard" }
 }
 
+/// A heading such as `a: 6 shards on 3 groups, stop-copy migration`.
 #[must_use]
 pub fn title(store: &ShardedStoreView) -> String {
-    let groups = store.groups.iter().filter(|it| it.is_member).count();
-    let tiles = store.groups.iter().flat_map(|it| &it.tiles);
+    let groups = store.groups.iter().filter(|group| group.is_member).count();
+    let tiles = store.groups.iter().flat_map(|group| &group.tiles);
     // A migrating shard has a tile in both groups.
-    let shards = tiles.map(|it| &it.shard).collect::<BTreeSet<_>>().len();
+    let shards = tiles.map(|tile| &tile.shard).collect::<BTreeSet<_>>().len();
     let plural = if shards == 1 { "" } else { "s" };
     let groups = if groups == 1 { "1 group".to_owned() } else { format!("{groups} groups") };
     let summary = format!(
@@ -36,48 +35,56 @@ pub fn title(store: &ShardedStoreView) -> String {
     if store.name.is_empty() { summary } else { format!("{}: {summary}", store.name) }
 }
 
-/// The CSS class and text of the status line.
+/// The line below a store's picture.
+pub struct Status {
+    /// The CSS class that colors the line.
+    pub class: &'static str,
+    pub text: String,
+}
+
+/// Describes the latest configuration, the rate limit and the shards that are unavailable.
 #[must_use]
-pub fn status(store: &ShardedStoreView) -> (&'static str, String) {
+pub fn status(store: &ShardedStoreView) -> Status {
     let Some(latest) = store.configurations.first() else {
-        return ("waiting", "The controller has no leader yet".to_owned());
+        return Status { class: "waiting", text: "The controller has no leader yet".to_owned() };
     };
-    let prefix = format!("Configuration {}: {}", latest.epoch, latest.reason);
-    let prefix = match store.rate_limit {
-        Some(limit) => {
-            format!(
-                "{prefix}. Migrations are limited to {}/s per machine",
-                unit::bytes(limit as f64)
-            )
-        }
-        None => prefix,
-    };
-    match store.unavailable_shards.as_slice() {
-        [] => ("good", format!("{prefix}. Every {} is available.", shard_noun(store))),
-        [shard] => ("waiting", format!("{prefix}. Unavailable: {shard}.")),
-        shards => ("waiting", format!("{prefix}. Unavailable: {}.", shards.join(" "))),
+    let mut text = format!("Configuration {}: {}. ", latest.epoch, latest.reason);
+    if let Some(limit) = store.rate_limit {
+        text += &format!("Migrations are limited to {}/s per machine. ", unit::bytes(limit as f64));
+    }
+    if store.unavailable_shards.is_empty() {
+        text += &format!("Every {} is available.", shard_noun(store));
+        Status { class: "good", text }
+    } else {
+        text += &format!("Unavailable: {}.", store.unavailable_shards.join(" "));
+        Status { class: "waiting", text }
     }
 }
 
-/// A region's key range, and its size.
+/// A region's keys, such as `c – m`.
 #[must_use]
-pub fn region(region: &RegionView) -> (String, String) {
+pub fn key_range(region: &RegionView) -> String {
     // The range is the first key and the next region's first key; empty means unbounded.
-    let keys = match (region.key_range.0.as_str(), region.key_range.1.as_str()) {
+    let (first, next) = &region.key_range;
+    match (first.as_str(), next.as_str()) {
         ("", "") => "all keys".to_owned(),
         ("", next) => format!("keys < {next}"),
         (first, "") => format!("keys ≥ {first}"),
         (first, next) => format!("{first} – {next}"),
-    };
+    }
+}
+
+/// A region's bytes, and the number of old versions that it retains, if any.
+#[must_use]
+pub fn region_size(region: &RegionView) -> String {
     let old_versions = match region.old_version_count {
         0 => String::new(),
         count => format!(", {}", unit::format_value(count as f64, "old versions")),
     };
-    (keys, unit::bytes(region.bytes as f64) + &old_versions)
+    unit::bytes(region.bytes as f64) + &old_versions
 }
 
-/// While *switching*, the source has stopped serving and the final chunk is outstanding. While
-/// *fetching*, the target already serves although keys are still arriving.
+/// A short label for a phase. `percent` is the share of the keys that have been copied.
 pub(crate) fn phase(phase: MigrationPhase, percent: u64) -> String {
     match phase {
         MigrationPhase::Waiting => "pending".to_owned(),
@@ -89,6 +96,7 @@ pub(crate) fn phase(phase: MigrationPhase, percent: u64) -> String {
     }
 }
 
+/// How much a migration has copied, and whether the copy has passed its checksum.
 #[must_use]
 pub fn migration_summary(migration: &MigrationView) -> String {
     let (keys, bytes_copied) = migration.keys_and_copied_bytes;
@@ -98,18 +106,21 @@ pub fn migration_summary(migration: &MigrationView) -> String {
         unit::bytes(bytes_copied as f64)
     );
     let (checksum_matched, mismatches) = migration.checksum_results;
-    let size = match (checksum_matched, mismatches) {
-        (false, 0) => size,
-        (true, 0) => format!("{size}, verified"),
-        (false, _) => format!("checksum mismatch; {size}"),
-        (true, mismatches) => format!("{size}, verified on attempt {}", mismatches + 1),
+    let size = if checksum_matched && mismatches > 0 {
+        format!("{size}, verified on attempt {}", mismatches + 1)
+    } else if checksum_matched {
+        format!("{size}, verified")
+    } else if mismatches > 0 {
+        format!("checksum mismatch; {size}")
+    } else {
+        size
     };
-    match (migration.state, migration.is_unavailable, bytes_copied) {
-        (MigrationStatus::Finished, ..) => size,
-        (MigrationStatus::Cancelled, ..) => "cancelled".to_owned(),
-        (_, _, 0) => "not started".to_owned(),
-        (_, true, _) => format!("{size} so far"),
-        (_, false, _) => format!("{size} so far, still available"),
+    match migration.state {
+        MigrationStatus::Finished => size,
+        MigrationStatus::Cancelled => "cancelled".to_owned(),
+        _ if bytes_copied == 0 => "not started".to_owned(),
+        _ if migration.is_unavailable => format!("{size} so far"),
+        _ => format!("{size} so far, still available"),
     }
 }
 
@@ -133,11 +144,13 @@ pub fn progress(migration: &MigrationView) -> Option<String> {
     }
 }
 
+/// Addresses a statement to one store, as in `a: move s0 to g2`. A lone store may have no name.
 #[must_use]
 pub fn with_store_prefix(store_name: &str, statement: &str) -> String {
     if store_name.is_empty() { statement.to_owned() } else { format!("{store_name}: {statement}") }
 }
 
+/// A group's name as a scenario with several stores writes it, such as `a.g1`.
 #[must_use]
 pub fn qualified_group(store: &ShardedStoreView, group: &str) -> String {
     if store.name.is_empty() { group.to_owned() } else { format!("{}.{group}", store.name) }
@@ -146,25 +159,43 @@ pub fn qualified_group(store: &ShardedStoreView, group: &str) -> String {
 /// The last member group cannot leave the store.
 #[must_use]
 pub fn may_leave(store: &ShardedStoreView, group: &ShardGroupView) -> bool {
-    group.is_member && store.groups.iter().any(|it| it.is_member && it.name != group.name)
+    group.is_member && store.groups.iter().any(|other| other.is_member && other.name != group.name)
 }
 
-/// The statement that toggles the migration rate limit, and its button label.
+/// The button that turns the migration rate limit on or off.
+pub struct ThrottleToggle {
+    pub label: &'static str,
+    pub statement: String,
+}
+
 #[must_use]
-pub fn throttle_toggle(store: &ShardedStoreView) -> (String, &'static str) {
+pub fn throttle_toggle(store: &ShardedStoreView) -> ThrottleToggle {
     let (rate, label) = match store.rate_limit {
         None => ("100kB/s", "Limit migrations to 100 kB/s"),
         Some(_) => ("off", "Remove migration limit"),
     };
-    (with_store_prefix(&store.name, &format!("throttle-moves {rate}")), label)
+    let statement = with_store_prefix(&store.name, &format!("throttle-moves {rate}"));
+    ThrottleToggle { label, statement }
 }
 
-/// The currently available commands, as (keyword, button label).
+/// A button that controls a migration.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct MigrationCommand {
+    /// The statement's keyword, which is followed by the shard's name.
+    pub keyword: &'static str,
+    pub label: &'static str,
+}
+
+const PAUSE: MigrationCommand = MigrationCommand { keyword: "pause-move", label: "Pause" };
+const RESUME: MigrationCommand = MigrationCommand { keyword: "resume-move", label: "Resume" };
+const CANCEL: MigrationCommand = MigrationCommand { keyword: "cancel-move", label: "Cancel" };
+
+/// The commands that apply in the migration's present state.
 #[must_use]
-pub fn migration_commands(migration: &MigrationView) -> &'static [(&'static str, &'static str)] {
+pub fn migration_commands(migration: &MigrationView) -> &'static [MigrationCommand] {
     match migration.state {
-        MigrationStatus::Running => &[("pause-move", "Pause"), ("cancel-move", "Cancel")],
-        MigrationStatus::Paused => &[("resume-move", "Resume"), ("cancel-move", "Cancel")],
+        MigrationStatus::Running => &[PAUSE, CANCEL],
+        MigrationStatus::Paused => &[RESUME, CANCEL],
         MigrationStatus::Cancelled | MigrationStatus::Finished => &[],
     }
 }
@@ -181,9 +212,9 @@ pub fn key_waits_summary(migration: &MigrationView) -> String {
 /// The longest time that a migration made a key unavailable, in microseconds. Counts only the
 /// migrations whose target has started serving.
 fn longest_unavailability(store: &ShardedStoreView) -> Option<u64> {
-    let moves =
-        store.configurations.iter().flat_map(|it| &it.moves).filter(|it| it.target_started_serving);
-    let unavailability = moves.map(|migration| {
+    let moves = store.configurations.iter().flat_map(|configuration| &configuration.moves);
+    let handed_over = moves.filter(|migration| migration.target_started_serving);
+    let unavailability = handed_over.map(|migration| {
         let (_, longest_key_wait) = migration.key_waits;
         migration.downtime.max(longest_key_wait).0
     });
@@ -251,17 +282,17 @@ mod tests {
         let mut migration_at = |millis: u64| {
             session.seek(shardlab_ui::player::session::Time(millis * 1_000));
             let store = view_model::store(&session, 0).expect("cluster 0 is a sharded store");
-            let all = store.configurations.into_iter().flat_map(|it| it.moves);
+            let all = store.configurations.into_iter().flat_map(|configuration| configuration.moves);
             all.last().expect("a migration exists")
         };
         let running = migration_at(1_400);
         let label = progress(&running).expect("the migration is running");
         assert!(label.contains(" left") && label.contains("/s"), "{label}");
         assert!(label.starts_with("copying "), "{label}");
-        assert_eq!(migration_commands(&running)[0], ("pause-move", "Pause"));
+        assert_eq!(migration_commands(&running)[0], PAUSE);
         let paused = migration_at(1_900);
         assert!(progress(&paused).is_some_and(|label| label.ends_with("paused")));
-        assert_eq!(migration_commands(&paused)[0], ("resume-move", "Resume"));
+        assert_eq!(migration_commands(&paused)[0], RESUME);
         let done = migration_at(4_000);
         assert_eq!((progress(&done), migration_commands(&done).len()), (None, 0));
         assert!(done.can_revert && !running.can_revert);
@@ -275,17 +306,17 @@ mod tests {
         session.seek(session.end());
         let store = view_model::store(&session, 0).expect("cluster 0 is a sharded store");
         assert_eq!(title(&store), "a: 6 shards on 3 groups, stop-copy migration");
-        let (class, label) = status(&store);
+        let Status { class, text: label } = status(&store);
         assert_eq!(class, "good");
         assert!(label.starts_with("Configuration 3: g3 is ready to receive shards"), "{label}");
         assert_eq!(store.configurations[0].moves.len(), 2);
-        let tiles: usize = store.groups.iter().map(|it| it.tiles.len()).sum();
+        let tiles: usize = store.groups.iter().map(|group| group.tiles.len()).sum();
         // The seven machines are the four declared ones and three controllers.
         assert_eq!((store.groups.len(), tiles, store.machines.len()), (3, 6, 7));
         let usage = shardlab_lab_shards::usage::usage_view(&session, 0).expect("the store exists");
         let model = crate::picture::model(&store, &usage);
         assert_eq!((model.owned_shards().count(), model.services.len()), (6, 3));
-        assert!(model.groups.iter().all(|it| it.members.len() == 3 && it.leader.is_some()));
+        assert!(model.groups.iter().all(|group| group.members.len() == 3 && group.leader.is_some()));
     }
 
     #[test]
@@ -296,11 +327,14 @@ mod tests {
         session.seek(session.end());
         let store = view_model::store(&session, 0).expect("cluster 0 is a sharded store");
         assert_eq!(title(&store), "1 region on 2 groups, stop-copy migration");
-        assert!(status(&store).1.ends_with("Every region is available."));
+        assert!(status(&store).text.ends_with("Every region is available."));
         let label = |first: &str, next: &str| {
-            let key_range = (first.to_owned(), next.to_owned());
-            region(&RegionView { key_range, bytes: 2_000, ops_per_second: 7, old_version_count: 0 })
-                .0
+            key_range(&RegionView {
+                key_range: (first.to_owned(), next.to_owned()),
+                bytes: 2_000,
+                ops_per_second: 7,
+                old_version_count: 0,
+            })
         };
         assert_eq!([label("", ""), label("", "m")], ["all keys", "keys < m"]);
         assert_eq!([label("m", ""), label("c", "m")], ["keys ≥ m", "c – m"]);

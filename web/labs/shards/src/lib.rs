@@ -1,10 +1,19 @@
 //! Views of the sharding lab: replica groups, machines and configuration history.
 //!
-//! A cluster is rendered as a *sheet*, an HTML panel, around the shared cluster picture.
-//! A *store* is one sharded cluster, and a *configuration* assigns its shards to groups. The
-//! `Player` controls playback of the simulation. Buttons act through `Player::inject_statement`,
-//! which adds a scenario statement at the current time. With `is_thumbnail`, a sheet is drawn in a
-//! compact form without controls.
+//! The stage shows each store as an HTML panel around the shared cluster picture, with buttons for
+//! [`actions`]. The inspector adds the [`history`] of configurations, a [`heat`] map of the load and
+//! a [`monitor`] with alerts. Buttons act through `Player::inject_statement`, which adds a statement
+//! to the scenario at the playback position.
+//!
+//! # Terms
+//!
+//! - A *store* is one sharded cluster. Its shards live in Raft *groups*, whose replicas run on
+//!   *machines*. A shard of a range-partitioned store is also called a *region*.
+//! - A *configuration* is the controller's assignment of shards to groups, numbered by its *epoch*.
+//!   A group is a *member* if it belongs to the newest configuration.
+//! - A *migration* transfers a shard to another group. Scenario statements call it a *move*.
+//! - A *tile* is one group's copy of a shard. A migrating shard has a tile in both groups.
+//! - To *drain* a machine is to move all its replicas to other machines.
 
 pub mod actions;
 pub mod heat;
@@ -23,6 +32,7 @@ use shardlab_ui::picture::{ClusterPicture, Picture};
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::{MessageClass, Session};
 
+/// This lab's entry in the application's registry of views.
 pub const UI: LabUi = LabUi {
     clusters: Session::clusters_of::<Process>,
     sheet: Some(|player, cluster, is_thumbnail| {
@@ -100,8 +110,11 @@ const LEGEND: [(MessageClass, &str); 5] = [
 
 const MAX_PICTURE_HEIGHT: f64 = 440.0;
 
+/// One store's title and picture. Unless it is a thumbnail, the status line and the balancer's
+/// reasons for doing nothing follow.
 #[component]
 fn StorePanel(player: Player, cluster: usize, is_thumbnail: bool) -> impl IntoView {
+    // These follow playback only a few times a second, which is enough for the picture's contents.
     let store = Memo::new(move |_| {
         player.text.track();
         player.coarse_revision.track();
@@ -114,14 +127,14 @@ fn StorePanel(player: Player, cluster: usize, is_thumbnail: bool) -> impl IntoVi
     });
     let picture = Picture::new(player, cluster, model);
     let status = move || {
-        let (class, text) = store.read().as_ref().map(labels::status)?;
+        let labels::Status { class, text } = store.read().as_ref().map(labels::status)?;
         Some(view! { <p class=format!("state {class}") data-role="shards-state">{text}</p> })
     };
     let reasons = move || {
         let reasons = store.read().as_ref()?.balancer_idle_reasons.clone();
         (!reasons.is_empty()).then(|| view! {
             <ul class="reasons" aria-label="Reasons for not rebalancing" data-role="shards-reasons">
-                {reasons.into_iter().map(|it| view! { <li>{it}</li> }).collect_view()}
+                {reasons.into_iter().map(|reason| view! { <li>{reason}</li> }).collect_view()}
             </ul>
         })
     };

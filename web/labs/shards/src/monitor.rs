@@ -1,9 +1,8 @@
-//! The sharded store's monitoring panel: gauges, their history and thresholds, and recent alerts.
+//! The inspector panel that shows a store as an operator's dashboard would.
 //!
-//! `Player` controls the playback of a simulation. Its `watch` memoizes a query of the simulation,
-//! and `watch_text` one that depends only on the scenario text. Clusters are identified by index.
-//!
-//! A gauge's samples and threshold are raw integers; its `to_number` adds the unit for display.
+//! A table lists each gauge with its alert threshold, a sparkline of its history and its present
+//! value. The recent alerts follow, and a click on one seeks to its time. A gauge's samples and
+//! threshold are raw integers; its `to_number` adds the unit for display.
 
 use leptos::prelude::*;
 use shardlab_lab_shards::monitor::{GAUGES, GaugeSample, MIGRATION_RATE_INDEX, alerts};
@@ -14,6 +13,7 @@ use shardlab_ui::views::chart::Tables;
 
 const MAX_ALERTS_SHOWN: usize = 8;
 
+/// The gauges and alerts of every store.
 #[component]
 pub(crate) fn Monitor(player: Player) -> impl IntoView {
     let clusters = player.watch_text(view_model::clusters);
@@ -78,8 +78,9 @@ fn alert_items(player: Player, samples: &[GaugeSample]) -> impl IntoView + use<>
 fn sparkline(samples: &[GaugeSample], gauge_index: usize) -> impl IntoView + use<> {
     let (gauge, count) = (&GAUGES[gauge_index], samples.len());
     let max = samples.iter().map(|sample| sample.values[gauge_index]).max().unwrap_or(0);
-    let height =
-        |value: i64| (value as f64 * 100.0 / max.max(gauge.threshold).max(1) as f64) as u64;
+    // The scale includes the threshold, so that its line is always visible.
+    let full_scale = max.max(gauge.threshold).max(1);
+    let height = |value: i64| (value as f64 * 100.0 / full_scale as f64) as u64;
     // SVG paths of the bars, which are 0.9 wide and rise from the baseline at y = 100.
     let (mut normal, mut alert) = (String::new(), String::new());
     for (second, sample) in samples.iter().enumerate() {

@@ -1,7 +1,8 @@
-//! Selection of heat map cells, to zoom in or list their operations.
+//! Lets the user select cells of a store's heat map, to zoom in or list their operations.
 //!
 //! A selection is the rectangle between a fixed corner, the *anchor*, and a moving one, the
-//! *cursor*. Dragging or holding Shift moves only the cursor.
+//! *cursor*. Dragging or holding Shift moves only the cursor. The selection is stored as an *area*,
+//! a range of time and of shards or keys, because the map's cells change as the run goes on.
 
 use leptos::prelude::*;
 use shardlab_lab_shards::heat::{CellPosition, CellRange, HeatArea, HeatMap, RowRange};
@@ -127,23 +128,19 @@ pub(crate) fn SelectionDetails(selection: HeatSelection) -> impl IntoView {
     }
 }
 
+/// Describes an area, as in `s1 to s3, 2 s to 4 s`.
 fn area_label(area: &HeatArea) -> String {
     let range_label = match &area.range {
         RowRange::Shards(shards) if shards.len() == 1 => format!("s{}", shards.start),
         RowRange::Shards(shards) => format!("s{} to s{}", shards.start, shards.end - 1),
-        RowRange::Keys { start: first, end: exclusive_end } => {
-            let first = if first.is_empty() { String::new() } else { format!(" from {first}") };
-            format!(
-                "Keys{first}{}",
-                exclusive_end.as_ref().map(|end| format!(" before {end}")).unwrap_or_default()
-            )
+        RowRange::Keys { start, end } => {
+            let from = if start.is_empty() { String::new() } else { format!(" from {start}") };
+            let before = end.as_ref().map(|end| format!(" before {end}")).unwrap_or_default();
+            format!("Keys{from}{before}")
         }
     };
-    format!(
-        "{range_label}, {} to {}",
-        unit::time(area.from.0 as f64),
-        unit::time(area.until.0 as f64)
-    )
+    let (from, until) = (unit::time(area.from.0 as f64), unit::time(area.until.0 as f64));
+    format!("{range_label}, {from} to {until}")
 }
 
 /// `count` is the number of operations that were in flight during the area's time interval.

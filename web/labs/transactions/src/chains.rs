@@ -1,4 +1,8 @@
-//! Each row's version chain, with the snapshots and reads that point into it.
+//! Lists each row's versions, oldest first, as a multi-version database keeps them.
+//!
+//! Below each version are the open snapshots that would see it and the transactions that have read
+//! it, which shows why two transactions can get different values for one row. The crate root
+//! defines the terms.
 
 use leptos::prelude::*;
 use shardlab_lab_transactions::history::TransactionStatus;
@@ -17,7 +21,7 @@ pub(crate) fn chains(db: &DatabaseView) -> impl IntoView + use<> {
     view! { <ul class="version-chains" aria-label="Row versions, oldest first" data-role="version-chains">{rows.collect_view()}</ul> }
 }
 
-/// The newest committed version that a snapshot includes.
+/// The index of the newest committed version that a snapshot includes.
 fn version_in_snapshot(versions: &[RowVersionView], snapshot: &SnapshotView) -> Option<usize> {
     versions.iter().rposition(|version| {
         version.status == TransactionStatus::Committed
@@ -25,6 +29,7 @@ fn version_in_snapshot(versions: &[RowVersionView], snapshot: &SnapshotView) -> 
     })
 }
 
+/// The list item for version `index` of `db.rows[row]`, in the color of its writer's session.
 fn version(db: &DatabaseView, row: usize, index: usize) -> impl IntoView + use<> {
     let versions = &db.rows[row].versions;
     let RowVersionView { value, writer, status, .. } = versions[index];
@@ -36,7 +41,7 @@ fn version(db: &DatabaseView, row: usize, index: usize) -> impl IntoView + use<>
         (Some(txn), TransactionStatus::Aborted) => format!("{}, rolled back", txn.name),
     };
     let snapshots =
-        db.snapshots.iter().filter(|it| version_in_snapshot(versions, it) == Some(index));
+        db.snapshots.iter().filter(|snapshot| version_in_snapshot(versions, snapshot) == Some(index));
     let snapshots = snapshots.map(|snapshot| {
         let txn = &db.transactions[snapshot.transaction];
         view! { <span class="snapshot-tag" data-role="snapshot" style=("--hue", hue(txn.session))>{format!("▲ {} snapshot", txn.name)}</span> }
@@ -53,6 +58,7 @@ fn version(db: &DatabaseView, row: usize, index: usize) -> impl IntoView + use<>
     }
 }
 
+/// The names of the transactions that have read `version`, separated by commas.
 fn readers(db: &DatabaseView, version: VersionPosition) -> String {
     let has_read = |txn| {
         db.steps.iter().any(|step| step.transaction == Some(txn) && step.reads.contains(&version))
@@ -77,7 +83,7 @@ mod tests {
         session.run_to_end();
         session.seek(session.end());
         let db = view_model::database(&session, 0).unwrap();
-        let visible = db.snapshots.iter().map(|it| version_in_snapshot(&db.rows[0].versions, it));
+        let visible = db.snapshots.iter().map(|snapshot| version_in_snapshot(&db.rows[0].versions, snapshot));
         assert_eq!(visible.collect::<Vec<_>>(), [Some(0), Some(1)]);
     }
 }

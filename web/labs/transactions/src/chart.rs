@@ -1,6 +1,17 @@
-//! The transaction timeline: one lane per session and one per row's version chain.
+//! The timeline of a database: one lane for each session, above one for each row.
 //!
-//! The x axis counts steps (statements executed by the sessions), and all times are step indexes.
+//! The x axis counts steps rather than time, so every statement has a column of its own. In a
+//! session's lane, a rounded bar spans each transaction and a symbol marks each step. In a row's
+//! lane, a box spans the life of each version. A vertical line joins a step to the versions that it
+//! read or wrote:
+//!
+//! ```text
+//! t1   ( ·  R          ✓ )
+//! t2        │ ( W  ✓ )
+//! x   [ 10         ][ 12    ]
+//! ```
+//!
+//! Lengths are in pixels. The crate root defines the terms.
 
 use std::fmt::Write as _;
 
@@ -19,7 +30,19 @@ const INITIAL_VALUE_WIDTH: u32 = 32;
 const LANE_HEIGHT: u32 = 30;
 const LABEL_WIDTH: u32 = 64;
 const MAX_LABEL_CHARS: f64 = 8.0;
+const MIN_STEPS_SHOWN: u32 = 4;
+/// The style sheet defines the colors `--node-1` to `--node-8`.
 const PALETTE_SIZE: usize = 8;
+/// How far a transaction's bar extends beyond its first and last step.
+const SPAN_OVERHANG: u32 = 12;
+const SPAN_HEIGHT: u32 = 22;
+/// The distance from the middle of a row's lane up to the top of a committed version's box.
+const VERSION_RISE: u32 = 10;
+/// Other versions are drawn this much lower, because they overlap a committed one.
+const UNCOMMITTED_DROP: u32 = 3;
+const MIN_VERSION_WIDTH: u32 = 4;
+/// The distance from the middle of a session's lane down to where a step's lines begin.
+const STEP_LINE_DROP: u32 = 9;
 
 fn step_x(step: u32) -> u32 {
     LABEL_WIDTH + INITIAL_VALUE_WIDTH + step * STEP_WIDTH
@@ -32,9 +55,8 @@ fn lane_y(lane: usize) -> u32 {
 
 pub fn chart(db: &DatabaseView) -> impl IntoView + use<> {
     let (session_count, step_count) = (db.sessions.len(), db.steps.len() as u32);
-    // The chart is always at least four steps wide.
-    let (width, height) =
-        (step_x(step_count.max(4)), (session_count + db.rows.len()) as u32 * LANE_HEIGHT);
+    let width = step_x(step_count.max(MIN_STEPS_SHOWN));
+    let height = (session_count + db.rows.len()) as u32 * LANE_HEIGHT;
     let label = format!("{} transactions on {} rows", db.transactions.len(), db.rows.len());
     let names = db.sessions.iter().chain(db.rows.iter().map(|row| &row.name));
     let names = names.enumerate().map(|(lane, name)| {
@@ -75,6 +97,7 @@ pub(crate) fn Diagram(label: &'static str, children: Children) -> impl IntoView 
     view! { <div class="versions" tabindex="0" role="group" aria-label=label>{children()}</div> }
 }
 
+/// A session's color, as a CSS variable reference.
 pub(super) fn hue(session: usize) -> String {
     format!("var(--node-{})", session % PALETTE_SIZE + 1)
 }
@@ -89,49 +112,65 @@ pub(super) fn status_class(txn_status: TransactionStatus) -> &'static str {
 
 /// Draws a transaction as a rounded bar from its first step to its last.
 fn span_view(span: &TxnSpanView, step_count: u32) -> impl IntoView + use<> {
-    let (from, until) =
-        (step_x(span.start_step), step_x(span.end_step.unwrap_or(step_count.saturating_sub(1))));
+    // An open transaction extends to the latest step.
+    let last_step = span.end_step.unwrap_or(step_count.saturating_sub(1));
+    let left = step_x(span.start_step) - SPAN_OVERHANG;
+    let width = step_x(last_step) + SPAN_OVERHANG - left;
+    let corner_radius = SPAN_HEIGHT / 2;
+    let top = lane_y(span.session) - SPAN_HEIGHT / 2;
     let class = format!("span {}", status_class(span.status));
     view! {
-        <rect class=class style=("--hue", hue(span.session)) x=from - 12 y=lane_y(span.session) - 11 width=until - from + 24 height="22" rx="11"></rect>
+        <rect class=class style=("--hue", hue(span.session)) x=left y=top width=width height=SPAN_HEIGHT rx=corner_radius></rect>
     }
 }
 
-/// Uncommitted versions are drawn slightly below committed ones.
+/// Draws a row's versions as boxes, each in the color of the session that wrote it.
 fn version_chain(
     db: &DatabaseView,
     row: &VersionChainView,
     lane: usize,
     step_count: u32,
 ) -> impl IntoView + use<> {
+    // A version that has not ended extends half a step past the latest step.
     let end_x = |until: Option<u32>| until.map_or(step_x(step_count) - STEP_WIDTH / 2, step_x);
     let versions = row.versions.iter().map(|version| {
         let color = version.writer.map(|writer| hue(db.transactions[writer].session));
-        let (from, until, class) = version_extent(version, end_x);
+        let VersionExtent { left, right, class } = version_extent(version, end_x);
         let value = version.value.map_or_else(|| "∅".to_owned(), |value| value.to_string());
-        let top = lane_y(lane) + if version.status == TransactionStatus::Committed { 0 } else { 3 } - 10;
+        let is_committed = version.status == TransactionStatus::Committed;
+        let top = lane_y(lane) - VERSION_RISE + if is_committed { 0 } else { UNCOMMITTED_DROP };
+        let width = right.saturating_sub(left).max(MIN_VERSION_WIDTH);
         view! {
-            <rect class=format!("version {class}") style=("--hue", color) x=from y=top width=until.saturating_sub(from).max(4) height="18" rx="3"></rect>
-            <text class="value" x=from + 4 y=top + 13>{value}</text>
+            <rect class=format!("version {class}") style=("--hue", color) x=left y=top width=width height="18" rx="3"></rect>
+            <text class="value" x=left + 4 y=top + 13>{value}</text>
         }
     });
     versions.collect_view()
 }
 
-/// The start x, end x and CSS class of a version.
-fn version_extent(
-    version: &RowVersionView,
-    end_x: impl Fn(Option<u32>) -> u32,
-) -> (u32, u32, &'static str) {
-    // An initial version has no writer. Others are resolved when their writer commits or aborts.
-    match (version.writer, version.resolved_at_step) {
-        (None, _) => (LABEL_WIDTH, end_x(version.superseded_at_step), "kept"),
-        (Some(_), Some(resolved_at)) if version.status == TransactionStatus::Committed => {
-            (step_x(resolved_at), end_x(version.superseded_at_step), "kept")
+/// The horizontal edges and the CSS class of a version's box.
+struct VersionExtent {
+    left: u32,
+    right: u32,
+    class: &'static str,
+}
+
+/// A committed version lasts from its commit until a newer one commits. Any other lasts from its
+/// write until its rollback. `end_x` locates the step at which a version ends, if it has ended.
+fn version_extent(version: &RowVersionView, end_x: impl Fn(Option<u32>) -> u32) -> VersionExtent {
+    let committed_from =
+        |left: u32| VersionExtent { left, right: end_x(version.superseded_at_step), class: "kept" };
+    match version.resolved_at_step {
+        // An initial version has no writer.
+        _ if version.writer.is_none() => committed_from(LABEL_WIDTH),
+        Some(commit_step) if version.status == TransactionStatus::Committed => {
+            committed_from(step_x(commit_step))
         }
-        (Some(_), resolved_at) => {
-            (step_x(version.written_at_step), end_x(resolved_at), status_class(version.status))
-        }
+        rollback_step => VersionExtent {
+            left: step_x(version.written_at_step),
+            right: end_x(rollback_step),
+            class: status_class(version.status),
+        },
     }
 }
 
@@ -154,16 +193,19 @@ fn step_mark(
         (StepResult::RowsAffected(_), _) => "W",
         (StepResult::Savepoint, _) => "S",
     };
+    let line_y = center_y + STEP_LINE_DROP;
+    // A step that is still blocked waits until the latest step.
     let wait_line = (!step.blocked_by.is_empty()).then(|| {
-        let until =
-            step_x(step.completed_during_step.unwrap_or(step_count.saturating_sub(1)).max(index));
-        view! { <path class="wait" d=format!("M{center_x} {}H{}", center_y + 9, until + 8)></path> }
+        let last_step = step.completed_during_step.unwrap_or(step_count.saturating_sub(1));
+        let until = step_x(last_step.max(index));
+        view! { <path class="wait" d=format!("M{center_x} {line_y}H{}", until + 8)></path> }
     });
+    // A step that had to wait touches its rows only when it completes.
     let completed_x = step_x(step.completed_during_step.unwrap_or(index).max(index));
     let mut lines = String::new();
     for position in step.reads.iter().chain(&step.writes) {
-        let to = lane_y(db.sessions.len() + position.row) - 10;
-        let _ = write!(lines, "M{completed_x} {}V{to}", center_y + 9);
+        let row_top = lane_y(db.sessions.len() + position.row) - VERSION_RISE;
+        let _ = write!(lines, "M{completed_x} {line_y}V{row_top}");
     }
     let line_class = if step.writes.is_empty() { "line" } else { "line writes" };
     let class = match &step.result {

@@ -1,4 +1,7 @@
-//! The metrics and summary used to compare databases.
+//! The metrics and the summary by which the page compares databases under a workload.
+//!
+//! A weak isolation level commits more transactions by losing some of their updates, so the summary
+//! names the best throughput only among the databases that lost none.
 
 use shardlab_layout::comparison::{self, ComparedMetric};
 use shardlab_layout::comparison_spec::{ComparisonSpec, CurveSpec, REQUEST_COMPARISON};
@@ -37,16 +40,18 @@ fn summarize_commits(metrics: &[ComparedMetric], database_names: &[String]) -> S
     let loses_updates = |name: &str| {
         lost_updates.iter().any(|(database, cell)| *database == name && cell.millionths != 0)
     };
-    let throughput = cells("throughput");
-    let correct = throughput.iter().filter(|(name, _)| !loses_updates(name));
-    let best = correct.clone().max_by_key(|(_, cell)| cell.millionths);
     let mut sentences = Vec::new();
-    if let Some((_, cell)) = best {
-        let tied = correct.filter(|(_, other)| other.formatted == cell.formatted);
-        let name = join_names(&Vec::from_iter(tied.map(|(name, _)| name.as_str())));
+
+    let mut throughput = cells("throughput");
+    throughput.retain(|(name, _)| !loses_updates(name));
+    if let Some((_, best)) = throughput.iter().max_by_key(|(_, cell)| cell.millionths) {
+        // Values that look the same on the page count as a tie.
+        let tied = throughput.iter().filter(|(_, cell)| cell.formatted == best.formatted);
+        let names: Vec<&str> = tied.map(|(name, _)| name.as_str()).collect();
         sentences.push(format!(
-            "Highest throughput without lost updates: {name} with {}.",
-            cell.formatted
+            "Highest throughput without lost updates: {} with {}.",
+            join_names(&names),
+            best.formatted
         ));
     }
     let abort_rates = cells("abort-rate");

@@ -1,5 +1,7 @@
-//! Sliders for row count and Zipf skew, which determine how often transactions conflict. Each edits
-//! its option in all `database` statements of the scenario.
+//! Sliders for the row count and the Zipf skew, which determine how often transactions conflict.
+//!
+//! Each slider edits its option in all `database` statements of the scenario. It does so only when
+//! released, because every edit reruns the simulation.
 
 use leptos::prelude::*;
 use shardlab_lab_transactions::view_model;
@@ -70,10 +72,14 @@ fn Slider(
     spec: &'static SliderSpec,
     scenario_value: Memo<Option<u32>>,
 ) -> impl IntoView {
-    let (dragged_value, last_stop) = (RwSignal::new(None), spec.stops.len() - 1);
+    // The value under the thumb, until it is released and written to the scenario.
+    let dragged_value = RwSignal::new(None);
     let value = move || dragged_value.get().or(scenario_value.get()).unwrap_or(0);
-    let position =
-        move || spec.stops.iter().position(|it| *it >= value()).unwrap_or(last_stop).to_string();
+    // The input's own value is an index into `spec.stops`.
+    let last_stop = spec.stops.len() - 1;
+    let position = move || {
+        spec.stops.iter().position(|stop| *stop >= value()).unwrap_or(last_stop).to_string()
+    };
     let event_value = move |event: &Event| {
         spec.stops[event_target_value(event).parse().unwrap_or(0).min(last_stop)]
     };

@@ -1,4 +1,7 @@
-//! Buttons that add a session's statement to the scenario, for every database.
+//! Buttons with which the user plays the sessions by hand: begin, read, write, commit and abort.
+//!
+//! Each button adds a step, such as `t1: read x`, to the scenario. Every database of the scenario
+//! runs that step, so their reactions can be compared. The crate root defines the terms.
 
 use leptos::prelude::*;
 use shardlab_lab_transactions::inspect::DatabaseView;
@@ -9,7 +12,9 @@ use super::chart::hue;
 
 /// Playback advances this far after a statement, so that its result is visible.
 const SETTLE_MICROS: u64 = 100_000;
+const DEFAULT_VALUE_TO_WRITE: i32 = 42;
 
+/// A row of buttons for each session, and the fields that choose the row and the value to write.
 #[component]
 pub(crate) fn SessionControls(
     player: Player,
@@ -24,11 +29,14 @@ pub(crate) fn SessionControls(
             .map(|row| row.name.to_string())
             .collect::<Vec<_>>()
     });
-    let (chosen_row, value) = (RwSignal::new(String::new()), RwSignal::new(Some(42_i32)));
+    let chosen_row = RwSignal::new(String::new());
+    // `None` while the field does not hold an integer.
+    let value = RwSignal::new(Some(DEFAULT_VALUE_TO_WRITE));
     let row = move || {
         let (rows, chosen) = (rows.get(), chosen_row.get());
         if rows.contains(&chosen) { Some(chosen) } else { rows.into_iter().next() }
     };
+    // The step that a button stands for; `None` disables the button.
     let command = move |label: &str| match label {
         "Read" => Some(format!("read {}", row()?)),
         "Write" => Some(format!("write {} = {}", row()?, value.get()?)),
@@ -77,6 +85,7 @@ fn session_names(db: Option<&DatabaseView>) -> Vec<String> {
     names
 }
 
+/// Adds a statement at the playback position, and moves just past it.
 fn run(player: Player, statement: &str) {
     player.pause();
     let now = player.read(Session::seek_target).0;

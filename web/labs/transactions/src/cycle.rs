@@ -1,7 +1,13 @@
-//! Dependency graphs with anomaly cycles highlighted, and wait-for graphs of deadlocks.
+//! The graphs that explain a history: dependencies between transactions, and deadlocks.
 //!
-//! A *session* is a scripted connection, and a *step* is one of its statements. A *finding* is an
-//! anomaly that the checker found. Lengths are in pixels.
+//! A history is serializable if its dependency graph has no cycle (Adya, 1999). An edge is `wr` if
+//! its target read what its source wrote, `ww` if the target overwrote it, and `rw` if the target
+//! overwrote what the source read. In write skew, for example, `t1` and `t2` each overwrite a row
+//! that the other has read, which makes a cycle of two `rw` edges. The checker finds the cycles, and
+//! this module highlights them and puts each edge into words.
+//!
+//! A deadlock is a cycle of sessions that wait for each other's locks, and is drawn the same way.
+//! Lengths are in pixels. The crate root defines the terms.
 
 use leptos::prelude::*;
 use shardlab_lab_transactions::explain::{Dependency, Witness, dependencies, witnesses};
@@ -18,6 +24,16 @@ const NODE_WIDTH: usize = 64;
 const NODE_PITCH: usize = 140;
 const MAX_NAME_CHARS: f64 = 8.0;
 const MAX_LABEL_CHARS: f64 = 11.0;
+/// The vertical distance between the edges that detour below the nodes.
+const DETOUR_SPACING: usize = 20;
+
+/// A transaction or a session.
+#[derive(Clone, Copy, PartialEq)]
+struct GraphNode<'a> {
+    name: &'a str,
+    /// The index of the session, which selects the color.
+    session: usize,
+}
 
 /// `from` and `to` index the graph's nodes.
 struct Edge {
@@ -65,8 +81,11 @@ pub(crate) fn Analysis(database: Memo<Option<DatabaseView>>) -> impl IntoView {
     let dependency_edges =
         Memo::new(move |_| database.read().as_ref().map(dependencies).unwrap_or_default());
     let deadlock_indices = move || 0..database.read().iter().flat_map(deadlocks).count();
-    let deadlock = move |index| {
-        database.read().as_ref().and_then(|db| Some(deadlock_graph(db, deadlocks(db).nth(index)?)))
+    let deadlock = move |index: usize| {
+        let database = database.read();
+        let db = database.as_ref()?;
+        let step = deadlocks(db).nth(index)?;
+        Some(deadlock_graph(db, step))
     };
     let dependencies_outside_anomalies = move || {
         let database = database.read();
@@ -75,10 +94,13 @@ pub(crate) fn Analysis(database: Memo<Option<DatabaseView>>) -> impl IntoView {
             .into_iter()
             .filter_map(|dependency| (!dependency.in_anomaly).then_some(dependency.edge))
             .collect();
-        let list = explanation(database.as_ref().filter(|_| !others.is_empty())?, &others);
+        if others.is_empty() {
+            return None;
+        }
+        let list = explanation(database.as_ref()?, &others);
         Some(view! { <details class="finding"><summary>"Dependencies"</summary>{list}</details> })
     };
-    let findings = |db: &DatabaseView| db.findings.iter().map(|it| finding(db, it)).collect_view();
+    let findings = |db: &DatabaseView| db.findings.iter().map(|anomaly| finding(db, anomaly)).collect_view();
     view! {
         <For each=deadlock_indices key=|index| *index let:index>
             <Diagram label="Deadlock">{move || deadlock(index)}</Diagram>
@@ -93,6 +115,7 @@ pub(crate) fn Analysis(database: Memo<Option<DatabaseView>>) -> impl IntoView {
     }
 }
 
+/// The steps at which the database detected a deadlock.
 fn deadlocks(db: &DatabaseView) -> impl Iterator<Item = &SessionStepView> {
     db.steps.iter().filter(|step| !step.conflict.cycle.is_empty())
 }
@@ -101,7 +124,8 @@ fn deadlock_graph(db: &DatabaseView, step: &SessionStepView) -> impl IntoView + 
     let (mut nodes, mut edges) = (Vec::new(), Vec::new());
     // Each session in the cycle waits for the next one's lock on `row`.
     for (from, (name, row)) in step.conflict.cycle.iter().enumerate() {
-        nodes.push((&**name, db.sessions.iter().position(|it| it == name).unwrap_or(0)));
+        let session = db.sessions.iter().position(|session| session == name).unwrap_or(0);
+        nodes.push(GraphNode { name, session });
         let to = (from + 1) % step.conflict.cycle.len();
         edges.push(Edge { from, to, label: format!("waits: {row}"), highlighted: true });
     }
@@ -112,10 +136,11 @@ fn deadlock_graph(db: &DatabaseView, step: &SessionStepView) -> impl IntoView + 
 fn dependency_graph(db: &DatabaseView, dependency_edges: &[Dependency]) -> impl IntoView + use<> {
     let (mut nodes, mut edges) = (Vec::new(), Vec::new());
     for Dependency { edge: dependency, in_anomaly: highlighted } in dependency_edges {
+        // Transactions become nodes in the order in which the edges mention them.
         let [from, to] = [dependency.from, dependency.to].map(|id| {
             let transaction = &db.transactions[id as usize];
-            let node = (transaction.name.as_str(), transaction.session);
-            nodes.iter().position(|it| *it == node).unwrap_or_else(|| {
+            let node = GraphNode { name: &transaction.name, session: transaction.session };
+            nodes.iter().position(|known| *known == node).unwrap_or_else(|| {
                 nodes.push(node);
                 nodes.len() - 1
             })
@@ -137,34 +162,38 @@ fn dependency_graph(db: &DatabaseView, dependency_edges: &[Dependency]) -> impl 
     graph("Dependencies", &nodes, &edges)
 }
 
-/// Draws nodes in a row. A node is a name and a session index, which selects its color. An edge to
-/// the next node is straight; every other edge detours below the row, at a depth of its own.
-fn graph(title: &'static str, nodes: &[(&str, usize)], edges: &[Edge]) -> impl IntoView + use<> {
+/// Draws nodes in a row. An edge to the next node is straight; every other edge detours below the
+/// row, at a depth of its own.
+fn graph(title: &'static str, nodes: &[GraphNode<'_>], edges: &[Edge]) -> impl IntoView + use<> {
     let center_x = |index: usize| index * NODE_PITCH + NODE_WIDTH / 2 + 1;
-    let boxes = nodes.iter().enumerate().map(|(index, (name, session))| {
+    let boxes = nodes.iter().enumerate().map(|(index, GraphNode { name, session })| {
         view! {
             <rect class="span" style=("--hue", chart::hue(*session)) x=center_x(index) - NODE_WIDTH / 2 y="9" width=NODE_WIDTH height="22" rx="11"></rect>
             <text class="symbol" x=center_x(index) y="24">{unit::truncate((*name).to_owned(), MAX_NAME_CHARS)}</text>
         }
     });
     // The boxes span y = 9 to 31, so straight edges run at y = 20 and detours start below 31.
-    let (mut detour_y, mut description) = (34_usize, title.to_owned());
+    // Drawing the arrows advances `detour_y` and adds each edge to the text alternative.
+    let mut detour_y = 34_usize;
+    let mut description = title.to_owned();
     let arrows = edges.iter().map(|edge| {
         let (from, to) = (center_x(edge.from), center_x(edge.to));
         // The part of each path from the lowercase `m` on draws the arrowhead.
         let (path, label_y) = if edge.to == edge.from + 1 {
             (format!("M{} 20H{}m-6-4l6 4l-6 4", from + NODE_WIDTH / 2, to - NODE_WIDTH / 2), 14)
         } else {
-            detour_y += 20;
+            detour_y += DETOUR_SPACING;
             (format!("M{} 31V{detour_y}H{}V32m-4 6l4-6l4 6", from + 8, to - 8), detour_y - 5)
         };
-        description.extend(["; ", nodes[edge.from].0, " to ", nodes[edge.to].0, ", ", &edge.label]);
+        let (from_name, to_name) = (nodes[edge.from].name, nodes[edge.to].name);
+        description += &format!("; {from_name} to {to_name}, {}", edge.label);
         let class = if edge.highlighted { "dependency highlighted" } else { "dependency" };
-        let (x, label) = (from.min(to) + NODE_PITCH / 2, unit::truncate(edge.label.clone(), MAX_LABEL_CHARS));
+        let x = from.min(to) + NODE_PITCH / 2;
+        let label = unit::truncate(edge.label.clone(), MAX_LABEL_CHARS);
         view! { <path class=class d=path></path><text text-anchor="middle" x=x y=label_y>{label}</text> }
     });
-    let (arrows, width) =
-        (arrows.collect_view(), nodes.len().saturating_sub(1) * NODE_PITCH + NODE_WIDTH + 2);
+    let arrows = arrows.collect_view();
+    let width = nodes.len().saturating_sub(1) * NODE_PITCH + NODE_WIDTH + 2;
     view! {
         <svg width=width height=detour_y + 4 role="img" aria-label=description data-role="cycle">{arrows}{boxes.collect_view()}</svg>
     }

@@ -1,5 +1,9 @@
-//! Runs the interleavings of a scenario's transactions, a few per frame, and tallies their
-//! outcomes. Each interleaving is a scenario of its own, simulated in a new `Session`.
+//! Runs every order in which a scenario's sessions could take turns, and tallies the outcomes.
+//!
+//! One schedule shows that an anomaly is possible, but not how often it happens. An *interleaving*
+//! keeps each session's steps in order and mixes the sessions; two sessions of three steps have 20.
+//! Each interleaving is a scenario of its own, which is simulated in a new `Session` and can be
+//! opened through a link. The work is spread over animation frames to keep the page responsive.
 
 use leptos::prelude::*;
 use shardlab_lab_transactions::outcome::{InterleavingOutcome, OutcomeTally, TallyEntry};
@@ -11,9 +15,52 @@ use shardlab_ui::views::chart::Tables;
 
 /// Above this count, interleavings are sampled at random.
 const MAX_INTERLEAVINGS: u64 = 1_000;
+/// No further interleaving starts once a frame has spent this long on them.
 const FRAME_BUDGET_MS: f64 = 8.0;
 const EVENTS_PER_STEP: u32 = 10_000;
 
+/// The three ways in which an interleaving can end.
+#[derive(Clone, Copy)]
+pub(super) enum OutcomeKind {
+    AllCommitted,
+    /// There was no anomaly, but some transaction did not commit.
+    NotAllCommitted,
+    Anomaly,
+}
+
+impl OutcomeKind {
+    pub(super) fn new(outcome: &InterleavingOutcome) -> Self {
+        if outcome.is_clean() {
+            Self::AllCommitted
+        } else if outcome.anomalies.is_empty() {
+            Self::NotAllCommitted
+        } else {
+            Self::Anomaly
+        }
+    }
+
+    pub(super) fn css_class(self) -> &'static str {
+        match self {
+            Self::AllCommitted => "good",
+            Self::NotAllCommitted => "waiting",
+            Self::Anomaly => "fault",
+        }
+    }
+}
+
+struct DatabaseTally {
+    title: String,
+    tally: OutcomeTally,
+}
+
+/// One interleaving that has been simulated.
+struct FinishedRun {
+    href: String,
+    /// Its outcome in each database.
+    outcomes: Vec<OutcomeKind>,
+}
+
+/// The progress and results of running one scenario's interleavings.
 #[derive(Default)]
 struct Exploration {
     /// The scenario being explored.
@@ -22,16 +69,15 @@ struct Exploration {
     /// Number of interleavings to run. If less than `total`, they are a random sample.
     planned_runs: u64,
     total: u64,
-    /// The title and outcome counts of each database that the scenario declares.
-    databases: Vec<(String, OutcomeTally)>,
-    /// Each interleaving's link, and its outcome's CSS class in each database.
-    runs: Vec<(String, Vec<&'static str>)>,
+    /// One for each database that the scenario declares.
+    databases: Vec<DatabaseTally>,
+    runs: Vec<FinishedRun>,
 }
 
 impl Exploration {
     fn run_next(&mut self, labs: Registry, interleavings: &Interleavings) {
         let is_sampled = self.planned_runs < self.total;
-        let (text, mut classes) = (interleavings.text(self.completed, is_sampled), Vec::new());
+        let text = interleavings.text(self.completed, is_sampled);
         let mut session = Session::open_with_budget(labs, &text, &EXECUTION_BUDGET);
         // `seek` only sets the target time; `compute` simulates, and returns true when finished.
         session.seek(session.end());
@@ -42,16 +88,18 @@ impl Exploration {
             self.planned_runs = self.completed;
             return;
         }
+        let mut outcomes = Vec::new();
         for (index, db) in view_model::databases(&session).iter().enumerate() {
+            // The first run creates the tallies.
             if self.databases.len() == index {
-                self.databases.push((super::labels::title(db), OutcomeTally::default()));
+                let title = super::labels::title(db);
+                self.databases.push(DatabaseTally { title, tally: OutcomeTally::default() });
             }
             let outcome = InterleavingOutcome::new(db);
-            classes.push(outcome_class(&outcome));
-            let (_, tally) = &mut self.databases[index];
-            tally.add(outcome, self.completed);
+            outcomes.push(OutcomeKind::new(&outcome));
+            self.databases[index].tally.add(outcome, self.completed);
         }
-        self.runs.push((format!("#{}", encode_link(&text)), classes));
+        self.runs.push(FinishedRun { href: format!("#{}", encode_link(&text)), outcomes });
         self.completed += 1;
     }
 }
@@ -83,6 +131,7 @@ fn explore(
     }
 }
 
+/// The button that starts an exploration, and its results until the scenario is edited.
 #[component]
 pub(crate) fn InterleavingExplorer(player: Player) -> impl IntoView {
     let labs = player.labs.simulation_registry;
@@ -139,17 +188,17 @@ pub(crate) fn InterleavingExplorer(player: Player) -> impl IntoView {
 fn outcome_rows(labs: Registry, exploration: &Exploration) -> impl IntoView + use<> {
     let interleavings = Interleavings::from_source(labs, &exploration.text);
     let is_sampled = exploration.planned_runs < exploration.total;
-    let sections = exploration.databases.iter().enumerate().map(|(index, (name, tally))| {
+    let sections = exploration.databases.iter().enumerate().map(|(index, DatabaseTally { title, tally })| {
         let outcome_row = |TallyEntry { outcome, count, first_interleaving }: &TallyEntry| {
             let text = interleavings.as_ref().map(|interleavings| interleavings.text(*first_interleaving, is_sampled));
             let href = format!("#{}", encode_link(&text.unwrap_or_default()));
-            let class = outcome_class(outcome);
+            let class = OutcomeKind::new(outcome).css_class();
             let (label, count) = (outcome.text(), count.to_string());
             view! { <tr><td class=class><a href=href target="_blank">{label}</a></td><td>{count}</td></tr> }
         };
-        let name = name.clone();
+        let title = title.clone();
         view! {
-            <tr><th scope="rowgroup" colspan="2">{name}</th></tr>
+            <tr><th scope="rowgroup" colspan="2">{title}</th></tr>
             {tally.entries.iter().map(outcome_row).collect_view()}
             {(exploration.completed == exploration.planned_runs).then(|| outcome_grid(exploration, index))}
         }
@@ -157,24 +206,15 @@ fn outcome_rows(labs: Registry, exploration: &Exploration) -> impl IntoView + us
     sections.collect_view()
 }
 
-/// The CSS class of an outcome: `good` if all transactions committed without an anomaly, `fault`
-/// for an anomaly, and `waiting` if some did not commit.
-pub(super) fn outcome_class(outcome: &InterleavingOutcome) -> &'static str {
-    match (outcome.is_clean(), outcome.anomalies.is_empty()) {
-        (true, _) => "good",
-        (false, true) => "waiting",
-        (false, false) => "fault",
-    }
-}
-
 /// One cell per interleaving. Collapsed, so that keyboard users can skip the links.
 fn outcome_grid(exploration: &Exploration, database: usize) -> impl IntoView + use<> {
-    let cells = (1_u32..).zip(&exploration.runs).map(|(number, (href, classes))| {
-        let class = classes.get(database).copied().unwrap_or_default();
-        let (symbol, outcome) = match class {
-            "good" => ("✓", "all committed"),
-            "fault" => ("✕", "anomaly"),
-            _ => ("·", "not all committed"),
+    let cells = (1_u32..).zip(&exploration.runs).map(|(number, FinishedRun { href, outcomes })| {
+        let kind = outcomes.get(database).copied();
+        let class = kind.map_or("", OutcomeKind::css_class);
+        let (symbol, outcome) = match kind {
+            Some(OutcomeKind::AllCommitted) => ("✓", "all committed"),
+            Some(OutcomeKind::Anomaly) => ("✕", "anomaly"),
+            Some(OutcomeKind::NotAllCommitted) | None => ("·", "not all committed"),
         };
         view! { <a class=class href=href.clone() target="_blank" aria-label=format!("Interleaving {number}: {outcome}")>{symbol}</a> }
     });

@@ -1,13 +1,21 @@
-//! User-visible text for the results of steps (a session's statements) and isolation checks.
+//! The text that describes the results of steps, the checker's verdict and dependencies.
 //!
-//! `findings` are the anomalies that the checker found. The CSS classes `good`, `waiting` and
-//! `fault` style a success, a warning and an error.
+//! These are pure functions of the view model, so they can be tested without a browser. The crate
+//! root defines the terms.
 
 use shardlab_lab_transactions::inspect::{DatabaseView, SessionStepView};
 use shardlab_lab_transactions::message::{NamedRow, StepError, StepResult};
 use shardlab_lab_transactions::step::{RowPredicate, SessionStep};
 use shardlab_lab_transactions::verdict::AnomalyFinding;
 use shardlab_lab_transactions::{DependencyEdge, DependencyKind};
+
+/// A text and its color.
+#[derive(Debug, PartialEq, Eq)]
+pub struct StyledText {
+    /// The CSS class: `good` for a success, `waiting` for a warning, `fault` for an error, or empty.
+    pub class: &'static str,
+    pub text: String,
+}
 
 #[must_use]
 pub fn title(db: &DatabaseView) -> String {
@@ -18,21 +26,25 @@ pub fn title(db: &DatabaseView) -> String {
     }
 }
 
-/// The CSS class and text of the checker's current verdict.
+/// The checker's verdict on the history so far.
 #[must_use]
-pub fn verdict(db: &DatabaseView) -> (&'static str, String) {
-    let anomalies: Vec<String> = db.findings.iter().map(AnomalyFinding::text).collect();
-    match (anomalies.is_empty(), db.is_serializable) {
-        (true, _) => match db.client_and_commit_counts {
+pub fn verdict(db: &DatabaseView) -> StyledText {
+    if db.findings.is_empty() {
+        let text = match db.client_and_commit_counts {
             // The database also runs a generated workload.
             Some((clients, committed)) => {
-                ("good", format!("No anomalies in {committed} transactions from {clients} clients"))
+                format!("No anomalies in {committed} transactions from {clients} clients")
             }
-            None => ("good", "No anomalies".to_owned()),
-        },
+            None => "No anomalies".to_owned(),
+        };
+        return StyledText { class: "good", text };
+    }
+    let anomalies = db.findings.iter().map(AnomalyFinding::text).collect::<Vec<_>>().join("; ");
+    if db.is_serializable {
         // Anomalies that do not break serializability get the warning style.
-        (false, true) => ("waiting", anomalies.join("; ")),
-        (false, false) => ("fault", format!("Not serializable: {}", anomalies.join("; "))),
+        StyledText { class: "waiting", text: anomalies }
+    } else {
+        StyledText { class: "fault", text: format!("Not serializable: {anomalies}") }
     }
 }
 
@@ -64,9 +76,9 @@ pub fn contention_summary(db: &DatabaseView) -> String {
     parts.into_iter().flatten().collect::<Vec<_>>().join(", ")
 }
 
-/// The CSS class and text of a step's result.
+/// A step's result, preceded by the sessions for which it had to wait.
 #[must_use]
-pub fn step_result(step: &SessionStepView) -> (&'static str, String) {
+pub fn step_result(step: &SessionStepView) -> StyledText {
     let (class, text) = match &step.result {
         StepResult::Begun => ("", "begun".to_owned()),
         StepResult::Rows(rows) => ("", format_rows(rows, &step.step)),
@@ -79,11 +91,11 @@ pub fn step_result(step: &SessionStepView) -> (&'static str, String) {
         StepResult::Ended { committed: true } => ("good", "committed".to_owned()),
         StepResult::Ended { committed: false } => ("fault", "rolled back".to_owned()),
     };
-    match &step.result {
-        StepResult::Blocked(_) => (class, text),
-        _ if step.blocked_by.is_empty() => (class, text),
-        _ => (class, format!("waited for {}, then {text}", step.blocked_by.join(", "))),
+    let is_still_blocked = matches!(step.result, StepResult::Blocked(_));
+    if is_still_blocked || step.blocked_by.is_empty() {
+        return StyledText { class, text };
     }
+    StyledText { class, text: format!("waited for {}, then {text}", step.blocked_by.join(", ")) }
 }
 
 /// A point read shows only the value.
@@ -129,7 +141,7 @@ fn format_error(error: &StepError) -> String {
 /// Explains why one transaction precedes another.
 #[must_use]
 pub fn dependency(db: &DatabaseView, dependency: &DependencyEdge) -> String {
-    let name = |index: u32| db.transactions.get(index as usize).map_or("?", |it| it.name.as_str());
+    let name = |index: u32| db.transactions.get(index as usize).map_or("?", |txn| txn.name.as_str());
     let (from, to, row) = (name(dependency.from), name(dependency.to), &dependency.key);
     let version = match dependency.value.as_str() {
         // The row was absent or deleted.
@@ -180,7 +192,7 @@ mod tests {
             StepResult::Rows(vec![row("x", 7)]),
             &[],
         );
-        assert_eq!(step_result(&single_row), ("", "7".to_owned()));
+        assert_eq!(step_result(&single_row), StyledText { class: "", text: "7".to_owned() });
         let two_rows = StepResult::Rows(vec![row("x", 7), row("y", -1)]);
         assert_eq!(
             step_result(&step(
@@ -188,7 +200,7 @@ mod tests {
                 two_rows,
                 &[]
             ))
-            .1,
+            .text,
             "x = 7, y = -1"
         );
         let no_rows = step(
@@ -196,7 +208,7 @@ mod tests {
             StepResult::Rows(Vec::new()),
             &[],
         );
-        assert_eq!(step_result(&no_rows).1, "no row");
+        assert_eq!(step_result(&no_rows).text, "no row");
     }
 
     #[test]
@@ -234,7 +246,7 @@ mod tests {
     #[test]
     fn blocked_step_names_its_blocker() {
         let blocked = step(SessionStep::Commit, StepResult::Blocked("t1".into()), &["t1"]);
-        assert_eq!(step_result(&blocked), ("waiting", "waits for t1".to_owned()));
+        assert_eq!(step_result(&blocked), StyledText { class: "waiting", text: "waits for t1".to_owned() });
         let failed = step(
             SessionStep::Commit,
             StepResult::Failed(StepError::ConcurrentUpdate("t1".into())),
@@ -242,7 +254,7 @@ mod tests {
         );
         assert_eq!(
             step_result(&failed),
-            ("fault", "waited for t1, then error: concurrent update by t1".to_owned())
+            StyledText { class: "fault", text: "waited for t1, then error: concurrent update by t1".to_owned() }
         );
     }
 }

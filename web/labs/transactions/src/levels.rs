@@ -1,5 +1,8 @@
-//! Runs Hermitage (Martin Kleppmann's isolation anomaly tests), or sessions pasted by the user, at
-//! every isolation level of every emulated database. Each table cell links to its scenario.
+//! A table that runs the same steps at every isolation level of every emulated database.
+//!
+//! The steps are either Hermitage, Martin Kleppmann's tests for isolation anomalies, with a column
+//! for each anomaly, or sessions that the user has pasted. Each cell is simulated as a scenario of
+//! its own, to which it links. One row is computed per animation frame.
 //!
 //! A pasted "session" is one client's sequence of transaction steps. The type `Session` is
 //! unrelated: it is a simulation run.
@@ -17,7 +20,8 @@ use shardlab_ui::player::encode_link;
 use shardlab_ui::player::session::Session;
 use shardlab_ui::views::chart::Tables;
 
-use super::{interleavings, labels};
+use super::interleavings::OutcomeKind;
+use super::labels;
 
 /// Used when nothing is pasted: the initial rows, then one column of steps per session.
 const EXAMPLE: &str = "x = 10\nalice        | bob\nread x       | read x\nwrite x = 11 | write x = 12\ncommit       | commit";
@@ -38,9 +42,11 @@ struct Table {
     pasted_sessions: Option<String>,
     /// One row for each entry of `LEVELS` computed so far.
     rows: Vec<Vec<Cell>>,
+    /// Why the pasted sessions could not be run; empty otherwise.
     error: String,
 }
 
+/// Simulates a scenario to its end, and returns the final state of its database.
 fn run_scenario(labs: Registry, text: &str) -> Option<DatabaseView> {
     let mut session = Session::open(labs, text);
     while !session.compute(/* max_events */ 10_000) {}
@@ -56,17 +62,18 @@ impl Table {
         if let Some(pasted_sessions) = &self.pasted_sessions {
             let columns::Schedule { initial_rows, steps } = columns::parse(pasted_sessions);
             let text = hermitage::scenario(level, initial_rows, &steps);
-            let diagnostic =
-                Session::open(labs, &text).diagnostics().first().map(|it| it.message.clone());
-            if diagnostic.is_some() || steps.is_empty() {
-                self.error = diagnostic
-                    .unwrap_or_else(|| "expected at least one step, such as `read x`".to_owned());
+            if let Some(diagnostic) = Session::open(labs, &text).diagnostics().first() {
+                self.error = diagnostic.message.clone();
+                return None;
+            }
+            if steps.is_empty() {
+                self.error = "expected at least one step, such as `read x`".to_owned();
                 return None;
             }
             let db = run_scenario(labs, &text)?;
             let outcome = InterleavingOutcome::new(&db);
             self.rows.push(vec![Cell {
-                class: interleavings::outcome_class(&outcome),
+                class: OutcomeKind::new(&outcome).css_class(),
                 label: outcome.text(),
                 note: labels::contention_summary(&db),
                 href: href(&text),
@@ -100,16 +107,19 @@ fn compute_rows(labs: Registry, table: RwSignal<Table>) {
     }
 }
 
+/// A text area for pasted sessions, a button for them and one for Hermitage, and the table.
 #[component]
 pub(crate) fn IsolationMatrix(labs: Registry) -> impl IntoView {
-    let (results, textarea) = (RwSignal::new(Table::default()), NodeRef::<html::Textarea>::new());
+    let results = RwSignal::new(Table::default());
+    let textarea = NodeRef::<html::Textarea>::new();
     let start = move |pasted_sessions: Option<String>| {
         results.set(Table { pasted_sessions, ..Table::default() });
         compute_rows(labs, results);
     };
     let run_pasted = move |_| {
         let text = textarea.get_untracked().map(|textarea| textarea.value());
-        start(text.filter(|text| !text.trim().is_empty()).or_else(|| Some(EXAMPLE.to_owned())));
+        let text = text.filter(|text| !text.trim().is_empty());
+        start(Some(text.unwrap_or_else(|| EXAMPLE.to_owned())));
     };
     let error = move || view! { <p class="state fault" role="status">{move || results.read().error.clone()}</p> };
     view! {

@@ -1,7 +1,13 @@
 //! Views of the transactions lab: timelines, version chains and isolation level comparisons.
 //!
 //! Each cluster of this lab is one database, shown as a sheet: an HTML section instead of an SVG
-//! drawing. It runs either scripted transactions or a workload of generated clients.
+//! drawing. It runs either scripted sessions or a workload of generated clients. The views use these
+//! terms of [`shardlab_lab_transactions`]:
+//!
+//! - A *row* is a name with an integer value, and each write creates a new *version* of it.
+//! - A *session* is a named connection whose statements the scenario scripts. Each statement is a
+//!   *step*. The type `Session` is unrelated: it is a simulation run.
+//! - A *finding* is an anomaly that the checker has found in the history.
 
 mod chains;
 pub mod chart;
@@ -21,6 +27,7 @@ use shardlab_ui::lab::LabUi;
 use shardlab_ui::player::session::Session;
 use shardlab_ui::player::{Player, SelectedItem};
 
+/// This lab's entry in the application's registry of views.
 pub const UI: LabUi = LabUi {
     clusters: Session::clusters_of::<Process>,
     sheet: Some(|player, cluster, is_thumbnail| {
@@ -42,7 +49,7 @@ fn DatabasePanel(player: Player, cluster: usize, is_thumbnail: bool) -> impl Int
     let clusters = player.watch_text(Session::clusters_of::<Process>);
     let has_workload = player.watch_text(view_model::has_workload);
     let is_scripted =
-        move || database.read().as_ref().is_some_and(|it| it.client_and_commit_counts.is_none());
+        move || database.read().as_ref().is_some_and(|db| db.client_and_commit_counts.is_none());
     view! {
         <Show when=move || !is_thumbnail && clusters.read().first() == Some(&cluster)>
             <Show when=move || !has_workload.get() fallback=move || view! { <contention::Sliders player /> }>
@@ -68,13 +75,15 @@ fn DatabasePanel(player: Player, cluster: usize, is_thumbnail: bool) -> impl Int
     }
 }
 
+/// The title and verdict, followed by whichever of the violated levels, the last abort and the
+/// replicas exist.
 fn overview(player: Player, db: &DatabaseView, is_thumbnail: bool) -> impl IntoView + use<> {
-    let (class, label) = labels::verdict(db);
+    let labels::StyledText { class, text: label } = labels::verdict(db);
     view! {
         <h3>{labels::title(db)}</h3>
         <p class=format!("state {class}") data-role="database-verdict">{label}</p>
         {(!is_thumbnail && !db.weakest_violated_levels.is_empty()).then(|| view! { <p data-role="ruled-out"><small>{format!("Violates {} and all stronger levels, as formally defined.", db.weakest_violated_levels.join(", "))}</small></p> })}
-        {db.latest_conflict_description.as_ref().filter(|_| !is_thumbnail).map(|it| view! { <p class="conflict" data-role="conflict"><small>{format!("Last abort: {it}")}</small></p> })}
+        {db.latest_conflict_description.as_ref().filter(|_| !is_thumbnail).map(|conflict| view! { <p class="conflict" data-role="conflict"><small>{format!("Last abort: {conflict}")}</small></p> })}
         {(!db.replicas.is_empty()).then(|| replica_list(player, &db.replicas))}
     }
 }

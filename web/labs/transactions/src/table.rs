@@ -1,6 +1,7 @@
-//! The result of each step of one interleaving, in all databases side by side.
+//! A table of what each step returned in each of the scenario's databases.
 //!
-//! A step is one statement of a scripted session. Each row is a step, and each column a database.
+//! All databases run the same steps, so a table row shows where their isolation levels differ: one
+//! returns a value where another blocks or fails. The crate root defines the terms.
 
 use leptos::either::Either;
 use leptos::prelude::*;
@@ -10,7 +11,7 @@ use shardlab_lab_transactions::view_model;
 use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::views::chart::Tables;
 
-use super::labels;
+use super::labels::{self, StyledText};
 
 /// A read shows which version it saw for at most this many of the database rows that it read.
 const MAX_READ_EXPLANATIONS: usize = 4;
@@ -34,7 +35,7 @@ pub(crate) fn StepTable(player: Player) -> impl IntoView {
     let verdicts = move || {
         databases.with(|databases| {
             let cell = |db: &DatabaseView| {
-                let (class, label) = labels::verdict(db);
+                let StyledText { class, text: label } = labels::verdict(db);
                 let contention = labels::contention_summary(db);
                 view! { <td class=class>{label}<small>{contention}</small></td> }
             };
@@ -71,7 +72,8 @@ fn row(
     let cells = aligned_step.step_indexes.iter().zip(databases).map(|(index, db)| {
         let Some(index) = *index else { return Either::Left(view! { <td></td> }) };
         let step = &db.steps[index];
-        let ((class, label), time_micros, event_seq) = (labels::step_result(step), step.at.0, step.seq);
+        let StyledText { class, text: label } = labels::step_result(step);
+        let (time_micros, event_seq) = (step.at.0, step.seq);
         let seek = move |_| {
             player.pause();
             player.seek(time_micros);
