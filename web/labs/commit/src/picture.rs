@@ -101,8 +101,13 @@ fn model(bank: &BankView, is_thumbnail: bool) -> ClusterModel {
 /// role, but the first replica is named after it.
 fn services(replicas: &[BankNodeView]) -> impl Iterator<Item = Service> {
     let name = replicas.first().map_or("", |replica| short_name(&replica.name));
-    let role = ["oracle", "sequencer"].into_iter().find(|role| *role == name).unwrap_or("coordinator");
-    replicas.iter().map(move |replica| Service { node: replica.name.clone(), role, is_leader: replica.is_leader })
+    let role =
+        ["oracle", "sequencer"].into_iter().find(|role| *role == name).unwrap_or("coordinator");
+    replicas.iter().map(move |replica| Service {
+        node: replica.name.clone(),
+        role,
+        is_leader: replica.is_leader,
+    })
 }
 
 fn account_line(account: &AccountView) -> DetailLine {

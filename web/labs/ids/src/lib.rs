@@ -1,8 +1,8 @@
 //! Views of the ID generation lab.
 //!
 //! Each cluster generates IDs with one scheme and inserts them into a B-tree index. The stage draws
-//! the index's leaf pages as bars, which shows how the order of the IDs affects the pages' fill. The
-//! inspector has a decoder for pasted IDs.
+//! the index's leaf pages as bars, which shows how the order of the IDs affects the pages' fill.
+//! The inspector has a decoder for pasted IDs.
 
 pub mod decoder;
 

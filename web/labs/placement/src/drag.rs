@@ -56,7 +56,9 @@ impl DragController {
         if event.button() != PRIMARY_BUTTON {
             return;
         }
-        if let Some(element) = event.current_target().and_then(|target| target.dyn_into::<Element>().ok()) {
+        if let Some(element) =
+            event.current_target().and_then(|target| target.dyn_into::<Element>().ok())
+        {
             // Without pointer capture the drag would end at the element's edge.
             let _ = element.set_pointer_capture(event.pointer_id());
         }

@@ -1,10 +1,11 @@
 //! Decides which diagram a placement gets, and where its parts go within the placement's frame.
 //!
 //! The title takes the top of the frame and the metrics take the bottom. A ring fills the area
-//! between them, with its nodes around it. Every other strategy has a row of node bars at the bottom
-//! of that area, and its slots or key ranges, called *partitions* here, above them.
+//! between them, with its nodes around it. Every other strategy has a row of node bars at the
+//! bottom of that area, and its slots or key ranges, called *partitions* here, above them.
 //!
-//! This module only computes positions, and `diagram` draws. The crate root defines the other terms.
+//! This module only computes positions, and `diagram` draws. The crate root defines the other
+//! terms.
 
 use shardlab_lab_placement::view_model::AnalysisView;
 use shardlab_layout::buckets::CAPTION_HEIGHT;
@@ -129,8 +130,7 @@ impl Geometry {
             }
         }
         let ring_geometry = ring_layout::fit(inner, /* title_height */ 0.0, &angles);
-        self.ring =
-            ring_zoom.apply(ring_geometry.center, ring_geometry.radius);
+        self.ring = ring_zoom.apply(ring_geometry.center, ring_geometry.radius);
         self.zoom = ring_zoom.zoom;
         let radius = ring_geometry.node_radius;
         let bounds_around = |center: Point| Rect {

@@ -102,7 +102,9 @@ pub fn PlacementNodePanel(
     });
     let weight = move || {
         unit::significant(
-            details.get().map_or(1.0, |NodeDetails { node, .. }| f64::from(node.weight) / WEIGHT_SCALE),
+            details
+                .get()
+                .map_or(1.0, |NodeDetails { node, .. }| f64::from(node.weight) / WEIGHT_SCALE),
         )
     };
     let set_weight = move |event: Event| {

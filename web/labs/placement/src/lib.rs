@@ -1,8 +1,8 @@
 //! Views of the placement lab: one diagram per strategy, with moved keys and cost metrics.
 //!
-//! For each placement, [`geometry`] computes positions, [`diagram`] draws the strategy's picture and
-//! [`nodes`] adds the nodes that the user can select and drag. This file stacks those layers and
-//! writes the title and metrics around them. Lengths are in pixels.
+//! For each placement, [`geometry`] computes positions, [`diagram`] draws the strategy's picture
+//! and [`nodes`] adds the nodes that the user can select and drag. This file stacks those layers
+//! and writes the title and metrics around them. Lengths are in pixels.
 //!
 //! # Terms
 //!
@@ -10,7 +10,8 @@
 //!   one strategy. A `place` statement declares it, and its nodes are not simulated. A parameter
 //!   named `cluster` is its index among the scenario's clusters.
 //! - A node's *qualified name* includes its placement, as in `a.n1`.
-//! - A *token* is a position on a hash ring that a node owns, also called a virtual node or *vnode*.
+//! - A *token* is a position on a hash ring that a node owns, also called a virtual node or
+//!   *vnode*.
 //! - A *slot* is one of a fixed number of hash buckets, each of which is assigned to a node.
 //! - The *selected key* is the one in the page's key lookup field (`Player::lookup_key`).
 //! - The *stage* is the page's drawing area, in which each placement has a *frame*. A *compact*
@@ -51,7 +52,9 @@ pub const UI: LabUi = LabUi {
     stage,
     stage_label: Some("Placement"),
     // The toolbar wraps to two rows on a narrow stage.
-    footer_height: |width| if width < TOOLBAR_WIDTH { TOOLBAR_HEIGHT * 2.0 } else { TOOLBAR_HEIGHT },
+    footer_height: |width| {
+        if width < TOOLBAR_WIDTH { TOOLBAR_HEIGHT * 2.0 } else { TOOLBAR_HEIGHT }
+    },
     result_panels: &[
         Panel {
             name: "compare",

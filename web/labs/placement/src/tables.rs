@@ -1,8 +1,8 @@
 //! The panels that show a scenario's vertically partitioned tables on the stage.
 //!
-//! Vertical partitioning splits a table's columns into groups that are stored apart, so that a query
-//! reads only the groups that it needs. A panel lists the groups and what each query saves. It is a
-//! *sheet* in the terms of `LabUi`: HTML that takes the place of a drawing.
+//! Vertical partitioning splits a table's columns into groups that are stored apart, so that a
+//! query reads only the groups that it needs. A panel lists the groups and what each query saves.
+//! It is a *sheet* in the terms of `LabUi`: HTML that takes the place of a drawing.
 
 use leptos::prelude::*;
 

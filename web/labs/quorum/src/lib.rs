@@ -1,13 +1,13 @@
 //! Views of the leaderless replication lab, which simulates a store like Dynamo.
 //!
 //! The stage shows the ring with an [`overlay`], and beside it the read and write [`sets`] of a
-//! recent request. The inspector shows what each node stores for one key, and which [`merkle`] trees
-//! differ.
+//! recent request. The inspector shows what each node stores for one key, and which [`merkle`]
+//! trees differ.
 //!
 //! # Terms
 //!
-//! - A key's *preference list* is the N nodes that should store it, its *replicas*, ranked from 1. A
-//!   write waits for W of them, and a read for R.
+//! - A key's *preference list* is the N nodes that should store it, its *replicas*, ranked from 1.
+//!   A write waits for W of them, and a read for R.
 //! - Under a *sloppy* quorum, a *fallback* node outside that list stands in for a replica that is
 //!   down. It keeps the write as a *hint*, and hands it off when the replica is back.
 //! - *Siblings* are concurrent values of one key. The views separate them with `|`.
@@ -65,7 +65,11 @@ fn stage(context: StageContext) -> StageLayers {
         return cluster::ring_layers(context, overlay);
     }
     let ring_bounds = Memo::new(move |_| {
-        cluster_bounds.get().into_iter().map(|frame| sets::split_frame(frame).ring).collect::<Vec<_>>()
+        cluster_bounds
+            .get()
+            .into_iter()
+            .map(|frame| sets::split_frame(frame).ring)
+            .collect::<Vec<_>>()
     });
     let rings =
         cluster::ring_layers(StageContext { cluster_bounds: ring_bounds, ..context }, overlay);

@@ -1,8 +1,8 @@
 //! The lines that this lab draws on top of the shared ring diagram.
 //!
-//! A numbered line leads from the selected key's position on the ring to each node of its preference
-//! list. Another kind of line leads from each node that holds hints to the replica for which they
-//! are meant. The crate root defines the terms.
+//! A numbered line leads from the selected key's position on the ring to each node of its
+//! preference list. Another kind of line leads from each node that holds hints to the replica for
+//! which they are meant. The crate root defines the terms.
 
 use leptos::prelude::*;
 
@@ -49,7 +49,8 @@ fn hint_line(layout: &ClusterLayout, hint: &HintView, tooltip: String) -> Option
     let center = layout.geometry.center;
     let from = layout.node_circles.get(&hint.holder.0)?;
     let to = layout.node_circles.get(&hint.target.0)?;
-    let chord = Chord::between(from.center, from.radius, to.center, to.radius, /* right_offset */ 0.0);
+    let chord =
+        Chord::between(from.center, from.radius, to.center, to.radius, /* right_offset */ 0.0);
     // The label sits near the holder, pulled inward to follow the curve.
     let label_position = from.center.lerp(to.center, 0.3).lerp(center, 0.15);
     let path = chord.curved_path(center, HINT_BEND);
@@ -65,7 +66,8 @@ fn preference_line(
 ) -> Option<PreferenceLine> {
     let center = layout.geometry.center;
     let to = layout.node_circles.get(&node_id)?;
-    let chord = Chord::between(key_position, KEY_RADIUS, to.center, to.radius, /* right_offset */ 0.0);
+    let chord =
+        Chord::between(key_position, KEY_RADIUS, to.center, to.radius, /* right_offset */ 0.0);
     // The label sits halfway, pulled slightly inward.
     let label_position = key_position.lerp(to.center, 0.5).lerp(center, 0.12);
     Some(PreferenceLine { path: chord.curved_path(center, PREFERENCE_BEND), label_position, rank })

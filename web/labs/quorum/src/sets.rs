@@ -1,9 +1,9 @@
 //! A Venn diagram of a key's write set and read set, shown beside the ring.
 //!
-//! The *write set* is the nodes whose acknowledgments completed a write, and the *read set* is those
-//! whose answers completed the read that followed. If R + W > N, the two must share a node, through
-//! which the read finds the write. The diagram shows whether they did. It puts the nodes in one row,
-//! ordered so that each set is contiguous, and draws a rounded box around each set:
+//! The *write set* is the nodes whose acknowledgments completed a write, and the *read set* is
+//! those whose answers completed the read that followed. If R + W > N, the two must share a node,
+//! through which the read finds the write. The diagram shows whether they did. It puts the nodes in
+//! one row, ordered so that each set is contiguous, and draws a rounded box around each set:
 //!
 //! ```text
 //! ╭─ write set ────╮
@@ -70,7 +70,8 @@ pub(crate) fn QuorumSets(player: Player, cluster: usize, frame: Memo<Rect>) -> i
     let bounds = move || split_frame(frame.get()).diagram;
     let px = move |side: fn(Rect) -> f64| move || format!("{}px", bounds().map_or(0.0, side));
     let is_tall = move || {
-        bounds().is_some_and(|panel| panel.height > TALL_PANEL_HEIGHT && panel.width > TALL_PANEL_WIDTH)
+        bounds()
+            .is_some_and(|panel| panel.height > TALL_PANEL_HEIGHT && panel.width > TALL_PANEL_WIDTH)
     };
     let draw = move |width: f64| {
         let sets = sets.read();

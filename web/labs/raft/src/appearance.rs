@@ -1,7 +1,7 @@
 //! Decides the shape, color and labels of a replica in the cluster drawing.
 //!
-//! These are pure functions of the view model, which `node` turns into SVG elements. Each state has a
-//! shape, badge or label besides its color, so that color is never the only cue.
+//! These are pure functions of the view model, which `node` turns into SVG elements. Each state has
+//! a shape, badge or label besides its color, so that color is never the only cue.
 
 use shardlab_lab_raft::view_model::{MembershipStatus, RaftRole, ReplicaView};
 use shardlab_layout::point::format_px;

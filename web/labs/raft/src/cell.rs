@@ -49,7 +49,10 @@ pub fn replica_log(
     let visible = replica.entries.iter().filter(|entry| entry.index >= first_index);
     let progress = leader.and_then(|leader| {
         let follower = leader.progress.iter().find(|progress| progress.node == replica.id)?;
-        Some(FollowerProgress { match_index: follower.match_index, next_index: follower.next_index })
+        Some(FollowerProgress {
+            match_index: follower.match_index,
+            next_index: follower.next_index,
+        })
     });
     ReplicaLog {
         name: replica.name.clone(),

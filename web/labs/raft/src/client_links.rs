@@ -37,7 +37,10 @@ pub fn ClientLinks(player: Player, layout: Memo<ClusterLayout>) -> impl IntoView
                         to.radius + REPLICA_GAP,
                         NO_SIDEWAYS_SHIFT,
                     );
-                    Some(Link { path: chord.path(), has_pending_requests: client.pending_requests > 0 })
+                    Some(Link {
+                        path: chord.path(),
+                        has_pending_requests: client.pending_requests > 0,
+                    })
                 });
                 links.collect()
             });

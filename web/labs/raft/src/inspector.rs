@@ -1,7 +1,7 @@
 //! This lab's two hooks into the inspector, the page's panel for the selected item.
 //!
-//! A log entry gets a panel of its own. A replica gets the panel of every node, to which this module
-//! adds a status badge and Raft's actions.
+//! A log entry gets a panel of its own. A replica gets the panel of every node, to which this
+//! module adds a status badge and Raft's actions.
 
 use leptos::prelude::*;
 

@@ -1,8 +1,8 @@
 //! The log grid: one row per replica, one column per index, colored by term.
 //!
 //! All rows show the same *window* of log indices, so that entries which must agree lie above one
-//! another. The grid handles the events of all its cells, and finds out which cell was meant from the
-//! `data-node` and `data-index` attributes.
+//! another. The grid handles the events of all its cells, and finds out which cell was meant from
+//! the `data-node` and `data-index` attributes.
 //!
 //! The grid shares a Raft group's frame with the drawing of its nodes. This module also places the
 //! "Add a node" button on that drawing. `index` is a log index, and `id` is a node ID.

@@ -1,8 +1,8 @@
 //! A form that adds one client operation to the scenario at the current time.
 //!
-//! Submitting it writes a statement such as `c1: put x 1` into the scenario's text, so the operation
-//! can be replayed, shared and undone like any other. Below the form are the client's latest
-//! requests and responses.
+//! Submitting it writes a statement such as `c1: put x 1` into the scenario's text, so the
+//! operation can be replayed, shared and undone like any other. Below the form are the client's
+//! latest requests and responses.
 
 use leptos::prelude::*;
 use web_sys::{Event, SubmitEvent};
@@ -48,7 +48,8 @@ pub fn RequestForm(player: Player) -> impl IntoView {
         let quote = |field: RwSignal<String>| {
             shardlab_ui::player::session::quote_if_needed(&field.get_untracked())
         };
-        let [key, expected, value] = [key, expected, value].map(|field| quote(field).unwrap_or_default());
+        let [key, expected, value] =
+            [key, expected, value].map(|field| quote(field).unwrap_or_default());
         let operation = match verb.get_untracked().as_str() {
             "cas" => format!("cas {key} {expected} {value}"),
             verb @ ("put" | "append") => format!("{verb} {key} {value}"),

@@ -142,7 +142,13 @@ fn write_box(svg: &mut String, style: &CssStyleDeclaration, bounds: Rect) {
 }
 
 /// `text` is already escaped, and `class` is the element's `class` attribute.
-fn write_text(svg: &mut String, text: &str, class: &str, style: &CssStyleDeclaration, bounds: Rect) {
+fn write_text(
+    svg: &mut String,
+    text: &str,
+    class: &str,
+    style: &CssStyleDeclaration,
+    bounds: Rect,
+) {
     let Rect { x, y, width, height } = bounds;
     let (anchor_x, anchor) = if class.contains("log-name") {
         (x, "start")

@@ -1,7 +1,7 @@
 //! The lane of the playback timeline that shows who led a Raft group when.
 //!
-//! Each leadership is a bar in the color of its term, so a gap is a time without a leader. A click on
-//! a bar seeks to the election and selects that event.
+//! Each leadership is a bar in the color of its term, so a gap is a time without a leader. A click
+//! on a bar seeks to the election and selects that event.
 
 use leptos::prelude::*;
 

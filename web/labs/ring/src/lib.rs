@@ -1,7 +1,8 @@
 //! Views of the consistent hashing lab.
 //!
-//! The ring diagram and its inspector are shared with other labs and live in `shardlab_ui::cluster`.
-//! This crate selects them, and adds a chart of the keys that moved between nodes.
+//! The ring diagram and its inspector are shared with other labs and live in
+//! `shardlab_ui::cluster`. This crate selects them, and adds a chart of the keys that moved between
+//! nodes.
 
 use leptos::prelude::*;
 use shardlab_lab_ring::{self as ring, view_model};

@@ -39,7 +39,8 @@ pub(crate) fn StoreActions(
         members.map(|group| group.name.clone()).collect::<Vec<_>>()
     });
     let on_move = move |command: String| {
-        let name = store.read_untracked().as_ref().map(|store| store.name.clone()).unwrap_or_default();
+        let name =
+            store.read_untracked().as_ref().map(|store| store.name.clone()).unwrap_or_default();
         player.inject_statement(&labels::with_store_prefix(&name, &command));
     };
     let commands = Memo::new(move |_| {
@@ -63,7 +64,8 @@ pub(crate) fn StoreActions(
 fn commands(store: &ShardedStoreView, selected_node: Option<&str>) -> Vec<Command> {
     let ThrottleToggle { statement, label } = labels::throttle_toggle(store);
     let mut commands = vec![Command { data_role: "throttle", label: label.to_owned(), statement }];
-    let selected = store.machines.iter().find(|machine| Some(machine.name.as_str()) == selected_node);
+    let selected =
+        store.machines.iter().find(|machine| Some(machine.name.as_str()) == selected_node);
     let Some(machine) = selected else {
         return commands;
     };

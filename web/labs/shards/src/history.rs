@@ -52,7 +52,8 @@ fn Configuration(
     let entry = Memo::new(move |_| {
         let stores = stores.read();
         let store = stores.get(store)?;
-        let configuration = store.configurations.iter().find(|configuration| configuration.epoch == epoch)?;
+        let configuration =
+            store.configurations.iter().find(|configuration| configuration.epoch == epoch)?;
         Some(HistoryEntry { store_name: store.name.clone(), configuration: configuration.clone() })
     });
     let heading = move || {

@@ -282,7 +282,8 @@ mod tests {
         let mut migration_at = |millis: u64| {
             session.seek(shardlab_ui::player::session::Time(millis * 1_000));
             let store = view_model::store(&session, 0).expect("cluster 0 is a sharded store");
-            let all = store.configurations.into_iter().flat_map(|configuration| configuration.moves);
+            let all =
+                store.configurations.into_iter().flat_map(|configuration| configuration.moves);
             all.last().expect("a migration exists")
         };
         let running = migration_at(1_400);
@@ -316,7 +317,9 @@ mod tests {
         let usage = shardlab_lab_shards::usage::usage_view(&session, 0).expect("the store exists");
         let model = crate::picture::model(&store, &usage);
         assert_eq!((model.owned_shards().count(), model.services.len()), (6, 3));
-        assert!(model.groups.iter().all(|group| group.members.len() == 3 && group.leader.is_some()));
+        assert!(
+            model.groups.iter().all(|group| group.members.len() == 3 && group.leader.is_some())
+        );
     }
 
     #[test]

@@ -1,9 +1,9 @@
 //! Views of the sharding lab: replica groups, machines and configuration history.
 //!
 //! The stage shows each store as an HTML panel around the shared cluster picture, with buttons for
-//! [`actions`]. The inspector adds the [`history`] of configurations, a [`heat`] map of the load and
-//! a [`monitor`] with alerts. Buttons act through `Player::inject_statement`, which adds a statement
-//! to the scenario at the playback position.
+//! [`actions`]. The inspector adds the [`history`] of configurations, a [`heat`] map of the load
+//! and a [`monitor`] with alerts. Buttons act through `Player::inject_statement`, which adds a
+//! statement to the scenario at the playback position.
 //!
 //! # Terms
 //!

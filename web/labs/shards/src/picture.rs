@@ -1,8 +1,8 @@
 //! Translates a store's view model into the `ClusterModel` that the shared cluster picture draws.
 //!
 //! The controllers become services, each group's tiles become shards, and each unfinished migration
-//! becomes an arrow between two groups. `usage` supplies the groups' members and the shards' load and
-//! size. The crate root defines the terms.
+//! becomes an arrow between two groups. `usage` supplies the groups' members and the shards' load
+//! and size. The crate root defines the terms.
 
 use shardlab_lab_shards::inspect::{
     MigrationPhase, MigrationStatus, MigrationView, ShardGroupView, ShardRole, ShardTile,
@@ -119,7 +119,8 @@ fn size(tile: &ShardTile, usage: &UsageView) -> String {
 /// The arrow for a migration; `None` once its data has arrived or it has been cancelled.
 fn transfer(groups: &[Group], migration: &MigrationView) -> Option<Transfer> {
     let phase = migration.phase.filter(|phase| *phase != MigrationPhase::CleaningUp)?;
-    let node = |name: &str| groups.iter().find(|group| group.name == name)?.representative().cloned();
+    let node =
+        |name: &str| groups.iter().find(|group| group.name == name)?.representative().cloned();
     let status = match migration.state {
         MigrationStatus::Cancelled => return None,
         MigrationStatus::Paused => "paused".to_owned(),

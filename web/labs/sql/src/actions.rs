@@ -1,4 +1,8 @@
-//! Commands that grow the cluster, and those for the selected machine or shard.
+//! The buttons that change a cluster: add a machine or shard, and split, move or drain the
+//! selected one.
+//!
+//! Changes to the set of shards are `ALTER CLUSTER` statements that a client runs. The others are
+//! scenario commands.
 
 use leptos::prelude::*;
 use shardlab_ui::picture::{MoveShard, Picture};
@@ -7,11 +11,12 @@ use shardlab_ui::widgets::button::Button;
 
 use crate::cluster::{ADMIN_CLIENT, Cluster, play_command};
 
+/// The buttons for the machine or shard that is selected in `picture`.
 #[component]
 pub(crate) fn SelectionActions(cluster: Cluster, picture: Picture) -> impl IntoView {
     let groups = cluster.select(|view| {
-        let accepting = view.groups.iter().filter(|it| it.accepts_shards);
-        Some(accepting.map(|it| it.name.clone()).collect::<Vec<_>>())
+        let accepting = view.groups.iter().filter(|group| group.accepts_shards);
+        Some(accepting.map(|group| group.name.clone()).collect::<Vec<_>>())
     });
     let is_resharding = cluster.select(|view| Some(view.resharding.is_some()));
     let split = move |()| {
@@ -29,10 +34,10 @@ pub(crate) fn SelectionActions(cluster: Cluster, picture: Picture) -> impl IntoV
 }
 
 fn drain_button(cluster: Cluster, picture: Picture) -> impl IntoView {
-    // The label is also the command.
+    // The label, such as "Drain n2", is also the command. It is empty if no machine is selected.
     let label = cluster.select(move |view| {
         let name = picture.selected_node.get()?;
-        let machine = view.machines().find(|it| it.name == name)?;
+        let machine = view.machines().find(|machine| machine.name == name)?;
         let verb = if machine.is_marked_for_drain { "Undrain" } else { "Drain" };
         Some(format!("{verb} {}", short_name(&name)))
     });

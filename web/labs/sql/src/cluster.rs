@@ -1,4 +1,8 @@
 //! The handle through which views read one cluster and add commands for it to the scenario.
+//!
+//! A view never changes the simulation directly. It inserts a line into the scenario just after the
+//! playback position and lets playback run on, so that every action can be replayed and undone. If
+//! the run is about to end, it is extended first.
 
 use leptos::prelude::*;
 use shardlab_lab_sql::inspect::SqlClusterView;
@@ -12,12 +16,16 @@ pub(crate) const ADMIN_CLIENT: &str = "admin";
 const STATEMENT_MICROS: u64 = 1_000_000;
 /// The simulated time that must remain to show the effect of any other command.
 const COMMAND_MICROS: u64 = 3_000_000;
+/// If less time remains, the run's end moves to this long after the playback position.
 const EXTENSION_MICROS: u64 = 10_000_000;
 
+/// One SQL cluster of the scenario. Being `Copy`, it can be captured by any closure of a view.
 #[derive(Clone, Copy)]
 pub struct Cluster {
     pub player: Player,
+    /// The cluster's index among the scenario's clusters.
     pub index: usize,
+    /// The state at the playback position, refreshed a few times a second and after each edit.
     pub view: Memo<SqlClusterView>,
 }
 
@@ -39,11 +47,13 @@ impl Cluster {
         Memo::new(move |_| self.view.with(&part).unwrap_or_default())
     }
 
+    /// Runs a scenario command, such as `drain n2`, on this cluster only.
     pub(crate) fn run_command(self, command: &str) {
         let command = self.view.read_untracked().scoped_command(command);
         play_command(self.player, &command);
     }
 
+    /// Has `client` run the SQL on this cluster only.
     pub(crate) fn run_sql(self, client: &str, text: &str) {
         let client = self.view.read_untracked().scoped_client(client);
         submit_sql(self.player, &client, text);

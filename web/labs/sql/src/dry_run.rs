@@ -24,10 +24,19 @@ pub struct SqlSubmission {
     pub statement_count: usize,
 }
 
+/// The user's answer to the question whether to run a slow statement on the main thread.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Decision {
+    Run,
+    /// Discard the statement or, if it is already in the scenario, undo the last edit.
+    Withdraw,
+}
+
 const DRY_RUN_UNAVAILABLE: &str = "This statement is slow, and the dry run could not be started.";
 const BLOCKS_PAGE: &str = "Running it here will block the page";
 const MAX_SUMMARY_CHARS: f64 = 200.0;
 
+/// `None` if the response only reports progress.
 fn describe_outcome(response: DryRunResponse) -> Option<String> {
     let time = unit::time(response.elapsed_ms * 1000.0);
     let cost = format!("{time} and {} rows", unit::count(response.rows as f64));
@@ -56,15 +65,14 @@ fn describe_outcome(response: DryRunResponse) -> Option<String> {
 }
 
 fn job(session: &Session, statement: Option<&SqlSubmission>) -> DryRunJob {
+    // A new statement runs at the playback position; a scenario's own runs where it halted.
+    let time = match (statement, session.halted_at()) {
+        (None, Some(halted_at)) => halted_at,
+        _ => session.seek_target(),
+    };
     DryRunJob {
         scenario: session.text().to_owned(),
-        // A new statement runs at the playback position (`seek_target`); otherwise use the halt
-        // time.
-        at_micros: session
-            .halted_at()
-            .filter(|_| statement.is_none())
-            .unwrap_or(session.seek_target())
-            .0,
+        at_micros: time.0,
         statement: statement.map(|statement| Statement {
             client: statement.client.clone(),
             sql: statement.text.clone(),
@@ -86,12 +94,12 @@ fn progress(response: Option<&DryRunResponse>) -> impl IntoView + use<> {
     })
 }
 
-/// Starts a dry run of `statement`, or else of the one before which the simulation has halted.
-/// `on_decision` receives whether the user wants to run it on the main thread.
+/// Starts a dry run of `statement`, or else of the one before which the simulation has halted, and
+/// shows its progress and outcome.
 pub fn panel(
     player: Player,
     statement: Option<&SqlSubmission>,
-    on_decision: Callback<bool>,
+    on_decision: Callback<Decision>,
 ) -> impl IntoView + use<> {
     let worker = Worker::default();
     let latest = RwSignal::new(None);
@@ -123,11 +131,11 @@ pub fn panel(
             "Add to scenario",
         ),
     };
-    // For a halted scenario, `on_decision(false)` undoes the last edit. That has its own button, so
+    // For a halted scenario, `Withdraw` undoes the last edit. That has its own button, so
     // Cancel only stops the worker.
     let cancel = move |_| match halted_at {
         Some(_) => worker.stop(),
-        None => on_decision.run(false),
+        None => on_decision.run(Decision::Withdraw),
     };
     let can_undo = halted_at.is_some() && player.read(Session::can_undo);
     view! {
@@ -137,8 +145,8 @@ pub fn panel(
             <div class="button-row">
                 <button type="button" class="button small" title=halted_at.is_none().then_some("Cancel (Escape)") data-role="sql-cancel"
                     aria-disabled=move || (halted_at.is_some() && final_message.with(Option::is_some)).then_some("true") on:click=cancel>"Cancel"</button>
-                {can_undo.then(|| view! { <button type="button" class="button small" data-role="sql-undo" on:click=move |_| on_decision.run(false)>"Undo the last edit"</button> })}
-                <button type="button" class="button small" data-role="sql-run-anyway" on:click=move |_| on_decision.run(true)>{confirm_label}</button>
+                {can_undo.then(|| view! { <button type="button" class="button small" data-role="sql-undo" on:click=move |_| on_decision.run(Decision::Withdraw)>"Undo the last edit"</button> })}
+                <button type="button" class="button small" data-role="sql-run-anyway" on:click=move |_| on_decision.run(Decision::Run)>{confirm_label}</button>
             </div>
         </div>
     }

@@ -1,9 +1,14 @@
-//! The SQL editor. Running a statement adds it to the scenario at the current time and sends it to
-//! every SQL cluster, so that results can be compared. Schema dumps from other databases are
-//! imported.
+//! The SQL editor. Running its text adds it to the scenario at the playback position.
 //!
-//! `Player` controls playback of the simulated run, a `Session` (unrelated to an SQL session).
-//! `EXECUTION_BUDGET` limits the wall-clock time for which a computation may block the page.
+//! The text goes to every SQL cluster, so that their results can be compared. On the way it passes
+//! three steps:
+//!
+//! 1. A schema dump from another database is translated into our dialect.
+//! 2. The SQL is validated, and the text at fault is selected.
+//! 3. It is tried on a copy of the shards. The simulation shares the browser's main thread with the
+//!    page, so SQL that outlasts `EXECUTION_BUDGET` goes to `dry_run`, which asks the user first.
+//!
+//! The type `Session` is a simulated run, and is unrelated to an SQL session.
 
 use leptos::either::EitherOf3;
 use leptos::html;
@@ -18,7 +23,7 @@ use shardlab_ui::widgets::editor::highlight::HighlightedText;
 use web_sys::{HtmlTextAreaElement, KeyboardEvent, SubmitEvent};
 
 use super::cluster::submit_sql;
-use super::dry_run::{self, SqlSubmission};
+use super::dry_run::{self, Decision, SqlSubmission};
 use super::highlight;
 
 /// The interactive clients, each with its own SQL session.
@@ -27,6 +32,7 @@ pub const CLIENTS: [&str; 3] = ["you", "second", "third"];
 /// its reply, and their row counts would otherwise lag.
 const SETTLE_MICROS: u64 = 20_000;
 
+/// What a trial run says about the wall-clock time that some SQL needs.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Cost {
     Fast,
@@ -73,18 +79,22 @@ fn utf16_len(text: &str) -> u32 {
     text.encode_utf16().count() as u32
 }
 
+/// The text of the text area before and after the caret.
 fn split_at_caret(textarea: &HtmlTextAreaElement) -> (String, String) {
-    let (mut text, mut remaining) =
-        (textarea.value(), textarea.selection_start().ok().flatten().unwrap_or(0) as usize);
+    let mut text = textarea.value();
+    // The browser counts UTF-16 code units, whereas a `String` is indexed by byte.
+    let mut remaining_units = textarea.selection_start().ok().flatten().unwrap_or(0) as usize;
     let mut byte_offset = 0;
-    for ch in text.chars() {
-        let Some(next_remaining) = remaining.checked_sub(ch.len_utf16()) else { break };
-        (remaining, byte_offset) = (next_remaining, byte_offset + ch.len_utf8());
+    for character in text.chars() {
+        let Some(rest) = remaining_units.checked_sub(character.len_utf16()) else { break };
+        remaining_units = rest;
+        byte_offset += character.len_utf8();
     }
     let after = text.split_off(byte_offset);
     (text, after)
 }
 
+/// A handle to the editor's text area, through which other views can put a statement into it.
 #[derive(Clone, Copy, Default)]
 pub struct SqlEditor {
     textarea: NodeRef<html::Textarea>,
@@ -106,28 +116,87 @@ impl SqlEditor {
 pub(crate) fn settle_after_write(player: Player) -> RwSignal<Option<u64>> {
     let completed_at = RwSignal::new(None::<u64>);
     Effect::new(move || {
-        if let Some(at) = completed_at.get() {
-            untrack(|| player.seek(at + SETTLE_MICROS));
+        if let Some(micros) = completed_at.get() {
+            untrack(|| player.seek(micros + SETTLE_MICROS));
         }
     });
     completed_at
 }
 
-#[component]
-pub(crate) fn QueryForm(
+/// The reactive state of the query form.
+#[derive(Clone, Copy)]
+struct FormState {
     player: Player,
-    cluster_view: Memo<SqlClusterView>,
     editor: SqlEditor,
-) -> impl IntoView {
-    let SqlEditor { textarea, draft } = editor;
-    let error = RwSignal::new(None::<String>);
-    let warnings = RwSignal::new(Vec::<String>::new());
-    let completions = RwSignal::new(Vec::<String>::new());
-    let client = RwSignal::new(CLIENTS[0].to_owned());
-    let awaiting_confirmation = RwSignal::new(None::<SqlSubmission>);
-    let write_completed_at = settle_after_write(player);
-    let execute = move |SqlSubmission { client, text, statement_count }: SqlSubmission,
-                        cost: Cost| {
+    error: RwSignal<Option<String>>,
+    /// The warnings from importing a schema dump.
+    warnings: RwSignal<Vec<String>>,
+    /// The words offered for the partial word before the caret.
+    completions: RwSignal<Vec<String>>,
+    /// One of `CLIENTS`.
+    client: RwSignal<String>,
+    /// Slow SQL about which the user has yet to decide.
+    awaiting_confirmation: RwSignal<Option<SqlSubmission>>,
+    write_completed_at: RwSignal<Option<u64>>,
+}
+
+impl FormState {
+    fn new(player: Player, editor: SqlEditor) -> Self {
+        Self {
+            player,
+            editor,
+            error: RwSignal::new(None),
+            warnings: RwSignal::new(Vec::new()),
+            completions: RwSignal::new(Vec::new()),
+            client: RwSignal::new(CLIENTS[0].to_owned()),
+            awaiting_confirmation: RwSignal::new(None),
+            write_completed_at: settle_after_write(player),
+        }
+    }
+
+    /// Takes the editor's text through the three steps of the module's header.
+    fn run(self) {
+        let Some(textarea) = self.editor.textarea.get_untracked() else { return };
+        self.awaiting_confirmation.set(None);
+        self.warnings.set(Vec::new());
+        self.completions.set(Vec::new());
+
+        let mut text = textarea.value();
+        if command::needs_import(&text) {
+            let imported = command::import_schema(&text);
+            self.warnings.set(imported.warnings.iter().map(ImportWarning::render).collect());
+            text = imported.sql;
+        }
+
+        let statement_count = match command::validate(&text) {
+            Ok(statement_count) => statement_count,
+            Err(command::InvalidSql { message, range }) => {
+                self.error.set(Some(message));
+                let [from, to] =
+                    range.map(|byte_offset| utf16_len(text.get(..byte_offset).unwrap_or(&text)));
+                let _ = textarea.focus();
+                let _ = textarea.set_selection_range(from, to);
+                return;
+            }
+        };
+        self.error.set(None);
+
+        let submission =
+            SqlSubmission { client: self.client.get_untracked(), text, statement_count };
+        match measure_cost(self.player, &submission) {
+            Ok(cost @ (Cost::Fast | Cost::Unknown)) => self.execute(submission, cost),
+            Ok(Cost::Slow) => self.awaiting_confirmation.set(Some(submission)),
+            Err(message) => {
+                self.warnings.set(Vec::new());
+                self.error.set(Some(message));
+            }
+        }
+    }
+
+    /// Adds the SQL to the scenario and plays. A single statement pauses playback on completion.
+    fn execute(self, submission: SqlSubmission, cost: Cost) {
+        let SqlSubmission { client, text, statement_count } = submission;
+        let Self { player, write_completed_at, .. } = self;
         // The player normally halts and asks for confirmation before an event that would block the
         // page; `continue_past_halt` disables that. This is safe if the whole run had already been
         // simulated: only the new SQL can then be slow, and it was either fast in its dry run or
@@ -148,97 +217,86 @@ pub(crate) fn QueryForm(
         } else {
             player.play();
         }
-    };
-    let on_slow_sql_decision = move |confirmed: bool| {
-        let submission = awaiting_confirmation.get_untracked();
-        awaiting_confirmation.set(None);
-        let _ = textarea.get_untracked().map(|textarea| textarea.focus());
-        if let Some(submission) = submission.filter(|_| confirmed) {
-            execute(submission, Cost::Slow);
+    }
+
+    fn decide_on_slow_sql(self, decision: Decision) {
+        let submission = self.awaiting_confirmation.get_untracked();
+        self.awaiting_confirmation.set(None);
+        // The dry run's panel, which may have the focus, is about to be removed.
+        if let Some(textarea) = self.editor.textarea.get_untracked() {
+            let _ = textarea.focus();
         }
-    };
-    let validate_and_run = move |textarea: HtmlTextAreaElement| {
-        let (mut text, client) = (textarea.value(), client.get_untracked());
-        awaiting_confirmation.set(None);
-        warnings.set(Vec::new());
-        completions.set(Vec::new());
-        // Translate a foreign schema to our dialect.
-        if command::needs_import(&text) {
-            let imported = command::import_schema(&text);
-            warnings.set(imported.warnings.iter().map(ImportWarning::render).collect());
-            text = imported.sql;
+        if let (Some(submission), Decision::Run) = (submission, decision) {
+            self.execute(submission, Cost::Slow);
         }
-        match command::validate(&text) {
-            Ok(statement_count) => {
-                error.set(None);
-                let submission = SqlSubmission { client, text, statement_count };
-                match measure_cost(player, &submission) {
-                    Ok(cost @ (Cost::Fast | Cost::Unknown)) => execute(submission, cost),
-                    Ok(Cost::Slow) => awaiting_confirmation.set(Some(submission)),
-                    Err(message) => {
-                        warnings.set(Vec::new());
-                        error.set(Some(message));
-                    }
-                }
-            }
-            Err(command::InvalidSql { message, range }) => {
-                error.set(Some(message));
-                let [from, to] =
-                    range.map(|byte_offset| utf16_len(text.get(..byte_offset).unwrap_or(&text)));
-                let _ = (textarea.focus(), textarea.set_selection_range(from, to));
-            }
-        }
-    };
-    let run = move || {
-        if let Some(textarea) = textarea.get_untracked() {
-            validate_and_run(textarea);
-        }
-    };
-    let suggest = move |_| {
-        let Some(textarea) = textarea.get_untracked() else { return };
-        draft.set(textarea.value());
+    }
+
+    /// Updates the highlighting and the completions after the text has changed.
+    fn on_input(self, cluster_view: Memo<SqlClusterView>) {
+        let Some(textarea) = self.editor.textarea.get_untracked() else { return };
+        self.editor.draft.set(textarea.value());
         let (before, _) = split_at_caret(&textarea);
         cluster_view.with(|cluster_view| {
             let candidates = command::completions(&before, &cluster_view.tables).candidates;
-            completions.set(candidates);
+            self.completions.set(candidates);
         });
-    };
-    let insert_completion = move |word: &str| {
-        let Some(field) = textarea.get_untracked() else { return };
-        let (mut text, after) = split_at_caret(&field);
-        let partial_word = command::completions(&text, /* tables */ &[]).prefix;
-        let word_start = text.len() - partial_word.len();
-        text.truncate(word_start);
-        text += word;
-        editor.set_text(&format!("{text}{after}"));
-        let _ = field.set_selection_range(utf16_len(&text), utf16_len(&text));
-        completions.set(Vec::new());
-    };
+    }
+
+    /// Replaces the partial word before the caret with `word`.
+    fn insert_completion(self, word: &str) {
+        let Some(textarea) = self.editor.textarea.get_untracked() else { return };
+        let (mut before, after) = split_at_caret(&textarea);
+        let partial_word = command::completions(&before, /* tables */ &[]).prefix;
+        let word_start = before.len() - partial_word.len();
+        before.truncate(word_start);
+        before += word;
+        self.editor.set_text(&format!("{before}{after}"));
+        let caret = utf16_len(&before);
+        let _ = textarea.set_selection_range(caret, caret);
+        self.completions.set(Vec::new());
+    }
+
+    /// Ctrl+Enter runs, Escape cancels a dry run, and Tab accepts the first completion.
+    fn on_keydown(self, event: &KeyboardEvent) {
+        if event.key() == "Enter" && (event.ctrl_key() || event.meta_key()) {
+            event.prevent_default();
+            self.run();
+        } else if event.key() == "Escape" && self.awaiting_confirmation.get_untracked().is_some() {
+            self.decide_on_slow_sql(Decision::Withdraw);
+        } else if let Some(first) = self.completions.get_untracked().first() {
+            if event.key() == "Tab" && !event.shift_key() {
+                event.prevent_default();
+                self.insert_completion(first);
+            } else {
+                self.completions.set(Vec::new());
+            }
+        }
+    }
+}
+
+/// The text area with its Run button, the choice of session, a hint and any errors or warnings.
+#[component]
+pub(crate) fn QueryForm(
+    player: Player,
+    cluster_view: Memo<SqlClusterView>,
+    editor: SqlEditor,
+) -> impl IntoView {
+    let SqlEditor { textarea, draft } = editor;
+    let state = FormState::new(player, editor);
+    let FormState { error, warnings, completions, client, awaiting_confirmation, .. } = state;
     let example = Memo::new(move |_| cluster_view.with(example));
     let submit = move |event: SubmitEvent| {
         event.prevent_default();
-        run();
+        state.run();
     };
-    let on_keydown = move |event: KeyboardEvent| {
-        if event.key() == "Enter" && (event.ctrl_key() || event.meta_key()) {
-            event.prevent_default();
-            run();
-        } else if event.key() == "Escape" && awaiting_confirmation.get_untracked().is_some() {
-            on_slow_sql_decision(/* confirmed */ false);
-        } else if let Some(first) = completions.get_untracked().first() {
-            match &*event.key() {
-                "Tab" if !event.shift_key() => {
-                    event.prevent_default();
-                    insert_completion(first);
-                }
-                _ => completions.set(Vec::new()),
-            }
-        }
-    };
+    let on_keydown = move |event: KeyboardEvent| state.on_keydown(&event);
+    let on_input = move |_| state.on_input(cluster_view);
+    let on_decision = move |decision: Decision| state.decide_on_slow_sql(decision);
     let completion_button = move |word: String| {
         let label = word.clone();
-        view! { " " <button type="button" class="link" on:click=move |_| insert_completion(&word)><code>{label}</code></button> }
+        view! { " " <button type="button" class="link" on:click=move |_| state.insert_completion(&word)><code>{label}</code></button> }
     };
+    // The line below the text area offers completions, or else an example to start from.
     let hint = move || match example.get() {
         _ if !completions.read().is_empty() => EitherOf3::A(view! {
             <kbd>"Tab"</kbd>{completions.get().into_iter().map(completion_button).collect_view()}
@@ -259,21 +317,21 @@ pub(crate) fn QueryForm(
                 <HighlightedText draft compute_highlights=Callback::new(|text: String| highlight::spans(&text))
                     diagnostics=Signal::stored(Vec::new()) current_line=Signal::stored(None) />
                 <textarea aria-label="SQL" spellcheck="false" autocapitalize="off" autocomplete="off" data-role="sql-text" node_ref=textarea
-                    placeholder="Enter SQL, or paste a schema" on:keydown=on_keydown on:input=suggest></textarea>
+                    placeholder="Enter SQL, or paste a schema" on:keydown=on_keydown on:input=on_input></textarea>
             </div>
             <button type="submit" class="button small main" title="Run (Ctrl+Enter)" data-role="sql-run">"Run"</button>
             <select class="field" aria-label="Session" data-role="sql-session" on:change=move |event| client.set(event_target_value(&event))>
-                {CLIENTS.iter().map(|it| view! { <option value=*it>{format!("Session: {it}")}</option> }).collect_view()}
+                {CLIENTS.iter().map(|name| view! { <option value=*name>{format!("Session: {name}")}</option> }).collect_view()}
             </select>
             <p class="muted" data-role="sql-example" aria-live="polite">{hint}</p>
-            {move || awaiting_confirmation.get().map(|submission| untrack(|| dry_run::panel(player, Some(&submission), Callback::new(on_slow_sql_decision))))}
+            {move || awaiting_confirmation.get().map(|submission| untrack(|| dry_run::panel(player, Some(&submission), Callback::new(on_decision))))}
             <div role="alert">{move || error.get().map(|error| view! { <pre class="sql-error">{error}</pre> })}</div>
             <div role="status">{move || {
                 let warnings = warnings.get();
                 (!warnings.is_empty()).then(|| view! {
                     <details open=true data-role="sql-import-warnings">
                         <summary>"Imported with warnings:"</summary>
-                        <ul>{warnings.iter().map(|it| view! { <li>{it.clone()}</li> }).collect_view()}</ul>
+                        <ul>{warnings.iter().map(|warning| view! { <li>{warning.clone()}</li> }).collect_view()}</ul>
                     </details>
                 })
             }}</div>

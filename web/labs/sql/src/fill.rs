@@ -1,4 +1,7 @@
-//! The button that adds generated rows to all tables.
+//! The "Fill tables" button, which adds generated rows to all tables.
+//!
+//! The engine writes a script of `INSERT` statements that satisfy the schema. The button adds that
+//! script to the scenario and plays until it has completed.
 
 use leptos::prelude::*;
 use shardlab_lab_sql::{command, fill, view_model};
@@ -8,15 +11,18 @@ use crate::editor::settle_after_write;
 
 pub(crate) fn fill_button(cluster: Cluster) -> impl IntoView {
     let player = cluster.player;
-    let (warnings, completed_at) = (RwSignal::new(Vec::new()), settle_after_write(player));
+    let warnings = RwSignal::new(Vec::new());
+    let completed_at = settle_after_write(player);
     // Keys continue from the existing rows, so the previous statements must finish first.
     let is_filling = RwSignal::new(false);
+    // The breakpoint that `on_click` sets disappears when it is reached or cancelled.
     Effect::new(move || {
         if player.breakpoint.read().is_none() {
             is_filling.set(false);
         }
     });
     let on_click = move |_| {
+        // The script is already in the scenario, and playback may have been paused.
         if is_filling.get() {
             return player.play();
         }
@@ -45,7 +51,7 @@ pub(crate) fn fill_button(cluster: Cluster) -> impl IntoView {
             {move || if is_filling.get() { "Filling…" } else { "Fill tables" }}
         </button>
         <div role="status" data-role="fill-warnings">
-            {move || warnings.get().into_iter().map(|it| view! { <p>{it}</p> }).collect_view()}
+            {move || warnings.get().into_iter().map(|warning| view! { <p>{warning}</p> }).collect_view()}
         </div>
     }
 }

@@ -1,4 +1,9 @@
-//! The heat map of a workload. A selected cell shows its keys, their statements and their cures.
+//! The heat map of a workload: a row for each shard, and a column for each interval of time.
+//!
+//! A cell's shade shows how many statements the shard received. Selecting a cell lists its busiest
+//! keys with their statements. If one key stands out, the panel offers *cures*: commands that add a
+//! cache, for example. A cure takes effect after the selected cell, so that the map then shows the
+//! load before and after it. `shardlab_lab_sql::heat` computes all of this.
 
 use leptos::prelude::*;
 use shardlab_builder::parts::with_requirement;
@@ -30,6 +35,7 @@ struct Heat {
     selected: RwSignal<Option<Selection>>,
     /// Confirms the last cure.
     notice: RwSignal<String>,
+    /// The map's focusable element.
     frame: NodeRef<leptos::html::Div>,
 }
 
@@ -69,7 +75,7 @@ impl Heat {
         true
     }
 
-    /// Starts the cure after the selected cell, so that the map shows the load before and after.
+    /// Adds the cure's commands to the scenario at time `at`, and plays on.
     fn apply(self, cure: &Cure, at: Time) {
         let player = self.cluster.player;
         let name = self.cluster.view.with_untracked(|view| view.name.clone());
@@ -81,11 +87,10 @@ impl Heat {
             unit::time(at.0 as f64),
             cure.commands.join("; ")
         ));
-        player.replace_scenario(&with_requirement(
-            &player.text.get_untracked(),
-            &name,
-            cure.requires,
-        ));
+        // A cure may need a cluster option that the scenario lacks, such as a cache node.
+        let scenario = with_requirement(&player.text.get_untracked(), &name, cure.requires);
+        player.replace_scenario(&scenario);
+        // `inject_at` puts the time before the first command, and the separator before the others.
         player.inject_at(at.0, &cure.commands.join(&format!("\nat {at} ")));
         if player.read(|session| session.seek_target() < session.end()) {
             player.play();
@@ -152,11 +157,12 @@ fn figure(state: Heat) -> AnyView {
 }
 
 fn caption(map: &HeatMap) -> String {
-    let (max, width) = (map.rows.iter().flatten().max().unwrap_or(&0), map.column_width.0.max(1));
+    let max_statements = map.rows.iter().flatten().max().unwrap_or(&0);
+    let column_micros = map.column_width.0.max(1);
     format!(
         "From 0 to {}. The strongest shade is up to {}/s, and each fainter one half as much.",
-        unit::time(width as f64 * map.size().columns as f64),
-        unit::with_commas(max * MICROS_PER_SECOND / width)
+        unit::time(column_micros as f64 * map.size().columns as f64),
+        unit::with_commas(max_statements * MICROS_PER_SECOND / column_micros)
     )
 }
 
@@ -175,11 +181,11 @@ fn summary(cell: &CellDetails) -> String {
 }
 
 fn cures_and_keys(state: Heat, details: &CellDetails) -> AnyView {
-    let at = details.until;
+    let cell_end = details.until;
     let cures = details.cures.iter().cloned().map(|cure| {
         let (label, trade_off) = (cure.label, cure.trade_off);
         let role = format!("sql-cure-{}", label.to_lowercase());
-        view! { <li><Button label=label class="small" data_role=role on_press=move |()| state.apply(&cure, at) />{trade_off}</li> }
+        view! { <li><Button label=label class="small" data_role=role on_press=move |()| state.apply(&cure, cell_end) />{trade_off}</li> }
     });
     let cures = cures.collect_view();
     let keys = details.keys.iter().map(|load| key_entry(load, details.sampled)).collect_view();

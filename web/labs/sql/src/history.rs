@@ -1,6 +1,8 @@
 //! The list of completed statements, and the selection of one of them.
 //!
-//! A statement's `seq` is the sequence number of its completion event.
+//! The result, plan and trace panels all show the selected statement. The selection follows the
+//! newest statement unless the user picks another. A statement is identified by its `seq`, the
+//! sequence number of its completion event in the trace.
 
 use leptos::prelude::*;
 use shardlab_lab_sql::statement_view::{CompletionStatus, StatementView};
@@ -12,8 +14,10 @@ use shardlab_ui::player::session::{Session, Time};
 use crate::cluster::Cluster;
 use crate::statements::status_class;
 
+/// Earlier statements are listed only on request.
 const MAX_INITIAL_STATEMENTS: usize = 6;
 
+/// A selection that overrides the default.
 #[derive(Clone, Copy)]
 enum Choice {
     /// Lapses when another statement becomes the newest.
@@ -32,12 +36,13 @@ pub(crate) struct Selection {
 }
 
 fn newest_seq(session: &Session, cluster: usize) -> Option<u32> {
-    view_model::statements(session, cluster).last().map(|it| it.seq)
+    view_model::statements(session, cluster).last().map(|statement| statement.seq)
 }
 
 impl Selection {
     pub(crate) fn new(cluster: Cluster) -> Self {
-        let (player, cluster, choice) = (cluster.player, cluster.index, RwSignal::new(None));
+        let Cluster { player, index: cluster, .. } = cluster;
+        let choice = RwSignal::new(None);
         // An edit renumbers the events.
         Effect::new(move || {
             player.text.track();
@@ -56,7 +61,8 @@ impl Selection {
     }
 
     pub(crate) fn seq(self) -> Option<u32> {
-        self.statement.read().as_ref().map(|it| it.event.0)
+        let (seq, _completed_at) = self.statement.read().as_ref()?.event;
+        Some(seq)
     }
 
     /// Keeps the statement selected while playback is between `start` and `end`.
@@ -85,10 +91,10 @@ pub(crate) fn history(selection: Selection) -> impl IntoView {
         <div class="sql-history" hidden=move || statements.read().is_empty()>
             <h4>"History"</h4>
             <ol class="sql-list" reversed=true aria-label="Statements, newest first" data-role="sql-list">
-                <For each=listed key=|it| (it.seq, it.text.clone(), it.latency.0) children=move |it| item(selection, it) />
+                <For each=listed key=|statement| (statement.seq, statement.text.clone(), statement.latency.0) children=move |statement| item(selection, statement) />
             </ol>
             <Show when=has_more>
-                <button type="button" class="link" on:click=move |_| shows_all.update(|it| *it = !*it)>{label}</button>
+                <button type="button" class="link" on:click=move |_| shows_all.update(|shows_all| *shows_all = !*shows_all)>{label}</button>
             </Show>
         </div>
     }

@@ -1,5 +1,24 @@
 //! Views of the distributed SQL lab: workloads, topology, data distribution, editor, results and
 //! plans.
+//!
+//! Each cluster is shown as a workbench with four areas. This file assembles them:
+//!
+//! | Area | Modules |
+//! | --- | --- |
+//! | cluster | `topology`, `regions`, `actions`, `progress` |
+//! | output | `workload`, `parts`, `heat`, `statements`, `result_table`, `plan`, `waterfall` |
+//! | input | `editor`, `dry_run`, `history` |
+//! | schema | `tables`, `table_chart`, `fill` |
+//!
+//! # Terms
+//!
+//! - A *shard* holds a part of each table's rows. It lives in a *group* of machines that replicate
+//!   it. A *move* takes a shard to another group, whereas *resharding* redistributes rows.
+//! - A *client* is a named connection with its own SQL session. The type `Session` is unrelated: it
+//!   is a simulated run of the scenario.
+//! - A *workload* is generated traffic from many clients.
+//! - A *part* is a component around the database, such as a cache or a saga.
+//! - A *thumbnail* is a small preview of a cluster, without controls.
 
 pub mod actions;
 pub mod cluster;
@@ -30,6 +49,7 @@ use shardlab_ui::player::Player;
 use shardlab_ui::player::session::Session;
 use wasm_bindgen::JsCast;
 
+/// This lab's entry in the application's registry of views.
 pub const UI: LabUi = LabUi {
     clusters: Session::clusters_of::<Process>,
     // A sheet renders a cluster as HTML instead of an SVG drawing.
@@ -51,11 +71,13 @@ pub const UI: LabUi = LabUi {
     ..LabUi::DEFAULT
 };
 
-/// Only the first visible cluster has the query editor and the workload form, which address all of them.
+/// The workbench of one cluster. Only the first visible cluster has the query editor and the
+/// workload form, which address all of them.
 #[component]
 fn ClusterPanel(player: Player, index: usize, is_thumbnail: bool) -> impl IntoView {
     let cluster = cluster::Cluster::new(player, index);
     let all = player.read(Session::clusters_of::<Process>);
+    // With many clusters, the stage shows one at a time, so each is the first visible one.
     let is_first = all.first() == Some(&index) || all.len() > MAX_STACKED_DESIGNS;
     let selection = history::Selection::new(cluster);
     if is_thumbnail {
@@ -111,7 +133,7 @@ fn overview(cluster: cluster::Cluster, has_workload_form: bool) -> impl IntoView
             </div>
             {regions::map(cluster)}
             <topology::Topology cluster is_thumbnail=false />
-            <Show when=move || cluster.view.with(|it| it.shards.len() > it.groups.len())>
+            <Show when=move || cluster.view.with(|state| state.shards.len() > state.groups.len())>
                 <p class="muted">"Shards of one color share their machines. Only adding a machine adds capacity."</p>
             </Show>
             <progress::Operations cluster />
@@ -124,12 +146,12 @@ fn overview(cluster: cluster::Cluster, has_workload_form: bool) -> impl IntoView
 /// worker executes the statement as a dry run; the user then continues or undoes the last edit.
 #[component]
 fn Halted(player: Player) -> impl IntoView {
-    // `confirmed` means that the user wants to run the statement on the main thread after all.
-    let on_decision = move |confirmed: bool| {
+    let on_decision = move |decision: dry_run::Decision| {
         // The button is about to be removed; keep keyboard focus nearby.
-        let stage = document().get_element_by_id("stage");
-        let _ = stage.map(|it| it.unchecked_into::<web_sys::HtmlElement>().focus());
-        if confirmed {
+        if let Some(stage) = document().get_element_by_id("stage") {
+            let _ = stage.unchecked_into::<web_sys::HtmlElement>().focus();
+        }
+        if decision == dry_run::Decision::Run {
             player.continue_past_halt();
             player.play_if_ready();
         } else {
@@ -143,8 +165,8 @@ fn Halted(player: Player) -> impl IntoView {
         untrack(|| dry_run::panel(player, None, Callback::new(on_decision)))
     };
     let label = move || {
-        let at = unit::timestamp(player.halted_at.get()?.0);
-        Some(format!("Simulation halted before a slow statement at {at}"))
+        let time = unit::timestamp(player.halted_at.get()?.0);
+        Some(format!("Simulation halted before a slow statement at {time}"))
     };
     view! {
         <details class="halted" data-role="halted" open=true>

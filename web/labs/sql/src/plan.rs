@@ -1,4 +1,8 @@
-//! Query plan trees with estimated and actual rows, and comparison of two executions.
+//! The plan of the selected statement as a table, with each operator's estimated and actual rows.
+//!
+//! A bar behind each operator shows its share of the bytes transferred, and expanding it lists the
+//! work of each shard. The user can rerun the query with a join strategy that the planner rejected,
+//! and compare the plan and its costs with another execution.
 
 use leptos::either::Either;
 use leptos::prelude::*;
@@ -13,9 +17,11 @@ use web_sys::{Element, HtmlElement, MouseEvent};
 use super::cluster::submit_sql;
 
 const MAX_INDENT_DEPTH: usize = 12;
+/// How to format each cost of a `CostComparison`: shards, rows read, bytes and microseconds.
+const COST_FORMATS: [fn(f64) -> String; 4] = [unit::count, unit::count, unit::bytes, unit::time];
 
 fn cells(texts: &[String]) -> impl IntoView + use<> {
-    texts.iter().map(|it| view! { <td>{it.clone()}</td> }).collect_view()
+    texts.iter().map(|text| view! { <td>{text.clone()}</td> }).collect_view()
 }
 
 /// The plan of a statement, optionally compared with another execution, the *baseline*. The default
@@ -23,19 +29,26 @@ fn cells(texts: &[String]) -> impl IntoView + use<> {
 #[component]
 pub(crate) fn Plans(player: Player, statement: Memo<Option<StatementView>>) -> impl IntoView {
     // An execution is identified by the sequence number of its completion event in the trace.
-    let seq = Memo::new(move |_| statement.read().as_ref().map(|it| it.event.0));
+    let seq = Memo::new(move |_| {
+        let (seq, _completed_at) = statement.read().as_ref()?.event;
+        Some(seq)
+    });
     let baselines = player.watch(move |session| {
         seq.get().map(|seq| view_model::baselines(session, seq)).unwrap_or_default()
     });
     // The baseline that the user chose (`None` for no comparison), and the execution that was shown
     // at the time. The choice lapses when another execution is shown.
-    let (choice, chosen_for) = (RwSignal::new(None::<u32>), RwSignal::new(None));
+    let choice = RwSignal::new(None::<u32>);
+    let chosen_for = RwSignal::new(None);
     let baseline = Memo::new(move |_| {
-        let choice = (chosen_for.get() == seq.get()).then(|| choice.get());
-        let matches = |it: &&Baseline| choice.map_or(it.plan_changed, |seq| seq == Some(it.seq));
-        baselines.read().iter().rfind(matches).cloned()
+        if chosen_for.get() == seq.get() {
+            let chosen_seq = choice.get();
+            baselines.read().iter().rfind(|baseline| Some(baseline.seq) == chosen_seq).cloned()
+        } else {
+            baselines.read().iter().rfind(|baseline| baseline.plan_changed).cloned()
+        }
     });
-    let baseline_seq = move || baseline.read().as_ref().map(|it| it.seq);
+    let baseline_seq = move || baseline.read().as_ref().map(|baseline| baseline.seq);
     let name = move || baseline.read().as_ref().map(baseline_name).unwrap_or_default();
     let other = player.watch(move |session| view_model::statement(session, baseline_seq()?));
     let costs = player
@@ -112,68 +125,78 @@ fn plan_rows(
     statement: &StatementView,
     other: Option<&StatementView>,
 ) -> impl IntoView + use<> {
-    let max_bytes =
-        statement.plan.iter().filter_map(|it| it.cost).map(|it| it.bytes).max().unwrap_or(0);
-    let line = |line: &PlanLine| {
-        let is_new = other.is_some_and(|other| other.plan.iter().all(|it| it.text != line.text));
+    let costs = statement.plan.iter().filter_map(|line| line.cost);
+    let max_bytes = costs.map(|cost| cost.bytes).max().unwrap_or(0);
+    let row = |line: &PlanLine| {
+        let is_new = other
+            .is_some_and(|other| other.plan.iter().all(|other_line| other_line.text != line.text));
         let text = line.text.clone();
         let text = if is_new && line.rejected_join_strategy.is_none() {
             Either::Left(view! { <mark>{text}</mark> })
         } else {
             Either::Right(text)
         };
-        // A line for a join strategy that the planner rejected (`line.rejected_join_strategy`) offers to rerun
-        // the query with it.
-        let force_button = line.rejected_join_strategy.filter(|_| statement.is_rerunnable).map(|strategy| {
-            let text = format!("set join_strategy = {strategy};\n{}", statement.text);
-            let force = move |event: MouseEvent| {
-                // Focus the enclosing panel first, because the new plan replaces this button.
-                let button = event.target().map(JsCast::unchecked_into::<Element>);
-                if let Some(sql_panel) = button.and_then(|it| it.closest(".sheet").ok()?) {
-                    let _ = sql_panel.unchecked_into::<HtmlElement>().focus();
-                }
-                submit_sql(player, FORCED_PLAN_CLIENT, &text);
-                // Skip the completion of the `SET`, and pause at that of the query.
-                player.run_until_event("query completed", |session, event| {
-                    view_model::completes_query(session, event.seq, FORCED_PLAN_CLIENT)
-                });
-            };
-            view! { " " <button type="button" class="link" data-role="sql-force" on:click=force>{format!("Force strategy {strategy}")}</button> }
-        });
-        let (mut metrics, mut percent_of_largest_transfer) = (<[String; 4]>::default(), 0);
-        let text = match line.cost {
-            Some(cost) => {
-                let rows = line.shard_costs.iter().map(|shard| shard.rows).sum();
-                metrics = [
-                    unit::with_commas(line.estimated_rows),
-                    unit::with_commas(rows),
-                    unit::bytes(cost.bytes as f64),
-                    unit::time(cost.latency.0 as f64),
-                ];
-                percent_of_largest_transfer = cost.bytes * 100 / max_bytes.max(1);
-                Either::Left(
-                    view! { <details><summary>{text}</summary><ul>{line.shard_costs.iter().map(shard_stats).collect_view()}</ul></details> },
-                )
-            }
-            None => Either::Right(text),
+        // An operator that contacts shards expands to show the work of each.
+        let text = if line.cost.is_some() {
+            let shards = line.shard_costs.iter().map(shard_stats).collect_view();
+            Either::Left(view! { <details><summary>{text}</summary><ul>{shards}</ul></details> })
+        } else {
+            Either::Right(text)
         };
-        let (depth, transfer_percent) = (
-            line.depth.min(MAX_INDENT_DEPTH).to_string(),
-            format!("{percent_of_largest_transfer}%"),
-        );
-        view! { <tr class=line.rejected_join_strategy.map(|_| "other")><th scope="row" style=("--depth", depth) style=("--transfer-share", transfer_percent)>{text}{force_button}</th>{cells(&metrics)}</tr> }
+        let forceable_strategy = line.rejected_join_strategy.filter(|_| statement.is_rerunnable);
+        let button =
+            forceable_strategy.map(|strategy| force_button(player, strategy, &statement.text));
+        let depth = line.depth.min(MAX_INDENT_DEPTH).to_string();
+        let bytes = line.cost.map_or(0, |cost| cost.bytes);
+        let transfer_percent = format!("{}%", bytes * 100 / max_bytes.max(1));
+        let metrics = line_metrics(line);
+        view! { <tr class=line.rejected_join_strategy.map(|_| "other")><th scope="row" style=("--depth", depth) style=("--transfer-share", transfer_percent)>{text}{button}</th>{cells(&metrics)}</tr> }
     };
-    statement.plan.iter().map(line).collect_view()
+    statement.plan.iter().map(row).collect_view()
 }
 
-/// One shard's share of a plan step. Shard 0 is on node `n1`, and so on.
-fn shard_stats(cost: &CostEntry) -> impl IntoView + use<> {
-    let (scanned, returned, elapsed) = (
-        unit::rows(cost.rows_scanned),
-        unit::with_commas(cost.rows),
+/// The estimated rows, actual rows, bytes and time of an operator; empty if it contacts no shard.
+fn line_metrics(line: &PlanLine) -> [String; 4] {
+    let Some(cost) = line.cost else { return Default::default() };
+    let rows = line.shard_costs.iter().map(|shard| shard.rows).sum();
+    [
+        unit::with_commas(line.estimated_rows),
+        unit::with_commas(rows),
+        unit::bytes(cost.bytes as f64),
         unit::time(cost.latency.0 as f64),
-    );
+    ]
+}
+
+/// Reruns `query` with a join strategy that the planner rejected.
+fn force_button(player: Player, strategy: &str, query: &str) -> impl IntoView + use<> {
+    let sql = format!("set join_strategy = {strategy};\n{query}");
+    let force = move |event: MouseEvent| {
+        // Focus the enclosing panel first, because the new plan replaces this button.
+        let button = event.target().map(JsCast::unchecked_into::<Element>);
+        if let Some(sql_panel) = button.and_then(|button| button.closest(".sheet").ok()?) {
+            let _ = sql_panel.unchecked_into::<HtmlElement>().focus();
+        }
+        submit_sql(player, FORCED_PLAN_CLIENT, &sql);
+        // Skip the completion of the `SET`, and pause at that of the query.
+        player.run_until_event("query completed", |session, event| {
+            view_model::completes_query(session, event.seq, FORCED_PLAN_CLIENT)
+        });
+    };
+    let label = format!("Force strategy {strategy}");
+    view! { " " <button type="button" class="link" data-role="sql-force" on:click=force>{label}</button> }
+}
+
+/// One shard's share of an operator's work.
+fn shard_stats(cost: &CostEntry) -> impl IntoView + use<> {
+    let scanned = unit::rows(cost.rows_scanned);
+    let returned = unit::with_commas(cost.rows);
+    let elapsed = unit::time(cost.latency.0 as f64);
     view! { <li>{format!("s{} scanned {scanned} and returned {returned} in {elapsed}", cost.index)}</li> }
+}
+
+/// Whether `other` exceeds `cost` by more than 10%.
+fn is_clearly_less(cost: u64, other: u64) -> bool {
+    cost * 11 < other * 10
 }
 
 /// Query costs before and after. Changes of more than 10% are highlighted.
@@ -183,18 +206,17 @@ pub(crate) fn CostTable(title: Signal<String>, rows: Signal<Vec<CostComparison>>
         // `before` and `after` hold one cost per table column, in the order of the headers below.
         let cell = |column: usize| {
             let (old, new) = (costs.before[column], costs.after[column]);
-            let format_cost =
-                |it: u64| [unit::count, unit::count, unit::bytes, unit::time][column](it as f64);
-            let class = if new * 11 < old * 10 {
+            let format_cost = |cost: u64| COST_FORMATS[column](cost as f64);
+            let class = if is_clearly_less(new, old) {
                 "good"
-            } else if old * 11 < new * 10 {
+            } else if is_clearly_less(old, new) {
                 "fault"
             } else {
                 ""
             };
             view! { <td>{format_cost(old)}" → "<b class=class>{format_cost(new)}</b></td> }
         };
-        view! { <tr><th scope="row"><code>{costs.text.clone()}</code></th>{(0..4).map(cell).collect_view()}</tr> }
+        view! { <tr><th scope="row"><code>{costs.text.clone()}</code></th>{(0..COST_FORMATS.len()).map(cell).collect_view()}</tr> }
     };
     view! {
         <Table role="sql-compared" title columns=["Shards", "Rows read", "Transferred", "Time"]>

@@ -1,4 +1,6 @@
-//! Shard moves and resharding in progress, each with a Cancel button.
+//! A progress bar and a Cancel button for each shard move and resharding that is under way.
+//!
+//! The crate root defines the terms.
 
 use leptos::prelude::*;
 use shardlab_lab_sql::inspect::MoveView;
@@ -12,7 +14,9 @@ const CANCEL_CLIENT: &str = "operator";
 
 #[component]
 pub(crate) fn Operations(cluster: Cluster) -> impl IntoView {
-    let moving = cluster.select(|it| Some(it.moves.iter().map(|it| it.shard).collect::<Vec<_>>()));
+    let moving = cluster.select(|view| {
+        Some(view.moves.iter().map(|shard_move| shard_move.shard).collect::<Vec<_>>())
+    });
     view! {
         <ul class="sql-operations" aria-label="Operations in progress" data-role="sql-operations">
             <Show when=move || cluster.view.read().resharding.is_some()>{resharding(cluster)}</Show>
@@ -22,7 +26,7 @@ pub(crate) fn Operations(cluster: Cluster) -> impl IntoView {
 }
 
 fn resharding(cluster: Cluster) -> impl IntoView {
-    let state = cluster.select(|it| it.resharding.clone());
+    let state = cluster.select(|view| view.resharding.clone());
     let cancel = move |()| cluster.run_sql(CANCEL_CLIENT, "alter cluster cancel resharding");
     view! {
         <li>
@@ -34,9 +38,9 @@ fn resharding(cluster: Cluster) -> impl IntoView {
 }
 
 fn shard_move(cluster: Cluster, shard: usize) -> impl IntoView {
-    let state = cluster.select(move |it| it.moves.iter().find(|it| it.shard == shard).cloned());
-    let percent =
-        move || state.with(|it| (it.copied_rows * 100).checked_div(it.total_rows?)).unwrap_or(0);
+    let state = cluster
+        .select(move |view| view.moves.iter().find(|candidate| candidate.shard == shard).cloned());
+    let percent = move || state.with(percent_copied).unwrap_or(0);
     let cancel = move |()| cluster.run_command(&format!("cancel-move s{shard}"));
     view! {
         <li>
@@ -45,6 +49,11 @@ fn shard_move(cluster: Cluster, shard: usize) -> impl IntoView {
             <Button label="Cancel" class="small" data_role="sql-cancel-move" disabled=Signal::derive(move || !state.read().can_cancel) on_press=cancel />
         </li>
     }
+}
+
+/// `None` if the shard is empty, or if its size is unknown because its source is down.
+fn percent_copied(shard_move: &MoveView) -> Option<u64> {
+    (shard_move.copied_rows * 100).checked_div(shard_move.total_rows?)
 }
 
 fn describe_move(MoveView { shard, from, to, copied_rows, total_rows, .. }: &MoveView) -> String {

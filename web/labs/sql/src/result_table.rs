@@ -1,4 +1,7 @@
-//! Query results, one page at a time.
+//! The rows that the selected query returned, one page at a time.
+//!
+//! Only the rows of the visible page are fetched from the simulation and formatted, so a large
+//! result costs no more to show than a small one.
 
 use leptos::prelude::*;
 use shardlab_lab_sql::view_model;
@@ -8,40 +11,58 @@ use crate::history::Selection;
 
 const PAGE_ROWS: usize = 8;
 
+/// The label of each paging button, and the pages by which it moves. A move stops at either end.
+const PAGE_STEPS: [(&str, isize); 4] =
+    [("First", isize::MIN), ("Previous", -1), ("Next", 1), ("Last", isize::MAX)];
+
+/// The page to which the user has turned. Any other statement starts at its first page.
+#[derive(Clone, Copy, Default)]
+struct ChosenPage {
+    statement_seq: Option<u32>,
+    page: usize,
+}
+
 pub(crate) fn result_table(selection: Selection) -> impl IntoView {
     let Selection { player, statement, .. } = selection;
-    let row_count = move || statement.read().as_ref().map_or(0, |it| it.row_count);
+    let row_count = move || statement.read().as_ref().map_or(0, |result| result.row_count);
     let columns =
-        move || statement.read().as_ref().map(|it| it.columns.clone()).unwrap_or_default();
-    // A statement and its page. Any other statement starts at its first page.
-    let chosen = RwSignal::new((None, 0));
-    let page = move || chosen.with(|(seq, page)| if *seq == selection.seq() { *page } else { 0 });
-    let window = move || page() * PAGE_ROWS..row_count().min((page() + 1) * PAGE_ROWS);
+        move || statement.read().as_ref().map(|result| result.columns.clone()).unwrap_or_default();
+    let chosen = RwSignal::new(ChosenPage::default());
+    let page = move || {
+        let ChosenPage { statement_seq, page } = chosen.get();
+        if statement_seq == selection.seq() { page } else { 0 }
+    };
+    let visible_range = move || {
+        let first_row = page() * PAGE_ROWS;
+        first_row..row_count().min(first_row + PAGE_ROWS)
+    };
     let visible_rows = player.watch_text(move |session| {
         selection
             .seq()
-            .map(|seq| view_model::result_rows(session, seq, window()))
+            .map(|seq| view_model::result_rows(session, seq, visible_range()))
             .unwrap_or_default()
     });
     let header = |(name, is_number): (String, bool)| view! { <th scope="col" class:number=is_number>{name}</th> };
     let rows = move || {
-        let columns = columns();
-        visible_rows.get().into_iter().map(|cells| row(cells, &columns)).collect_view()
+        let is_numeric: Vec<bool> = columns().into_iter().map(|(_, is_number)| is_number).collect();
+        visible_rows.get().into_iter().map(|cells| row(cells, &is_numeric)).collect_view()
     };
     let range_label = move || {
-        let [from, to, total] =
-            [window().start + 1, window().end, row_count()].map(|it| unit::with_commas(it as u64));
+        let range = visible_range();
+        let [from, to, total] = [range.start + 1, range.end, row_count()]
+            .map(|number| unit::with_commas(number as u64));
         format!("Rows {from} to {to} of {total}")
     };
     let page_button = move |(label, step): (&'static str, isize)| {
         let last = move || row_count().saturating_sub(1) / PAGE_ROWS;
         let target = move || usize::saturating_add_signed(page(), step).min(last());
+        let turn =
+            move |_| chosen.set(ChosenPage { statement_seq: selection.seq(), page: target() });
         view! {
             <button type="button" class="link" data-page=label aria-disabled=move || (target() == page()).to_string()
-                on:click=move |_| chosen.set((selection.seq(), target()))>{label}</button>
+                on:click=turn>{label}</button>
         }
     };
-    let steps = [("First", isize::MIN), ("Previous", -1), ("Next", 1), ("Last", isize::MAX)];
     let has_pages = move || row_count() > PAGE_ROWS;
     view! {
         <div class="sql-result" tabindex="0" role="group" aria-label="Query result" data-role="sql-result">
@@ -53,15 +74,15 @@ pub(crate) fn result_table(selection: Selection) -> impl IntoView {
         <Show when=has_pages>
             <div class="sql-toolbar">
                 <span class="muted" data-role="sql-row-range">{range_label}</span>
-                <div class="button-row">{steps.map(page_button)}</div>
+                <div class="button-row">{PAGE_STEPS.map(page_button)}</div>
             </div>
         </Show>
     }
 }
 
-fn row(cells: Vec<String>, columns: &[(String, bool)]) -> impl IntoView + use<> {
-    let cells = cells.into_iter().zip(columns);
-    let cells =
-        cells.map(|(cell, (_, is_number))| view! { <td class:number=*is_number>{cell}</td> });
+/// `is_numeric` says for each column whether it holds numbers, which are aligned differently.
+fn row(cells: Vec<String>, is_numeric: &[bool]) -> impl IntoView + use<> {
+    let cells = cells.into_iter().zip(is_numeric);
+    let cells = cells.map(|(cell, is_number)| view! { <td class:number=*is_number>{cell}</td> });
     view! { <tr>{cells.collect_view()}</tr> }
 }

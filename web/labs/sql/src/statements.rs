@@ -1,4 +1,7 @@
-//! The selected statement: its result, its plan and its trace.
+//! The panels about the statement that is selected in the history.
+//!
+//! `result` shows its text, status and rows. `execution` has two tabs: the plan, below a latency
+//! bar for each shard, and the trace of the statement's path through the cluster.
 
 use std::cmp::Reverse;
 
@@ -21,18 +24,26 @@ use crate::waterfall::waterfall;
 const MAX_LATENCY_BARS: usize = 16;
 const MAX_SHOWN_CHARS: f64 = 400.0;
 
+/// The tabs of the execution panel.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Tab {
+    Plan,
+    Trace,
+}
+
 pub(crate) fn thumbnail(selection: Selection) -> impl IntoView {
-    let summary = |it: &StatementView| view! { <code>{it.text.clone()}</code>{status_message(it)}{latency_bars(&it.shards)} };
+    let summary = |statement: &StatementView| view! { <code>{statement.text.clone()}</code>{status_message(statement)}{latency_bars(&statement.shards)} };
     view! { <div class="sql-statement">{move || selection.statement.read().as_ref().map(summary)}</div> }
 }
 
+/// With an `editor`, the panel has a button that copies the statement into it.
 pub(crate) fn result(selection: Selection, editor: Option<SqlEditor>) -> impl IntoView {
     let Selection { player, statement, .. } = selection;
-    let summary = move |it: &StatementView| {
+    let summary = move |statement: &StatementView| {
         view! {
-            <div class="sql-toolbar"><h4>{format!("Statement from client “{}”", it.client)}</h4>{actions(player, it, editor)}</div>
-            <code class="sql-source">{highlight::code(&unit::truncate(it.text.clone(), MAX_SHOWN_CHARS))}</code>
-            {status_message(it)}
+            <div class="sql-toolbar"><h4>{format!("Statement from client “{}”", statement.client)}</h4>{actions(player, statement, editor)}</div>
+            <code class="sql-source">{highlight::code(&unit::truncate(statement.text.clone(), MAX_SHOWN_CHARS))}</code>
+            {status_message(statement)}
         }
     };
     // Submitting a statement sets a playback breakpoint at its completion, so a pending breakpoint
@@ -42,7 +53,7 @@ pub(crate) fn result(selection: Selection, editor: Option<SqlEditor>) -> impl In
             <p class="state waiting" hidden=move || player.breakpoint.read().is_none()>"Statement running"</p>
             <p class="muted" hidden=move || statement.read().is_some()>"Run a statement to see its result, its plan and its path through the cluster."</p>
             {move || statement.read().as_ref().map(summary)}
-            <Show when=move || statement.read().as_ref().is_some_and(|it| !it.columns.is_empty())>{result_table(selection)}</Show>
+            <Show when=move || statement.read().as_ref().is_some_and(|selected| !selected.columns.is_empty())>{result_table(selection)}</Show>
         </div>
     }
 }
@@ -50,23 +61,25 @@ pub(crate) fn result(selection: Selection, editor: Option<SqlEditor>) -> impl In
 /// The plan or the trace. Until the user chooses, queries show their plan.
 pub(crate) fn execution(selection: Selection, cluster: usize) -> impl IntoView {
     let Selection { player, statement, .. } = selection;
-    let choice = RwSignal::new(None);
-    let is_query = move || statement.read().as_ref().is_some_and(|it| it.is_rerunnable);
-    let shows_plan = move || choice.get().unwrap_or_else(is_query);
-    let tab = move |label: &'static str, role: &'static str, is_plan: bool| {
+    let choice = RwSignal::new(None::<Tab>);
+    let is_query = move || statement.read().as_ref().is_some_and(|selected| selected.is_rerunnable);
+    let default_tab = move || if is_query() { Tab::Plan } else { Tab::Trace };
+    let current_tab = move || choice.get().unwrap_or_else(default_tab);
+    let shows_plan = move || current_tab() == Tab::Plan;
+    let tab_button = move |label: &'static str, role: &'static str, tab: Tab| {
         view! {
-            <button type="button" class="tab" data-role=role aria-pressed=move || (shows_plan() == is_plan).to_string()
-                on:click=move |_| choice.set(Some(is_plan))>{label}</button>
+            <button type="button" class="tab" data-role=role aria-pressed=move || (current_tab() == tab).to_string()
+                on:click=move |_| choice.set(Some(tab))>{label}</button>
         }
     };
     view! {
         <Show when=move || statement.read().is_some()>
             <div class="sql-execution">
-                <div class="sql-tabs">{tab("Plan", "sql-show-plan", true)}{tab("Trace", "sql-show-trace", false)}</div>
+                <div class="sql-tabs">{tab_button("Plan", "sql-show-plan", Tab::Plan)}{tab_button("Trace", "sql-show-trace", Tab::Trace)}</div>
                 <Show when=shows_plan fallback=move || waterfall(selection).into_any()>
                     <SchemaChange player cluster />
-                    {move || statement.read().as_ref().map(|it| latency_bars(&it.shards))}
-                    <Show when=move || statement.read().as_ref().is_some_and(|it| !it.plan.is_empty())>
+                    {move || statement.read().as_ref().map(|selected| latency_bars(&selected.shards))}
+                    <Show when=move || statement.read().as_ref().is_some_and(|selected| !selected.plan.is_empty())>
                         <Plans player statement />
                     </Show>
                 </Show>
@@ -80,9 +93,10 @@ pub(crate) fn execution(selection: Selection, cluster: usize) -> impl IntoView {
 fn SchemaChange(player: Player, cluster: usize) -> impl IntoView {
     let change = player.watch(move |session| view_model::schema_change(session, cluster));
     let title = Signal::derive(move || {
-        format!("Before and after: {}", change.read().as_ref().map_or("", |it| &it.text))
+        format!("Before and after: {}", change.read().as_ref().map_or("", |change| &change.text))
     });
-    let rows = Signal::derive(move || change.get().map(|it| it.queries).unwrap_or_default());
+    let rows =
+        Signal::derive(move || change.get().map(|change| change.queries).unwrap_or_default());
     view! { <Show when=move || change.read().is_some()><CostTable title rows /></Show> }
 }
 
@@ -133,17 +147,16 @@ fn actions(
 
 /// A remark that names the slowest shard, if it took at least twice as long as every other.
 fn straggler(shards: &[ShardCostView]) -> Option<String> {
-    let responding = shards.iter().filter(|shard| !shard.timed_out);
+    let responding = || shards.iter().filter(|shard| !shard.timed_out);
     let latency = |shard: &ShardCostView| shard.cost.map_or(0, |stats| stats.latency.0);
-    let slowest = responding.clone().find(|shard| shard.is_slowest)?;
-    let runner_up_micros = responding
-        .filter(|shard| !shard.is_slowest)
-        .map(latency)
-        .max()
-        .filter(|runner_up_micros| *runner_up_micros > 0)?;
+    let slowest = responding().find(|shard| shard.is_slowest)?;
+    let runner_up_micros = responding().filter(|shard| !shard.is_slowest).map(latency).max()?;
+    // A latency of zero means that the shard was not queried.
+    if runner_up_micros == 0 || latency(slowest) < 2 * runner_up_micros {
+        return None;
+    }
     let time = unit::time(runner_up_micros as f64);
-    let text = || format!("; {} was the slowest, the next took {time}", slowest.name);
-    (latency(slowest) >= 2 * runner_up_micros).then(text)
+    Some(format!("; {} was the slowest, the next took {time}", slowest.name))
 }
 
 fn work_summary(cost: &CostEntry) -> String {
@@ -153,7 +166,7 @@ fn work_summary(cost: &CostEntry) -> String {
 
 /// A latency bar for each shard or, in a large cluster, for the slowest ones.
 fn latency_bars(shards: &[ShardCostView]) -> impl IntoView + use<> {
-    let max_latency = shards.iter().filter_map(|shard| shard.cost).map(|it| it.latency.0).max();
+    let max_latency = shards.iter().filter_map(|shard| shard.cost).map(|cost| cost.latency.0).max();
     let max_latency = max_latency.unwrap_or(0).max(1);
     let bar = |shard: &ShardCostView| {
         let Some(stats) = shard.cost else {
@@ -163,10 +176,12 @@ fn latency_bars(shards: &[ShardCostView]) -> impl IntoView + use<> {
         };
         let width = format!("{}%", (stats.latency.0 * 100 / max_latency).max(1));
         let time = unit::time(stats.latency.0 as f64);
-        let (class, label) = match (shard.timed_out, shard.is_slowest) {
-            (true, _) => ("fault", format!("timed out after {time}")),
-            (false, true) => ("slowest", format!("{time}, the slowest; {}", work_summary(&stats))),
-            (false, false) => ("done", format!("{time}; {}", work_summary(&stats))),
+        let (class, label) = if shard.timed_out {
+            ("fault", format!("timed out after {time}"))
+        } else if shard.is_slowest {
+            ("slowest", format!("{time}, the slowest; {}", work_summary(&stats)))
+        } else {
+            ("done", format!("{time}; {}", work_summary(&stats)))
         };
         // `hedge_won` is set if a backup request was sent, and says whether it answered first.
         let label = match shard.hedge_won {
@@ -181,11 +196,11 @@ fn latency_bars(shards: &[ShardCostView]) -> impl IntoView + use<> {
     let mut shown: Vec<&ShardCostView> = shards.iter().collect();
     if shown.len() > MAX_LATENCY_BARS {
         shown.retain(|shard| shard.cost.is_some());
-        shown.sort_by_key(|shard| Reverse(shard.cost.map(|it| it.latency)));
+        shown.sort_by_key(|shard| Reverse(shard.cost.map(|cost| cost.latency)));
     }
-    let faster = shown.len().saturating_sub(MAX_LATENCY_BARS);
+    let omitted = shown.len().saturating_sub(MAX_LATENCY_BARS);
     view! {
         <ul class="sql-lanes" aria-label="Shards" data-role="sql-lanes">{shown.into_iter().take(MAX_LATENCY_BARS).map(bar).collect_view()}</ul>
-        {(faster > 0).then(|| view! { <p class="muted">{format!("The slowest shards are shown; {faster} more were queried.")}</p> })}
+        {(omitted > 0).then(|| view! { <p class="muted">{format!("The slowest shards are shown; {omitted} more were queried.")}</p> })}
     }
 }

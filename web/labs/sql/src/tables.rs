@@ -1,4 +1,7 @@
-//! The schema tree: each table's columns, indexes and rows per shard, and the controls that reshard it.
+//! The schema tree: each table's columns, indexes and rows per shard, and controls that reshard it.
+//!
+//! The user can give a table another shard key, replicate it to all shards, or move one tenant to a
+//! shard of its own. Each control runs the corresponding SQL statement.
 
 use leptos::prelude::*;
 use shardlab_lab_sql::inspect::{ColumnView, TableView};
@@ -15,19 +18,21 @@ use crate::table_chart::table_chart;
 const MAX_EXPANDED_TABLES: usize = 4;
 
 pub(crate) fn thumbnail(cluster: Cluster) -> impl IntoView {
-    let figure =
-        |it: &TableView| view! { <figure><b>{it.name.clone()}</b>{table_chart(it)}</figure> };
+    let figure = |table: &TableView| view! { <figure><b>{table.name.clone()}</b>{table_chart(table)}</figure> };
     let figures = move || {
         cluster.view.read().tables.iter().take(MAX_EXPANDED_TABLES).map(figure).collect_view()
     };
     view! { <div class="sql-tables">{figures}</div> }
 }
 
+/// A collapsible branch for each table. With `can_fill`, the heading has the "Fill tables" button.
 pub(crate) fn schema_tree(cluster: Cluster, can_fill: bool) -> impl IntoView {
-    let names =
-        cluster.select(|it| Some(it.tables.iter().map(|it| it.name.clone()).collect::<Vec<_>>()));
+    let names = cluster.select(|view| {
+        Some(view.tables.iter().map(|table| table.name.clone()).collect::<Vec<_>>())
+    });
     let branch = move |name: String| {
-        let is_open = names.read_untracked().iter().take(MAX_EXPANDED_TABLES).any(|it| *it == name);
+        let is_open =
+            names.read_untracked().iter().take(MAX_EXPANDED_TABLES).any(|other| *other == name);
         branch(cluster, name, is_open)
     };
     view! {
@@ -43,7 +48,8 @@ pub(crate) fn schema_tree(cluster: Cluster, can_fill: bool) -> impl IntoView {
 
 fn branch(cluster: Cluster, name: String, is_open: bool) -> impl IntoView {
     let label = name.clone();
-    let table = cluster.select(move |it| it.tables.iter().find(|it| it.name == name).cloned());
+    let table =
+        cluster.select(move |view| view.tables.iter().find(|table| table.name == name).cloned());
     let index = |text: String| view! { <li><small>{text}</small></li> };
     view! {
         <details class="sql-table" open=is_open>
@@ -68,8 +74,9 @@ fn column(column: ColumnView) -> impl IntoView {
     }
 }
 
+/// The chart of rows per shard, and the controls, which are disabled during a resharding.
 fn distribution(cluster: Cluster, table: Memo<TableView>) -> impl IntoView {
-    let is_resharding = cluster.select(|it| Some(it.resharding.is_some()));
+    let is_resharding = cluster.select(|view| Some(view.resharding.is_some()));
     // `None` stands for replicating the table.
     let keys = move || table.get().shard_key_candidates.into_iter().map(Some).chain([None]);
     view! {
@@ -106,6 +113,7 @@ fn shard_key_button(
     view! { <button type="button" class="button small" on:click=reshard>{label}</button> }
 }
 
+/// Moves the rows with one value of the table's tenant column to a new shard.
 fn tenant_form(
     cluster: Cluster,
     table: Memo<TableView>,

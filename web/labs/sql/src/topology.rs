@@ -1,4 +1,8 @@
-//! The cluster picture of a SQL database.
+//! The picture of a SQL cluster: its stateless services in front, and its groups of shards behind.
+//!
+//! This module translates the view model into the `ClusterModel` that the shared `ClusterPicture`
+//! component draws, and gives the messages in flight short labels. A shard that a move or a
+//! resharding is filling appears as an *incoming* copy, with an arrow from the source of its rows.
 
 use leptos::prelude::*;
 use shardlab_lab_sql::command::scanner::scan;
@@ -13,6 +17,7 @@ use shardlab_ui::player::session::InFlightMessageView;
 use crate::actions::SelectionActions;
 use crate::cluster::Cluster;
 
+/// In pixels.
 const MAX_HEIGHT: f64 = 320.0;
 
 #[component]
@@ -33,18 +38,18 @@ pub(crate) fn Topology(cluster: Cluster, #[prop(optional)] is_thumbnail: bool) -
 
 fn model(view: &SqlClusterView, activity: &ActivityView) -> ClusterModel {
     let service = |role| {
-        move |it: &NodeView| Service { node: it.name.clone(), role, is_leader: it.is_leader }
+        move |node: &NodeView| Service { node: node.name.clone(), role, is_leader: node.is_leader }
     };
     let caches = view.caches.iter().map(service("cache"));
     let workers = view.workers.iter().map(service("worker"));
     let front = caches.chain(workers).chain(view.gateways.iter().map(service("gateway")));
-    let draining = view.machines().filter(|it| it.is_marked_for_drain);
+    let draining = view.machines().filter(|machine| machine.is_marked_for_drain);
     let mut model = ClusterModel {
         services: front.chain(view.controllers.iter().map(service("controller"))).collect(),
         groups: view.groups.iter().map(group).collect(),
         shards: (0..view.shards.len()).filter_map(|id| shard(view, activity, id)).collect(),
         transfers: Vec::new(),
-        draining_nodes: draining.map(|it| it.name.clone()).collect(),
+        draining_nodes: draining.map(|machine| machine.name.clone()).collect(),
         detail_chars: "12.5 k rows".len(),
     };
     for shard_move in &view.moves {
@@ -56,11 +61,16 @@ fn model(view: &SqlClusterView, activity: &ActivityView) -> ClusterModel {
         );
         model.transfers.extend(move_transfer(&model.groups, shard_move));
     }
-    for copy in activity.row_copies.iter().filter(|_| view.resharding.is_some()) {
-        if let Some((id, group)) = copy.target.as_ref().filter(|(id, _)| *id >= view.shards.len()) {
-            add_incoming(&mut model, *id, group, "filling".to_owned());
+    if view.resharding.is_some() {
+        for copy in &activity.row_copies {
+            // A target beyond the present shards is one that the resharding is creating.
+            if let Some((id, group)) = &copy.target
+                && *id >= view.shards.len()
+            {
+                add_incoming(&mut model, *id, group, "filling".to_owned());
+            }
+            model.transfers.push(copy_transfer(copy));
         }
-        model.transfers.push(copy_transfer(copy));
     }
     model
 }
@@ -68,8 +78,12 @@ fn model(view: &SqlClusterView, activity: &ActivityView) -> ClusterModel {
 fn group(group: &GroupView) -> Group {
     Group {
         name: group.name.clone(),
-        members: group.replicas.iter().map(|it| it.name.clone()).collect(),
-        leader: group.replicas.iter().find(|it| it.is_leader).map(|it| it.name.clone()),
+        members: group.replicas.iter().map(|replica| replica.name.clone()).collect(),
+        leader: group
+            .replicas
+            .iter()
+            .find(|replica| replica.is_leader)
+            .map(|replica| replica.name.clone()),
     }
 }
 
@@ -80,15 +94,16 @@ fn shard(view: &SqlClusterView, activity: &ActivityView, id: usize) -> Option<Sh
     };
     Some(Shard {
         name: format!("s{id}"),
-        group: view.groups.iter().position(|it| it.name == view.shards[id].group)?,
+        group: view.groups.iter().position(|group| group.name == view.shards[id].group)?,
         details: vec![size],
         requests_per_second: activity.requests_per_second.get(&id).copied().unwrap_or(0),
         is_incoming: false,
     })
 }
 
+/// Adds the copy of shard `id` that is being filled in `group`, unless the model already has it.
 fn add_incoming(model: &mut ClusterModel, id: usize, group: &str, progress: String) {
-    let Some(group) = model.groups.iter().position(|it| it.name == group) else { return };
+    let Some(group) = model.groups.iter().position(|other| other.name == group) else { return };
     let (name, details) = (format!("s{id}"), vec![(Tone::Moved, progress)]);
     let shard = Shard { name, group, details, requests_per_second: 0, is_incoming: true };
     if !model.shards.contains(&shard) {
@@ -97,7 +112,8 @@ fn add_incoming(model: &mut ClusterModel, id: usize, group: &str, progress: Stri
 }
 
 fn move_transfer(groups: &[Group], shard_move: &MoveView) -> Option<Transfer> {
-    let node = |name: &str| groups.iter().find(|it| it.name == name)?.representative().cloned();
+    let node =
+        |name: &str| groups.iter().find(|group| group.name == name)?.representative().cloned();
     Some(Transfer {
         from: node(&shard_move.from)?,
         to: node(&shard_move.to)?,
@@ -118,8 +134,10 @@ fn message_label(message: &InFlightMessageView) -> Option<String> {
 /// Names a statement by its first keyword, and says how many rows a message carries.
 fn refine_label(kind: String, description: &str) -> String {
     let words: Vec<_> = description.split(' ').collect();
+    // Two adjacent words such as `4 rows`.
     let is_row_count = |pair: &&[&str]| {
-        pair[0].starts_with(|it: char| it.is_ascii_digit()) && matches!(pair[1], "row" | "rows")
+        pair[0].starts_with(|first: char| first.is_ascii_digit())
+            && matches!(pair[1], "row" | "rows")
     };
     match (kind.as_str(), words.windows(2).find(is_row_count)) {
         ("statement", _) => {

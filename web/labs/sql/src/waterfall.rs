@@ -1,4 +1,9 @@
-//! The trace waterfall of the selected statement. Pressing a span seeks to its middle.
+//! The trace of the selected statement as a waterfall, in the style of distributed tracing tools.
+//!
+//! Each *span*, such as a request to a shard or an fsync, is a bar on a common time axis, which
+//! shows where the statement's time went. Pressing a span seeks to its middle, so that the cluster
+//! picture shows that moment, and a cursor marks the playback position.
+//! `shardlab_lab_sql::waterfall` reconstructs the spans.
 
 use leptos::prelude::*;
 use shardlab_lab_sql::waterfall::{self, Span, SpanKind};
@@ -10,6 +15,7 @@ use crate::history::Selection;
 /// Resharding can take thousands of requests.
 const MAX_SPANS: usize = 300;
 
+/// The time from the statement's start to its end.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 struct Axis {
     start: Time,
@@ -17,6 +23,7 @@ struct Axis {
 }
 
 impl Axis {
+    /// A duration as a CSS percentage of the axis.
     fn percent(self, micros: u64) -> String {
         format!("{:.2}%", micros as f64 * 100.0 / self.end.since(self.start).0.max(1) as f64)
     }
@@ -27,11 +34,13 @@ pub(crate) fn waterfall(selection: Selection) -> impl IntoView {
     let trace = player.watch_text(move |session| {
         selection.seq().and_then(|seq| waterfall::of_statement(session, seq)).unwrap_or_default()
     });
-    let axis = move || trace.with(|it| Axis { start: it.start, end: it.end });
+    let axis = move || trace.with(|trace| Axis { start: trace.start, end: trace.end });
     let shows_details = RwSignal::new(false);
+    // Each item is its own key, so that a row is rebuilt when its span or the axis changes.
     let spans = move || {
         let (axis, shows_details) = (axis(), shows_details.get());
-        let shown = trace.get().spans.into_iter().filter(move |it| shows_details || !it.is_detail);
+        let shown =
+            trace.get().spans.into_iter().filter(move |span| shows_details || !span.is_detail);
         shown.enumerate().map(move |(position, span)| (position, axis, span))
     };
     let cursor = Memo::new(move |_| {
@@ -50,7 +59,7 @@ pub(crate) fn waterfall(selection: Selection) -> impl IntoView {
             <ol aria-label="Steps of the statement">
                 <For each=move || spans().take(MAX_SPANS) key=Clone::clone children=move |(_, axis, span)| row(selection, axis, span, cursor) />
             </ol>
-            <Show when=move || trace.read().spans.iter().any(|it| it.is_detail)>
+            <Show when=move || trace.read().spans.iter().any(|span| span.is_detail)>
                 <label>
                     <input type="checkbox" data-role="sql-all-spans" prop:checked=shows_details on:change=move |event| shows_details.set(event_target_checked(&event)) />
                     "Show every shard and replica"
@@ -67,8 +76,8 @@ fn row(selection: Selection, axis: Axis, span: Span, cursor: Memo<Option<Time>>)
         selection.player.pause();
         selection.player.seek(start.0.midpoint(end.0));
     };
-    let is_current = move || cursor.get().filter(|it| (start..=end).contains(it)).map(|_| "step");
-    let offset = move |at: Time| axis.percent(at.since(axis.start).0);
+    let is_current = move || cursor.get().filter(|now| (start..=end).contains(now)).map(|_| "step");
+    let offset = move |time: Time| axis.percent(time.since(axis.start).0);
     let micros = end.since(start).0;
     view! {
         <li>
@@ -84,6 +93,7 @@ fn row(selection: Selection, axis: Axis, span: Span, cursor: Memo<Option<Time>>)
     }
 }
 
+/// The value of `data-span`, by which the style sheet colors a bar.
 fn kind_name(kind: SpanKind) -> &'static str {
     match kind {
         SpanKind::Gateway => "gateway",

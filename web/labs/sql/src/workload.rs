@@ -1,4 +1,6 @@
-//! Starting and stopping a workload, and its live metrics.
+//! The form that starts a workload, and the card that shows its live metrics and stops it.
+//!
+//! The form offers example `workload` commands, which the user may edit before starting one.
 
 use leptos::prelude::*;
 use shardlab_lab_sql::inspect::WorkloadView;
@@ -12,13 +14,14 @@ use crate::cluster::{Cluster, play_command};
 /// Starts a workload on every SQL cluster, so that they can be compared.
 #[component]
 pub(crate) fn WorkloadForm(player: Player) -> impl IntoView {
-    let command = RwSignal::new(WORKLOAD_EXAMPLES[0].1.to_owned());
+    let (_label, first_example) = WORKLOAD_EXAMPLES[0];
+    let command = RwSignal::new(first_example.to_owned());
     let is_editing = RwSignal::new(false);
     let error = RwSignal::new(None::<String>);
     let choose = move |event| {
         let example = event_target_value(&event);
         // An example with quoted SQL is a template for the user's own tables.
-        is_editing.update(|it| *it |= example.contains('"'));
+        is_editing.update(|is_editing| *is_editing |= example.contains('"'));
         command.set(example);
         error.set(None);
     };
@@ -37,7 +40,7 @@ pub(crate) fn WorkloadForm(player: Player) -> impl IntoView {
         <div class="sql-workload-form">
             <select class="field" aria-label="Workload to start" data-role="sql-workload-choice" on:change=choose>{options.collect_view()}</select>
             <button type="button" class="button small" aria-label="Edit workload" aria-expanded=move || is_editing.get().to_string()
-                on:click=move |_| is_editing.update(|it| *it = !*it)>"Edit"</button>
+                on:click=move |_| is_editing.update(|is_editing| *is_editing = !*is_editing)>"Edit"</button>
             <Button label="Start workload" class="small" data_role="sql-workload-start" on_press=start />
         </div>
         <Show when=move || is_editing.get()>
@@ -48,6 +51,7 @@ pub(crate) fn WorkloadForm(player: Player) -> impl IntoView {
     }
 }
 
+/// The card of one cluster's latest workload; nothing if there has been none.
 #[component]
 pub(crate) fn WorkloadStatus(cluster: Cluster) -> impl IntoView {
     let Cluster { player, index, .. } = cluster;
@@ -55,8 +59,8 @@ pub(crate) fn WorkloadStatus(cluster: Cluster) -> impl IntoView {
     let workload = move || latest.get().unwrap_or_default();
     let badge_class = move || if workload().is_running { "state good" } else { "state neutral" };
     let error = move || {
-        let (at, text) = workload().last_error?;
-        Some(view! { <p class="sql-error">{format!("At {}, {text}", unit::timestamp(at.0))}</p> })
+        let (time, text) = workload().last_error?;
+        Some(view! { <p class="sql-error">{format!("At {}, {text}", unit::timestamp(time.0))}</p> })
     };
     view! {
         <Show when=move || latest.read().is_some()>
@@ -75,19 +79,21 @@ pub(crate) fn WorkloadStatus(cluster: Cluster) -> impl IntoView {
 }
 
 fn metrics(workload: &WorkloadView) -> impl IntoView + use<> {
-    let metric = |label: &str, value: String, is_fault: bool| {
+    let entry = |label: &str, value: String, is_fault: bool| {
         view! { <div class:fault=is_fault><dt>{label.to_owned()}</dt><dd>{value}</dd></div> }
     };
-    let failures = |label, count| metric(label, unit::with_commas(count), count > 0);
+    let metric = |label: &str, value: String| entry(label, value, /* is_fault */ false);
+    let failures = |label: &str, count: u64| entry(label, unit::with_commas(count), count > 0);
     let period = if workload.is_running { "last second" } else { "overall" };
     let rate = workload.commits_per_second;
-    let p99 = workload.p99.map_or_else(|| "–".to_owned(), |it| unit::time(it.0 as f64));
+    let is_stalled = workload.is_running && rate == 0;
+    let p99 = workload.p99.map_or_else(|| "–".to_owned(), |p99| unit::time(p99.0 as f64));
     view! {
         <dl data-commits=workload.commits>
-            {metric(&format!("Throughput, {period}"), format!("{}/s", unit::with_commas(rate)), workload.is_running && rate == 0)}
-            {metric(&format!("p99, {period}"), p99, false)}
-            {metric("Commits", unit::with_commas(workload.commits), false)}
-            {metric("Retries", unit::with_commas(workload.retries), false)}
+            {entry(&format!("Throughput, {period}"), format!("{}/s", unit::with_commas(rate)), is_stalled)}
+            {metric(&format!("p99, {period}"), p99)}
+            {metric("Commits", unit::with_commas(workload.commits))}
+            {metric("Retries", unit::with_commas(workload.retries))}
             {failures("Failed", workload.failed)}
             {(workload.unknown > 0).then(|| failures("Outcome unknown", workload.unknown))}
             {(workload.shed > 0).then(|| failures("Shed", workload.shed))}

@@ -99,7 +99,8 @@ mod tests {
         assert_eq!(title(&engine), "a: LSM, tiered");
         assert_eq!(status(&engine).text, "Accepting writes");
         let write_amplification_index = 0;
-        let Amplification { measured, expected } = amplification(&engine, write_amplification_index);
+        let Amplification { measured, expected } =
+            amplification(&engine, write_amplification_index);
         assert!(measured.ends_with('×') && expected.contains(" to "), "{measured}, {expected}");
         assert_eq!((fraction(1, 4), fraction(9, 4), fraction(0, 0)), (0.25, 1.0, 0.0));
     }

@@ -1,8 +1,8 @@
 //! The LSM tree diagram: the memtable above the levels of files.
 //!
-//! The horizontal axis is the key space, so each file is a box that spans its key range. A level has
-//! one row for each sorted run, which is a sequence of files that do not overlap. Boxes that lie
-//! above one another are therefore files that a read of one key may all have to search.
+//! The horizontal axis is the key space, so each file is a box that spans its key range. A level
+//! has one row for each sorted run, which is a sequence of files that do not overlap. Boxes that
+//! lie above one another are therefore files that a read of one key may all have to search.
 //!
 //! The figure grows downward: each step draws at `figure.height` and then increases it.
 
@@ -114,7 +114,8 @@ fn draw_level(figure: &mut Figure, level: &LsmLevelView, max_key: u64, width: f6
             let [left, right] = [first, last].map(|key| fraction(key, max_key) * width);
             let y = top + (index as f64 + 0.5) * pitch;
             let file_width = (right - left - FILE_GAP).max(1.0);
-            let bounds = centered(left.midpoint(right), y, file_width, pitch * FILE_HEIGHT_FRACTION);
+            let bounds =
+                centered(left.midpoint(right), y, file_width, pitch * FILE_HEIGHT_FRACTION);
             let class = if is_compacting { "box waiting dashed" } else { "box moved" };
             figure.rect(class, bounds, 2.0);
             let label = format!("{first}–{last}");

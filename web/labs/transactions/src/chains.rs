@@ -40,8 +40,10 @@ fn version(db: &DatabaseView, row: usize, index: usize) -> impl IntoView + use<>
         (Some(txn), TransactionStatus::Committed) => format!("{}, committed", txn.name),
         (Some(txn), TransactionStatus::Aborted) => format!("{}, rolled back", txn.name),
     };
-    let snapshots =
-        db.snapshots.iter().filter(|snapshot| version_in_snapshot(versions, snapshot) == Some(index));
+    let snapshots = db
+        .snapshots
+        .iter()
+        .filter(|snapshot| version_in_snapshot(versions, snapshot) == Some(index));
     let snapshots = snapshots.map(|snapshot| {
         let txn = &db.transactions[snapshot.transaction];
         view! { <span class="snapshot-tag" data-role="snapshot" style=("--hue", hue(txn.session))>{format!("▲ {} snapshot", txn.name)}</span> }
@@ -83,7 +85,8 @@ mod tests {
         session.run_to_end();
         session.seek(session.end());
         let db = view_model::database(&session, 0).unwrap();
-        let visible = db.snapshots.iter().map(|snapshot| version_in_snapshot(&db.rows[0].versions, snapshot));
+        let visible =
+            db.snapshots.iter().map(|snapshot| version_in_snapshot(&db.rows[0].versions, snapshot));
         assert_eq!(visible.collect::<Vec<_>>(), [Some(0), Some(1)]);
     }
 }

@@ -3,8 +3,8 @@
 //! A history is serializable if its dependency graph has no cycle (Adya, 1999). An edge is `wr` if
 //! its target read what its source wrote, `ww` if the target overwrote it, and `rw` if the target
 //! overwrote what the source read. In write skew, for example, `t1` and `t2` each overwrite a row
-//! that the other has read, which makes a cycle of two `rw` edges. The checker finds the cycles, and
-//! this module highlights them and puts each edge into words.
+//! that the other has read, which makes a cycle of two `rw` edges. The checker finds the cycles,
+//! and this module highlights them and puts each edge into words.
 //!
 //! A deadlock is a cycle of sessions that wait for each other's locks, and is drawn the same way.
 //! Lengths are in pixels. The crate root defines the terms.
@@ -100,7 +100,8 @@ pub(crate) fn Analysis(database: Memo<Option<DatabaseView>>) -> impl IntoView {
         let list = explanation(database.as_ref()?, &others);
         Some(view! { <details class="finding"><summary>"Dependencies"</summary>{list}</details> })
     };
-    let findings = |db: &DatabaseView| db.findings.iter().map(|anomaly| finding(db, anomaly)).collect_view();
+    let findings =
+        |db: &DatabaseView| db.findings.iter().map(|anomaly| finding(db, anomaly)).collect_view();
     view! {
         <For each=deadlock_indices key=|index| *index let:index>
             <Diagram label="Deadlock">{move || deadlock(index)}</Diagram>

@@ -12,7 +12,8 @@ use shardlab_lab_transactions::{DependencyEdge, DependencyKind};
 /// A text and its color.
 #[derive(Debug, PartialEq, Eq)]
 pub struct StyledText {
-    /// The CSS class: `good` for a success, `waiting` for a warning, `fault` for an error, or empty.
+    /// The CSS class: `good` for a success, `waiting` for a warning, `fault` for an error, or
+    /// empty.
     pub class: &'static str,
     pub text: String,
 }
@@ -141,7 +142,8 @@ fn format_error(error: &StepError) -> String {
 /// Explains why one transaction precedes another.
 #[must_use]
 pub fn dependency(db: &DatabaseView, dependency: &DependencyEdge) -> String {
-    let name = |index: u32| db.transactions.get(index as usize).map_or("?", |txn| txn.name.as_str());
+    let name =
+        |index: u32| db.transactions.get(index as usize).map_or("?", |txn| txn.name.as_str());
     let (from, to, row) = (name(dependency.from), name(dependency.to), &dependency.key);
     let version = match dependency.value.as_str() {
         // The row was absent or deleted.
@@ -246,7 +248,10 @@ mod tests {
     #[test]
     fn blocked_step_names_its_blocker() {
         let blocked = step(SessionStep::Commit, StepResult::Blocked("t1".into()), &["t1"]);
-        assert_eq!(step_result(&blocked), StyledText { class: "waiting", text: "waits for t1".to_owned() });
+        assert_eq!(
+            step_result(&blocked),
+            StyledText { class: "waiting", text: "waits for t1".to_owned() }
+        );
         let failed = step(
             SessionStep::Commit,
             StepResult::Failed(StepError::ConcurrentUpdate("t1".into())),
@@ -254,7 +259,10 @@ mod tests {
         );
         assert_eq!(
             step_result(&failed),
-            StyledText { class: "fault", text: "waited for t1, then error: concurrent update by t1".to_owned() }
+            StyledText {
+                class: "fault",
+                text: "waited for t1, then error: concurrent update by t1".to_owned()
+            }
         );
     }
 }

@@ -1,8 +1,8 @@
 //! Views of the transactions lab: timelines, version chains and isolation level comparisons.
 //!
 //! Each cluster of this lab is one database, shown as a sheet: an HTML section instead of an SVG
-//! drawing. It runs either scripted sessions or a workload of generated clients. The views use these
-//! terms of [`shardlab_lab_transactions`]:
+//! drawing. It runs either scripted sessions or a workload of generated clients. The views use
+//! these terms of [`shardlab_lab_transactions`]:
 //!
 //! - A *row* is a name with an integer value, and each write creates a new *version* of it.
 //! - A *session* is a named connection whose statements the scenario scripts. Each statement is a

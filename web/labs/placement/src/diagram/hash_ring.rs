@@ -69,7 +69,9 @@ pub(super) fn ring_diagram(
     let tokens: Vec<ring::Token> = placement
         .ring_tokens
         .iter()
-        .filter_map(|(position, node)| Some(ring::Token { position: *position, owner: index_of(placement, *node)? }))
+        .filter_map(|(position, node)| {
+            Some(ring::Token { position: *position, owner: index_of(placement, *node)? })
+        })
         .collect();
     let slices = ring::token_slices(&tokens);
     let merge_by_hue = geometry.node_bounds.is_empty() || stage_state.has_too_many_nodes(placement);

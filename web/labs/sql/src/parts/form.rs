@@ -1,10 +1,14 @@
-//! A form for each part of the scenario, generated from its `PartKind`.
+//! The sections of the Build panel that add, edit and remove parts.
+//!
+//! Each part of the scenario gets a form that is generated from its `PartKind`, so a new kind of
+//! part needs no view of its own. The forms keep no state: they read the scenario's text, and each
+//! change rewrites it. The crate root defines the terms.
 
 use leptos::prelude::*;
 use shardlab_builder::parts::{self, Part, PartChange};
 use shardlab_builder::validate;
-use shardlab_lab_sql::Process;
 use shardlab_lab_sql::parts::{KINDS, PartKind};
+use shardlab_lab_sql::{Process, view_model};
 use shardlab_ui::player::Player;
 use shardlab_ui::widgets::button::Button;
 use shardlab_ui::widgets::focus::focus;
@@ -35,6 +39,8 @@ impl Editor {
         Self { player, error: RwSignal::new(None) }
     }
 
+    /// Replaces the scenario's text with `edit` of it, unless that introduces an error. Returns
+    /// whether the edit was applied.
     pub(crate) fn submit(self, edit: impl FnOnce(&str) -> String) -> bool {
         self.try_submit(|text| Ok(edit(text)))
     }
@@ -42,27 +48,38 @@ impl Editor {
     fn try_submit(self, edit: impl FnOnce(&str) -> Result<String, String>) -> bool {
         let text = self.player.text.get_untracked();
         let labs = self.player.labs.simulation_registry;
-        let result = edit(&text).and_then(|edited| validate(labs, &text, edited));
-        self.error
-            .set(result.as_ref().err().map(|it| format!("Not changed: {}.", it.replace('`', ""))));
-        result.map(|edited| self.player.replace_scenario(&edited.text)).is_ok()
+        match edit(&text).and_then(|edited| validate(labs, &text, edited)) {
+            Ok(edited) => {
+                self.error.set(None);
+                self.player.replace_scenario(&edited.text);
+                true
+            }
+            Err(message) => {
+                self.error.set(Some(format!("Not changed: {}.", message.replace('`', ""))));
+                false
+            }
+        }
     }
 
+    /// Submits a change to the part at `index` among the scenario's parts.
     pub(super) fn change(self, index: usize, change: PartChange<'_>) -> bool {
         let labs = self.player.labs.simulation_registry;
         self.try_submit(|text| parts::change(labs, text, &keywords(), index, change))
     }
 
+    /// The reason why the last edit was refused, if it was.
     pub(crate) fn feedback(self) -> impl IntoView {
         move || {
-            self.error.get().map(|it| view! { <p class="builder-feedback" role="alert" data-role="builder-feedback">{it}</p> })
+            self.error.get().map(|message| view! { <p class="builder-feedback" role="alert" data-role="builder-feedback">{message}</p> })
         }
     }
 }
 
+/// The matrices between regions, a section for each part, and one that adds a part.
 pub(crate) fn sections(player: Player) -> AnyView {
     let all = Memo::new(move |_| parts::read(&player.text.read(), &keywords()));
-    let keys = move || Vec::from_iter(all.get().into_iter().map(|it| it.keyword).enumerate());
+    // A section is keyed by position and kind, so it keeps the focus while its options change.
+    let keys = move || Vec::from_iter(all.get().into_iter().map(|part| part.keyword).enumerate());
     let child = move |(index, keyword): (usize, String)| {
         let part = Memo::new(move |_| all.read().get(index).cloned().unwrap_or_default());
         kind_of(&keyword).map(|kind| section(Editor::new(player), index, kind, part))
@@ -96,6 +113,7 @@ fn section(editor: Editor, index: usize, kind: &'static PartKind, part: Memo<Par
     .into_any()
 }
 
+/// Whether a part's name is that of the table which it serves, as in `cache posts`.
 pub(super) fn is_named_after_table(kind: &PartKind) -> bool {
     kind.command.keyword == "saga" || kind.example.split([' ', ',']).nth(1) == Some(EXAMPLE_TABLE)
 }
@@ -103,43 +121,34 @@ pub(super) fn is_named_after_table(kind: &PartKind) -> bool {
 /// The example of a part, for the table of the scenario that has the most rows.
 fn example_command(player: Player, kind: &PartKind) -> String {
     let table = player.read(|session| {
-        let cluster = shardlab_lab_sql::view_model::cluster(
-            session,
-            *session.clusters_of::<Process>().first()?,
-        )?;
-        cluster
-            .tables
-            .into_iter()
-            .filter(|it| !it.columns.is_empty())
-            .max_by_key(|it| it.total_rows)
+        let first_cluster = *session.clusters_of::<Process>().first()?;
+        let tables = view_model::cluster(session, first_cluster)?.tables;
+        let with_columns = tables.into_iter().filter(|table| !table.columns.is_empty());
+        with_columns.max_by_key(|table| table.total_rows)
     });
-    kind.example.replace(EXAMPLE_TABLE, table.as_ref().map_or(EXAMPLE_TABLE, |it| &it.name))
+    let table_name = table.as_ref().map_or(EXAMPLE_TABLE, |table| table.name.as_str());
+    kind.example.replace(EXAMPLE_TABLE, table_name)
 }
 
+/// The section that adds a part of the chosen kind, as its example, to one cluster or to all.
 fn add_section(player: Player) -> AnyView {
-    let (editor, keyword, chosen) =
-        (Editor::new(player), RwSignal::new("cache".to_owned()), RwSignal::new(String::new()));
+    let editor = Editor::new(player);
+    let keyword = RwSignal::new("cache".to_owned());
+    // An empty name stands for all clusters.
+    let chosen_cluster = RwSignal::new(String::new());
     let clusters = player.watch_text(|session| {
-        Vec::from_iter(
-            session
-                .clusters_of::<Process>()
-                .into_iter()
-                .map(|it| session.scenario().clusters[it].name.clone()),
-        )
+        let indices = session.clusters_of::<Process>().into_iter();
+        indices.map(|index| session.scenario().clusters[index].name.clone()).collect::<Vec<_>>()
     });
     let add = move |()| {
         let Some(kind) = kind_of(&keyword.get_untracked()) else { return };
-        let cluster = clusters
-            .get_untracked()
-            .into_iter()
-            .find(|it| *it == chosen.get_untracked())
-            .unwrap_or_default();
+        // The chosen cluster may have been removed from the scenario since.
+        let chosen = chosen_cluster.get_untracked();
+        let cluster =
+            if clusters.get_untracked().contains(&chosen) { chosen } else { String::new() };
         editor.submit(|text| {
-            parts::add(
-                &parts::with_requirement(text, &cluster, kind.requires),
-                &cluster,
-                &example_command(player, kind),
-            )
+            let text = parts::with_requirement(text, &cluster, kind.requires);
+            parts::add(&text, &cluster, &example_command(player, kind))
         });
     };
     let option = move |kind: &PartKind| view! { <option value=kind.command.keyword selected=kind.command.keyword == keyword.get_untracked()>{kind.title}</option> };
@@ -155,7 +164,7 @@ fn add_section(player: Player) -> AnyView {
             <Show when=move || { clusters.read().len() > 1 }>
                 <label class="builder-control part-option">
                     <span>"Cluster"</span>
-                    <select class="field" on:change=move |event| chosen.set(event_target_value(&event))>
+                    <select class="field" on:change=move |event| chosen_cluster.set(event_target_value(&event))>
                         <option value="">"All"</option>
                         <For each=move || clusters.get() key=String::clone children=|name| view! { <option>{name}</option> } />
                     </select>

@@ -1,4 +1,7 @@
-//! The parts around a database: their status on the stage, and their sections of the Build panel.
+//! Views of the *parts* around a database, such as caches and consumers.
+//!
+//! This file draws each deployed part as a card with its live counters. `form` and `options` make
+//! the sections of the Build panel in which parts are added and configured.
 
 pub(crate) mod form;
 mod options;
@@ -9,33 +12,36 @@ use shardlab_lab_sql::parts::KINDS;
 
 use crate::cluster::Cluster;
 
+/// A card for each part of the cluster, followed by the parts' errors.
 pub(crate) fn status(cluster: Cluster) -> AnyView {
     let parts = cluster.select(|view| Some(view.parts.clone()));
     let errors = cluster.select(|view| Some(view.part_errors.clone()));
-    let tables =
-        cluster.select(|view| Some(Vec::from_iter(view.tables.iter().map(|it| it.name.clone()))));
+    let tables = cluster
+        .select(|view| Some(Vec::from_iter(view.tables.iter().map(|table| table.name.clone()))));
     view! {
         {move || parts.get().into_iter().map(|part| card(idle_reason(&part, &tables.read()), part)).collect_view()}
-        {move || errors.get().into_iter().map(|it| view! { <p class="sql-error">{it}</p> }).collect_view()}
+        {move || errors.get().into_iter().map(|error| view! { <p class="sql-error">{error}</p> }).collect_view()}
     }
     .into_any()
 }
 
 /// Explains a card whose counters are all zero.
 fn idle_reason(part: &PartView, tables: &[String]) -> Option<String> {
-    let kind = KINDS.iter().find(|it| it.title == part.title)?;
-    if part.status.iter().any(|(_, value)| value.contains(|it: char| matches!(it, '1'..='9'))) {
+    let kind = KINDS.iter().find(|kind| kind.title == part.title)?;
+    // The counters are already formatted, so any digit but 0 shows activity.
+    let is_nonzero_digit = |character: char| matches!(character, '1'..='9');
+    if part.status.iter().any(|(_, value)| value.contains(is_nonzero_digit)) {
         return None;
     }
     if form::is_named_after_table(kind) && !tables.contains(&part.name) {
         return Some(format!("There is no table “{}” yet.", part.name));
     }
-    let statements = match kind.command.keyword {
+    let verb = match kind.command.keyword {
         "cache" => "reads",
         "buffer" => "increments",
         _ => return None,
     };
-    Some(format!("Idle until the workload {statements} a row by key outside a transaction."))
+    Some(format!("Idle until the workload {verb} a row by key outside a transaction."))
 }
 
 fn card(note: Option<String>, PartView { title, name, status }: PartView) -> impl IntoView {

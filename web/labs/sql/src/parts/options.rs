@@ -1,4 +1,13 @@
-//! The fields for the options of a part. Repeatable options form an ordered list.
+//! The form fields for the options of one part.
+//!
+//! A part's command is a list of options, each of which starts with a *word*, as in
+//! `cache posts, ttl 1s, leases`. Most words occur at most once and get one field. Some repeat, and
+//! may be followed by options that qualify them: in `saga orders, step "a", undo "b", step "c"`,
+//! `undo` belongs to the first `step`. A repeating option and its qualifiers form a *group*, and
+//! the option that starts the group is its *head*. Groups are shown as a list that can be
+//! reordered.
+//!
+//! A `position` is an index into `Part::options`, and `nth` or `group` is the index of a group.
 
 use leptos::prelude::*;
 use shardlab_builder::parts::{Part, PartChange};
@@ -8,8 +17,10 @@ use shardlab_ui::widgets::button::Button;
 
 use super::form::Editor;
 
+/// An option's word and its description.
 type OptionDoc = (&'static str, &'static str);
 
+/// Builds the fields of one part, and turns their input into edits of the scenario.
 #[derive(Clone, Copy)]
 pub(super) struct Options {
     pub(super) player: Player,
@@ -20,7 +31,7 @@ pub(super) struct Options {
 }
 
 impl Options {
-    /// The option that can repeat, followed by those that qualify each occurrence.
+    /// The word of a group's head, followed by those of its qualifiers. Empty if nothing repeats.
     fn repeated(self) -> &'static [&'static str] {
         match self.kind.command.keyword {
             "saga" => &["step", "undo", "wait"],
@@ -31,32 +42,41 @@ impl Options {
         }
     }
 
+    /// A field for each option, with the list of groups in the place of the repeating one.
     pub(super) fn fields(self) -> AnyView {
-        let field = |doc: &OptionDoc| match self.repeated().iter().position(|it| *it == doc.0) {
-            None => Some(self.field(*doc, None)),
-            Some(0) => Some(self.list()),
-            Some(_) => None,
+        let field = |&doc: &OptionDoc| {
+            let (word, _description) = doc;
+            if self.repeated().first() == Some(&word) {
+                Some(self.list())
+            } else if self.repeated().contains(&word) {
+                // A qualifier appears within each group.
+                None
+            } else {
+                Some(self.field(doc, /* group */ None))
+            }
         };
         self.kind.options.iter().filter_map(field).collect_view().into_any()
     }
 
-    /// Ends in an empty group, which adds an occurrence.
+    /// The groups, followed by an empty one in which the user can start another.
     fn list(self) -> AnyView {
         let count = Memo::new(move |_| self.part.read().groups(self.repeated()).len());
         let each = move || 0..=count.get();
         view! { <For each=each key=Clone::clone children=move |nth: usize| self.group(nth, count) /> }.into_any()
     }
 
+    /// Shows only the head's field until the group exists. `count` is the number that do.
     fn group(self, nth: usize, count: Memo<usize>) -> AnyView {
         let (editor, words) = (Editor::new(self.player), self.repeated());
         let fields = move |words: &[&str]| {
-            let docs = self.kind.options.iter().filter(|doc| words.contains(&doc.0));
+            let docs = self.kind.options.iter().filter(|(word, _)| words.contains(word));
             Vec::from_iter(docs.map(|doc| self.field(*doc, Some(nth))))
         };
         let move_up =
             move |()| _ = self.regroup(editor, |groups| groups.swap(nth.saturating_sub(1), nth));
         let remove = move |()| _ = self.regroup(editor, |groups| drop(groups.remove(nth)));
-        let (exists, is_first) = (move || nth < count.get(), nth == 0);
+        let exists = move || nth < count.get();
+        let is_first = nth == 0;
         view! {
             <div class="part-group" role="group" aria-label=format!("{} {}", words[0], nth + 1)>
                 {fields(&words[..1])}
@@ -73,51 +93,82 @@ impl Options {
         .into_any()
     }
 
+    /// Rearranges the options by editing the groups, each of which is a list of positions. Returns
+    /// whether the scenario accepted the change.
     fn regroup(self, editor: Editor, edit: impl FnOnce(&mut Vec<Vec<usize>>)) -> bool {
         let order = self.part.get_untracked().regroup(self.repeated(), edit);
         editor.change(self.index, PartChange::Arrange(&order))
     }
 
+    /// The position of the last option with `word`, within `group` if there is one.
     fn position(self, part: &Part, word: &str, group: Option<usize>) -> Option<usize> {
-        let has_word = |position: &usize| part.options[*position].0 == word;
+        let has_word = |position: &usize| {
+            let (option_word, _value) = &part.options[*position];
+            option_word == word
+        };
         match group {
             Some(nth) => part.groups(self.repeated()).get(nth)?.iter().copied().rfind(has_word),
             None => (0..part.options.len()).rfind(has_word),
         }
     }
 
-    fn set(self, editor: Editor, word: &str, group: Option<usize>, option: Option<&str>) -> bool {
+    /// The position of a group's head; `None` if `group` is not an existing group.
+    fn head(self, part: &Part, group: Option<usize>) -> Option<usize> {
+        self.position(part, self.repeated().first()?, Some(group?))
+    }
+
+    /// Replaces the option with `word` by `option`, which is its whole text, or else adds it.
+    fn set(self, editor: Editor, word: &str, group: Option<usize>, option: &str) -> bool {
         let part = self.part.get_untracked();
-        let head = group.and_then(|_| self.position(&part, self.repeated()[0], group));
-        let change = match (self.position(&part, word, group), option, group.zip(head)) {
-            (Some(position), Some(option), _) => PartChange::SetOption(position, option),
-            (None, Some(option), Some((_, head))) => PartChange::InsertAfter(head, option),
-            (None, Some(option), None) => PartChange::SetOption(part.options.len(), option),
-            // Clearing a step removes its qualifiers, which would otherwise pass to another step.
-            (Some(position), None, Some((nth, head))) => {
-                return self.regroup(editor, |groups| {
-                    groups[nth].retain(|it| position != head && *it != position);
-                });
-            }
-            (position, None, _) => PartChange::RemoveOption(position.unwrap_or(part.options.len())),
+        let change = match (self.position(&part, word, group), self.head(&part, group)) {
+            (Some(position), _) => PartChange::SetOption(position, option),
+            (None, Some(head)) => PartChange::InsertAfter(head, option),
+            // A position past the end appends.
+            (None, None) => PartChange::SetOption(part.options.len(), option),
         };
         editor.change(self.index, change)
     }
 
-    fn field(self, doc @ (word, _): OptionDoc, group: Option<usize>) -> AnyView {
+    /// Removes the option with `word`, if there is one.
+    fn clear(self, editor: Editor, word: &str, group: Option<usize>) -> bool {
+        let part = self.part.get_untracked();
+        let position = self.position(&part, word, group);
+        let (Some(position), Some(nth), Some(head)) = (position, group, self.head(&part, group))
+        else {
+            // A position past the end removes nothing.
+            let position = position.unwrap_or(part.options.len());
+            return editor.change(self.index, PartChange::RemoveOption(position));
+        };
+        self.regroup(editor, |groups| {
+            if position == head {
+                // The qualifiers go too, since they would otherwise pass to another group.
+                groups[nth].clear();
+            } else {
+                groups[nth].retain(|other| *other != position);
+            }
+        })
+    }
+
+    /// The labelled input for one option. Only the first group repeats the description.
+    fn field(self, doc: OptionDoc, group: Option<usize>) -> AnyView {
+        let (word, _) = doc;
         let editor = Editor::new(self.player);
         let OptionHelp { description, example } = PartKind::split_doc(doc);
         let current = Memo::new(move |_| {
-            self.part
-                .with(|part| self.position(part, word, group).map(|it| part.options[it].1.clone()))
+            self.part.with(|part| {
+                let (_word, value) = &part.options[self.position(part, word, group)?];
+                Some(value.clone())
+            })
         });
         let label = move || match group.filter(|_| self.repeated()[0] == word) {
             Some(_) if current.read().is_none() => format!("add “{word}”"),
             Some(nth) => format!("{word} #{}", nth + 1),
             None => word.replace('-', " ").replace("ttl", "TTL"),
         };
-        let control =
-            control(word, example, current, move |option| self.set(editor, word, group, option));
+        let control = control(word, example, current, move |option| match option {
+            Some(option) => self.set(editor, word, group, option),
+            None => self.clear(editor, word, group),
+        });
         let hint = (group.unwrap_or(0) == 0).then(|| description.replace('`', ""));
         view! {
             <label class="builder-control part-option" data-control=word><span>{label}</span>{control}<small>{hint}</small></label>
@@ -127,7 +178,11 @@ impl Options {
     }
 }
 
-/// `set` receives the whole option, or `None` to remove it, and returns whether that was valid.
+/// A checkbox for a flag, a text area for an option that holds quoted SQL, or else a text field.
+/// The option's `example` says which it is.
+///
+/// `current` is the text after the word, or `None` if the option is absent. `set` receives the
+/// whole option, or `None` to remove it, and returns whether that was valid.
 fn control(
     word: &'static str,
     example: &str,
@@ -137,7 +192,10 @@ fn control(
     let value = move || current.get().unwrap_or_default();
     let on_text = move |event| {
         let value = event_target_value(&event);
-        set((!value.trim().is_empty()).then_some(&format!("{word} {}", value.trim())));
+        match value.trim() {
+            "" => set(None),
+            value => set(Some(&format!("{word} {value}"))),
+        };
     };
     let on_toggle = move |event: web_sys::MouseEvent| {
         if !set(event_target_checked(&event).then_some(word)) {

@@ -1,4 +1,7 @@
-//! The builder's tables of latencies and prices between regions.
+//! The section of the Build panel that edits the latencies and prices between regions.
+//!
+//! Each is a table with an input for every ordered pair of regions. `shardlab_builder::matrix`
+//! reads the values from the scenario's text and writes them back.
 
 use leptos::prelude::*;
 use shardlab_builder::matrix::{self, Matrix};
@@ -7,11 +10,12 @@ use shardlab_ui::player::Player;
 
 use crate::parts::form::Editor;
 
+/// Both tables; shown only if the scenario has several regions.
 pub(crate) fn section(player: Player) -> AnyView {
-    let (regions, editor) =
-        (Memo::new(move |_| matrix::regions(&player.text.read())), Editor::new(player));
+    let regions = Memo::new(move |_| matrix::regions(&player.text.read()));
+    let editor = Editor::new(player);
     let tables = move || {
-        [Matrix::Latency, Matrix::Price].map(|it| table(player, editor, it, &regions.read()))
+        [Matrix::Latency, Matrix::Price].map(|kind| table(player, editor, kind, &regions.read()))
     };
     view! {
         <Show when=move || { regions.read().len() > 1 }>
@@ -50,8 +54,11 @@ fn cell(player: Player, editor: Editor, matrix: Matrix, from: String, to: String
         Matrix::Latency => ("Latency", "default".to_owned()),
         Matrix::Price => ("Price", format_price(DEFAULT_PRICE)),
     };
-    let (label, route) = (format!("{noun} from {from} to {to}"), (from.clone(), to.clone()));
-    let value = move || matrix.get(&player.text.read(), &route.0, &route.1).unwrap_or_default();
+    let label = format!("{noun} from {from} to {to}");
+    let value = {
+        let (from, to) = (from.clone(), to.clone());
+        move || matrix.get(&player.text.read(), &from, &to).unwrap_or_default()
+    };
     let on_change = move |event| {
         let value = event_target_value(&event);
         editor.submit(|text| matrix.set(text, &from, &to, value.trim()));
