@@ -196,7 +196,7 @@ fn analyze(
 fn time_lookup_ns(session: &Session) -> f64 {
     let started = Instant::now();
     let result = placement::views::benchmark_lookups(session.cluster_nodes(CLUSTER_INDEX), LOOKUPS);
-    let (lookup_count, _) = std::hint::black_box(result);
+    let lookup_count = std::hint::black_box(result).lookup_count;
     started.elapsed().as_nanos() as f64 / lookup_count.max(1) as f64
 }
 

@@ -1,22 +1,40 @@
-//! AnchorHash (Mendelson et al., 2018).
+//! AnchorHash (Mendelson et al., 2018): consistent hashing in which any node can leave.
 //!
-//! Keys hash into a fixed set of buckets. A key that hits a removed bucket is rehashed among the
-//! buckets that were working at its removal. Any node can leave and only its keys move; re-adding
-//! the last removed bucket restores its keys. Unlike in the paper, capacity doubles when exhausted.
+//! Jump hash balances keys perfectly, but can remove only its last bucket. AnchorHash instead
+//! starts with a fixed set of buckets, the *anchor*, of which some are *working* (have a node) and
+//! the rest are *removed*. A key hashes to one bucket of the anchor. If that bucket is removed, the
+//! key is rehashed among the buckets that were working just after its removal, and so on until it
+//! reaches a working one. Removing a bucket therefore moves only that bucket's keys, and adding it
+//! back restores them.
+//!
+//! Storing the working set of every removal would take quadratic space. Instead, the working
+//! buckets form an array, and a removal fills its gap with the last of them, the removed bucket's
+//! *successor*. The array's length at the time and the successors suffice to recover its contents.
+//!
+//! For example, removing bucket 1 from `[0, 1, 2, 3]` leaves `[0, 3, 2]`. A key that hits bucket 1
+//! is rehashed to an index below 3. Indexes 0 and 2 stand for those buckets, and index 1 leads to
+//! the successor, bucket 3.
+//!
+//! Unlike in the paper, the anchor doubles when all its buckets are working, which remaps all keys.
 
-use super::{HashedKey, NO_OWNER, NodeSpec, Owners, Placement};
+use super::{HashedKey, NO_OWNER, NodeSpec, Owners, Placement, scale_hash};
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_base::hash::mix;
 
+/// Derives the hash for a key's next replica. The value is arbitrary ("anch" in ASCII).
+const REPLICA_SALT: u64 = 0x616e_6368;
+
+/// The state of AnchorHash. The letters in parentheses are the paper's names.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Anchor {
-    /// Working-set size just after each bucket's removal; 0 while it works (the paper's A).
+    /// For each bucket, the number of working buckets just after its removal; 0 while it works (A).
     size_at_removal: Vec<u32>,
     /// Replacement of each removed bucket (K).
     successor: Vec<u32>,
-    /// The working set (W); `location` is its inverse (L).
+    /// The first `working_count` entries are the working buckets (W).
     working_set: Vec<u32>,
+    /// Each bucket's most recent index in `working_set` (L).
     location: Vec<u32>,
     /// Stack of removed buckets (R).
     removed: Vec<u32>,
@@ -27,6 +45,7 @@ pub struct Anchor {
 }
 
 impl Anchor {
+    /// Creates an anchor of `capacity` buckets, none of which is working yet.
     #[must_use]
     pub fn new(capacity: u32) -> Self {
         let buckets: Vec<u32> = (0..capacity.max(1)).collect();
@@ -42,17 +61,14 @@ impl Anchor {
         }
     }
 
-    /// The working bucket of a key (the paper's GETBUCKET). `(hash * n) >> 64` maps a hash to
-    /// `0..n`.
-    fn bucket(&self, key: u64) -> u32 {
-        let rehash = |bucket: u32, size: u32| {
-            let bits = mix(key ^ mix(u64::from(bucket) + 1));
-            ((u128::from(bits) * u128::from(size)) >> 64) as u32
-        };
-        let mut bucket = ((u128::from(mix(key)) * self.size_at_removal.len() as u128) >> 64) as u32;
+    /// The working bucket of a key (the paper's GETBUCKET).
+    fn bucket(&self, key_hash: u64) -> u32 {
+        let mut bucket = scale_hash(mix(key_hash), self.size_at_removal.len()) as u32;
         while self.size_at_removal[bucket as usize] > 0 {
             let remaining = self.size_at_removal[bucket as usize];
-            let mut candidate = rehash(bucket, remaining);
+            let rehashed = mix(key_hash ^ mix(u64::from(bucket) + 1));
+            let mut candidate = scale_hash(rehashed, remaining as usize) as u32;
+            // A bucket that was removed no later than `bucket` had already been replaced by then.
             while self.size_at_removal[candidate as usize] >= remaining {
                 candidate = self.successor[candidate as usize];
             }
@@ -61,6 +77,7 @@ impl Anchor {
         bucket
     }
 
+    /// Removes a working bucket, and moves the last one into its place in the working set.
     fn remove(&mut self, bucket: u32) {
         self.removed.push(bucket);
         self.working_count -= 1;
@@ -72,6 +89,7 @@ impl Anchor {
         self.location[replacement as usize] = self.location[bucket as usize];
     }
 
+    /// Undoes the most recent removal and returns that bucket, or `None` if all are working.
     fn add(&mut self) -> Option<u32> {
         let bucket = self.removed.pop()?;
         let index = bucket as usize;
@@ -96,12 +114,7 @@ impl Anchor {
     }
 
     fn working_nodes(&self) -> Vec<NodeId> {
-        let buckets = self.nodes.iter().zip(&self.size_at_removal);
-        buckets
-            .filter(|(_, size_at_removal)| **size_at_removal == 0)
-            .map(|(node, _)| *node)
-            .filter(|n| *n != NO_OWNER)
-            .collect()
+        self.nodes.iter().copied().filter(|node| *node != NO_OWNER).collect()
     }
 
     fn add_node(&mut self, node: NodeId) {
@@ -121,8 +134,7 @@ impl Placement for Anchor {
                 return owners;
             }
             owners.add(self.nodes[self.bucket(key) as usize]);
-            // Rehash for the next replica. The constant is an arbitrary salt.
-            key = mix(key ^ 0x616e_6368);
+            key = mix(key ^ REPLICA_SALT);
         }
         // If rehashing found too few distinct nodes, take the rest in bucket order.
         owners.fill(&self.working_nodes(), /* first */ 0, wanted);
@@ -153,11 +165,10 @@ impl Placement for Anchor {
     }
 
     fn leave(&mut self, node: NodeId) {
-        let buckets = self.nodes.iter().zip(&self.size_at_removal);
-        if let Some(index) = buckets
-            .into_iter()
-            .position(|(other, size_at_removal)| *other == node && *size_at_removal == 0)
-        {
+        let mut buckets = self.nodes.iter().zip(&self.size_at_removal);
+        let bucket =
+            buckets.position(|(owner, size_at_removal)| *owner == node && *size_at_removal == 0);
+        if let Some(index) = bucket {
             self.remove(index as u32);
             self.nodes[index] = NO_OWNER;
         }

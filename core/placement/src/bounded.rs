@@ -1,33 +1,38 @@
 //! Consistent hashing with bounded loads (Mirrokni, Thorup and Zadimoghaddam, SODA 2018).
 //!
-//! With m keys on n nodes, a key goes to the first node clockwise that holds fewer than ⌈(1+ε)·m/n⌉
-//! keys. Placement depends on arrival order, so the caller stores each key's owner. After a
-//! membership change, a key moves only if its node left, a new node precedes its owner, or it is
-//! among the newest on an overloaded node.
+//! A plain ring can give one node far more than the mean load. This variant sets a *bound* of
+//! ⌈(1+ε)·m/n⌉ for m keys on n nodes, and a key goes to the first node clockwise that is still
+//! below it. For example, with 100 keys, 4 nodes and ε = 20 %, the bound is 30. Once n1 holds 30
+//! keys, the next key that hashes to it walks on to the following node.
 //!
-//! The paper assumes distinct keys. Here rows with the same shard key stay together. If no node has
-//! room for them all, the least loaded node takes them and exceeds the bound.
+//! A key's owner thus depends on the keys that arrived before it, so the caller stores each key's
+//! owner. After a membership change, a key moves only if its node left, a new node precedes its
+//! owner, or it is among the newest on an overloaded node.
 //!
-//! Loads and bounds therefore count rows. A key's `position` is its hash, which locates it on the
-//! ring, and a ring *point* is a virtual node.
+//! The paper assumes distinct keys. Here several rows may have the same key, so loads count rows,
+//! and the rows of a key stay together. If no node has room for them all, the least loaded node
+//! takes them and exceeds the bound.
+//!
+//! The crate's root defines *position*, *point*, *row* and *budget*.
 
-use super::keys::KeySet;
+use super::keys::{KeyRows, KeySet};
 use super::ring::Ring;
-use super::{HashedKey, NodeSpec, Owners, Placement};
+use super::{DEFAULT_WEIGHT, HashedKey, NodeSpec, Owners, Placement};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 
-/// Work units charged for assigning one row; each skipped ring point costs one more. Callers pass a
-/// `budget` of these units to split a long computation into short steps.
+/// Work units charged for assigning one row; each skipped ring point costs one more.
 pub(crate) const ASSIGN_COST: u64 = 16;
 /// Work units charged for checking whether one row must leave an overloaded node.
 const SHED_COST: u64 = 8;
 
+/// A hash ring together with the load that has been assigned to each of its nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Bounded {
     ring: Ring,
     slack_percent: u32,
+    /// The number of rows on each member.
     loads: BTreeMap<NodeId, u32>,
     placed_rows: u32,
     skipped_points: u64,
@@ -51,7 +56,7 @@ impl Bounded {
         &self.ring
     }
 
-    /// The most rows that one node may hold when there are `keys` rows in all.
+    /// The most rows that one node may hold when there are `total_rows` in all.
     #[must_use]
     pub fn load_bound(&self, total_rows: u32) -> u32 {
         let nodes = self.loads.len().max(1) as u64;
@@ -108,21 +113,21 @@ impl Bounded {
         bound: u32,
         groups: &mut KeyGroups<'_>,
     ) -> Option<NodeId> {
-        let count = match groups.occurrence(position) {
+        let key = match groups.occurrence(position) {
             Occurrence::Later(node) => return Some(node),
-            Occurrence::First { row_count: 1 } => return self.assign_key(position, bound),
-            Occurrence::First { row_count: count } => count,
+            Occurrence::First(key) if key.rows == 1 => return self.assign_key(position, bound),
+            Occurrence::First(key) => key,
         };
-        let node = self.node_with_capacity(position, count, bound)?;
-        *self.loads.entry(node).or_default() += count;
-        self.placed_rows += count;
+        let node = self.choose_node(key, bound)?;
+        *self.loads.entry(node).or_default() += key.rows;
+        self.placed_rows += key.rows;
         groups.record(position, node);
         Some(node)
     }
 
-    /// Falls back to the least loaded node if none has room.
-    fn node_with_capacity(&mut self, position: u64, rows: u32, bound: u32) -> Option<NodeId> {
-        self.first_fit(position, |_, load| load + rows <= bound)
+    /// The first node clockwise with room for the key's rows, or else the least loaded node.
+    fn choose_node(&mut self, key: KeyRows, bound: u32) -> Option<NodeId> {
+        self.first_fit(key.position, |_, load| load + key.rows <= bound)
             .or_else(|| self.loads.iter().min_by_key(|(_, load)| **load).map(|(node, _)| *node))
     }
 
@@ -153,55 +158,79 @@ impl Bounded {
         assignments: &mut [NodeId],
         budget: &mut u64,
     ) -> bool {
-        let positions = keys.positions();
         if !progress.loads_recounted {
             progress.loads_recounted = true;
             self.recount_loads(assignments);
             *budget = budget.saturating_sub(assignments.len() as u64);
         }
-        let bound = progress.bound;
+        let is_finished = self.run_forward_pass(progress, keys, assignments, budget)
+            && self.run_backward_pass(progress, keys, assignments, budget);
+        if is_finished {
+            self.placed_rows = keys.len() as u32;
+        }
+        is_finished
+    }
+
+    /// Moves keys off departed nodes and onto new ones. Returns false if the budget runs out.
+    fn run_forward_pass(
+        &mut self,
+        progress: &mut RebalanceProgress,
+        keys: &KeySet,
+        assignments: &mut [NodeId],
+        budget: &mut u64,
+    ) -> bool {
+        let positions = keys.positions();
         while progress.reassign_cursor < assignments.len() {
             if *budget == 0 {
                 return false;
             }
             let (index, skipped_before) = (progress.reassign_cursor, self.skipped_points);
+            let owner = &mut assignments[index];
             let mut groups = KeyGroups::new(keys, &mut progress.group_owners);
             match groups.occurrence(positions[index]) {
-                Occurrence::Later(node) => assignments[index] = node,
-                Occurrence::First { row_count: count } => {
-                    self.reassign_if_needed(
-                        (bound, &progress.new_nodes),
-                        (positions[index], count),
-                        &mut assignments[index],
-                    );
-                    groups.record(positions[index], assignments[index]);
+                Occurrence::Later(node) => *owner = node,
+                Occurrence::First(key) => {
+                    self.reassign_if_needed(key, owner, progress.bound, &progress.new_nodes);
+                    groups.record(key.position, *owner);
                 }
             }
             progress.reassign_cursor += 1;
             *budget = budget.saturating_sub(ASSIGN_COST + self.skipped_points - skipped_before);
         }
-        // More nodes lower the bound, so overloaded nodes shed their newest keys.
+        true
+    }
+
+    /// Makes overloaded nodes shed their newest keys, which is necessary because a join lowers the
+    /// bound. Returns false if the budget runs out.
+    fn run_backward_pass(
+        &mut self,
+        progress: &mut RebalanceProgress,
+        keys: &KeySet,
+        assignments: &mut [NodeId],
+        budget: &mut u64,
+    ) -> bool {
+        let positions = keys.positions();
         while progress.shed_cursor > 0 {
             if *budget == 0 {
                 return false;
             }
-            progress.shed_cursor -= 1;
-            let (index, skipped_before) = (progress.shed_cursor, self.skipped_points);
-            if progress.shed_cursor + 1 == assignments.len() {
-                // The backward pass may move a key again, so mark every key as not yet visited.
+            if progress.shed_cursor == assignments.len() {
+                // This pass may move a key again, so it begins with every key not yet visited.
                 progress.group_owners.clear();
             }
+            progress.shed_cursor -= 1;
+            let (index, skipped_before) = (progress.shed_cursor, self.skipped_points);
+            let owner = &mut assignments[index];
             let mut groups = KeyGroups::new(keys, &mut progress.group_owners);
             match groups.occurrence(positions[index]) {
-                Occurrence::Later(node) => assignments[index] = node,
-                Occurrence::First { row_count: count } => {
-                    self.shed(bound, (positions[index], count), &mut assignments[index]);
-                    groups.record(positions[index], assignments[index]);
+                Occurrence::Later(node) => *owner = node,
+                Occurrence::First(key) => {
+                    self.shed(key, owner, progress.bound);
+                    groups.record(key.position, *owner);
                 }
             }
             *budget = budget.saturating_sub(SHED_COST + self.skipped_points - skipped_before);
         }
-        self.placed_rows = positions.len() as u32;
         true
     }
 
@@ -221,39 +250,41 @@ impl Bounded {
     /// Moves a key if its owner left or a new node with room precedes its owner.
     fn reassign_if_needed(
         &mut self,
-        (bound, new_nodes): (u32, &[NodeId]),
-        (position, rows): (u64, u32),
-        node: &mut NodeId,
+        key: KeyRows,
+        owner: &mut NodeId,
+        bound: u32,
+        new_nodes: &[NodeId],
     ) {
-        let current = *node;
-        let target = if !self.loads.contains_key(node) {
-            self.node_with_capacity(position, rows, bound)
+        let current = *owner;
+        let target = if !self.loads.contains_key(&current) {
+            self.choose_node(key, bound)
         } else if new_nodes.is_empty() {
             return;
         } else {
-            self.first_fit(position, |other, load| {
-                other == current
-                    || (load + rows <= bound && new_nodes.binary_search(&other).is_ok())
+            self.first_fit(key.position, |node, load| {
+                node == current
+                    || (load + key.rows <= bound && new_nodes.binary_search(&node).is_ok())
             })
         };
-        self.move_rows(rows, node, target);
+        self.move_rows(key.rows, owner, target);
     }
 
-    /// A key leaves a node that is above the bound, if another one has room for it.
-    fn shed(&mut self, bound: u32, (position, rows): (u64, u32), node: &mut NodeId) {
-        if rows <= bound && self.loads.get(node).is_some_and(|load| *load > bound) {
-            let target = self.first_fit(position, |_, load| load + rows <= bound);
-            self.move_rows(rows, node, target);
+    /// Moves a key off an owner that is above the bound, if another node has room for it.
+    fn shed(&mut self, key: KeyRows, owner: &mut NodeId, bound: u32) {
+        if key.rows <= bound && self.loads.get(owner).is_some_and(|load| *load > bound) {
+            let target = self.first_fit(key.position, |_, load| load + key.rows <= bound);
+            self.move_rows(key.rows, owner, target);
         }
     }
 
-    fn move_rows(&mut self, rows: u32, node: &mut NodeId, to: Option<NodeId>) {
-        if let Some(to) = to.filter(|to| to != node) {
-            if let Some(load) = self.loads.get_mut(node) {
+    /// Makes `target`, if any, the owner of `rows` rows, and updates the loads of both nodes.
+    fn move_rows(&mut self, rows: u32, owner: &mut NodeId, target: Option<NodeId>) {
+        if let Some(target) = target.filter(|target| *target != *owner) {
+            if let Some(load) = self.loads.get_mut(owner) {
                 *load -= rows;
             }
-            *self.loads.entry(to).or_default() += rows;
-            *node = to;
+            *self.loads.entry(target).or_default() += rows;
+            *owner = target;
         }
     }
 }
@@ -261,15 +292,15 @@ impl Bounded {
 /// Keeps the rows of a key together during one pass over all rows.
 #[derive(Debug)]
 pub struct KeyGroups<'a> {
-    /// Sorted (hash, row count) pairs of the keys with more than one row.
-    repeated: &'a [(u64, u32)],
+    /// The keys with more than one row, sorted by position.
+    repeated: &'a [KeyRows],
     /// Owner of each key in `repeated`, once this pass has assigned it.
     group_owners: &'a mut Vec<Option<NodeId>>,
 }
 
+/// Whether a pass has already seen another row with the same key.
 enum Occurrence {
-    /// First occurrence, with the key's total row count.
-    First { row_count: u32 },
+    First(KeyRows),
     /// A later occurrence of a key that is already assigned to this node.
     Later(NodeId),
 }
@@ -277,18 +308,19 @@ enum Occurrence {
 impl<'a> KeyGroups<'a> {
     /// Resumes a pass; `group_owners` is empty at its start.
     pub fn new(keys: &'a KeySet, group_owners: &'a mut Vec<Option<NodeId>>) -> Self {
-        group_owners.resize(keys.duplicate_counts().len(), None);
-        Self { repeated: keys.duplicate_counts(), group_owners }
+        group_owners.resize(keys.repeated_keys().len(), None);
+        Self { repeated: keys.repeated_keys(), group_owners }
     }
 
     fn find(&self, position: u64) -> Option<usize> {
-        self.repeated.binary_search_by_key(&position, |(hash, _)| *hash).ok()
+        self.repeated.binary_search_by_key(&position, |key| key.position).ok()
     }
 
     fn occurrence(&self, position: u64) -> Occurrence {
-        let Some(index) = self.find(position) else { return Occurrence::First { row_count: 1 } };
-        self.group_owners[index]
-            .map_or(Occurrence::First { row_count: self.repeated[index].1 }, Occurrence::Later)
+        let Some(index) = self.find(position) else {
+            return Occurrence::First(KeyRows { position, rows: 1 });
+        };
+        self.group_owners[index].map_or(Occurrence::First(self.repeated[index]), Occurrence::Later)
     }
 
     fn record(&mut self, position: u64, node: NodeId) {
@@ -298,6 +330,7 @@ impl<'a> KeyGroups<'a> {
     }
 }
 
+/// The state of an unfinished [`Bounded::rebalance`], which the caller keeps between steps.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RebalanceProgress {
     bound: u32,
@@ -306,8 +339,9 @@ pub struct RebalanceProgress {
     loads_recounted: bool,
     /// Index of the next row in the forward pass over the rows.
     reassign_cursor: usize,
-    /// Position in the backward pass, which follows the forward one.
+    /// The number of rows that the backward pass has yet to visit.
     shed_cursor: usize,
+    /// The state of the current pass's [`KeyGroups`].
     group_owners: Vec<Option<NodeId>>,
 }
 
@@ -334,8 +368,8 @@ impl Placement for Bounded {
     }
 
     fn join(&mut self, spec: &NodeSpec<'_>) {
-        // All nodes share one bound, so weights are ignored: each gets 100, which means 1.0.
-        self.ring.join(&NodeSpec { weight: 100, ..spec.clone() });
+        // All nodes share one bound, so weights are ignored.
+        self.ring.join(&NodeSpec { weight: DEFAULT_WEIGHT, ..spec.clone() });
         self.loads.entry(spec.node).or_default();
     }
 

@@ -1,4 +1,8 @@
-//! Cost model for vertical partitioning: each column group is stored in its own pages.
+//! A cost model for vertical partitioning, which stores groups of columns in separate pages.
+//!
+//! A database reads whole pages, so a query for a narrow column also pays for the wide ones stored
+//! beside it. This module counts the pages that each group occupies and that a query reads. In the
+//! following table, a scan of `name` no longer reads any avatars after the split:
 //!
 //! ```text
 //! before   | id name bio avatar |                a page holds few rows
@@ -24,6 +28,7 @@ pub struct Table {
     pub header_bytes: u64,
 }
 
+/// One kind of query in a table's workload.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Query {
     /// Indices of the columns that the query reads.
@@ -33,10 +38,12 @@ pub struct Query {
     pub share_ppm: u32,
 }
 
+/// Which rows a query reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AccessPattern {
     /// Point lookup by key.
     PointLookup,
+    /// A scan of every row.
     Scan,
 }
 
@@ -50,42 +57,35 @@ pub struct Extent {
 }
 
 impl Table {
+    /// The pages needed to store the columns in `group` for every row.
     #[must_use]
     pub fn extent(&self, group: &[usize]) -> Extent {
         let page_bytes = self.page_bytes.max(1);
         let key_bytes = self.column_bytes.first().copied().unwrap_or(0);
         let non_key_columns = group.iter().filter(|&&column| column > 0);
-        let row_bytes = non_key_columns
-            .filter_map(|&column| self.column_bytes.get(column))
-            .fold(self.header_bytes.saturating_add(key_bytes), |sum, width| {
-                sum.saturating_add(*width)
-            })
-            .max(1);
+        let widths = non_key_columns.filter_map(|&column| self.column_bytes.get(column).copied());
+        let overhead_bytes = self.header_bytes.saturating_add(key_bytes);
+        let row_bytes = widths.fold(overhead_bytes, u64::saturating_add).max(1);
         let rows_per_page = page_bytes / row_bytes;
-        match rows_per_page {
-            0 => {
-                let pages_per_row = row_bytes.div_ceil(page_bytes);
-                let pages = self.rows.saturating_mul(pages_per_row);
-                Extent { rows_per_page, pages_per_row, pages }
-            }
-            _ => {
-                Extent { rows_per_page, pages_per_row: 1, pages: self.rows.div_ceil(rows_per_page) }
-            }
+        if row_bytes > page_bytes {
+            let pages_per_row = row_bytes.div_ceil(page_bytes);
+            Extent { rows_per_page, pages_per_row, pages: self.rows.saturating_mul(pages_per_row) }
+        } else {
+            Extent { rows_per_page, pages_per_row: 1, pages: self.rows.div_ceil(rows_per_page) }
         }
     }
 
-    /// Groups containing a queried column, or the first group for a key-only query.
+    /// The indexes of the groups that contain a queried column. A query for the key alone reads the
+    /// first group.
     #[must_use]
     pub fn groups_needed(&self, groups: &[Vec<usize>], query: &Query) -> Vec<usize> {
         let is_queried = |column: &usize| *column > 0 && query.columns.contains(column);
         let needed: Vec<usize> =
             (0..groups.len()).filter(|&index| groups[index].iter().any(is_queried)).collect();
-        match needed.is_empty() && !groups.is_empty() {
-            true => alloc::vec![0],
-            false => needed,
-        }
+        if needed.is_empty() && !groups.is_empty() { alloc::vec![0] } else { needed }
     }
 
+    /// The size of the pages that one execution of `query` reads.
     #[must_use]
     pub fn bytes_read(&self, groups: &[Vec<usize>], query: &Query) -> u64 {
         let pages = self.groups_needed(groups, query).into_iter().map(|group| {
@@ -99,6 +99,7 @@ impl Table {
         pages.fold(0, u64::saturating_add).saturating_mul(self.page_bytes)
     }
 
+    /// The mean of `bytes_read` over a workload, weighted by each query's share.
     #[must_use]
     pub fn mean_bytes_read(&self, groups: &[Vec<usize>], mix: &[Query]) -> u64 {
         let shares: u128 = mix.iter().map(|query| u128::from(query.share_ppm)).sum();

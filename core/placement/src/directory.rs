@@ -1,35 +1,47 @@
 //! Directory-based sharding: a table maps each tenant (a key's text before `:`) to a node.
 //!
-//! Tenants are initially assigned largest first to the least loaded node, and can be moved
-//! individually. Unlisted tenants are hashed. The table grows with the tenant count, and cached
-//! copies can go stale.
+//! Hashing ignores how large tenants are, and cannot move just one of them. A directory can, at the
+//! price of a table that grows with the number of tenants and whose cached copies can go stale.
+//!
+//! The tenants are first assigned greedily, the largest first, each to the least loaded node. For
+//! example, tenants with 5, 4, 3 and 2 keys on two nodes give one node 5 + 2 keys and the other 4 +
+//! 3. A joining node takes the largest tenants that fit its quota from nodes above the mean load,
+//! and a leaving node's tenants go to the least loaded nodes. A tenant without an entry is hashed.
 
 use super::keys::KeySet;
 use super::list::first_part;
 use super::ring::HashSpace;
-use super::{HashedKey, NO_OWNER, NodeSpec, Owners, Placement, Ring};
+use super::{
+    HashedKey, NO_OWNER, NodeSpec, Owners, Placement, Ring, WeightedNode, load_per_weight,
+    total_weight,
+};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
+use core::cmp::Reverse;
 use shardlab_base::NodeId;
 use shardlab_base::hash::HashFunction;
 
+/// One tenant's row in the directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Entry {
     tenant: Rc<[u8]>,
     node: NodeId,
+    /// The tenant's size when `fit_to_keys` saw it; 0 if it was only assigned by hand.
     key_count: u32,
 }
 
+/// The table from tenants to nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Directory {
-    /// By the hash of the tenant, which is quicker to compare than its name.
+    /// Keyed by the hash of the tenant, which is quicker to compare than its name.
     entries: BTreeMap<u64, Entry>,
-    /// (node, weight) pairs, sorted by node. Weights are in hundredths: 100 is the default.
-    nodes: Vec<(NodeId, u32)>,
+    /// Sorted by node ID.
+    nodes: Vec<WeightedNode>,
 }
 
 impl Directory {
+    /// The directory's entries, from a tenant's name to its node.
     pub fn tenants(&self) -> impl Iterator<Item = (&[u8], NodeId)> {
         self.entries.values().map(|entry| (&*entry.tenant, entry.node))
     }
@@ -45,7 +57,7 @@ impl Directory {
         }
         let mut by_size: Vec<(u32, &[u8])> = sizes.into_values().collect();
         // By descending key count, then by tenant name.
-        by_size.sort_by_key(|&(key_count, tenant)| (core::cmp::Reverse(key_count), tenant));
+        by_size.sort_by_key(|&(key_count, tenant)| (Reverse(key_count), tenant));
         let mut loads = self.loads();
         for (key_count, tenant) in by_size {
             let Some(target) = least_loaded(&mut loads) else { return };
@@ -55,15 +67,17 @@ impl Directory {
         }
     }
 
+    /// Moves a tenant to `node`, adding an entry if it has none.
     pub fn assign(&mut self, tenant: &[u8], node: NodeId) {
-        let new = || Entry { tenant: tenant.into(), node, key_count: 0 };
-        self.entries.entry(HashFunction::Xxh3.hash_bytes(tenant)).or_insert_with(new).node = node;
+        let hash = HashFunction::Xxh3.hash_bytes(tenant);
+        let new_entry = || Entry { tenant: tenant.into(), node, key_count: 0 };
+        self.entries.entry(hash).or_insert_with(new_entry).node = node;
     }
 
     /// The node of a tenant without an entry.
     fn fallback_owner(&self, hash: u64) -> Option<NodeId> {
         let index = hash.checked_rem(self.nodes.len() as u64)?;
-        self.nodes.get(index as usize).map(|(node, _)| *node)
+        self.nodes.get(index as usize).map(|member| member.node)
     }
 
     fn load(&self, node: NodeId) -> u64 {
@@ -76,12 +90,64 @@ impl Directory {
         for entry in self.entries.values() {
             *keys.entry(entry.node).or_default() += u64::from(entry.key_count);
         }
-        let load = |(node, weight): &(NodeId, u32)| NodeLoad {
-            node: *node,
-            key_count: keys.get(node).copied().unwrap_or(0),
-            weight: u64::from(*weight),
+        let load = |member: &WeightedNode| NodeLoad {
+            node: member.node,
+            key_count: keys.get(&member.node).copied().unwrap_or(0),
+            weight: member.weight,
         };
         self.nodes.iter().map(load).collect()
+    }
+
+    fn total_keys(&self) -> u64 {
+        self.entries.values().map(|entry| u64::from(entry.key_count)).sum()
+    }
+
+    /// Moves tenants to `recipient` from the nodes above the mean load. The largest tenants are
+    /// tried first, and each moves only if it fits the recipient's quota.
+    fn rebalance_onto(&mut self, recipient: WeightedNode) {
+        let tenant_size = |(hash, entry): (&u64, &Entry)| TenantSize {
+            key_count: u64::from(entry.key_count),
+            hash: *hash,
+        };
+        let mut tenants: Vec<TenantSize> = self.entries.iter().map(tenant_size).collect();
+        tenants.sort_by_key(|tenant| Reverse((tenant.key_count, tenant.hash)));
+        let FairLoad { quota, mean } = self.fair_load(recipient.weight, &tenants);
+
+        let mut loads: BTreeMap<NodeId, u64> =
+            self.loads().into_iter().map(|load| (load.node, load.key_count)).collect();
+        let mut recipient_load = loads.get(&recipient.node).copied().unwrap_or(0);
+        for TenantSize { key_count, hash } in tenants {
+            let Some(entry) = self.entries.get_mut(&hash) else { continue };
+            let donor_load = loads.get(&entry.node).copied().unwrap_or(0);
+            let can_donate = entry.node != recipient.node && donor_load > mean;
+            if can_donate && key_count > 0 && recipient_load + key_count <= quota {
+                loads.insert(entry.node, donor_load - key_count);
+                entry.node = recipient.node;
+                recipient_load += key_count;
+            }
+        }
+    }
+
+    /// The load at which to aim for a node of `weight`.
+    ///
+    /// A tenant above the mean load fills a node by itself and would inflate the quota. It is
+    /// therefore left out of the totals, together with one node of average weight.
+    fn fair_load(&self, weight: u32, largest_first: &[TenantSize]) -> FairLoad {
+        let mut remaining_keys = self.total_keys();
+        let mut remaining_weight = total_weight(&self.nodes);
+        let mut remaining_nodes = self.nodes.len() as u64;
+        for tenant in largest_first {
+            if remaining_nodes <= 1 || tenant.key_count <= remaining_keys / remaining_nodes {
+                break;
+            }
+            remaining_keys -= tenant.key_count;
+            remaining_weight -= remaining_weight / remaining_nodes;
+            remaining_nodes -= 1;
+        }
+        FairLoad {
+            quota: remaining_keys * u64::from(weight) / remaining_weight.max(1),
+            mean: remaining_keys / remaining_nodes.max(1),
+        }
     }
 }
 
@@ -89,7 +155,7 @@ impl Placement for Directory {
     fn owners(&self, hashed: HashedKey<'_>, count: usize) -> Owners {
         let mut owners = Owners::NONE;
         let Some(first) = self.owner(hashed) else { return owners };
-        let nodes: Vec<NodeId> = self.nodes.iter().map(|(node, _)| *node).collect();
+        let nodes: Vec<NodeId> = self.nodes.iter().map(|member| member.node).collect();
         let index = nodes.iter().position(|node| *node == first).unwrap_or(0);
         // Further replicas go to the nodes that follow the owner.
         owners.fill(&nodes, index, count.min(nodes.len()));
@@ -126,8 +192,7 @@ impl Placement for Directory {
     }
 
     fn share_ppm(&self, node: NodeId) -> u32 {
-        let total: u64 = self.entries.values().map(|entry| u64::from(entry.key_count)).sum();
-        (self.load(node) * 1_000_000 / total.max(1)) as u32
+        (self.load(node) * 1_000_000 / self.total_keys().max(1)) as u32
     }
 
     fn memory_bytes(&self) -> u64 {
@@ -136,53 +201,15 @@ impl Placement for Directory {
     }
 
     fn join(&mut self, spec: &NodeSpec<'_>) {
-        self.nodes.retain(|(node, _)| *node != spec.node);
-        self.nodes.push((spec.node, spec.weight.max(1)));
+        let joining = WeightedNode::new(spec.node, spec.weight);
+        self.nodes.retain(|member| member.node != spec.node);
+        self.nodes.push(joining);
         self.nodes.sort();
-        let mut total_weight: u64 = self.nodes.iter().map(|(_, weight)| u64::from(*weight)).sum();
-        let mut total_keys: u64 =
-            self.entries.values().map(|entry| u64::from(entry.key_count)).sum();
-        // The new node takes, from overloaded nodes, the largest tenants that fit its key quota.
-        let mut by_size: Vec<(u32, u64)> = self
-            .entries
-            .iter()
-            .map(|(tenant_hash, entry)| (entry.key_count, *tenant_hash))
-            .collect();
-        by_size.sort_by(|a, b| b.cmp(a));
-        let mut loads: BTreeMap<NodeId, u64> =
-            self.loads().into_iter().map(|load| (load.node, load.key_count)).collect();
-        let mut new_node_keys = loads.get(&spec.node).copied().unwrap_or(0);
-        // A tenant above the mean load fills a node by itself and would inflate the quota. Leave it
-        // out of the totals, together with one node of average weight.
-        let mut remaining_nodes = self.nodes.len() as u64;
-        for (keys, _) in &by_size {
-            if remaining_nodes <= 1 || u64::from(*keys) <= total_keys / remaining_nodes {
-                break;
-            }
-            total_keys -= u64::from(*keys);
-            total_weight -= total_weight / remaining_nodes;
-            remaining_nodes -= 1;
-        }
-        let quota = total_keys * u64::from(spec.weight.max(1)) / total_weight.max(1);
-        let mean = total_keys / remaining_nodes.max(1);
-        for (keys, tenant_hash) in by_size {
-            let keys = u64::from(keys);
-            let Some(entry) = self.entries.get_mut(&tenant_hash) else { continue };
-            let donor_load = loads.get(&entry.node).copied().unwrap_or(0);
-            if entry.node != spec.node
-                && new_node_keys + keys <= quota
-                && donor_load > mean
-                && keys > 0
-            {
-                loads.insert(entry.node, donor_load - keys);
-                entry.node = spec.node;
-                new_node_keys += keys;
-            }
-        }
+        self.rebalance_onto(joining);
     }
 
     fn leave(&mut self, node: NodeId) {
-        self.nodes.retain(|(other, _)| *other != node);
+        self.nodes.retain(|member| member.node != node);
         let mut loads = self.loads();
         for entry in self.entries.values_mut().filter(|entry| entry.node == node) {
             let Some(target) = least_loaded(&mut loads) else { break };
@@ -194,15 +221,28 @@ impl Placement for Directory {
     }
 }
 
+struct TenantSize {
+    key_count: u64,
+    /// The tenant's key in `Directory::entries`.
+    hash: u64,
+}
+
+/// The key counts that guide the moves to a joining node.
+struct FairLoad {
+    /// The most keys that the joining node may hold.
+    quota: u64,
+    /// Only nodes with more keys than this give up tenants.
+    mean: u64,
+}
+
 struct NodeLoad {
     node: NodeId,
     key_count: u64,
-    weight: u64,
+    weight: u32,
 }
 
 fn least_loaded(loads: &mut [NodeLoad]) -> Option<&mut NodeLoad> {
-    // The factor preserves precision in the integer division.
-    loads.iter_mut().min_by_key(|load| load.key_count * 100_000 / load.weight)
+    loads.iter_mut().min_by_key(|load| load_per_weight(load.key_count, load.weight))
 }
 
 #[cfg(test)]

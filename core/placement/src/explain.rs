@@ -1,16 +1,18 @@
-//! Explains a key lookup step by step, for display.
+//! Explains a key lookup step by step, for a user who asks where a key is stored.
 //!
-//! A key's `position` is its 64-bit hash; a ring's *points* are its nodes' tokens. A `Preset` is
-//! a ring compatible with libketama or Cassandra. `Layered` is composite partitioning, such as by
-//! region and then by hash.
+//! Each strategy reaches an owner by a different route. A ring, for example, reports the key's
+//! hash, that hash as a percentage of the way around the ring, and the next point clockwise. The
+//! crate's root defines *position* and *point*.
 
-use super::ring::HashSpace;
+use super::ring::{HashSpace, Point};
 use super::slots::hash_tag;
-use super::{HashedKey, PlacementMap};
+use super::{HashedKey, PlacementMap, scale_hash};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::NodeId;
+
+/// A label and its value, such as `slot` and `5061 of 16384`.
+pub type LookupStep = (&'static str, String);
 
 /// How a ring hashes keys, which may differ from `HashedKey::position`. `None` for other maps.
 #[must_use]
@@ -35,8 +37,9 @@ pub fn locate(map: &PlacementMap, key: HashedKey<'_>) -> u64 {
     }
 }
 
+/// The steps from a key's `position` to the next of a ring's sorted `points`.
 #[must_use]
-pub fn ring_steps(position: u64, points: &[(u64, NodeId)]) -> Vec<(&'static str, String)> {
+pub fn ring_steps(position: u64, points: &[Point]) -> Vec<LookupStep> {
     let hash = ("hash", format!("{position:016x}"));
     let mut steps = Vec::from([hash, ("ring position", percent(position))]);
     let index = points.partition_point(|(point, _)| *point < position);
@@ -46,14 +49,15 @@ pub fn ring_steps(position: u64, points: &[(u64, NodeId)]) -> Vec<(&'static str,
     steps
 }
 
+/// Formats a position as the fraction of the ring that precedes it, with three decimals.
 fn percent(position: u64) -> String {
-    let thousandths = (u128::from(position) * 100_000) >> 64;
+    let thousandths = scale_hash(position, 100_000);
     format!("{}.{:03} %", thousandths / 1_000, thousandths % 1_000)
 }
 
-/// The lookup as (label, value) pairs.
+/// The steps by which `map` finds the key's owner.
 #[must_use]
-pub fn lookup_steps(map: &PlacementMap, key: HashedKey<'_>) -> Vec<(&'static str, String)> {
+pub fn lookup_steps(map: &PlacementMap, key: HashedKey<'_>) -> Vec<LookupStep> {
     let mut steps = Vec::new();
     match map {
         PlacementMap::Ring(_) | PlacementMap::ManualRing(_) | PlacementMap::Preset(_) => {
@@ -75,8 +79,9 @@ pub fn lookup_steps(map: &PlacementMap, key: HashedKey<'_>) -> Vec<(&'static str
         }
         PlacementMap::Range(range) => {
             let index = range.find(key.key);
-            let start = range.partitions().get(index).map(|partition| &partition.start);
-            let start = start.map_or_else(String::new, |s| String::from_utf8_lossy(s).into_owned());
+            let partition = range.partitions().get(index);
+            let start = partition.map(|partition| String::from_utf8_lossy(&partition.start));
+            let start = start.unwrap_or_default();
             let range_count = range.partitions().len();
             steps.push(("range", format!("{} of {range_count}, from \"{start}\"", index + 1)));
         }

@@ -1,4 +1,12 @@
 //! Region- and rack-aware replica placement.
+//!
+//! Replicas in one rack or region can fail together, but a placement strategy knows nothing of
+//! locations. This module therefore walks the key's *preference list*, which is every node in the
+//! order in which the strategy would choose it, up to three times. The first pass takes only nodes
+//! in regions that have no replica yet, the second nodes in such racks, and the third any node.
+//!
+//! For example, if the list is n1, n2, n3, and only n3 is in another region than n1, then two
+//! replicas go to n1 and n3. The primary is always the first node of the list.
 
 use super::{HashedKey, Owners, PlacementMap};
 use alloc::vec::Vec;
@@ -11,7 +19,7 @@ pub struct FailureDomain {
     pub rack: u16,
 }
 
-/// Picks replicas from the key's preference list, maximizing distinct regions, then racks.
+/// Picks up to `count` replicas among `nodes`, in as many regions and then racks as possible.
 #[must_use]
 pub fn spread_replicas(
     map: &PlacementMap,

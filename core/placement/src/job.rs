@@ -1,11 +1,13 @@
-//! Incremental key placement, so that long computations can report progress and be cancelled.
+//! Places a large key set in short steps, so that the work can report progress and be cancelled.
 //!
-//! Work is counted in deterministic units of a few nanoseconds: one visit to a hash slot, ring
-//! point or node. A `budget` is the work that remains for the current step.
+//! A million lookups take far longer than one frame of the page. A [`PlacementJob`] is therefore a
+//! state machine that works until its budget is spent and later continues where it stopped. It
+//! joins the nodes, builds the lookup table if the strategy has one, and then looks up the keys in
+//! batches. For example, a ring lookup costs 16 work units, so a budget of 16,000 places 1,000
+//! keys.
 //!
-//! `Bounded` is consistent hashing with bounded loads: a key skips the ring points of full nodes. A
-//! `KeySet` may repeat a key. Each occurrence is a *row*, and a key's rows form a *group* that must
-//! stay on one node.
+//! Consistent hashing with bounded loads has stages of its own, because there a key's owner depends
+//! on the keys placed before it. The crate's root defines *work unit*, *budget* and *row*.
 
 use super::bounded::{ASSIGN_COST, KeyGroups, RebalanceProgress};
 use super::keys::KeySet;
@@ -22,19 +24,36 @@ const MIN_DIRECTORY_BATCH: u64 = 65_536;
 /// Work per key for `fit_to_keys`, which chooses range split points or assigns tenants to nodes.
 const FIT_COST_PER_KEY: u64 = 16;
 
+/// One of the nodes with which a cluster starts. Its ID is its index among them.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct InitialNode {
+    pub name: Rc<str>,
+    pub weight: u32,
+}
+
+/// The result of a [`PlacementJob`].
+#[derive(Clone, Debug)]
+pub struct PlacedKeys {
+    pub map: PlacementMap,
+    /// The owner of each key, in the order of the key set.
+    pub assignments: Vec<NodeId>,
+}
+
+/// An unfinished computation of the owner of every key in a set.
 #[derive(Clone, Debug)]
 pub struct PlacementJob {
     map: PlacementMap,
     keys: Rc<KeySet>,
+    /// The owners found so far, in the order of `keys`.
     assignments: Vec<NodeId>,
     stage: Stage,
 }
 
 #[derive(Clone, Debug)]
 enum Stage {
-    /// `nodes` holds (name, weight) pairs; `next` is the index of the next node to join.
+    /// Adds the initial nodes to the map; `next` is the index of the next one to join.
     JoinNodes {
-        nodes: Rc<[(Rc<str>, u32)]>,
+        nodes: Rc<[InitialNode]>,
         next: usize,
     },
     /// Fills Maglev's lookup table; other strategies are ready once their nodes have joined. After
@@ -51,9 +70,9 @@ enum Stage {
 }
 
 impl PlacementJob {
-    /// `nodes` holds names and weights in hundredths.
+    /// A job that builds a map of `nodes` from nothing and places `keys` on it.
     #[must_use]
-    pub fn initial(strategy: &Strategy, nodes: &[(Rc<str>, u32)], keys: &Rc<KeySet>) -> Self {
+    pub fn initial(strategy: &Strategy, nodes: &[InitialNode], keys: &Rc<KeySet>) -> Self {
         let stage = Stage::JoinNodes { nodes: nodes.into(), next: 0 };
         Self {
             map: PlacementMap::new(strategy),
@@ -75,15 +94,13 @@ impl PlacementJob {
         Self { map, keys: keys.clone(), assignments, stage }
     }
 
-    /// Keys placed and total keys.
     #[must_use]
-    pub fn progress(&self) -> (usize, usize) {
-        let done = match &self.stage {
+    pub fn keys_placed(&self) -> usize {
+        match &self.stage {
             Stage::JoinNodes { .. } | Stage::BuildTable { .. } => 0,
             Stage::Rebalance(progress) => progress.rows_visited(),
             Stage::LookUpKeys | Stage::AssignBounded(_) | Stage::Done => self.assignments.len(),
-        };
-        (done, self.keys.len())
+        }
     }
 
     /// Runs until `budget` is spent, possibly overshooting. Returns true when finished.
@@ -125,14 +142,15 @@ impl PlacementJob {
         matches!(self.stage, Stage::Done)
     }
 
-    /// Runs to completion and returns the map and each key's owner.
+    /// Does all the remaining work at once.
     #[must_use]
-    pub fn finish(mut self) -> (PlacementMap, Vec<NodeId>) {
+    pub fn finish(mut self) -> PlacedKeys {
         let mut budget = u64::MAX;
         while !self.step(&mut budget) {}
-        (self.map, self.assignments)
+        PlacedKeys { map: self.map, assignments: self.assignments }
     }
 
+    /// Places as many keys as the budget pays for, but at least a minimum batch.
     fn look_up(&mut self, budget: &mut u64) {
         let cost = self.map.lookup_cost();
         let min_batch = match self.map {
@@ -148,6 +166,8 @@ impl PlacementJob {
         }
     }
 
+    /// Places rows under bounded loads. Their cost depends on how many full nodes they pass, so it
+    /// is charged after each batch.
     fn assign_bounded(&mut self, budget: &mut u64) {
         let (PlacementMap::Bounded(bounded), Stage::AssignBounded(group_owners)) =
             (&mut self.map, &mut self.stage)
@@ -155,7 +175,6 @@ impl PlacementJob {
             return;
         };
         let mut groups = KeyGroups::new(&self.keys, group_owners);
-        // A position is a key's hash on the ring.
         let (positions, total) = (self.keys.positions(), self.keys.len());
         let bound = bounded.load_bound(total as u32);
         while self.assignments.len() < total && *budget > 0 {
@@ -175,6 +194,7 @@ impl PlacementJob {
     }
 }
 
+/// The placement before any membership change. Runs of the same scenario share it.
 #[derive(Clone, Debug)]
 pub struct InitialPlacement {
     pub map: Rc<PlacementMap>,
@@ -184,13 +204,13 @@ pub struct InitialPlacement {
 
 impl InitialPlacement {
     #[must_use]
-    pub fn compute(strategy: &Strategy, nodes: &[(Rc<str>, u32)], keys: &Rc<KeySet>) -> Self {
+    pub fn compute(strategy: &Strategy, nodes: &[InitialNode], keys: &Rc<KeySet>) -> Self {
         Self::from_job(PlacementJob::initial(strategy, nodes, keys))
     }
 
     #[must_use]
     pub fn from_job(job: PlacementJob) -> Self {
-        let (map, assignments) = job.finish();
+        let PlacedKeys { map, assignments } = job.finish();
         Self { map: Rc::new(map), assignments: Rc::new(assignments) }
     }
 }
@@ -198,25 +218,25 @@ impl InitialPlacement {
 /// A cluster's initial nodes and keys, with their precomputed placement.
 #[derive(Clone, Debug)]
 pub struct PlacementInput {
-    /// Names and weights in hundredths.
-    pub nodes: Vec<(Rc<str>, u32)>,
+    pub nodes: Vec<InitialNode>,
     pub keys: Rc<KeySet>,
     pub initial: Rc<InitialPlacement>,
 }
 
 /// Joins the next node, or all of them if the strategy prefers a batch. Returns the cost.
-fn join_next(map: &mut PlacementMap, nodes: &[(Rc<str>, u32)], next: &mut usize) -> u64 {
+fn join_next(map: &mut PlacementMap, nodes: &[InitialNode], next: &mut usize) -> u64 {
     let spec = |index: usize| {
-        let (name, weight) = &nodes[index];
+        let InitialNode { name, weight } = &nodes[index];
         NodeSpec { node: NodeId(index as u32), name, weight: *weight }
     };
-    let (from, to) = match map.prefers_batch_join(nodes.len()) {
-        true => (0, nodes.len()),
-        false => (*next, (*next + 1).min(nodes.len())),
+    let joining = if map.prefers_batch_join(nodes.len()) {
+        0..nodes.len()
+    } else {
+        *next..(*next + 1).min(nodes.len())
     };
-    let specs: Vec<NodeSpec<'_>> = (from..to).map(spec).collect();
+    *next = joining.end;
+    let specs: Vec<NodeSpec<'_>> = joining.map(spec).collect();
     // Any table rebuild is deferred to `Stage::BuildTable`.
     map.join_deferred(&specs);
-    *next = to;
     map.membership_change_cost()
 }

@@ -1,13 +1,23 @@
-//! Jump consistent hash (Lamping and Veach, 2014).
+//! Jump consistent hash (Lamping and Veach, 2014), which needs no state but the bucket count.
 //!
-//! Needs only the bucket count, and growing moves keys only to the new bucket. Only the last bucket
-//! can be removed, so the last node takes over the number of a node that leaves from the middle,
-//! which moves twice as many keys.
+//! When the number of buckets grows to n, a key should move to the new bucket with probability 1/n
+//! and otherwise stay. Rather than toss that coin for every n, the algorithm seeds a random number
+//! generator with the key and draws the next bucket to which the key will *jump*. The last jump
+//! below the bucket count is the answer, which takes O(log n) draws. For example, a key that jumps
+//! to 1, 4 and 17 is in bucket 1 while there are 2 to 4 buckets, and in bucket 4 from 5 to 17.
+//!
+//! Only the last bucket can be removed. If another node leaves, the last node takes over its
+//! number, which moves about twice as many keys.
 
 use super::{HashedKey, NodeSpec, Owners, Placement};
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_base::hash::mix;
+
+/// The multiplier of the paper's linear congruential generator.
+const LCG_MULTIPLIER: u64 = 2_862_933_555_777_941_757;
+/// Derives the hash for a key's next replica. The value is arbitrary ("jump" in ASCII).
+const REPLICA_SALT: u64 = 0x6a75_6d70;
 
 /// Maps a hash to `0..buckets`. The paper's floating-point division is deterministic across
 /// platforms.
@@ -16,15 +26,15 @@ pub fn jump(mut key: u64, buckets: u32) -> u32 {
     let (mut bucket, mut next) = (0_u32, 0_u64);
     while next < u64::from(buckets) {
         bucket = next as u32;
-        // The paper's linear congruential generator; its top 31 bits set the next jump's length.
-        key = key.wrapping_mul(2_862_933_555_777_941_757).wrapping_add(1);
+        key = key.wrapping_mul(LCG_MULTIPLIER).wrapping_add(1);
+        // The top 31 bits give a uniform r in (0, 1], and the key next jumps to (bucket + 1) / r.
         let step = (1_u64 << 31) as f64 / ((key >> 33) + 1) as f64;
         next = ((f64::from(bucket) + 1.0) * step) as u64;
     }
     bucket
 }
 
-/// Nodes indexed by bucket.
+/// Jump hash over a list of nodes, in which a node's index is its bucket.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Jump {
     nodes: Vec<NodeId>,
@@ -48,10 +58,10 @@ impl Placement for Jump {
                 return owners;
             }
             owners.add(self.nodes[jump(key, len) as usize]);
-            key = mix(key ^ 0x6a75_6d70); // The salt is "jump" in ASCII.
+            key = mix(key ^ REPLICA_SALT);
         }
         // If rehashing found too few distinct nodes, take the rest in order from bucket 0.
-        owners.fill(&self.nodes, 0, count);
+        owners.fill(&self.nodes, /* first */ 0, count);
         owners
     }
 
@@ -75,8 +85,8 @@ impl Placement for Jump {
     }
 
     fn leave(&mut self, node: NodeId) {
-        if let Some(at) = self.nodes.iter().position(|other| *other == node) {
-            self.nodes.swap_remove(at);
+        if let Some(bucket) = self.nodes.iter().position(|other| *other == node) {
+            self.nodes.swap_remove(bucket);
         }
     }
 }

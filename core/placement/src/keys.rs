@@ -1,6 +1,10 @@
-//! Compact storage for many keys and their hashes. A key's hash is its *position* on the hash ring.
+//! Compact storage for many keys and their hashes.
+//!
+//! A placement analysis places the same million keys again after every change. A [`KeySet`]
+//! therefore hashes each key once, keeps all keys in one buffer, and computes the statistics that
+//! do not depend on the placement when it is built. The crate's root defines *position* and *row*.
 
-use super::HashedKey;
+use super::{HashedKey, scale_hash};
 use alloc::vec::Vec;
 use shardlab_base::hash::HashFunction;
 
@@ -17,22 +21,32 @@ pub struct KeySet {
     hash_histogram: Vec<u32>,
     distinct_count: u64,
     max_frequency: u64,
-    /// Sorted (hash, occurrence count) pairs of the keys that occur more than once.
-    duplicate_counts: Vec<(u64, u32)>,
+    repeated_keys: Vec<KeyRows>,
 }
 
+/// A distinct key, identified by its hash, and the number of rows that have it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct KeyRows {
+    pub position: u64,
+    pub rows: u32,
+}
+
+/// The most keys in the sorted sample, from which range queries are drawn.
 const SAMPLE_SIZE: usize = 4_096;
 
 /// Limit on the total size of all keys.
 pub const MAX_TOTAL_KEY_BYTES: usize = 256 << 20;
 
+/// The resolution of the histogram of hashes: one bucket per degree of a ring.
 pub const DENSITY_BUCKETS: usize = 360;
 
+/// The histogram bucket that counts a key at `position`.
 #[must_use]
 pub fn density_bucket(position: u64) -> usize {
-    ((u128::from(position) * DENSITY_BUCKETS as u128) >> 64) as usize
+    scale_hash(position, DENSITY_BUCKETS)
 }
 
+/// Collects keys one at a time, so that the caller can generate them over several steps.
 #[derive(Clone, Debug, Default)]
 pub struct KeySetBuilder {
     set: KeySet,
@@ -66,21 +80,24 @@ impl KeySetBuilder {
         true
     }
 
+    /// Draws the sorted sample and counts the repeated keys.
     #[must_use]
     pub fn finish(self) -> KeySet {
         let mut set = self.set;
         let step = set.len().div_ceil(SAMPLE_SIZE).max(1);
         let mut sorted_sample: Vec<u32> = (0..set.len() as u32).step_by(step).collect();
-        sorted_sample.sort_unstable_by(|a, b| set.key(*a as usize).cmp(set.key(*b as usize)));
+        sorted_sample
+            .sort_unstable_by(|left, right| set.key(*left as usize).cmp(set.key(*right as usize)));
         set.sorted_sample_indexes = sorted_sample;
         // Count duplicates by hash, ignoring the rare 64-bit collisions.
         let mut positions = set.positions.clone();
         positions.sort_unstable();
-        for duplicates in positions.chunk_by(|a, b| a == b) {
+        for duplicates in positions.chunk_by(|left, right| left == right) {
             set.distinct_count += 1;
             set.max_frequency = set.max_frequency.max(duplicates.len() as u64);
             if duplicates.len() > 1 {
-                set.duplicate_counts.push((duplicates[0], duplicates.len() as u32));
+                set.repeated_keys
+                    .push(KeyRows { position: duplicates[0], rows: duplicates.len() as u32 });
             }
         }
         set
@@ -94,20 +111,22 @@ impl KeySet {
         &self.hash_histogram
     }
 
+    /// The number of distinct keys.
     #[must_use]
     pub fn distinct(&self) -> u64 {
         self.distinct_count
     }
 
+    /// The number of rows of the most frequent key.
     #[must_use]
     pub fn max_frequency(&self) -> u64 {
         self.max_frequency
     }
 
-    /// Sorted (hash, count) pairs of duplicated keys.
+    /// The keys with more than one row, sorted by position.
     #[must_use]
-    pub fn duplicate_counts(&self) -> &[(u64, u32)] {
-        &self.duplicate_counts
+    pub fn repeated_keys(&self) -> &[KeyRows] {
+        &self.repeated_keys
     }
 
     #[must_use]

@@ -1,9 +1,15 @@
 //! Composite partitioning, such as by region, then month, then hash.
 //!
-//! A key's colon-separated parts are its columns. Each level partitions one column by list, range
-//! or hash.
+//! One partitioning method rarely serves every query, so this strategy nests several. A key's
+//! colon-separated parts are its columns, and each *level* partitions one column by list, range or
+//! hash. Every combination of one partition per level is a final partition, which a
+//! [`PartitionTable`] assigns to a node.
+//!
+//! For example, a list of `eu` and `us` (plus a default) followed by 4 hash partitions gives 12
+//! final partitions. The key `us:17` is in partition 1 of the first level. If `17` hashes to 2, its
+//! final partition is 1 · 4 + 2 = 6.
 
-use super::list::key_part;
+use super::list::{key_part, key_parts};
 use super::table::PartitionTable;
 use super::{HashedKey, NodeSpec, Owners, Placement};
 use alloc::collections::BTreeSet;
@@ -13,6 +19,7 @@ use shardlab_base::NodeId;
 use shardlab_base::hash::HashFunction;
 use shardlab_base::hash::tagged;
 
+/// How one level divides the values of its column.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PartitionMethod {
     /// One partition per value, plus a default partition.
@@ -30,8 +37,10 @@ tagged!(PartitionMethod {
     2 Hash(count),
 });
 
+/// One level of a composite partitioning, which subdivides each partition of the level above.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct PartitionLevel {
+    /// The name by which queries refer to the column.
     pub column: Rc<str>,
     /// Zero-based index of the column among the key's parts; `None` uses the whole key.
     pub key_part_index: Option<u32>,
@@ -77,12 +86,14 @@ impl PartitionLevel {
     }
 }
 
+/// A composite partitioning and the owner of each of its final partitions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Layered {
     levels: Rc<[PartitionLevel]>,
     table: PartitionTable,
 }
 
+/// The limit on the number of final partitions, which bounds the size of the table.
 pub const MAX_PARTITIONS: u32 = 65_536;
 
 impl Layered {
@@ -119,15 +130,17 @@ impl Layered {
     /// leading parts that both bounds share, only one partition of that level can match.
     #[must_use]
     pub fn nodes_in_range(&self, from: &[u8], to: &[u8]) -> usize {
-        let common_prefix = from.split(|byte| *byte == b':').zip(to.split(|byte| *byte == b':'));
-        let common_prefix = common_prefix.take_while(|(from, to)| from == to).count();
+        let part_pairs = key_parts(from).zip(key_parts(to));
+        let shared_parts = part_pairs.take_while(|(lower, upper)| lower == upper).count();
+        // The only partition of a level that can match, or `None` if all can.
         let fixed_partition = |level: &PartitionLevel| {
-            let part_index =
-                level.key_part_index.filter(|part_index| (*part_index as usize) < common_prefix)?;
-            Some(level.partition_of(super::list::key_part(from, part_index as usize)) as usize)
+            let part_index = level.key_part_index? as usize;
+            (part_index < shared_parts)
+                .then(|| level.partition_of(key_part(from, part_index)) as usize)
         };
         let fixed_partitions: Vec<Option<usize>> =
             self.levels.iter().map(fixed_partition).collect();
+        // Takes a final partition's number apart again, beginning with the innermost level.
         let may_match = |partition: &usize| {
             let mut number = *partition;
             self.levels.iter().zip(&fixed_partitions).rev().all(|(level, fixed)| {
@@ -171,7 +184,7 @@ impl Placement for Layered {
     fn memory_bytes(&self) -> u64 {
         let level_bytes = self.levels.iter().map(|level| match &level.method {
             PartitionMethod::List(values) | PartitionMethod::Range(values) => {
-                values.iter().map(|v| v.len() as u64).sum()
+                values.iter().map(|value| value.len() as u64).sum()
             }
             PartitionMethod::Hash(_) => size_of::<u32>() as u64,
         });

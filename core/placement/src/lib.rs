@@ -26,6 +26,21 @@
 //! Invariant: placement is deterministic. The same sequence of joins and leaves gives the same
 //! owners.
 //!
+//! # Terms
+//!
+//! - A key's *owner* is the node that stores it. With replication it has several, the primary
+//!   first.
+//! - A key's *position* is its 64-bit hash, which is also its place on a hash ring.
+//! - A *point* is a position on a ring that belongs to a node. It is also known as a token or a
+//!   virtual node (vnode).
+//! - A node's *weight* is its relative capacity in hundredths, so [`DEFAULT_WEIGHT`] means 1.
+//! - A node's *share* is the fraction of the key space that it owns, in parts per million (ppm).
+//! - A key's *parts* are separated by colons. The *first part* of `acme:17` is `acme`, and
+//!   typically names a tenant or a region.
+//! - A [`KeySet`] may repeat a key, as a table repeats its shard key. Each occurrence is a *row*.
+//! - A *work unit* is roughly one visit to a node, point or table slot. Long computations take a
+//!   *budget* of these units and stop when it is spent, so that the page stays responsive.
+//!
 //! # Example
 //!
 //! With jump consistent hashing, adding a bucket moves keys only to that bucket:
@@ -90,6 +105,7 @@ pub use skeleton::Skeleton;
 pub use slots::Slots;
 pub use strategy::Strategy;
 
+use alloc::string::String;
 use alloc::vec::Vec;
 use keys::KeySet;
 use shardlab_base::NodeId;
@@ -97,6 +113,9 @@ use shardlab_base::hash::HashFunction;
 
 /// Sentinel for a key, slot or partition that no node owns. `WORLD` is never a real node's ID.
 pub const NO_OWNER: NodeId = NodeId::WORLD;
+
+/// The weight of a node for which none is given.
+pub const DEFAULT_WEIGHT: u32 = 100;
 
 /// Some strategies find further replicas by rehashing the key until it maps to a new node. After
 /// this many attempts per replica, they take the remaining replicas in node order.
@@ -112,10 +131,59 @@ pub struct NodeSpec<'a> {
     pub weight: u32,
 }
 
+/// A [`NodeSpec`] that a strategy keeps, because it hashes the names again on every change.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct OwnedNodeSpec {
+    node: NodeId,
+    name: String,
+    weight: u32,
+}
+
+impl OwnedNodeSpec {
+    fn new(spec: &NodeSpec<'_>) -> Self {
+        Self { node: spec.node, name: spec.name.into(), weight: spec.weight }
+    }
+}
+
+/// A member of a cluster and its weight. Members are ordered by node ID.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct WeightedNode {
+    pub node: NodeId,
+    pub weight: u32,
+}
+
+impl WeightedNode {
+    /// Raises a weight of 0 to 1, so that loads can be divided by it.
+    #[must_use]
+    pub fn new(node: NodeId, weight: u32) -> Self {
+        Self { node, weight: weight.max(1) }
+    }
+}
+
+fn total_weight(members: &[WeightedNode]) -> u64 {
+    members.iter().map(|member| u64::from(member.weight)).sum()
+}
+
+/// A measure by which to compare the loads of nodes with different weights.
+fn load_per_weight(load: u64, weight: u32) -> u64 {
+    /// Preserves precision in the integer division.
+    const SCALE: u64 = 100_000;
+    load * SCALE / u64::from(weight)
+}
+
+/// Divides the 64-bit hashes into `count` equal ranges and returns the index of the one that
+/// contains `hash`.
+#[inline]
+fn scale_hash(hash: u64, count: usize) -> usize {
+    ((u128::from(hash) * count as u128) >> 64) as usize
+}
+
+/// A key together with its hash, so that the hash is computed only once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct HashedKey<'k> {
     /// XXH3 hash of `key`.
     pub position: u64,
+    /// May be left empty for a strategy that does not [need it](Placement::needs_key_bytes).
     pub key: &'k [u8],
 }
 
@@ -126,10 +194,12 @@ impl<'k> HashedKey<'k> {
     }
 }
 
+/// A mapping from keys to nodes that adapts as nodes join and leave.
 pub trait Placement {
     /// Up to `count` distinct replicas, primary first.
     fn owners(&self, key: HashedKey<'_>, count: usize) -> Owners;
 
+    /// The primary owner, or `None` if there are no nodes.
     fn owner(&self, key: HashedKey<'_>) -> Option<NodeId> {
         self.owners(key, 1).as_slice().first().copied()
     }
@@ -149,7 +219,7 @@ pub trait Placement {
     ) {
         let node = |key| self.owner(key).unwrap_or(NO_OWNER);
         if self.needs_key_bytes() {
-            assignments.extend(range.map(|at| node(keys.hashed_key(at))));
+            assignments.extend(range.map(|index| node(keys.hashed_key(index))));
         } else {
             let positions = keys.positions()[range].iter();
             assignments.extend(
@@ -162,11 +232,12 @@ pub trait Placement {
     /// its share of the keys or listed values.
     fn share_ppm(&self, node: NodeId) -> u32;
 
-    /// Size of the routing state.
+    /// The modelled size of the state that a router needs, which is not the size of this value.
     fn memory_bytes(&self) -> u64;
 
     /// Adds a node, or updates its weight.
     fn join(&mut self, spec: &NodeSpec<'_>);
 
+    /// Removes a node and gives its keys to the others.
     fn leave(&mut self, node: NodeId);
 }

@@ -1,6 +1,10 @@
-//! List partitioning on a key's first part. Unlisted values go to the first node.
+//! List partitioning: an explicit list says which node stores each value of a key's first part.
 //!
-//! Suits data residency and locality, but does not balance load.
+//! For example, with `eu` on n2 and `us` on n3, the key `eu:17` goes to n2. A value that is not
+//! listed, as in `ap:5`, goes to the first node. When a node leaves, its values are dealt out to
+//! the remaining nodes in turn.
+//!
+//! This suits data residency and locality, but does not balance load.
 
 use super::{HashedKey, NO_OWNER, NodeSpec, Owners, Placement};
 use alloc::rc::Rc;
@@ -14,36 +18,46 @@ pub fn first_part(key: &[u8]) -> &[u8] {
     &key[..end]
 }
 
+pub(crate) fn key_parts(key: &[u8]) -> impl Iterator<Item = &[u8]> {
+    key.split(|byte| *byte == b':')
+}
+
 /// The zero-based colon-separated part; empty if missing.
 #[must_use]
 pub fn key_part(key: &[u8], index: usize) -> &[u8] {
-    key.split(|byte| *byte == b':').nth(index).unwrap_or(&[])
+    key_parts(key).nth(index).unwrap_or(&[])
 }
 
+/// A map from each listed value to the name of its node, in the order of the scenario.
+pub type ValueAssignments = Rc<[(Rc<str>, Rc<str>)]>;
+
+/// The listed values and the nodes that store them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct List {
-    /// The configured (value, node name) pairs. Each takes effect when its node joins.
-    configured: Rc<[(Rc<str>, Rc<str>)]>,
+    /// Each entry takes effect when its node joins.
+    configured: ValueAssignments,
     /// The current owner of each listed value.
     values: Vec<(Rc<str>, NodeId)>,
+    /// In join order.
     nodes: Vec<NodeId>,
 }
 
 impl List {
     #[must_use]
-    pub fn new(configured: &Rc<[(Rc<str>, Rc<str>)]>) -> Self {
+    pub fn new(configured: &ValueAssignments) -> Self {
         Self { configured: configured.clone(), values: Vec::new(), nodes: Vec::new() }
     }
 
-    /// The values that have a node.
+    /// The owner of each value that has one.
     #[must_use]
     pub fn values(&self) -> &[(Rc<str>, NodeId)] {
         &self.values
     }
 
+    /// Moves a value to `node`, adding it to the list if necessary. Only text can be listed.
     pub fn assign(&mut self, value: &[u8], node: NodeId) {
-        match self.values.iter_mut().find(|(entry, _)| entry.as_bytes() == value) {
-            Some(entry) => entry.1 = node,
+        match self.values.iter_mut().find(|(listed, _)| listed.as_bytes() == value) {
+            Some((_, owner)) => *owner = node,
             None => {
                 if let Ok(text) = core::str::from_utf8(value) {
                     self.values.push((text.into(), node));
@@ -57,14 +71,15 @@ impl Placement for List {
     fn owners(&self, key: HashedKey<'_>, count: usize) -> Owners {
         let mut owners = Owners::NONE;
         let Some(first) = self.owner(key) else { return owners };
-        let at = self.nodes.iter().position(|node| *node == first).unwrap_or(0);
-        owners.fill(&self.nodes, at, count.min(self.nodes.len()));
+        let first_index = self.nodes.iter().position(|node| *node == first).unwrap_or(0);
+        // Further replicas go to the nodes that follow the owner.
+        owners.fill(&self.nodes, first_index, count.min(self.nodes.len()));
         owners
     }
 
     fn owner(&self, key: HashedKey<'_>) -> Option<NodeId> {
         let value = first_part(key.key);
-        let listed = self.values.iter().find(|(entry, _)| entry.as_bytes() == value);
+        let listed = self.values.iter().find(|(listed, _)| listed.as_bytes() == value);
         listed.map(|(_, node)| *node).or(self.nodes.first().copied())
     }
 
@@ -98,6 +113,7 @@ impl Placement for List {
         for (_, owner) in self.values.iter_mut().filter(|(_, owner)| *owner == node) {
             *owner = successors.next().copied().unwrap_or(NO_OWNER);
         }
+        // Values lack an owner only if the last node left.
         self.values.retain(|(_, owner)| *owner != NO_OWNER);
     }
 }

@@ -1,22 +1,52 @@
-//! Maglev hashing (Eisenbud et al., NSDI 2016).
+//! Maglev hashing (Eisenbud et al., NSDI 2016): an evenly divided table that is read in one step.
 //!
-//! Nodes take turns claiming the next free slot in their own permutation of a lookup table:
-//! `offset`, `offset + skip` and so on, modulo the size, which is prime so that every slot is
-//! visited. Equally weighted nodes differ by at most one slot; a node of half the weight misses
-//! every other turn. A membership change rebuilds the table and moves slightly more slots than
-//! necessary; the larger the table, the smaller the fraction that moves needlessly.
+//! A key belongs to the node in slot `hash % size` of a lookup table. The difficulty is to fill
+//! that table so that most slots keep their node when the membership changes. Each node derives
+//! from its name a fixed order of preference over all slots, and the nodes take turns claiming
+//! their most preferred free slot. Equally weighted nodes thus differ by at most one slot, and a
+//! node of half the weight misses every other turn.
+//!
+//! In the paper's example, three nodes fill seven slots:
+//!
+//! ```text
+//! A prefers 3 0 4 1 5 2 6     slot        0 1 2 3 4 5 6
+//! B prefers 0 2 4 6 1 3 5     table       B A B A C C A
+//! C prefers 3 4 5 6 0 1 2     without B   A A A A C C C
+//! ```
+//!
+//! A membership change rebuilds the table and moves slightly more slots than necessary, like slot 6
+//! here. The larger the table, the smaller the fraction that moves needlessly.
 
-use super::{HashedKey, NodeSpec, Owners, Placement};
-use alloc::string::String;
+use super::{HashedKey, NodeSpec, OwnedNodeSpec, Owners, Placement};
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_base::hash::HashFunction;
 
+/// Marks a slot that no node has claimed yet.
 const FREE: u32 = u32::MAX;
 
-/// Builds a table of node indexes from each node's (offset, skip) and weight. `size` must be prime.
+/// A node's order of preference: `offset`, `offset + skip` and so on, modulo the table size. The
+/// size is prime, so that this sequence visits every slot.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Permutation {
+    pub offset: u32,
+    /// At least 1, and less than the table size.
+    pub skip: u32,
+}
+
+impl Permutation {
+    /// Derives the offset and the skip from two independent hashes of a node's name.
+    fn from_name(name: &str, size: u32) -> Self {
+        let offset_hash = HashFunction::Xxh3.hash_bytes(name.as_bytes());
+        let skip_hash = HashFunction::Fnv1a.hash_bytes(name.as_bytes());
+        let size = u64::from(size);
+        Self { offset: (offset_hash % size) as u32, skip: (skip_hash % (size - 1) + 1) as u32 }
+    }
+}
+
+/// Builds a table of node indexes from each node's permutation and weight. `size` must be prime.
 #[must_use]
-pub fn populate(size: u32, permutations: &[(u32, u32)], weights: &[u32]) -> Vec<u32> {
+pub fn populate(size: u32, permutations: &[Permutation], weights: &[u32]) -> Vec<u32> {
     let mut builder = TableBuilder::new(size, permutations, weights);
     let mut work_budget = u64::MAX;
     while !builder.step(&mut work_budget) {}
@@ -46,17 +76,19 @@ struct TableBuilder {
 }
 
 impl TableBuilder {
-    fn new(size: u32, permutations: &[(u32, u32)], weights: &[u32]) -> Self {
+    fn new(size: u32, permutations: &[Permutation], weights: &[u32]) -> Self {
         let max_weight = weights.iter().copied().max().unwrap_or(0);
         let empty = permutations.is_empty() || max_weight == 0;
+        let bitmap_words = if size > BITMAP_THRESHOLD { (size as usize).div_ceil(64) } else { 0 };
+        let first_slot = |permutation: &Permutation| permutation.offset % size.max(1);
         Self {
             table: alloc::vec![FREE; size as usize],
-            occupied: alloc::vec![0; if size > BITMAP_THRESHOLD { (size as usize).div_ceil(64) } else { 0 }],
-            skips: permutations.iter().map(|(_, skip)| *skip).collect(),
+            occupied: alloc::vec![0; bitmap_words],
+            skips: permutations.iter().map(|permutation| permutation.skip).collect(),
             weights: weights.to_vec(),
             max_weight,
             equal_weights: weights.iter().all(|weight| *weight == max_weight),
-            next_slots: permutations.iter().map(|(offset, _)| offset % size.max(1)).collect(),
+            next_slots: permutations.iter().map(first_slot).collect(),
             credit: alloc::vec![0; permutations.len()],
             next_node_index: 0,
             free_slots: if empty { 0 } else { size },
@@ -65,9 +97,10 @@ impl TableBuilder {
 
     /// Spends one unit of `work_budget` per turn or probe. Returns true when the table is full.
     fn step(&mut self, work_budget: &mut u64) -> bool {
-        match self.occupied.is_empty() {
-            true => self.fill_slots::<false>(work_budget),
-            false => self.fill_slots::<true>(work_budget),
+        if self.occupied.is_empty() {
+            self.fill_slots::<false>(work_budget)
+        } else {
+            self.fill_slots::<true>(work_budget)
         }
     }
 
@@ -83,6 +116,7 @@ impl TableBuilder {
             budget -= 1;
             let node = next_node;
             next_node = if node + 1 == skips.len() { 0 } else { node + 1 };
+            // A lighter node skips turns until it has saved up the weight of the heaviest.
             if !equal_weights {
                 credit[node] += weights.get(node).copied().unwrap_or(max_weight);
                 if credit[node] < max_weight {
@@ -90,25 +124,29 @@ impl TableBuilder {
                 }
                 credit[node] -= max_weight;
             }
-            let (skip, mut slot, mut probes) = (skips[node], next_slots[node], 0);
-            while if USE_BITMAP {
-                occupied[slot as usize / 64] >> (slot % 64) & 1 == 1
-            } else {
-                table[slot as usize] != FREE
-            } {
-                probes += 1;
-                slot += skip;
-                if slot >= size {
-                    slot -= size;
+            // Follow the node's permutation to a free slot. Subtracting is faster than `%`.
+            let skip = skips[node];
+            let advance =
+                |slot: u32| if slot + skip >= size { slot + skip - size } else { slot + skip };
+            let is_claimed = |slot: u32| {
+                if USE_BITMAP {
+                    (occupied[slot as usize / 64] >> (slot % 64)) & 1 == 1
+                } else {
+                    table[slot as usize] != FREE
                 }
+            };
+            let (mut slot, mut probes) = (next_slots[node], 0);
+            while is_claimed(slot) {
+                probes += 1;
+                slot = advance(slot);
             }
             budget = budget.saturating_sub(probes);
+            // The node claims that slot, and resumes after it on its next turn.
             if USE_BITMAP {
                 occupied[slot as usize / 64] |= 1 << (slot % 64);
             }
             table[slot as usize] = node as u32;
-            slot += skip;
-            next_slots[node] = if slot >= size { slot - size } else { slot };
+            next_slots[node] = advance(slot);
             free_slots -= 1;
         }
         (self.next_node_index, self.free_slots, *work_budget) = (next_node, free_slots, budget);
@@ -119,20 +157,27 @@ impl TableBuilder {
 /// The smallest prime that is not below a number.
 #[must_use]
 pub fn next_prime(number: u32) -> u32 {
-    let is_prime = |n: u32| n > 1 && (2..).take_while(|d| d * d <= n).all(|d| !n.is_multiple_of(d));
-    (number.max(2)..).find(|n| is_prime(*n)).unwrap_or(2)
+    let is_prime = |candidate: &u32| {
+        let mut divisors = (2_u32..).take_while(|divisor| divisor * divisor <= *candidate);
+        divisors.all(|divisor| !candidate.is_multiple_of(divisor))
+    };
+    (number.max(2)..).find(is_prime).unwrap_or(2)
 }
 
+/// A Maglev lookup table and the nodes from which it is built.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Maglev {
     size: u32,
-    /// (ID, name, weight) of each node, sorted by name so that join order does not matter.
-    nodes: Vec<(NodeId, String, u32)>,
+    /// Sorted by name, so that join order does not matter.
+    nodes: Vec<OwnedNodeSpec>,
+    /// The owner of each slot; empty without nodes.
     table: Vec<NodeId>,
+    /// The next table, while a rebuild is in progress.
     builder: Option<TableBuilder>,
 }
 
 impl Maglev {
+    /// The prime that the paper uses for its smaller table.
     pub const DEFAULT_SIZE: u32 = 65_537;
 
     /// Rounds `size` up to a prime.
@@ -155,15 +200,15 @@ impl Maglev {
     /// The old table stays in use until `advance_rebuild` finishes.
     pub fn join_deferred(&mut self, specs: &[NodeSpec<'_>]) {
         for spec in specs {
-            self.nodes.retain(|(node, ..)| *node != spec.node);
-            self.nodes.push((spec.node, spec.name.into(), spec.weight.max(1)));
+            self.nodes.retain(|member| member.node != spec.node);
+            self.nodes.push(OwnedNodeSpec::new(spec));
         }
         self.begin_rebuild();
     }
 
     /// The old table stays in use until `advance_rebuild` finishes.
     pub fn leave_deferred(&mut self, node: NodeId) {
-        self.nodes.retain(|(other, ..)| *other != node);
+        self.nodes.retain(|member| member.node != node);
         self.begin_rebuild();
     }
 
@@ -174,7 +219,7 @@ impl Maglev {
             return false;
         }
         let nodes = &self.nodes;
-        self.table = builder.table.iter().map(|node| nodes[*node as usize].0).collect();
+        self.table = builder.table.iter().map(|index| nodes[*index as usize].node).collect();
         self.builder = None;
         true
     }
@@ -185,20 +230,10 @@ impl Maglev {
     }
 
     fn begin_rebuild(&mut self) {
-        self.nodes.sort_by(|(_, left_name, _), (_, right_name, _)| left_name.cmp(right_name));
-        let permutations: Vec<(u32, u32)> = self
-            .nodes
-            .iter()
-            .map(|(_, name, _)| {
-                let (offset_hash, skip_hash) = (
-                    HashFunction::Xxh3.hash_bytes(name.as_bytes()),
-                    HashFunction::Fnv1a.hash_bytes(name.as_bytes()),
-                );
-                let size = u64::from(self.size);
-                ((offset_hash % size) as u32, (skip_hash % (size - 1) + 1) as u32)
-            })
-            .collect();
-        let weights: Vec<u32> = self.nodes.iter().map(|(.., weight)| *weight).collect();
+        self.nodes.sort_by(|left, right| left.name.cmp(&right.name));
+        let permutation = |member: &OwnedNodeSpec| Permutation::from_name(&member.name, self.size);
+        let permutations: Vec<Permutation> = self.nodes.iter().map(permutation).collect();
+        let weights: Vec<u32> = self.nodes.iter().map(|member| member.weight.max(1)).collect();
         self.builder = None;
         if self.nodes.is_empty() {
             self.table = Vec::new();
@@ -212,7 +247,6 @@ impl Placement for Maglev {
     fn owners(&self, key: HashedKey<'_>, count: usize) -> Owners {
         let mut owners = Owners::NONE;
         if !self.table.is_empty() {
-            // `position` is the key's hash.
             let first = (key.position % u64::from(self.size)) as usize;
             // Further replicas go to the next distinct nodes in the table.
             owners.fill(&self.table, first, count.min(self.nodes.len()));
@@ -248,11 +282,13 @@ impl Placement for Maglev {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use alloc::string::String;
 
     #[test]
     fn matches_paper_example() {
-        // The (offset, skip) of three nodes. The second assertion removes the middle node.
-        let permutations = [(3, 4), (0, 2), (3, 1)];
+        // The second assertion removes the middle node.
+        let permutations =
+            [(3, 4), (0, 2), (3, 1)].map(|(offset, skip)| Permutation { offset, skip });
         assert_eq!(populate(7, &permutations, &[100; 3]), [1, 0, 1, 0, 2, 2, 0]);
         assert_eq!(
             populate(7, &[permutations[0], permutations[2]], &[100; 2]),
@@ -284,8 +320,9 @@ mod tests {
 
     #[test]
     fn slot_counts_follow_weights() {
-        // Arbitrary, distinct (offset, skip) pairs.
-        let permutations: Vec<(u32, u32)> = (0..100).map(|n| (n * 613, n * 71 + 1)).collect();
+        // The permutations are arbitrary, but distinct.
+        let permutations: Vec<Permutation> =
+            (0..100).map(|node| Permutation { offset: node * 613, skip: node * 71 + 1 }).collect();
         let table = populate(65_537, &permutations, &[100; 100]);
         for node in 0..100 {
             let slots = table.iter().filter(|owner| **owner == node).count();

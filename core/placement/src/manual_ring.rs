@@ -1,4 +1,7 @@
 //! A hash ring whose points the scenario sets explicitly, for textbook examples.
+//!
+//! A lesson can put four nodes at the quarters of the ring, for instance, and then show which arc a
+//! fifth takes over. Lookups are those of an ordinary [`Ring`]. The crate's root defines *point*.
 
 use super::ring::{HashSpace, Ring};
 use super::{HashedKey, NodeSpec, Owners, Placement};
@@ -7,16 +10,20 @@ use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_base::hash::HashFunction;
 
+/// A multimap from node names to ring positions, in the order of the scenario.
+pub type ConfiguredPoints = Rc<[(Rc<str>, u64)]>;
+
+/// A ring of the configured points of those nodes that are members.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ManualRing {
-    /// Node names and ring positions.
-    configured_points: Rc<[(Rc<str>, u64)]>,
+    /// A node's points are added to `ring` when it joins.
+    configured_points: ConfiguredPoints,
     ring: Ring,
 }
 
 impl ManualRing {
     #[must_use]
-    pub fn new(points: &Rc<[(Rc<str>, u64)]>) -> Self {
+    pub fn new(points: &ConfiguredPoints) -> Self {
         let ring = Ring::from_points(HashSpace::Hash64(HashFunction::Xxh3), Vec::new());
         Self { configured_points: points.clone(), ring }
     }
@@ -55,7 +62,7 @@ impl Placement for ManualRing {
         let before = points.len();
         points.extend(configured.map(|(_, position)| (*position, spec.node)));
         if points.len() == before {
-            // No configured point: hash the name.
+            // A node without a configured point gets one at the hash of its name.
             points.push((HashFunction::Xxh3.hash_bytes(spec.name.as_bytes()), spec.node));
         }
         self.ring = Ring::from_points(self.ring.space(), points);

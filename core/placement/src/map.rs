@@ -1,16 +1,16 @@
-//! An enum over all placement strategies, which map keys to nodes. Unlike a trait object, it can be
-//! cloned and compared.
+//! [`PlacementMap`], the type through which labs use whichever strategy a scenario names.
 //!
-//! Costs and budgets are in *work units*: visits to a node, ring point or table slot. They let the
-//! caller spread long computations over several UI frames.
+//! Besides forwarding the [`Placement`] trait, it offers the operations that only some strategies
+//! have, such as assigning a partition by hand, with a neutral result for the others. The
+//! `deferred` methods split a membership change from the slow rebuild that Maglev needs afterwards,
+//! so that the caller can spread that work over several steps.
 //!
-//! A key's *first part* is the text before its first colon. List partitioning and directory
-//! placement assign all keys with the same first part (a "value" or "tenant") to one node.
+//! The crate's root defines *point*, *share*, *first part*, *work unit* and *budget*.
 
 use super::keys::KeySet;
 use super::layered::Layered;
 use super::preset::PresetRing;
-use super::ring::{HashSpace, shares_ppm};
+use super::ring::{HashSpace, Point, shares_ppm};
 use super::strategy::{CHANGE_OVERHEAD, LOOP_OVERHEAD, REHASH_LOOKUP, TABLE_LOOKUP};
 use super::{
     Anchor, Bounded, Directory, HashedKey, Jump, List, Maglev, ManualRing, Modulo, MultiProbe,
@@ -20,6 +20,8 @@ use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_base::hash::mix;
 
+/// The current mapping from keys to nodes under one strategy. It is an enum rather than a trait
+/// object so that it can be cloned and compared.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PlacementMap {
     Modulo(Modulo),
@@ -48,6 +50,7 @@ pub enum PlacementMap {
 }
 
 impl PlacementMap {
+    /// A map without nodes.
     #[must_use]
     pub fn new(strategy: &Strategy) -> Self {
         match strategy {
@@ -148,8 +151,7 @@ impl PlacementMap {
     #[must_use]
     pub fn lookup_cost(&self) -> u64 {
         match self {
-            // One visit per node. Each node takes 16 bytes, so the quotient is the node count.
-            Self::Rendezvous(_) => self.memory_bytes() / 16 + LOOP_OVERHEAD,
+            Self::Rendezvous(rendezvous) => rendezvous.node_count() as u64 + LOOP_OVERHEAD,
             Self::MultiProbe(probe) => TABLE_LOOKUP * u64::from(probe.probes()) + LOOP_OVERHEAD,
             Self::Skeleton(_) | Self::Jump(_) | Self::Anchor(_) => REHASH_LOOKUP,
             _ => TABLE_LOOKUP,
@@ -159,14 +161,15 @@ impl PlacementMap {
     /// Approximate cost of a join or leave, excluding deferred rebuilds.
     #[must_use]
     pub fn membership_change_cost(&self) -> u64 {
-        CHANGE_OVERHEAD
-            + match self {
-                Self::Maglev(_) => 0,
-                Self::Layered(_) | Self::Slots(_) => 2 * self.partition_owners().len() as u64,
-                // The directory's size in bytes stands in for the work of visiting its entries.
-                Self::Directory(_) => self.memory_bytes(),
-                _ => self.points().len() as u64,
-            }
+        let visits = match self {
+            Self::Maglev(_) => 0,
+            // Each partition is visited once to count it and at most once to move it.
+            Self::Layered(_) | Self::Slots(_) => 2 * self.partition_owners().len() as u64,
+            // The directory's size in bytes stands in for the work of visiting its entries.
+            Self::Directory(_) => self.memory_bytes(),
+            _ => self.points().len() as u64,
+        };
+        CHANGE_OVERHEAD + visits
     }
 
     /// Lets data-dependent strategies choose split points or assign tenants.
@@ -178,6 +181,7 @@ impl PlacementMap {
         }
     }
 
+    /// Whether `fit_to_keys` has any effect on this strategy.
     #[must_use]
     pub fn needs_key_sample(&self) -> bool {
         matches!(self, Self::Range(_) | Self::Directory(_))
@@ -199,7 +203,7 @@ impl PlacementMap {
 
     /// Sorted ring points; empty without a ring.
     #[must_use]
-    pub fn points(&self) -> &[(u64, NodeId)] {
+    pub fn points(&self) -> &[Point] {
         match self {
             Self::Ring(ring) => ring.points(),
             Self::ManualRing(manual) => manual.ring().points(),
@@ -224,26 +228,12 @@ impl PlacementMap {
     /// Each node's share of the hash space, in millionths.
     #[must_use]
     pub fn shares_ppm(&self, nodes: &[NodeId]) -> Vec<u32> {
-        // Tables can have millions of slots, so count in one pass.
-        let node_index_limit = nodes.iter().map(|node| node.index() + 1).max().unwrap_or(0);
-        let shares_by_count = |owners: &mut dyn Iterator<Item = NodeId>| -> Vec<u32> {
-            let mut counts = alloc::vec![0_u64; node_index_limit];
-            let mut total = 0;
-            for owner in owners {
-                if let Some(count) = counts.get_mut(owner.index()) {
-                    *count += 1;
-                }
-                total += 1;
-            }
-            let count = |node: &NodeId| counts.get(node.index()).copied().unwrap_or(0);
-            nodes.iter().map(|node| (count(node) * 1_000_000 / total.max(1)) as u32).collect()
-        };
         match self {
             // Multi-probe shares are not arc lengths, so estimate them from sample lookups.
-            Self::MultiProbe(probe) => shares_by_count(&mut probe.sample_owners()),
+            Self::MultiProbe(probe) => shares_by_count(probe.sample_owners(), nodes),
             _ if !self.points().is_empty() => shares_ppm(self.points(), nodes),
             _ if !self.partition_owners().is_empty() => {
-                shares_by_count(&mut self.partition_owners().iter().copied())
+                shares_by_count(self.partition_owners().iter().copied(), nodes)
             }
             _ => nodes.iter().map(|node| self.share_ppm(*node)).collect(),
         }
@@ -258,39 +248,27 @@ impl PlacementMap {
         key: HashedKey<'_>,
         nodes: impl Iterator<Item = NodeId>,
     ) -> Vec<NodeId> {
-        let ring = match self {
-            Self::Ring(ring) => Some(ring),
-            Self::ManualRing(manual) => Some(manual.ring()),
-            Self::Preset(preset) => Some(preset.ring()),
-            Self::Bounded(bounded) => Some(bounded.ring()),
-            _ => None,
+        let clockwise = |ring: &Ring| {
+            nodes_clockwise(ring.points(), ring.space().position(key), ring.node_count())
         };
-        let (position, points) = match (self, ring) {
-            (Self::MultiProbe(probe), _) => (probe.best_probe(key.position), probe.points()),
-            (_, Some(ring)) => (ring.space().position(key), ring.points()),
-            (_, None) => {
+        match self {
+            Self::Ring(ring) => clockwise(ring),
+            Self::ManualRing(manual) => clockwise(manual.ring()),
+            Self::Preset(preset) => clockwise(preset.ring()),
+            Self::Bounded(bounded) => clockwise(bounded.ring()),
+            Self::MultiProbe(probe) => {
+                // Each node has exactly one point.
+                let node_count = probe.points().len();
+                nodes_clockwise(probe.points(), probe.best_probe(key.position), node_count)
+            }
+            _ => {
                 let mut order = self.owners(key, Owners::MAX).as_slice().to_vec();
-                let rank = |node: NodeId| (mix(key.position ^ mix(u64::from(node.0))), node);
-                let mut rest: Vec<(u64, NodeId)> =
-                    nodes.filter(|node| !order.contains(node)).map(rank).collect();
-                rest.sort();
-                order.extend(rest.into_iter().map(|(_, node)| node));
-                return order;
-            }
-        };
-        let from = points.partition_point(|(point, _)| *point < position);
-        // Stop once every node is listed.
-        let total = ring.map_or(usize::MAX, Ring::node_count);
-        let mut order = Vec::new();
-        for (_, node) in points[from..].iter().chain(&points[..from]) {
-            if order.len() == total {
-                break;
-            }
-            if !order.contains(node) {
-                order.push(*node);
+                let mut rest: Vec<NodeId> = nodes.filter(|node| !order.contains(node)).collect();
+                rest.sort_by_key(|node| (mix(key.position ^ mix(u64::from(node.0))), *node));
+                order.extend(rest);
+                order
             }
         }
-        order
     }
 
     fn inner(&self) -> &dyn Placement {
@@ -334,6 +312,36 @@ impl PlacementMap {
             Self::Directory(map) => map,
         }
     }
+}
+
+/// The fraction of `owners` that equals each of `nodes`, in millionths. A table can have millions
+/// of slots, so all nodes are counted in one pass.
+fn shares_by_count(owners: impl Iterator<Item = NodeId>, nodes: &[NodeId]) -> Vec<u32> {
+    let node_index_limit = nodes.iter().map(|node| node.index() + 1).max().unwrap_or(0);
+    let mut counts = alloc::vec![0_u64; node_index_limit];
+    let mut total = 0_u64;
+    for owner in owners {
+        if let Some(count) = counts.get_mut(owner.index()) {
+            *count += 1;
+        }
+        total += 1;
+    }
+    nodes.iter().map(|node| (counts[node.index()] * 1_000_000 / total.max(1)) as u32).collect()
+}
+
+/// The `node_count` nodes of a ring, in the order in which a walk from `position` meets them.
+fn nodes_clockwise(points: &[Point], position: u64, node_count: usize) -> Vec<NodeId> {
+    let first = points.partition_point(|(point, _)| *point < position);
+    let mut order = Vec::new();
+    for (_, node) in points[first..].iter().chain(&points[..first]) {
+        if order.len() == node_count {
+            break;
+        }
+        if !order.contains(node) {
+            order.push(*node);
+        }
+    }
+    order
 }
 
 impl Placement for PlacementMap {

@@ -1,11 +1,14 @@
-//! Hash modulo the node count.
+//! Modulo hashing: with N nodes, a key belongs to node number `hash % N`.
 //!
-//! Evenly balanced, but growing from N to N+1 nodes moves N/(N+1) of the keys. Ignores weights.
+//! This balances keys evenly, but changing N changes almost every remainder. For example, the hash
+//! 14 belongs to node 2 of 4 but to node 4 of 5. Growing from N to N+1 nodes moves N/(N+1) of the
+//! keys, which is the problem that consistent hashing solves. Weights are ignored.
 
 use super::{HashedKey, NodeSpec, Owners, Placement};
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 
+/// The members, numbered in the order of their IDs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Modulo {
     nodes: Vec<NodeId>,

@@ -1,4 +1,7 @@
-//! The replica set of a key.
+//! The replica set of a key, which every lookup in this crate returns.
+//!
+//! Lookups are frequent and replica sets are small, so the nodes are stored inline rather than in a
+//! `Vec`.
 
 use super::NO_OWNER;
 use shardlab_base::NodeId;
@@ -6,6 +9,7 @@ use shardlab_base::NodeId;
 /// An inline list of distinct nodes, primary first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Owners {
+    /// Only the first `len` entries are in use.
     nodes: [NodeId; Self::MAX],
     len: u8,
 }
@@ -14,6 +18,7 @@ impl Owners {
     /// Maximum replication factor.
     pub const MAX: usize = 8;
 
+    /// The empty list.
     pub const NONE: Self = Self { nodes: [NO_OWNER; Self::MAX], len: 0 };
 
     #[must_use]

@@ -1,33 +1,54 @@
-//! Rings compatible with libketama and Cassandra's two partitioners.
+//! Hash rings that place keys exactly as libketama and Cassandra do.
 //!
-//! A node's points (*tokens*, in Cassandra) depend on the other nodes. On a join, libketama's ring
-//! is rebuilt, whereas a Cassandra ring gains one token.
+//! On an ordinary [`Ring`], a node's points depend only on its own name and weight. In these
+//! systems they also depend on the other nodes:
+//!
+//! - libketama, a memcached client, divides about 160 points per server among the servers in
+//!   proportion to their weights. Every membership change therefore rebuilds the ring.
+//! - A Cassandra node without virtual nodes has one point, its *token*. The initial tokens are
+//!   spaced evenly, and a later node's token bisects the widest arc. For example, a fifth node that
+//!   joins four takes half of one quarter, and relieves only one of them.
 
-use super::ring::{HashSpace, Ring};
-use super::{HashedKey, NodeSpec, Owners, Placement};
+use super::ring::{HashSpace, Point, Ring};
+use super::{HashedKey, NodeSpec, OwnedNodeSpec, Owners, Placement};
 use alloc::format;
-use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_base::hash::md5;
 
-/// libketama's points for (address, memory) pairs, where a server's memory size is its weight: on
-/// average 40 digests per server, four points per digest. Returns sorted (position, server index)
-/// pairs. Shares use `f32` in order to round as libketama does.
+/// The number of MD5 digests of a server of average weight. Each digest yields four points.
+const KETAMA_DIGESTS_PER_SERVER: f64 = 40.0;
+
+/// An entry of libketama's server list.
+#[derive(Clone, Copy, Debug)]
+pub struct KetamaServer<'a> {
+    pub address: &'a str,
+    /// libketama uses the size of the server's memory.
+    pub weight: u64,
+}
+
+/// A point on libketama's 32-bit ring.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct KetamaPoint {
+    pub position: u32,
+    /// An index into the server list.
+    pub server: usize,
+}
+
+/// The points that libketama gives to `servers`, sorted by position.
 #[must_use]
-pub fn ketama_points(servers: &[(&str, u64)]) -> Vec<(u32, usize)> {
-    let memory: u128 = servers.iter().map(|(_, memory)| u128::from(*memory)).sum();
+pub fn ketama_points(servers: &[KetamaServer<'_>]) -> Vec<KetamaPoint> {
+    let total_weight: u128 = servers.iter().map(|server| u128::from(server.weight)).sum();
     let mut points = Vec::new();
-    for (server_index, (address, server_memory)) in servers.iter().enumerate() {
-        let share = *server_memory as f32 / memory.max(1) as f32;
-        let digests = (f64::from(share) * 40.0 * servers.len() as f64) as f32 as u32;
-        for digest in 0..digests {
+    for (server, KetamaServer { address, weight }) in servers.iter().enumerate() {
+        // The conversions to `f32` reproduce libketama's rounding.
+        let share = *weight as f32 / total_weight.max(1) as f32;
+        let digests = (f64::from(share) * KETAMA_DIGESTS_PER_SERVER * servers.len() as f64) as f32;
+        for digest in 0..digests as u32 {
             let bytes = md5(format!("{address}-{digest}").as_bytes());
             for chunk in bytes.chunks_exact(4) {
-                points.push((
-                    u32::from_le_bytes([chunk[0], chunk[1], chunk[2], chunk[3]]),
-                    server_index,
-                ));
+                let position = u32::from_le_bytes([chunk[0], chunk[1], chunk[2], chunk[3]]);
+                points.push(KetamaPoint { position, server });
             }
         }
     }
@@ -39,8 +60,8 @@ pub fn ketama_points(servers: &[(&str, u64)]) -> Vec<(u32, usize)> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PresetRing {
     ring: Ring,
-    /// (ID, name, weight) of each node.
-    nodes: Vec<(NodeId, String, u32)>,
+    /// In join order.
+    nodes: Vec<OwnedNodeSpec>,
 }
 
 impl PresetRing {
@@ -57,11 +78,9 @@ impl PresetRing {
 
     /// Replaces the membership. Cassandra tokens are spaced evenly.
     pub fn join_all(&mut self, specs: &[NodeSpec<'_>]) {
-        self.nodes = specs.iter().map(|spec| (spec.node, spec.name.into(), spec.weight)).collect();
-        let count = specs.len().max(1) as u128;
-        let evenly_spaced = (0..)
-            .zip(specs)
-            .map(|(number, spec): (u128, _)| (((number << 64) / count) as u64, spec.node));
+        self.nodes = specs.iter().map(OwnedNodeSpec::new).collect();
+        let token = |index: usize| (((index as u128) << 64) / specs.len() as u128) as u64;
+        let evenly_spaced = specs.iter().enumerate().map(|(index, spec)| (token(index), spec.node));
         self.ring = match self.ring.space() {
             HashSpace::Ketama => self.ketama(),
             space => Ring::from_points(space, evenly_spaced.collect()),
@@ -70,18 +89,34 @@ impl PresetRing {
 
     /// Builds libketama's ring, scaling its 32-bit points to 64-bit positions.
     fn ketama(&self) -> Ring {
-        let servers: Vec<(&str, u64)> = self
-            .nodes
-            .iter()
-            .map(|(_, name, weight)| (name.as_str(), u64::from(*weight)))
-            .collect();
-        let points = ketama_points(&servers).into_iter();
-        let nodes = &self.nodes;
-        Ring::from_points(
-            HashSpace::Ketama,
-            points.map(|(point, server)| (u64::from(point) << 32, nodes[server].0)).collect(),
-        )
+        let mut servers = Vec::new();
+        for member in &self.nodes {
+            servers.push(KetamaServer { address: &member.name, weight: u64::from(member.weight) });
+        }
+        let scale =
+            |point: KetamaPoint| (u64::from(point.position) << 32, self.nodes[point.server].node);
+        let points = ketama_points(&servers).into_iter().map(scale).collect();
+        Ring::from_points(HashSpace::Ketama, points)
     }
+}
+
+/// The middle of the first widest arc between sorted `points`; 0 if there are none.
+fn widest_arc_midpoint(points: &[Point]) -> u64 {
+    // A single point's arc is the whole ring, whose length of 2^64 would wrap to 0 below.
+    if let [(only, _)] = points {
+        return only.wrapping_add(1 << 63);
+    }
+    let mut previous = points.last().map_or(0, |(last, _)| *last);
+    let (mut widest_arc, mut midpoint) = (0, 0);
+    for (position, _) in points {
+        let arc = position.wrapping_sub(previous);
+        if arc > widest_arc {
+            widest_arc = arc;
+            midpoint = previous.wrapping_add(arc / 2);
+        }
+        previous = *position;
+    }
+    midpoint
 }
 
 impl Placement for PresetRing {
@@ -106,38 +141,26 @@ impl Placement for PresetRing {
     }
 
     fn join(&mut self, spec: &NodeSpec<'_>) {
-        let existing = self.nodes.iter_mut().find(|(node, ..)| *node == spec.node);
+        let existing = self.nodes.iter_mut().find(|member| member.node == spec.node);
         let is_new = existing.is_none();
         match existing {
-            Some((_, _, weight)) => *weight = spec.weight,
-            None => self.nodes.push((spec.node, spec.name.into(), spec.weight)),
+            Some(member) => member.weight = spec.weight,
+            None => self.nodes.push(OwnedNodeSpec::new(spec)),
         }
         match self.ring.space() {
             HashSpace::Ketama => self.ring = self.ketama(),
             // Tokens ignore weight changes.
             _ if !is_new => {}
             space => {
-                // A new token bisects the widest arc.
                 let mut points = self.ring.points().to_vec();
-                let mut previous = points.last().map_or(0, |(last, _)| *last);
-                let (mut widest_arc, mut midpoint) = (0, 0);
-                for (point, _) in &points {
-                    let arc = point.wrapping_sub(previous);
-                    if arc > widest_arc || points.len() == 1 {
-                        // A single point's arc is the whole ring, whose length of 2^64 wraps to 0.
-                        let half_arc = if points.len() == 1 { 1 << 63 } else { arc / 2 };
-                        (widest_arc, midpoint) = (arc, previous.wrapping_add(half_arc));
-                    }
-                    previous = *point;
-                }
-                points.push((midpoint, spec.node));
+                points.push((widest_arc_midpoint(self.ring.points()), spec.node));
                 self.ring = Ring::from_points(space, points);
             }
         }
     }
 
     fn leave(&mut self, node: NodeId) {
-        self.nodes.retain(|(other, ..)| *other != node);
+        self.nodes.retain(|member| member.node != node);
         match self.ring.space() {
             HashSpace::Ketama => self.ring = self.ketama(),
             _ => self.ring.leave(node),
@@ -151,11 +174,12 @@ mod tests {
 
     #[test]
     fn ketama_point_count_matches_libketama() {
-        let equal = [("10.0.1.1:11211", 600), ("10.0.1.2:11211", 600), ("10.0.1.3:11211", 600)];
+        let addresses = ["10.0.1.1:11211", "10.0.1.2:11211", "10.0.1.3:11211"];
+        let equal = addresses.map(|address| KetamaServer { address, weight: 600 });
         // 3 servers with 40 digests of 4 points each.
         assert_eq!(ketama_points(&equal).len(), 480);
         assert_eq!(ketama_points(&[]).len(), 0);
-        assert_eq!(ketama_points(&[("a", 0)]).len(), 0);
+        assert_eq!(ketama_points(&[KetamaServer { address: "a", weight: 0 }]).len(), 0);
     }
 
     #[test]

@@ -1,14 +1,19 @@
 //! Multi-probe consistent hashing (Appleton and O'Reilly, 2015).
 //!
-//! Each node has one point on a hash ring. A key probes k positions and belongs to the node whose
-//! point follows any of them most closely.
-//! Peak load is about 1 + 1/(k-1) times the mean.
+//! A ring with one point per node is badly balanced, because some arcs are much longer than others.
+//! Virtual nodes fix that with memory, whereas this method spends lookup time. It hashes a key to k
+//! positions, the *probes*, and picks the node whose point follows any of them most closely. A long
+//! arc then has little advantage, because a probe deep inside it loses to a closer one.
+//!
+//! For example, with n1 at 10 % and n2 at 90 % of the ring, probes at 5 % and 60 % choose n1. The
+//! peak load is about 1 + 1/(k-1) times the mean.
 
-use super::ring::Ring;
-use super::{HashedKey, NodeSpec, Owners, Placement};
+use super::ring::{Point, Ring};
+use super::{DEFAULT_WEIGHT, HashedKey, NodeSpec, Owners, Placement};
 use shardlab_base::NodeId;
 use shardlab_base::hash::mix;
 
+/// A ring with one point per node, and the number of probes that a lookup makes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MultiProbe {
     ring: Ring,
@@ -36,7 +41,7 @@ impl MultiProbe {
 
     /// Each node's ring position, in ascending order.
     #[must_use]
-    pub fn points(&self) -> &[(u64, NodeId)] {
+    pub fn points(&self) -> &[Point] {
         self.ring.points()
     }
 
@@ -82,8 +87,8 @@ impl Placement for MultiProbe {
     }
 
     fn join(&mut self, spec: &NodeSpec<'_>) {
-        // Weights are ignored: the default of 100 gives every node exactly one point.
-        self.ring.join(&NodeSpec { weight: 100, ..spec.clone() });
+        // Weights are ignored, so that every node has exactly one point.
+        self.ring.join(&NodeSpec { weight: DEFAULT_WEIGHT, ..spec.clone() });
     }
 
     fn leave(&mut self, node: NodeId) {

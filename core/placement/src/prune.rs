@@ -1,8 +1,13 @@
-//! Partition pruning for a conjunction of column predicates.
+//! Partition pruning: finds the partitions that a query can skip, for the `explain` command.
 //!
-//! Partitioning is nested: each *level* subdivides the partitions of the previous one by a column,
-//! and is pruned by the conditions on that column. Hash levels are pruned only by equality.
-//! Values are compared as strings.
+//! Under [composite partitioning](super::layered), each *level* subdivides the partitions of the
+//! previous one by a column. A query's conditions are joined by `and`, so each level can be pruned
+//! by itself: a partition remains only if, for every condition on the level's column, it may hold a
+//! matching value. The query must read every combination of the remaining partitions.
+//!
+//! For example, 4 regions with 8 hash partitions by user make 32 partitions. `region = eu` leaves 1
+//! · 8 of them, and adding `user = 17` leaves one. `user >= 5` excludes nothing, because hashing
+//! destroys order. All values are compared as strings.
 
 use super::layered::{PartitionLevel, PartitionMethod};
 use alloc::format;
@@ -11,6 +16,12 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::hash::tagged;
 
+/// A rendered plan names at most this many partitions per level.
+const MAX_RENDERED_NAMES: usize = 6;
+/// Ends the syntax errors about operators and values.
+const EXAMPLE: &str = "for example, `region = eu and month >= 2026-03`";
+
+/// A test of one column's value. Every comparison operator is reduced to one of these.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ColumnPredicate {
     In(Rc<[Rc<str>]>),
@@ -27,23 +38,34 @@ tagged!(ColumnPredicate {
     3 NotIn(values),
 });
 
+/// One conjunct of a query's filter, such as `region = eu`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Condition {
     pub column: Rc<str>,
     pub predicate: ColumnPredicate,
 }
 
+/// A partition of one level.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NamedPartition {
+    /// The index among the level's partitions.
+    pub index: u32,
+    pub name: String,
+}
+
+/// The result of pruning one level.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PrunedLevel {
     pub column: Rc<str>,
     /// The number of partitions at this level before pruning.
     pub total_partitions: u32,
-    /// Index and name of each partition that may contain a match.
-    pub remaining: Vec<(u32, String)>,
+    /// The partitions that may contain a match.
+    pub remaining: Vec<NamedPartition>,
     /// Why the column's last condition did or did not exclude partitions, for display.
     pub reason: String,
 }
 
+/// The partitions that a query must read.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PruningPlan {
     /// The levels, the outermost first.
@@ -53,39 +75,43 @@ pub struct PruningPlan {
     pub total_partitions: u32,
 }
 
+/// Finds the partitions of each level that may hold a row which satisfies all `conditions`.
 #[must_use]
 pub fn prune(levels: &[PartitionLevel], conditions: &[Condition]) -> PruningPlan {
     let levels: Vec<PrunedLevel> =
         levels.iter().map(|level| prune_level(level, conditions)).collect();
-    let product =
-        |count: &dyn Fn(&PrunedLevel) -> u32| levels.iter().map(count).fold(1, u32::saturating_mul);
-    let (scanned_partitions, total_partitions) =
-        (product(&|level| level.remaining.len() as u32), product(&|level| level.total_partitions));
+    let scanned_partitions =
+        levels.iter().map(|level| level.remaining.len() as u32).fold(1, u32::saturating_mul);
+    let total_partitions =
+        levels.iter().map(|level| level.total_partitions).fold(1, u32::saturating_mul);
     PruningPlan { levels, scanned_partitions, total_partitions }
 }
 
 fn prune_level(level: &PartitionLevel, conditions: &[Condition]) -> PrunedLevel {
     let mut remaining: Vec<u32> = (0..level.len()).collect();
-    let mut reason = String::from("no predicate on this column");
+    let mut reason = "no predicate on this column";
     let applicable = conditions.iter().filter(|condition| condition.column == level.column);
     for Condition { predicate, .. } in applicable {
         let before = remaining.len();
         remaining.retain(|partition| may_match(level, *partition, predicate));
-        reason = match (&level.method, remaining.len() < before) {
-            (_, true) => String::from("only these can match"),
-            (PartitionMethod::Hash(_), false) => {
-                String::from("hash partitions are pruned only by equality")
-            }
-            (_, false) => String::from("the predicate excludes no partition"),
+        reason = if remaining.len() < before {
+            "only these can match"
+        } else if matches!(level.method, PartitionMethod::Hash(_)) {
+            "hash partitions are pruned only by equality"
+        } else {
+            "the predicate excludes no partition"
         };
     }
-    let remaining = remaining
-        .into_iter()
-        .map(|partition| (partition, partition_name(level, partition)))
-        .collect();
-    PrunedLevel { column: level.column.clone(), total_partitions: level.len(), remaining, reason }
+    let with_name = |index| NamedPartition { index, name: partition_name(level, index) };
+    PrunedLevel {
+        column: level.column.clone(),
+        total_partitions: level.len(),
+        remaining: remaining.into_iter().map(with_name).collect(),
+        reason: String::from(reason),
+    }
 }
 
+/// Returns false only if no value in the partition can satisfy the predicate.
 fn may_match(level: &PartitionLevel, partition: u32, predicate: &ColumnPredicate) -> bool {
     match (&level.method, predicate) {
         (_, ColumnPredicate::In(values)) => {
@@ -119,19 +145,22 @@ fn satisfies(value: &Rc<str>, predicate: &ColumnPredicate) -> bool {
     }
 }
 
+/// A partition's label in a plan, such as `eu`, `from 2025` or `3 of 8`.
 #[must_use]
 pub fn partition_name(level: &PartitionLevel, partition: u32) -> String {
     match &level.method {
-        PartitionMethod::List(values) => values
-            .get(partition as usize)
-            .map_or_else(|| String::from("others"), |v| String::from(&**v)),
-        PartitionMethod::Range(starts) => match partition
-            .checked_sub(1)
-            .and_then(|n| starts.get(n as usize))
-        {
-            Some(start) => format!("from {start}"),
-            None => starts.first().map_or_else(|| String::from("all"), |s| format!("before {s}")),
+        PartitionMethod::List(values) => match values.get(partition as usize) {
+            Some(value) => String::from(&**value),
+            None => String::from("others"),
         },
+        PartitionMethod::Range(starts) => {
+            let start = partition.checked_sub(1).and_then(|before| starts.get(before as usize));
+            match (start, starts.first()) {
+                (Some(start), _) => format!("from {start}"),
+                (None, Some(first)) => format!("before {first}"),
+                (None, None) => String::from("all"),
+            }
+        }
         PartitionMethod::Hash(count) => format!("{} of {count}", partition + 1),
     }
 }
@@ -143,10 +172,9 @@ impl PruningPlan {
         let mut text =
             format!("read {} of {} partitions\n", self.scanned_partitions, self.total_partitions);
         for (depth, level) in self.levels.iter().enumerate() {
-            const MAX_NAMES: usize = 6;
-            let names: Vec<&str> =
-                level.remaining.iter().take(MAX_NAMES).map(|(_, name)| name.as_str()).collect();
-            let more = if level.remaining.len() > MAX_NAMES { " …" } else { "" };
+            let named = level.remaining.iter().take(MAX_RENDERED_NAMES);
+            let names: Vec<&str> = named.map(|partition| partition.name.as_str()).collect();
+            let more = if level.remaining.len() > MAX_RENDERED_NAMES { " …" } else { "" };
             let indent = "  ".repeat(depth);
             text.push_str(&format!(
                 "{indent}└ {}: {} of {} ({}{more}), {}\n",
@@ -167,6 +195,23 @@ impl PruningPlan {
 ///
 /// Returns a message describing the syntax error.
 pub fn parse_conditions(text: &str) -> Result<Vec<Condition>, String> {
+    let tokens = tokenize(text);
+    let mut tokens = tokens.iter().map(|token| token.trim_matches(['"', '\'']));
+    let mut conditions = Vec::new();
+    while let Some(column) = tokens.next() {
+        let predicate = parse_predicate(column, &mut tokens)?;
+        conditions.push(Condition { column: column.into(), predicate });
+        match tokens.next() {
+            None => break,
+            Some("and") => {}
+            Some(other) => return Err(format!("expected `and` or end of line, found `{other}`")),
+        }
+    }
+    Ok(conditions)
+}
+
+/// Splits text at white space and around operators and punctuation.
+fn tokenize(text: &str) -> Vec<String> {
     let spaced = ["<=", ">=", "!=", "(", ")", ","]
         .into_iter()
         .fold(String::from(text), |text, symbol| text.replace(symbol, &format!(" {symbol} ")));
@@ -178,81 +223,71 @@ pub fn parse_conditions(text: &str) -> Result<Vec<Condition>, String> {
             continue;
         }
         let mut rest = token;
-        while let Some(at) = rest.find(['<', '>', '=']) {
-            if at > 0 {
-                tokens.push(rest[..at].into());
+        while let Some(offset) = rest.find(['<', '>', '=']) {
+            if offset > 0 {
+                tokens.push(rest[..offset].into());
             }
-            tokens.push(rest[at..=at].into());
-            rest = &rest[at + 1..];
+            tokens.push(rest[offset..=offset].into());
+            rest = &rest[offset + 1..];
         }
         if !rest.is_empty() {
             tokens.push(rest.into());
         }
     }
-    let mut tokens = tokens.iter().map(|token| token.trim_matches(['"', '\''])).peekable();
-    let mut conditions = Vec::new();
-    let example = "for example, `region = eu and month >= 2026-03`";
-    while let Some(column) = tokens.next() {
-        let column: Rc<str> = column.into();
-        let Some(operator) = tokens.next() else {
-            return Err(format!(
-                "expected an operator after `{column}`, found end of line; {example}"
-            ));
-        };
-        let negated = operator == "not";
-        let operator = if negated { tokens.next().unwrap_or("") } else { operator };
-        if negated && operator != "in" {
-            return Err(format!("expected `in` after `not`, found `{operator}`; {example}"));
-        }
-        let mut value = |operator: &str| {
-            tokens.next().map(Rc::<str>::from).ok_or_else(|| {
-                format!("expected a value after `{operator}`, found end of line; {example}")
-            })
-        };
-        let singleton = |value: Rc<str>| -> Rc<[Rc<str>]> { Rc::from([value]) };
-        let predicate = match operator {
-            "=" => ColumnPredicate::In(singleton(value("=")?)),
-            "!=" => ColumnPredicate::NotIn(singleton(value("!=")?)),
-            ">=" => ColumnPredicate::AtLeast(value(">=")?),
-            "<" => ColumnPredicate::Below(value("<")?),
-            // Appending NUL gives a string's immediate successor.
-            ">" => ColumnPredicate::AtLeast(format!("{}\0", value(">")?).into()),
-            "<=" => ColumnPredicate::Below(format!("{}\0", value("<=")?).into()),
-            "in" => {
-                if tokens.next_if_eq(&"(").is_none() {
-                    return Err(String::from(
-                        "expected `(` after `in`; for example, `region in (eu, us)`",
-                    ));
-                }
-                let mut values = Vec::new();
-                loop {
-                    match tokens.next() {
-                        Some(")") => break,
-                        Some(",") => {}
-                        Some(value) => values.push(Rc::from(value)),
-                        None => return Err(String::from("expected `)`, found end of line")),
-                    }
-                }
-                if negated {
-                    ColumnPredicate::NotIn(values.into())
-                } else {
-                    ColumnPredicate::In(values.into())
-                }
-            }
-            other => {
-                return Err(format!(
-                    "expected one of `=`, `!=`, `<`, `<=`, `>`, `>=`, `in`, found `{other}`"
-                ));
-            }
-        };
-        conditions.push(Condition { column, predicate });
+    tokens
+}
+
+/// Parses the operator and the values that follow `column`.
+fn parse_predicate<'t>(
+    column: &str,
+    tokens: &mut impl Iterator<Item = &'t str>,
+) -> Result<ColumnPredicate, String> {
+    let Some(operator) = tokens.next() else {
+        return Err(format!("expected an operator after `{column}`, found end of line; {EXAMPLE}"));
+    };
+    match operator {
+        "in" => Ok(ColumnPredicate::In(parse_list(tokens)?)),
+        "not" => match tokens.next().unwrap_or("") {
+            "in" => Ok(ColumnPredicate::NotIn(parse_list(tokens)?)),
+            other => Err(format!("expected `in` after `not`, found `{other}`; {EXAMPLE}")),
+        },
+        _ => parse_comparison(operator, tokens.next()),
+    }
+}
+
+/// `value` is the token after the operator, or `None` at the end of the line.
+fn parse_comparison(operator: &str, value: Option<&str>) -> Result<ColumnPredicate, String> {
+    let value = value.map(Rc::<str>::from).ok_or_else(|| {
+        format!("expected a value after `{operator}`, found end of line; {EXAMPLE}")
+    });
+    match operator {
+        "=" => Ok(ColumnPredicate::In(Rc::from([value?]))),
+        "!=" => Ok(ColumnPredicate::NotIn(Rc::from([value?]))),
+        ">=" => Ok(ColumnPredicate::AtLeast(value?)),
+        "<" => Ok(ColumnPredicate::Below(value?)),
+        // Appending NUL gives a string's immediate successor.
+        ">" => Ok(ColumnPredicate::AtLeast(format!("{}\0", value?).into())),
+        "<=" => Ok(ColumnPredicate::Below(format!("{}\0", value?).into())),
+        _ => Err(format!(
+            "expected one of `=`, `!=`, `<`, `<=`, `>`, `>=`, `in`, found `{operator}`"
+        )),
+    }
+}
+
+/// Parses a parenthesized list of values, such as `(eu, us)`.
+fn parse_list<'t>(tokens: &mut impl Iterator<Item = &'t str>) -> Result<Rc<[Rc<str>]>, String> {
+    if tokens.next() != Some("(") {
+        return Err(String::from("expected `(` after `in`; for example, `region in (eu, us)`"));
+    }
+    let mut values: Vec<Rc<str>> = Vec::new();
+    loop {
         match tokens.next() {
-            None => break,
-            Some("and") => {}
-            Some(other) => return Err(format!("expected `and` or end of line, found `{other}`")),
+            Some(")") => return Ok(values.into()),
+            Some(",") => {}
+            Some(value) => values.push(Rc::from(value)),
+            None => return Err(String::from("expected `)`, found end of line")),
         }
     }
-    Ok(conditions)
 }
 
 #[cfg(test)]
@@ -285,9 +320,8 @@ mod tests {
         ]
     }
 
-    fn touched_and_total(text: &str) -> (u32, u32) {
-        let found = prune(&levels(), &parse_conditions(text).expect("conditions should parse"));
-        (found.scanned_partitions, found.total_partitions)
+    fn plan(text: &str) -> PruningPlan {
+        prune(&levels(), &parse_conditions(text).expect("conditions should parse"))
     }
 
     #[test]
@@ -307,11 +341,10 @@ mod tests {
             ("region in ()", 0),
             ("color = red", 128),
         ] {
-            assert_eq!(touched_and_total(text), (expected_touched, 128), "{text}");
+            let PruningPlan { scanned_partitions, total_partitions, .. } = plan(text);
+            assert_eq!((scanned_partitions, total_partitions), (expected_touched, 128), "{text}");
         }
-        let tree =
-            prune(&levels(), &parse_conditions("region = eu").expect("conditions should parse"))
-                .render();
+        let tree = plan("region = eu").render();
         assert!(
             tree.starts_with("read 32 of 128 partitions\n└ region: 1 of 4 (eu), only"),
             "{tree}"

@@ -1,27 +1,40 @@
 //! Range partitioning: the ordered key space is cut at split points, and each range has one owner.
 //!
-//! Scans touch few nodes, but monotonic keys all hit the last range. This module maintains only the
-//! map from ranges to nodes and moves no data. `Range` is that whole map, and a `RangePartition` is
-//! one range in it.
+//! Hashing scatters neighboring keys, so a scan must ask every node. Ranges keep them together, but
+//! are balanced only if the split points suit the data, and ascending keys all hit the last range.
+//! This module therefore keeps a sorted sample of the keys. The initial split points are the
+//! quantiles of the keys, and a joining node takes ranges, or their upper ends, from the fullest
+//! nodes until it has its share of the sample.
+//!
+//! For example, two nodes divide the keys 0 to 599 at 300. A third node's quota is 200 keys, so it
+//! takes the upper 150 of one range and then the upper 50 of the other.
+//!
+//! The module maintains only the map from ranges to nodes, and moves no data.
 
 use super::keys::KeySet;
-use super::{HashedKey, NO_OWNER, NodeSpec, Owners, Placement};
+use super::{
+    HashedKey, NO_OWNER, NodeSpec, Owners, Placement, WeightedNode, load_per_weight, total_weight,
+};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 
+/// One range of keys, which ends where the next one starts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RangePartition {
     /// Inclusive lower bound; empty for the first range.
     pub start: Rc<[u8]>,
+    /// `NO_OWNER` while there are no nodes.
     pub node: NodeId,
 }
 
+/// The map from all ranges to their nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Range {
+    /// Sorted by start key.
     partitions: Vec<RangePartition>,
-    /// (node, weight) pairs, sorted by node.
-    nodes: Vec<(NodeId, u32)>,
+    /// Sorted by node ID.
+    nodes: Vec<WeightedNode>,
     /// Sorted key sample for estimating range sizes.
     sample: Rc<Vec<Rc<[u8]>>>,
     /// Number of ranges that `fit_to_keys` creates for each node.
@@ -71,10 +84,13 @@ impl Range {
         key_indexes.map(move |index| {
             let key = keys.key(index);
             let target = key_prefix(key);
-            let from = prefixes.partition_point(|prefix| *prefix < target);
-            let ties = prefixes[from..].iter().take_while(|prefix| **prefix == target).count();
-            let ties = &self.partitions[from..from + ties];
-            (from + ties.partition_point(|partition| &*partition.start <= key)).saturating_sub(1)
+            let below = prefixes.partition_point(|prefix| *prefix < target);
+            let tie_count =
+                prefixes[below..].iter().take_while(|prefix| **prefix == target).count();
+            let ties = &self.partitions[below..below + tie_count];
+            let ties_not_above = ties.partition_point(|partition| &*partition.start <= key);
+            // The key's range is the last of those that do not start above it.
+            (below + ties_not_above).saturating_sub(1)
         })
     }
 
@@ -88,7 +104,7 @@ impl Range {
         counts
     }
 
-    /// Indexes of the ranges overlapping `from..to`.
+    /// Indexes of the ranges overlapping `from..to`, which always include the range of `from`.
     #[must_use]
     pub fn overlapping(&self, from: &[u8], to: &[u8]) -> core::ops::Range<usize> {
         let first = self.find(from);
@@ -120,6 +136,7 @@ impl Range {
         exists
     }
 
+    /// Gives the range that contains `key` to `node`.
     pub fn assign(&mut self, key: &[u8], node: NodeId) {
         let index = self.find(key);
         if let Some(partition) = self.partitions.get_mut(index) {
@@ -130,14 +147,13 @@ impl Range {
     /// The node with the fewest ranges for its weight.
     #[must_use]
     pub fn least_loaded(&self) -> Option<NodeId> {
-        let load = |node: NodeId, weight: u32| {
-            let owned =
-                self.partitions.iter().filter(|partition| partition.node == node).count() as u64;
-            // Scaling preserves precision in the integer division.
-            owned * 100_000 / u64::from(weight)
-        };
-        let least_loaded = self.nodes.iter().min_by_key(|(node, weight)| load(*node, *weight));
-        least_loaded.map(|(node, _)| *node)
+        let load =
+            |member: &&WeightedNode| load_per_weight(self.range_count(member.node), member.weight);
+        self.nodes.iter().min_by_key(load).map(|member| member.node)
+    }
+
+    fn range_count(&self, node: NodeId) -> u64 {
+        self.partitions.iter().filter(|partition| partition.node == node).count() as u64
     }
 
     /// Samples `keys` and, if there are no splits yet, splits at their quantiles.
@@ -157,20 +173,23 @@ impl Range {
         for boundary in 1..range_count {
             self.split(sorted[sorted.len() * boundary / range_count]);
         }
-        let (partitions, nodes) = (self.partitions.len(), &self.nodes);
+        self.assign_evenly();
+    }
+
+    /// Gives each node an equally long run of consecutive ranges, regardless of weights and sizes.
+    fn assign_evenly(&mut self) {
+        let range_count = self.partitions.len();
         for (index, partition) in self.partitions.iter_mut().enumerate() {
-            let (node, _weight) = nodes[index * nodes.len() / partitions];
-            partition.node = node;
+            partition.node = self.nodes[index * self.nodes.len() / range_count].node;
         }
     }
 
     /// How many keys of the sample lie in each range.
     fn sample_counts_per_range(&self) -> Vec<usize> {
-        let ends = self
-            .partitions
-            .iter()
-            .skip(1)
-            .map(|partition| self.sample.partition_point(|key| **key < *partition.start));
+        // Each range but the last ends where the next one starts.
+        let keys_before =
+            |next: &RangePartition| self.sample.partition_point(|key| **key < *next.start);
+        let ends = self.partitions.iter().skip(1).map(keys_before);
         let mut start = 0;
         let mut sizes = Vec::new();
         for end in ends.chain([self.sample.len()]) {
@@ -186,63 +205,81 @@ impl Range {
         if self.sample.is_empty() {
             return;
         }
-        let total_weight: u64 = self.nodes.iter().map(|(_, weight)| u64::from(*weight)).sum();
-        let node_weight =
-            self.nodes.iter().find(|(other, _)| *other == node).map_or(0, |(_, weight)| *weight);
-        let quota =
-            (self.sample.len() as u64 * u64::from(node_weight) / total_weight.max(1)) as usize;
-        // Start keys of ranges given up on, because their sample ends in repeats of one (hot) key.
+        let quota = self.quota(node);
+        // The start keys of the ranges that cannot be divided, because they end in one hot key.
         let mut unsplittable: Vec<Rc<[u8]>> = Vec::new();
         // The iteration limit only guarantees termination.
         for _ in 0..4 * self.nodes.len() + self.partitions.len() {
             let sizes = self.sample_counts_per_range();
-            let load = |node: NodeId| -> usize {
-                self.partitions
-                    .iter()
-                    .zip(&sizes)
-                    .filter(|(partition, _)| partition.node == node)
-                    .map(|(_, size)| size)
-                    .sum()
-            };
-            let deficit = quota.saturating_sub(load(node));
-            let others = self.nodes.iter().map(|(other, _)| *other).filter(|other| *other != node);
-            let can_donate = |partition: &RangePartition, donor| {
-                partition.node == donor && !unsplittable.contains(&partition.start)
-            };
-            let others =
-                others.filter(|other| self.partitions.iter().any(|it| can_donate(it, *other)));
-            let Some(fullest) = others.max_by_key(|other| load(*other)) else { return };
-            let largest = (0..self.partitions.len())
-                .filter(|index| can_donate(&self.partitions[*index], fullest))
-                .max_by_key(|index| sizes[*index]);
-            let Some(index) = largest else { return };
-            if deficit == 0 || sizes[index] == 0 || load(fullest) <= load(node) + 1 {
+            let Some(index) = self.range_to_take(node, &sizes, &unsplittable) else { return };
+            let own_load = self.load(node, &sizes);
+            let donor_load = self.load(self.partitions[index].node, &sizes);
+            let deficit = quota.saturating_sub(own_load);
+            if deficit == 0 || sizes[index] == 0 || donor_load <= own_load + 1 {
                 return;
             }
-            let keys_to_move = (load(fullest) - load(node)).div_ceil(2).min(deficit).max(1);
-            if sizes[index] > keys_to_move {
-                // Only the end of the range moves.
-                let end: usize = sizes[..=index].iter().sum();
-                let last_retained = self.sample[end - keys_to_move - 1].clone();
-                let split_key = self.sample[end - keys_to_move..end]
-                    .iter()
-                    .find(|key| **key != last_retained)
-                    .cloned();
-                // If there is no split key, the tail is one repeated hot key. Split that key off,
-                // so that the keys before it can move in a later iteration. Give up on the range if
-                // `node` already has over half of its quota or no key precedes the hot one.
-                if split_key.is_some_and(|key| self.split(&key)) {
-                    self.partitions[index + 1].node = node;
-                } else if deficit * 2 < quota
-                    || self.sample[end - sizes[index]] == last_retained
-                    || !self.split(&last_retained)
-                {
-                    unsplittable.push(self.partitions[index].start.clone());
-                }
-            } else {
+
+            // Taking more than half of the difference would only reverse the imbalance.
+            let keys_to_move = (donor_load - own_load).div_ceil(2).min(deficit).max(1);
+            if sizes[index] <= keys_to_move {
                 self.partitions[index].node = node;
+                continue;
+            }
+
+            // Only the tail of the range moves. Equal keys must stay on one side of the split.
+            let end: usize = sizes[..=index].iter().sum();
+            let last_retained = self.sample[end - keys_to_move - 1].clone();
+            let tail = &self.sample[end - keys_to_move..end];
+            let split_key = tail.iter().find(|key| **key != last_retained).cloned();
+            if split_key.is_some_and(|key| self.split(&key)) {
+                self.partitions[index + 1].node = node;
+                continue;
+            }
+
+            // The tail is one repeated hot key. Splitting that key off lets the keys before it move
+            // in a later iteration, which is worthwhile while `node` lacks half of its quota.
+            let is_far_below_quota = deficit * 2 >= quota;
+            let has_earlier_keys = self.sample[end - sizes[index]] != last_retained;
+            let is_split_off = is_far_below_quota && has_earlier_keys && self.split(&last_retained);
+            if !is_split_off {
+                unsplittable.push(self.partitions[index].start.clone());
             }
         }
+    }
+
+    /// The number of sample keys that `node` should own.
+    fn quota(&self, node: NodeId) -> usize {
+        let member = self.nodes.iter().find(|member| member.node == node);
+        let weight = member.map_or(0, |member| u64::from(member.weight));
+        (self.sample.len() as u64 * weight / total_weight(&self.nodes).max(1)) as usize
+    }
+
+    /// The number of sample keys that `node` owns, given the `sizes` of all ranges.
+    fn load(&self, node: NodeId, sizes: &[usize]) -> usize {
+        let ranges = self.partitions.iter().zip(sizes);
+        ranges.filter(|(partition, _)| partition.node == node).map(|(_, size)| size).sum()
+    }
+
+    /// The index of the largest range of the fullest node other than `recipient`. Ranges that start
+    /// at an `unsplittable` key are passed over, as are nodes that have no others.
+    fn range_to_take(
+        &self,
+        recipient: NodeId,
+        sizes: &[usize],
+        unsplittable: &[Rc<[u8]>],
+    ) -> Option<usize> {
+        let can_donate = |partition: &RangePartition, donor: NodeId| {
+            partition.node == donor && !unsplittable.contains(&partition.start)
+        };
+        let is_donor = |node: &NodeId| {
+            *node != recipient
+                && self.partitions.iter().any(|partition| can_donate(partition, *node))
+        };
+        let donors = self.nodes.iter().map(|member| member.node).filter(is_donor);
+        let fullest = donors.max_by_key(|donor| self.load(*donor, sizes))?;
+        let candidates = (0..self.partitions.len())
+            .filter(|index| can_donate(&self.partitions[*index], fullest));
+        candidates.max_by_key(|index| sizes[*index])
     }
 }
 
@@ -251,7 +288,7 @@ impl Placement for Range {
         let mut owners = Owners::NONE;
         let Some(first) = self.owner(key) else { return owners };
         owners.add(first);
-        let nodes: Vec<NodeId> = self.nodes.iter().map(|(node, _)| *node).collect();
+        let nodes: Vec<NodeId> = self.nodes.iter().map(|member| member.node).collect();
         let index = nodes.iter().position(|node| *node == first).unwrap_or(0);
         // Further replicas go on the nodes that follow the owner, wrapping around.
         owners.fill(&nodes, index, count.min(nodes.len()));
@@ -280,9 +317,7 @@ impl Placement for Range {
 
     /// The node's share of the number of ranges, whatever their sizes, in parts per million.
     fn share_ppm(&self, node: NodeId) -> u32 {
-        let owned =
-            self.partitions.iter().filter(|partition| partition.node == node).count() as u64;
-        (owned * 1_000_000 / self.partitions.len().max(1) as u64) as u32
+        (self.range_count(node) * 1_000_000 / self.partitions.len().max(1) as u64) as u32
     }
 
     fn memory_bytes(&self) -> u64 {
@@ -291,25 +326,21 @@ impl Placement for Range {
     }
 
     fn join(&mut self, spec: &NodeSpec<'_>) {
-        let is_new = !self.nodes.iter().any(|(node, _)| *node == spec.node);
-        self.nodes.retain(|(node, _)| *node != spec.node);
-        self.nodes.push((spec.node, spec.weight.max(1)));
+        let is_new = !self.nodes.iter().any(|member| member.node == spec.node);
+        self.nodes.retain(|member| member.node != spec.node);
+        self.nodes.push(WeightedNode::new(spec.node, spec.weight));
         self.nodes.sort();
         let has_unassigned = self.partitions.iter().any(|partition| partition.node == NO_OWNER);
         if has_unassigned || (is_new && self.sample.is_empty()) {
-            // Without a sample, assign ranges evenly in order.
-            let (partitions, nodes) = (self.partitions.len(), &self.nodes);
-            for (index, partition) in self.partitions.iter_mut().enumerate() {
-                let (node, _weight) = nodes[index * nodes.len() / partitions];
-                partition.node = node;
-            }
+            // Without a sample, the sizes of the ranges are unknown.
+            self.assign_evenly();
         } else {
             self.rebalance_onto(spec.node);
         }
     }
 
     fn leave(&mut self, node: NodeId) {
-        self.nodes.retain(|(other, _)| *other != node);
+        self.nodes.retain(|member| member.node != node);
         for index in 0..self.partitions.len() {
             if self.partitions[index].node == node {
                 let successor = self.least_loaded().unwrap_or(NO_OWNER);

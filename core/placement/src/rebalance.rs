@@ -1,13 +1,19 @@
 //! Assigns shards to replica groups in proportion to capacity, with the fewest moves.
 //!
-//! A group's quota is `shards · capacity / total capacity`, rounded down or up. Groups already
-//! above their share are rounded up first, which saves moves.
+//! Moving a shard is expensive, so the new assignment should stay as close to the old one as
+//! fairness allows. A group's *quota* is `shards · capacity / total capacity`, rounded down or up.
+//! Groups that are already above their share are rounded up first. Each group then keeps its shards
+//! up to its quota, and only the rest move.
+//!
+//! For example, two groups own five shards each when a third joins. All three are due 3⅓ shards, so
+//! one gets a quota of 4. Giving it to an old group moves three shards instead of four.
 //!
 //! Invariant: the result does not depend on the order of the groups, so every replica of the shard
 //! controller computes the same assignment.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
+use core::cmp::Reverse;
 
 /// A group that may own shards.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,32 +38,29 @@ struct FractionalShare<G> {
 fn quotas<G: Copy + Ord>(owners: &[Option<G>], members: &[Member<G>]) -> BTreeMap<G, usize> {
     let total_capacity: u64 = members.iter().map(|member| u64::from(member.capacity)).sum();
     let shard_count = owners.len() as u64;
-    let mut entries: Vec<FractionalShare<G>> = members
-        .iter()
-        .filter(|member| member.capacity > 0)
-        .map(|member| {
-            let share_numerator = shard_count * u64::from(member.capacity);
-            let owned_shards =
-                owners.iter().filter(|owner| **owner == Some(member.group)).count() as u64;
-            FractionalShare {
-                group: member.group,
-                owned_shards,
-                floor: share_numerator / total_capacity,
-                remainder: share_numerator % total_capacity,
-            }
-        })
-        .collect();
+    let fractional_share = |member: &Member<G>| {
+        let share_numerator = shard_count * u64::from(member.capacity);
+        let owned = owners.iter().filter(|owner| **owner == Some(member.group));
+        FractionalShare {
+            group: member.group,
+            owned_shards: owned.count() as u64,
+            floor: share_numerator / total_capacity,
+            remainder: share_numerator % total_capacity,
+        }
+    };
+    let mut shares: Vec<FractionalShare<G>> =
+        members.iter().filter(|member| member.capacity > 0).map(fractional_share).collect();
     // Round up groups above their share first, then by largest remainder.
-    entries.sort_by_key(|quota| {
-        (quota.owned_shards <= quota.floor, u64::MAX - quota.remainder, quota.group)
+    shares.sort_by_key(|share| {
+        let is_above_share = share.owned_shards > share.floor;
+        (Reverse(is_above_share), Reverse(share.remainder), share.group)
     });
-    let mut leftover =
-        shard_count - entries.iter().map(|quota| quota.floor).sum::<u64>().min(shard_count);
+    let mut leftover = shard_count.saturating_sub(shares.iter().map(|share| share.floor).sum());
     let mut quotas = BTreeMap::new();
-    for quota in &entries {
-        let round_up = quota.remainder > 0 && leftover > 0;
+    for share in &shares {
+        let round_up = share.remainder > 0 && leftover > 0;
         leftover -= u64::from(round_up);
-        quotas.insert(quota.group, (quota.floor + u64::from(round_up)) as usize);
+        quotas.insert(share.group, (share.floor + u64::from(round_up)) as usize);
     }
     quotas
 }
@@ -67,16 +70,16 @@ fn quotas<G: Copy + Ord>(owners: &[Option<G>], members: &[Member<G>]) -> BTreeMa
 #[must_use]
 pub fn rebalance<G: Copy + Ord>(owners: &[Option<G>], members: &[Member<G>]) -> Vec<Option<G>> {
     let mut unfilled_quotas = quotas(owners, members);
-    // Each group keeps its shards up to its quota. The other shards then fill the open quotas.
-    let mut after: Vec<Option<G>> = owners
-        .iter()
-        .map(|owner| {
-            let remaining =
-                unfilled_quotas.get_mut(owner.as_ref()?).filter(|remaining| **remaining > 0)?;
-            *remaining -= 1;
-            *owner
-        })
-        .collect();
+    // Each group keeps its shards up to its quota.
+    let mut after = owners.to_vec();
+    for owner in &mut after {
+        let Some(group) = *owner else { continue };
+        match unfilled_quotas.get_mut(&group) {
+            Some(remaining) if *remaining > 0 => *remaining -= 1,
+            _ => *owner = None,
+        }
+    }
+    // The other shards fill the open quotas.
     let mut vacancies = unfilled_quotas
         .iter()
         .flat_map(|(group, remaining)| core::iter::repeat_n(*group, *remaining));
@@ -116,7 +119,12 @@ mod tests {
         }) && owners.iter().all(|owner| members.iter().any(|member| Some(member.group) == *owner))
     }
 
-    fn random_case(rng: &mut Rng, max_shards: u64, groups: u64) -> (Owners, Vec<Member<u32>>) {
+    struct Case {
+        before: Owners,
+        members: Vec<Member<u32>>,
+    }
+
+    fn random_case(rng: &mut Rng, max_shards: u64, groups: u64) -> Case {
         // Includes unassigned shards and owners that are no longer members.
         let owner = |rng: &mut Rng| Some(rng.below(groups + 2) as u32).filter(|group| *group > 0);
         let owners = (0..rng.between(1, max_shards)).map(|_| owner(rng)).collect();
@@ -124,7 +132,7 @@ mod tests {
         let capacities: Vec<u32> = (0..groups)
             .map(|_| if rng.bernoulli(half_ppm) { 1 } else { rng.below(4) as u32 })
             .collect();
-        (owners, members(&capacities))
+        Case { before: owners, members: members(&capacities) }
     }
 
     /// The fewest moves to any fair assignment, by exhaustive search.
@@ -152,7 +160,7 @@ mod tests {
         let mut rng = Rng::derive(/* seed */ 7, /* stream */ 1);
         let mut moved = 0;
         for _ in 0..400 {
-            let (before, members) = random_case(&mut rng, 6, 3);
+            let Case { before, members } = random_case(&mut rng, 6, 3);
             if members.iter().all(|member| member.capacity == 0) {
                 continue;
             }
@@ -169,7 +177,7 @@ mod tests {
     fn result_is_fair_and_order_independent() {
         let mut rng = Rng::derive(/* seed */ 7, /* stream */ 2);
         for _ in 0..300 {
-            let (before, mut members) = random_case(&mut rng, 200, 12);
+            let Case { before, mut members } = random_case(&mut rng, 200, 12);
             if members.iter().all(|member| member.capacity == 0) {
                 continue;
             }

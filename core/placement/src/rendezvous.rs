@@ -1,11 +1,14 @@
 //! Rendezvous (highest random weight) hashing (Thaler and Ravishankar, 1998).
 //!
-//! Every node scores the key; the highest score owns it and the next ones hold replicas. Lookups
-//! are O(N). With weight w and the hash scaled to u in (0, 1), the score -w / ln(u) makes shares
-//! proportional to weights (Schindelhauer and Schomaker, 2005).
+//! A lookup hashes the key together with the name of each node, which gives every node a score. The
+//! highest score owns the key, and the next ones hold replicas. A node's score does not depend on
+//! the other nodes, so a join or leave moves only the keys that this node wins or had won. For
+//! example, if n1, n2 and n3 score 0.3, 0.9 and 0.6, then n2 owns the key, and n3 does once n2
+//! leaves. The price is that a lookup takes O(N) time.
 //!
-//! A key's `position` is its 64-bit hash. Mixing it with a node's `seed`, the hash of the node's
-//! name, gives the `bits` from which u = bits / 2^64.
+//! To support weights, the hash is scaled to u in (0, 1), and a node of weight w scores -w / ln(u).
+//! Shares are then proportional to weights (Schindelhauer and Schomaker, 2005). With equal weights
+//! the score grows with the hash, so the hashes are compared directly.
 
 use super::keys::KeySet;
 use super::{HashedKey, NO_OWNER, NodeSpec, Owners, Placement};
@@ -13,7 +16,11 @@ use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_base::hash::{HashFunction, mix};
 
+/// The number of keys that `place_keys` scores at a time.
 const BATCH_SIZE: usize = 64;
+
+/// Widens the bound in `may_reach` enough to absorb rounding errors.
+const ROUNDING_MARGIN: f64 = 1.000_001;
 
 /// Taylor coefficients of atanh(s) / s in powers of s², the highest power first.
 const ATANH_COEFFICIENTS: [f64; 9] = [
@@ -52,62 +59,101 @@ pub fn ln_unit(bits: u64) -> f64 {
     exponent * core::f64::consts::LN_2 + 2.0 * s * sum
 }
 
-/// A weighted score: the higher, the better.
+/// The score -w / ln(u) of a node whose hash for a key is `bits`, with u = bits / 2^64.
 #[must_use]
 pub fn score(bits: u64, weight: u32) -> f64 {
     -f64::from(weight) / ln_unit(bits)
 }
 
 /// Returns false only if this hash and weight certainly score below `score`, without computing a
-/// logarithm: -ln(u) ≥ 1 - u, so they score at most w / (1 - u). The extra factor absorbs rounding.
+/// logarithm: -ln(u) ≥ 1 - u, so they score at most w / (1 - u).
 fn may_reach(bits: u64, weight: u32, score: f64) -> bool {
     // `!bits` is about 2^64 · (1 - u). Halving it makes it fit in an `i64`.
     let one_minus_u = (!bits >> 1) as i64 as f64 / (1_u64 << 63) as f64;
-    f64::from(weight) * 1.000_001 >= score * one_minus_u
+    f64::from(weight) * ROUNDING_MARGIN >= score * one_minus_u
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct SeededNode {
+    /// The hash of the node's name, which is mixed into the hash of each key.
     seed: u64,
     node: NodeId,
     weight: u32,
 }
 
+/// A node's standing in the contest for one key.
+#[derive(Clone, Copy)]
+struct Ranking {
+    score: f64,
+    /// Decides between equal scores.
+    hash: u64,
+    node: NodeId,
+}
+
+impl Ranking {
+    /// A placeholder that every node beats, because scores are not negative.
+    const VACANT: Self = Self { score: -1.0, hash: 0, node: NO_OWNER };
+
+    fn beats(self, other: Self) -> bool {
+        (self.score, self.hash) > (other.score, other.hash)
+    }
+}
+
+/// The node with the highest hash for a key so far, when all weights are equal.
+#[derive(Clone, Copy)]
+struct Leader {
+    hash: u64,
+    node: NodeId,
+}
+
+/// The nodes that compete for each key.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Rendezvous {
+    /// Sorted by node ID, so that ties do not depend on join order.
     nodes: Vec<SeededNode>,
+    /// Whether lookups must compute weighted scores.
     has_unequal_weights: bool,
 }
 
 impl Rendezvous {
+    pub(crate) fn node_count(&self) -> usize {
+        self.nodes.len()
+    }
+
+    fn detect_unequal_weights(&mut self) {
+        self.has_unequal_weights =
+            self.nodes.windows(2).any(|pair| pair[0].weight != pair[1].weight);
+    }
+
     /// The `count` highest-scoring nodes, best first.
     fn top_nodes(&self, position: u64, count: usize) -> Owners {
-        // (score, hash as tie-breaker, node), in descending order. Empty entries score -1.
-        let mut best: [(f64, u64, NodeId); Owners::MAX] = [(-1.0, 0, NO_OWNER); Owners::MAX];
+        // An insertion sort keeps the first `wanted` entries in descending order.
+        let mut best = [Ranking::VACANT; Owners::MAX];
         let wanted = count.min(self.nodes.len()).min(Owners::MAX);
         if wanted == 0 {
             return Owners::NONE;
         }
         for candidate in &self.nodes {
             let hash = mix(position ^ candidate.seed);
-            let (score_to_beat, ..) = best[wanted - 1];
+            let score_to_beat = best[wanted - 1].score;
             if self.has_unequal_weights && !may_reach(hash, candidate.weight, score_to_beat) {
                 continue;
             }
             // With equal weights, the score grows with the hash, so the hash alone decides.
             let score = if self.has_unequal_weights { score(hash, candidate.weight) } else { 0.0 };
+            let ranking = Ranking { score, hash, node: candidate.node };
             let mut rank = wanted;
-            while rank > 0 && (best[rank - 1].0, best[rank - 1].1) < (score, hash) {
+            while rank > 0 && ranking.beats(best[rank - 1]) {
                 rank -= 1;
             }
             if rank < wanted {
                 best.copy_within(rank..wanted - 1, rank + 1);
-                best[rank] = (score, hash, candidate.node);
+                best[rank] = ranking;
             }
         }
         let mut owners = Owners::NONE;
-        for (.., node) in &best[..wanted] {
-            owners.add(*node);
+        for ranking in &best[..wanted] {
+            owners.add(ranking.node);
         }
         owners
     }
@@ -148,15 +194,15 @@ impl Placement for Rendezvous {
                     .extend(hashed_keys.map(|hashed| self.owner(hashed).unwrap_or(NO_OWNER)));
                 continue;
             }
-            // For each key, the highest hash so far and its node.
-            let mut best = [(0, NO_OWNER); BATCH_SIZE];
+            let mut leaders = [Leader { hash: 0, node: NO_OWNER }; BATCH_SIZE];
             for candidate in &self.nodes {
-                for (best, position) in best.iter_mut().zip(positions) {
+                for (leader, position) in leaders.iter_mut().zip(positions) {
                     let hash = mix(position ^ candidate.seed);
-                    *best = if hash >= best.0 { (hash, candidate.node) } else { *best };
+                    let challenger = Leader { hash, node: candidate.node };
+                    *leader = if hash >= leader.hash { challenger } else { *leader };
                 }
             }
-            assignments.extend(best[..positions.len()].iter().map(|(_, node)| *node));
+            assignments.extend(leaders[..positions.len()].iter().map(|leader| leader.node));
         }
     }
 
@@ -175,16 +221,14 @@ impl Placement for Rendezvous {
         self.nodes.retain(|candidate| candidate.node != spec.node);
         let seed = HashFunction::Xxh3.hash_bytes(spec.name.as_bytes());
         let candidate = SeededNode { seed, node: spec.node, weight: spec.weight.max(1) };
-        let at = self.nodes.partition_point(|other| other.node < spec.node);
-        self.nodes.insert(at, candidate);
-        self.has_unequal_weights =
-            self.nodes.iter().any(|candidate| candidate.weight != self.nodes[0].weight);
+        let index = self.nodes.partition_point(|other| other.node < spec.node);
+        self.nodes.insert(index, candidate);
+        self.detect_unequal_weights();
     }
 
     fn leave(&mut self, node: NodeId) {
         self.nodes.retain(|candidate| candidate.node != node);
-        self.has_unequal_weights =
-            self.nodes.iter().any(|candidate| candidate.weight != self.nodes[0].weight);
+        self.detect_unequal_weights();
     }
 }
 

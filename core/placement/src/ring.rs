@@ -1,12 +1,19 @@
 //! Consistent hashing (Karger et al., STOC 1997): a key belongs to the next point clockwise.
 //!
-//! With V virtual nodes per node, load deviation falls as 1/√V. Point counts scale with weight.
+//! With `hash % N`, adding a node moves almost every key. A ring instead hashes both keys and nodes
+//! to positions on a circle, and each node owns the arc that ends at its point. A joining node
+//! splits one arc and takes only the keys in that part. For example, with points at 0, 25, 50 and
+//! 75 % of the ring, a new node at 60 % takes the keys between 50 and 60 %, and no others move.
 //!
-//! Points are stored sorted and indexed by their top bits, so a lookup takes expected constant
-//! time. A join merges its points in without sorting again.
+//! Random arcs differ widely in length, so each node gets V points, its virtual nodes, in
+//! proportion to its weight. The deviation of the loads falls as 1/√V. A key's replicas are the
+//! next distinct nodes clockwise.
 //!
-//! A weight is a percentage, 100 by default. A `HashedKey` is a key with its precomputed XXH3 hash,
-//! `position`.
+//! The points are kept sorted. Instead of searching them, a lookup uses the top bits of the
+//! position as a *bucket* in an index that says where to start scanning, which takes expected
+//! constant time. A join merges its points in without sorting again.
+//!
+//! The crate's root defines *position*, *point* and *weight*.
 
 use super::{HashedKey, NO_OWNER, NodeSpec, Owners, Placement};
 use alloc::collections::BTreeMap;
@@ -15,6 +22,15 @@ use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_base::hash::tagged;
 use shardlab_base::hash::{HashFunction, md5, random_partitioner_token};
+
+/// An entry of a ring's sorted map from positions to nodes.
+pub type Point = (u64, NodeId);
+
+/// The most points that can be hashed and sorted within one frame of the page.
+const MAX_POINTS_PER_UI_FRAME: u64 = 10_000;
+const MAX_POINTS_PER_NODE: u64 = 100_000;
+/// The index has at most `2^MAX_INDEX_BITS` buckets.
+const MAX_INDEX_BITS: u32 = 24;
 
 /// How keys and virtual nodes are hashed onto the ring.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -68,6 +84,7 @@ impl HashSpace {
         }
     }
 
+    /// The position of virtual node number `vnode` of the node called `name`.
     fn point(self, name: &str, vnode: u32) -> u64 {
         let text = match self {
             Self::Md5 => format!("{name}:{vnode}"),
@@ -77,16 +94,20 @@ impl HashSpace {
     }
 }
 
+/// A hash ring with an index for constant-time lookups.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Ring {
     space: HashSpace,
+    /// The number of points of a node with the default weight.
     vnodes: u32,
-    /// Sorted points, then a sentinel at `u64::MAX` owned by the first point's node.
-    entries: Vec<(u64, NodeId)>,
+    /// The sorted points, followed by a *sentinel* at `u64::MAX` that belongs to the first point's
+    /// node. The sentinel ends every scan, and wraps positions beyond the last point around.
+    entries: Vec<Point>,
     /// For each bucket of positions, the first entry at or after its start.
     index: Vec<u32>,
     /// Right shift that turns a position into its index bucket.
     shift: u32,
+    /// The index has at least `2^min_index_bits` buckets.
     min_index_bits: u32,
     nodes: Vec<NodeId>,
 }
@@ -100,7 +121,7 @@ impl Ring {
     /// Whether a ring of `count` default-weight nodes has few enough points to build in one UI
     /// frame.
     pub(super) fn builds_within_ui_frame(&self, count: usize) -> bool {
-        count as u64 * u64::from(self.vnodes) <= 10_000
+        count as u64 * u64::from(self.vnodes) <= MAX_POINTS_PER_UI_FRAME
     }
 
     /// An empty XXH3 ring with `vnodes` points per node of weight 100.
@@ -109,6 +130,7 @@ impl Ring {
         Self::in_space(HashSpace::Hash64(HashFunction::Xxh3), vnodes)
     }
 
+    /// Like `new`, with another way of hashing.
     #[must_use]
     pub fn in_space(space: HashSpace, vnodes: u32) -> Self {
         let mut ring = Self {
@@ -133,8 +155,9 @@ impl Ring {
         self
     }
 
+    /// A ring with exactly these points, which may be in any order.
     #[must_use]
-    pub fn from_points(space: HashSpace, mut points: Vec<(u64, NodeId)>) -> Self {
+    pub fn from_points(space: HashSpace, mut points: Vec<Point>) -> Self {
         points.sort_unstable();
         let mut nodes: Vec<NodeId> = points.iter().map(|(_, node)| *node).collect();
         nodes.sort_unstable();
@@ -153,13 +176,19 @@ impl Ring {
 
     /// The points, by position.
     #[must_use]
-    pub fn points(&self) -> &[(u64, NodeId)] {
+    pub fn points(&self) -> &[Point] {
         &self.entries[..self.len()]
     }
 
+    /// The number of points, without the sentinel.
     #[must_use]
     fn len(&self) -> usize {
         self.entries.len().saturating_sub(1)
+    }
+
+    #[inline(always)]
+    fn bucket(&self, position: u64) -> usize {
+        (position >> self.shift) as usize
     }
 
     /// Index of the first point at or after `position`, or of the sentinel.
@@ -167,11 +196,14 @@ impl Ring {
     #[inline(always)]
     pub(super) fn successor_index(&self, position: u64) -> usize {
         let (index, entries) = (self.index.as_slice(), self.entries.as_slice());
-        let mut entry_index = index[(position >> self.shift) as usize] as usize;
-        while entries[entry_index].0 < position {
+        let mut entry_index = index[self.bucket(position)] as usize;
+        loop {
+            let (point, _) = entries[entry_index];
+            if point >= position {
+                return entry_index;
+            }
             entry_index += 1;
         }
-        entry_index
     }
 
     /// The node with a point exactly at `position`.
@@ -182,11 +214,12 @@ impl Ring {
         (*point == position).then_some(*node)
     }
 
+    /// The node of the next point clockwise from `position`; `None` on an empty ring.
     #[must_use]
     #[inline(always)]
     pub fn owner_at(&self, position: u64) -> Option<NodeId> {
         // The sentinel handles wraparound.
-        let node = self.entries.as_slice()[self.successor_index(position)].1;
+        let (_, node) = self.entries.as_slice()[self.successor_index(position)];
         (node != NO_OWNER).then_some(node)
     }
 
@@ -196,9 +229,9 @@ impl Ring {
     pub fn distance_to_successor(&self, position: u64) -> u64 {
         let entry_index = self.successor_index(position);
         let entries = self.entries.as_slice();
-        entries[if entry_index + 1 == entries.len() { 0 } else { entry_index }]
-            .0
-            .wrapping_sub(position)
+        let is_sentinel = entry_index + 1 == entries.len();
+        let (successor, _) = entries[if is_sentinel { 0 } else { entry_index }];
+        successor.wrapping_sub(position)
     }
 
     /// Up to `count` distinct nodes clockwise from `position`.
@@ -238,87 +271,107 @@ impl Ring {
     /// Rebuilds the index and appends the sentinel. The caller must have popped the old sentinel.
     fn rebuild_index(&mut self) {
         let len = self.entries.len();
-        // Two to four buckets per point, so most lookups need no scan, but at most 2^24 buckets.
-        let bits = (usize::BITS - len.leading_zeros() + 1).clamp(self.min_index_bits, 24);
+        // With two to four buckets per point, most lookups need no scan.
+        let len_bits = usize::BITS - len.leading_zeros();
+        let bits = (len_bits + 1).clamp(self.min_index_bits, MAX_INDEX_BITS);
         self.shift = 64 - bits;
         self.index = Vec::with_capacity(1 << bits);
         for (entry_index, (point, _)) in self.entries.iter().enumerate() {
-            let bucket = (point >> self.shift) as usize;
+            let bucket = self.bucket(*point);
             if self.index.len() <= bucket {
                 self.index.resize(bucket + 1, entry_index as u32);
             }
         }
         self.index.resize(1 << bits, len as u32);
-        let sentinel_owner = self.entries.first().map_or(NO_OWNER, |(_, node)| *node);
-        self.entries.push((u64::MAX, sentinel_owner));
+        self.push_sentinel();
     }
 
-    /// Merges one node's sorted points in place, back to front.
-    fn merge(&mut self, points: &[(u64, NodeId)]) {
-        let old_len = self.len();
+    fn push_sentinel(&mut self) {
+        let first_owner = self.entries.first().map_or(NO_OWNER, |(_, node)| *node);
+        self.entries.push((u64::MAX, first_owner));
+    }
+
+    /// Adds one node's sorted points to the ring.
+    fn merge(&mut self, points: &[Point]) {
         if points.is_empty() {
             return;
         }
-        if (old_len + points.len()) * 2 > self.index.len() {
-            // The index would have fewer than two buckets per point, so it is rebuilt.
-            self.entries.pop();
-            self.entries.extend_from_slice(points);
-            let (mut old_remaining, mut new_remaining, mut entry_index) =
-                (old_len, points.len(), old_len + points.len());
-            while new_remaining > 0 {
-                entry_index -= 1;
-                if old_remaining > 0 && self.entries[old_remaining - 1] > points[new_remaining - 1]
-                {
-                    self.entries[entry_index] = self.entries[old_remaining - 1];
-                    old_remaining -= 1;
-                } else {
-                    self.entries[entry_index] = points[new_remaining - 1];
-                    new_remaining -= 1;
-                }
-            }
+        let has_two_buckets_per_point = (self.len() + points.len()) * 2 <= self.index.len();
+        self.entries.pop();
+        if has_two_buckets_per_point {
+            self.merge_using_index(points);
+            self.patch_index(points);
+            self.push_sentinel();
+        } else {
+            self.merge_linearly(points);
             self.rebuild_index();
-            return;
         }
-        // The index is large enough: use it to find each insertion position, then patch it.
-        let sentinel = self.entries[old_len];
-        self.entries.resize(old_len + points.len() + 1, sentinel);
-        let mut end = old_len;
-        for (point_index, point) in points.iter().enumerate().rev() {
-            let mut from = self.index[(point.0 >> self.shift) as usize] as usize;
-            while from < end && self.entries[from] < *point {
-                from += 1;
+    }
+
+    /// Merges sorted points into entries without a sentinel. Working from back to front needs no
+    /// second buffer.
+    fn merge_linearly(&mut self, points: &[Point]) {
+        let (mut old_remaining, mut new_remaining) = (self.entries.len(), points.len());
+        self.entries.extend_from_slice(points);
+        while new_remaining > 0 {
+            let destination = old_remaining + new_remaining - 1;
+            if old_remaining > 0 && self.entries[old_remaining - 1] > points[new_remaining - 1] {
+                self.entries[destination] = self.entries[old_remaining - 1];
+                old_remaining -= 1;
+            } else {
+                self.entries[destination] = points[new_remaining - 1];
+                new_remaining -= 1;
             }
-            self.entries.copy_within(from..end, from + point_index + 1);
-            self.entries[from + point_index] = *point;
-            end = from;
         }
-        // Advance each bucket's entry index by the number of new points in earlier buckets.
-        for (point_index, point) in points.iter().enumerate() {
-            let from = (point.0 >> self.shift) as usize + 1;
-            let next = points.get(point_index + 1);
-            let to = next.map_or(self.index.len(), |next| (next.0 >> self.shift) as usize + 1);
+    }
+
+    /// Like `merge_linearly`, but finds each insertion position through the index, and moves the
+    /// old entries between two insertions as one block.
+    fn merge_using_index(&mut self, points: &[Point]) {
+        // The old entries from `end` on have already been moved to their final places.
+        let mut end = self.entries.len();
+        self.entries.extend_from_slice(points);
+        for (points_before, point) in points.iter().enumerate().rev() {
+            let (position, _) = *point;
+            let mut start = self.index[self.bucket(position)] as usize;
+            while start < end && self.entries[start] < *point {
+                start += 1;
+            }
+            self.entries.copy_within(start..end, start + points_before + 1);
+            self.entries[start + points_before] = *point;
+            end = start;
+        }
+    }
+
+    /// Advances each bucket's entry index by the number of new `points` in earlier buckets.
+    fn patch_index(&mut self, points: &[Point]) {
+        for (point_index, (position, _)) in points.iter().enumerate() {
+            let from = self.bucket(*position) + 1;
+            let to = match points.get(point_index + 1) {
+                Some((next_position, _)) => self.bucket(*next_position) + 1,
+                None => self.index.len(),
+            };
             for entry in &mut self.index[from..to] {
                 *entry += point_index as u32 + 1;
             }
         }
-        let sentinel_index = self.entries.len() - 1;
-        self.entries[sentinel_index] = (u64::MAX, self.entries[0].1);
     }
 }
 
 /// `vnodes` scaled by `weight`, which is a percentage, and rounded to the nearest integer.
-/// Every node gets at least one point and at most 100,000.
+/// Every node gets at least one point and at most `MAX_POINTS_PER_NODE`.
 #[must_use]
 pub fn point_count(vnodes: u32, weight: u32) -> u32 {
-    ((u64::from(vnodes) * u64::from(weight) + 50) / 100).clamp(1, 100_000) as u32
+    ((u64::from(vnodes) * u64::from(weight) + 50) / 100).clamp(1, MAX_POINTS_PER_NODE) as u32
 }
 
 /// Each node's share of the ring, in millionths.
 #[must_use]
-pub fn shares_ppm(points: &[(u64, NodeId)], nodes: &[NodeId]) -> Vec<u32> {
+pub fn shares_ppm(points: &[Point], nodes: &[NodeId]) -> Vec<u32> {
     let mut arcs: BTreeMap<NodeId, u128> = BTreeMap::new();
     let mut previous = points.last().map_or(0, |(last, _)| *last);
     for (point, owner) in points {
+        // A single point's arc is the whole ring, whose length would wrap to 0 in 64 bits.
         let arc =
             if points.len() == 1 { 1 << 64 } else { u128::from(point.wrapping_sub(previous)) };
         *arcs.entry(*owner).or_default() += arc;
@@ -356,7 +409,7 @@ impl Placement for Ring {
         }
         let numbers = 0..point_count(self.vnodes, spec.weight);
         let space = self.space;
-        let mut points: Vec<(u64, NodeId)> =
+        let mut points: Vec<Point> =
             numbers.map(|number| (space.point(spec.name, number), spec.node)).collect();
         points.sort_unstable();
         self.nodes.push(spec.node);
@@ -423,7 +476,7 @@ mod tests {
         // Points at 0, 25, 50 and 75% of the ring; a fifth at 60% takes over only 50-60%.
         let space = HashSpace::Hash64(HashFunction::Xxh3);
         let quarter = 1_u64 << 62;
-        let points: Vec<(u64, NodeId)> =
+        let points: Vec<Point> =
             (0..4).map(|n| (quarter.wrapping_mul(n), NodeId(n as u32))).collect();
         let before = Ring::from_points(space, points.clone());
         let mut with_fifth = points;

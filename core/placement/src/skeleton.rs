@@ -1,11 +1,14 @@
 //! Skeleton-based (hierarchical) rendezvous hashing, with O(log N) lookups.
 //!
-//! Nodes are the leaves of a virtual tree. A lookup descends from the root, choosing a child by
-//! rendezvous hashing, weighted by the total weight of its subtree.
+//! Plain [rendezvous hashing](super::rendezvous) scores every node for every key. Here the nodes
+//! are the leaves of a tree, which is implied by their indexes and never stored. A lookup descends
+//! from the root, and at each level holds a rendezvous contest among the children, weighted by the
+//! total weight of their leaves. For example, 27 nodes with a fanout of 3 need three contests of
+//! three scores each, rather than 27 scores.
 //!
-//! A joining node becomes the last leaf. That makes the branches above it heavier, so they win more
-//! keys, some of which land on their other leaves. When a node leaves, the last leaf takes its
-//! place.
+//! The price is extra movement. A joining node becomes the last leaf. That makes the branches above
+//! it heavier, so they win more keys, some of which land on their other leaves. When a node leaves,
+//! the last leaf takes its place.
 
 use super::rendezvous::score;
 use super::{HashedKey, NodeSpec, Owners, Placement};
@@ -13,12 +16,51 @@ use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_base::hash::{HashFunction, mix};
 
+const MIN_FANOUT: u32 = 2;
+const MAX_FANOUT: u32 = 64;
+/// Derives the hash for a key's next replica. The value is arbitrary ("skel" in ASCII).
+const REPLICA_SALT: u64 = 0x736b_656c;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Leaf {
+    node: NodeId,
+    /// The hash of the node's name.
+    seed: u64,
+    weight: u32,
+}
+
+/// A subtree that competes with its siblings for a key.
+#[derive(Clone, Copy)]
+struct Contender {
+    first_leaf: usize,
+    /// The hash of the key combined with the subtree's seed.
+    hash: u64,
+    /// The total weight of the subtree's leaves.
+    weight: u32,
+}
+
+impl Contender {
+    /// `score` grows with both hash and weight, so its costly logarithm is needed only if each
+    /// contender leads in one of them.
+    fn beats(self, other: Self) -> bool {
+        if self.hash > other.hash && self.weight >= other.weight {
+            true
+        } else if self.hash <= other.hash && self.weight <= other.weight {
+            false
+        } else {
+            score(self.hash, self.weight) > score(other.hash, other.weight)
+        }
+    }
+}
+
+/// The nodes of a tree for hierarchical rendezvous hashing.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Skeleton {
+    /// The number of children of a branch.
     fanout: usize,
-    /// The leaves, as (ID, hash seed, weight).
-    nodes: Vec<(NodeId, u64, u32)>,
-    /// Prefix sums of node weights, ending with the total.
+    nodes: Vec<Leaf>,
+    /// Entry `i` is the total weight of the first `i` leaves, so that one subtraction gives the
+    /// weight of any subtree.
     prefix_weights: Vec<u64>,
 }
 
@@ -26,7 +68,7 @@ impl Skeleton {
     #[must_use]
     pub fn new(fanout: u32) -> Self {
         Self {
-            fanout: fanout.clamp(2, 64) as usize,
+            fanout: fanout.clamp(MIN_FANOUT, MAX_FANOUT) as usize,
             nodes: Vec::new(),
             prefix_weights: alloc::vec![0],
         }
@@ -35,59 +77,50 @@ impl Skeleton {
     fn rebuild_prefix_weights(&mut self) {
         self.prefix_weights = alloc::vec![0];
         let mut sum = 0;
-        for (.., weight) in &self.nodes {
-            sum += u64::from(*weight);
+        for leaf in &self.nodes {
+            sum += u64::from(leaf.weight);
             self.prefix_weights.push(sum);
         }
     }
 
+    /// The node at which a key's descent from the root ends; `None` without nodes.
     fn descend(&self, key_hash: u64) -> Option<NodeId> {
-        let (nodes, prefix_weights) = (self.nodes.as_slice(), self.prefix_weights.as_slice());
-        let len = nodes.len();
-        if len == 0 {
-            return None;
+        // The current subtree has room for `span` leaves, beginning with `first_leaf`.
+        let (mut first_leaf, mut span) = (0, 1);
+        while span < self.nodes.len() {
+            span *= self.fanout;
         }
-        let mut subtree_leaves = 1;
-        while subtree_leaves < len {
-            subtree_leaves *= self.fanout;
-        }
-        let mut first_leaf = 0;
-        while subtree_leaves > 1 {
-            subtree_leaves /= self.fanout;
-            // Hash, weight and first leaf of the best child so far.
-            let mut best: Option<(u64, u32, usize)> = None;
-            for child in 0..self.fanout {
-                let from = first_leaf + child * subtree_leaves;
-                if from >= len {
+        while span > 1 {
+            span /= self.fanout;
+            let mut best = self.contender(key_hash, first_leaf, span);
+            for child in 1..self.fanout {
+                let child_first_leaf = first_leaf + child * span;
+                if child_first_leaf >= self.nodes.len() {
                     break;
                 }
-                let to = (from + subtree_leaves).min(len);
-                let weight =
-                    (prefix_weights[to] - prefix_weights[from]).min(u64::from(u32::MAX)) as u32;
-                // Branches are seeded by position, leaves by node name.
-                let seed = match subtree_leaves {
-                    1 => nodes[from].1,
-                    _ => mix((from as u64) << 32 | subtree_leaves as u64),
-                };
-                let hash = mix(key_hash ^ seed);
-                // `score` grows with both hash and weight, so its costly logarithm is needed only
-                // if each child leads in one of them.
-                let wins = best.is_none_or(|(best_hash, best_weight, _)| {
-                    if hash > best_hash && weight >= best_weight {
-                        true
-                    } else if hash <= best_hash && weight <= best_weight {
-                        false
-                    } else {
-                        score(hash, weight) > score(best_hash, best_weight)
-                    }
-                });
-                if wins {
-                    best = Some((hash, weight, from));
+                let challenger = self.contender(key_hash, child_first_leaf, span);
+                if challenger.beats(best) {
+                    best = challenger;
                 }
             }
-            first_leaf = best.map_or(first_leaf, |(.., from)| from);
+            first_leaf = best.first_leaf;
         }
-        self.nodes.get(first_leaf).map(|(node, ..)| *node)
+        let leaf: &Leaf = self.nodes.get(first_leaf)?;
+        Some(leaf.node)
+    }
+
+    /// The subtree with room for `span` leaves that begins with `first_leaf`, which must exist.
+    #[inline]
+    fn contender(&self, key_hash: u64, first_leaf: usize, span: usize) -> Contender {
+        let end = (first_leaf + span).min(self.nodes.len());
+        let weight = self.prefix_weights[end] - self.prefix_weights[first_leaf];
+        // A leaf is seeded by its node's name, and a branch by its place in the tree.
+        let seed = match span {
+            1 => self.nodes[first_leaf].seed,
+            _ => mix(((first_leaf as u64) << 32) | span as u64),
+        };
+        let weight = u32::try_from(weight).unwrap_or(u32::MAX);
+        Contender { first_leaf, hash: mix(key_hash ^ seed), weight }
     }
 }
 
@@ -103,11 +136,10 @@ impl Placement for Skeleton {
             if let Some(node) = self.descend(key_hash) {
                 owners.add(node);
             }
-            // Rehash for the next replica. The salt is arbitrary ("skel" in ASCII).
-            key_hash = mix(key_hash ^ 0x736b_656c);
+            key_hash = mix(key_hash ^ REPLICA_SALT);
         }
         // Rehashing kept hitting the same nodes, so take any missing owners in leaf order.
-        let nodes: Vec<NodeId> = self.nodes.iter().map(|(node, ..)| *node).collect();
+        let nodes: Vec<NodeId> = self.nodes.iter().map(|leaf| leaf.node).collect();
         let first_leaf = 0;
         owners.fill(&nodes, first_leaf, wanted);
         owners
@@ -119,8 +151,8 @@ impl Placement for Skeleton {
 
     fn share_ppm(&self, node: NodeId) -> u32 {
         let total = self.prefix_weights.last().copied().unwrap_or(0).max(1);
-        let own = self.nodes.iter().find(|(other, ..)| *other == node);
-        own.map_or(0, |(.., weight)| (u64::from(*weight) * 1_000_000 / total) as u32)
+        let own = self.nodes.iter().find(|leaf| leaf.node == node);
+        own.map_or(0, |leaf| (u64::from(leaf.weight) * 1_000_000 / total) as u32)
     }
 
     fn memory_bytes(&self) -> u64 {
@@ -130,16 +162,16 @@ impl Placement for Skeleton {
 
     fn join(&mut self, spec: &NodeSpec<'_>) {
         let seed = HashFunction::Xxh3.hash_bytes(spec.name.as_bytes());
-        match self.nodes.iter_mut().find(|(node, ..)| *node == spec.node) {
-            Some((.., weight)) => *weight = spec.weight.max(1),
-            None => self.nodes.push((spec.node, seed, spec.weight.max(1))),
+        match self.nodes.iter_mut().find(|leaf| leaf.node == spec.node) {
+            Some(leaf) => leaf.weight = spec.weight.max(1),
+            None => self.nodes.push(Leaf { node: spec.node, seed, weight: spec.weight.max(1) }),
         }
         self.rebuild_prefix_weights();
     }
 
     fn leave(&mut self, node: NodeId) {
-        if let Some(at) = self.nodes.iter().position(|(other, ..)| *other == node) {
-            self.nodes.swap_remove(at);
+        if let Some(index) = self.nodes.iter().position(|leaf| leaf.node == node) {
+            self.nodes.swap_remove(index);
         }
         self.rebuild_prefix_weights();
     }

@@ -1,13 +1,19 @@
-//! Fixed hash slots (logical shards): a key's slot never changes, only the slot's owner.
+//! Fixed hash slots, also known as logical shards.
 //!
-//! Redis Cluster uses 16,384 slots and CRC16, with `{tag}` to co-locate keys. The memory cost of
-//! the routing table is modelled as two bytes per slot, for the owner's ID.
+//! Modulo hashing moves most keys when the node count changes. This strategy hashes keys to a
+//! number of slots that never changes, and keeps a [`PartitionTable`] of each slot's owner. A
+//! membership change hands over whole slots, and only as many as necessary. For example, when a
+//! fourth node joins, each of three nodes gives it a quarter of its slots.
+//!
+//! Redis Cluster has 16,384 slots and hashes with CRC16. If a key contains a `{tag}`, only the tag
+//! is hashed, so `{user1}.posts` and `{user1}.likes` are always on the same node.
 
 use super::table::PartitionTable;
-use super::{HashedKey, NodeSpec, Owners, Placement, valkey};
+use super::{HashedKey, NodeSpec, Owners, Placement, scale_hash, valkey};
 use shardlab_base::NodeId;
 use shardlab_base::hash::crc16;
 
+/// How a key is mapped to its slot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[repr(u8)]
 pub enum SlotHash {
@@ -31,9 +37,10 @@ pub fn hash_tag(key: &[u8]) -> &[u8] {
 /// The slot of a key in Redis Cluster.
 #[must_use]
 pub fn redis_slot(key: &[u8]) -> u16 {
-    crc16(hash_tag(key)) % 16_384
+    crc16(hash_tag(key)) % valkey::SLOT_COUNT as u16
 }
 
+/// A fixed number of hash slots and their owners.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Slots {
     slot_hash: SlotHash,
@@ -41,6 +48,7 @@ pub struct Slots {
 }
 
 impl Slots {
+    /// With Redis Cluster's hash and slot count, slots are also assigned as its own tool does.
     #[must_use]
     pub fn new(count: u32, slot_hash: SlotHash) -> Self {
         let table = match (slot_hash, count) {
@@ -67,8 +75,7 @@ impl Slots {
         let count = self.table.partition_owners().len();
         match self.slot_hash {
             SlotHash::Redis => usize::from(crc16(hash_tag(key.key))) % count,
-            // Scales the key's 64-bit hash (`position`) to `0..count`.
-            SlotHash::Even => ((u128::from(key.position) * count as u128) >> 64) as usize,
+            SlotHash::Even => scale_hash(key.position, count),
         }
     }
 

@@ -1,39 +1,40 @@
-//! Configuration and cost estimates of placement strategies.
+//! The choice of a placement strategy and its parameters, as a scenario states them.
+//!
+//! `PlacementMap::new` turns a [`Strategy`] into a map. Before that, the scenario's validator uses
+//! the cost estimates here to reject a placement that would take too long to compute. The crate's
+//! root compares the strategies and defines *work unit*.
 
 use super::layered::PartitionLevel;
+use super::list::ValueAssignments;
+use super::manual_ring::ConfiguredPoints;
 use super::ring::HashSpace;
 use super::slots::SlotHash;
 use alloc::rc::Rc;
 use shardlab_base::hash::HashFunction;
 use shardlab_base::hash::tagged;
 
+/// A method of mapping keys to nodes, with its parameters but without any nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Strategy {
     /// Hash modulo the number of nodes.
     Modulo,
     /// Consistent hashing. A node of the default weight (100) gets `vnodes` points on the ring.
-    Ring {
-        vnodes: u32,
-        space: HashSpace,
-    },
+    Ring { vnodes: u32, space: HashSpace },
     /// A ring whose points are given explicitly instead of being hashed.
-    ManualRing {
-        /// Node names and ring positions.
-        points: Rc<[(Rc<str>, u64)]>,
-    },
+    ManualRing { points: ConfiguredPoints },
+    /// Every node scores the key, and the highest score wins.
     Rendezvous,
     /// Hierarchical rendezvous hashing.
-    Skeleton {
-        fanout: u32,
-    },
+    Skeleton { fanout: u32 },
+    /// Jump consistent hash.
     Jump,
+    /// A lookup table that the nodes fill in turns.
     Maglev {
         /// Number of slots in the lookup table.
         size: u32,
     },
-    MultiProbe {
-        probes: u32,
-    },
+    /// A ring with one point per node, on which a key tries `probes` positions.
+    MultiProbe { probes: u32 },
     /// Consistent hashing with bounded loads.
     Bounded {
         vnodes: u32,
@@ -42,14 +43,12 @@ pub enum Strategy {
     },
     /// AnchorHash.
     Anchor {
-        /// Maximum number of nodes.
+        /// The initial number of buckets. More nodes than this double it, which remaps all keys.
         capacity: u32,
     },
     /// A fixed number of hash slots that are assigned to nodes, as in Redis Cluster.
-    Slots {
-        count: u32,
-        slot_hash: SlotHash,
-    },
+    Slots { count: u32, slot_hash: SlotHash },
+    /// Contiguous ranges of keys.
     Range {
         /// Initial split points.
         splits: Rc<[Rc<str>]>,
@@ -61,7 +60,7 @@ pub enum Strategy {
     /// List partitioning on the first colon-separated part of the key.
     List {
         /// Each listed value of that part, with the name of the node that stores its keys.
-        values: Rc<[(Rc<str>, Rc<str>)]>,
+        values: ValueAssignments,
     },
     /// Composite partitioning: each level subdivides the partitions of the previous one.
     Layered {
@@ -108,6 +107,7 @@ pub struct PlacementCost {
     pub build: u64,
     /// One join or leave.
     pub membership_change: u64,
+    /// Finding the owner of one key.
     pub lookup: u64,
 }
 
@@ -142,6 +142,7 @@ impl Strategy {
         )
     }
 
+    /// The cost of this strategy on a cluster of `nodes` nodes.
     #[must_use]
     pub fn estimate_cost(&self, nodes: u64) -> PlacementCost {
         // Nodes join one by one, and the average join costs half as much as the last.
@@ -220,6 +221,7 @@ impl Strategy {
         }
     }
 
+    /// True if keys that are adjacent in sort order are stored together.
     #[must_use]
     pub fn preserves_order(&self) -> bool {
         matches!(self, Self::Range { .. })

@@ -1,14 +1,26 @@
-//! Maps fixed partitions to weighted nodes with minimal movement.
+//! Assigns a fixed number of partitions to weighted nodes, moving few of them on a change.
+//!
+//! Hash slots and composite partitioning both map a key to a partition that never changes, and use
+//! this table to find the partition's node. After a membership change, each node gets a *quota* of
+//! partitions in proportion to its weight. It keeps the partitions that it has, up to that quota,
+//! and the others go to the nodes that have room.
+//!
+//! For example, three nodes own four of 12 partitions each. When a fourth joins, all quotas become
+//! 3, so each old node hands over its last partition and nothing else moves.
 
-use super::{NO_OWNER, NodeSpec, Owners, valkey};
+use super::{NO_OWNER, NodeSpec, Owners, WeightedNode, total_weight, valkey};
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
+use core::cmp::Reverse;
 use shardlab_base::NodeId;
 
+/// The owner of each of a fixed number of partitions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PartitionTable {
+    /// All `NO_OWNER` while there are no nodes.
     partition_owners: Vec<NodeId>,
-    /// (node, weight) pairs, in join order. Weights are relative to each other.
-    nodes: Vec<(NodeId, u32)>,
+    /// In join order.
+    nodes: Vec<WeightedNode>,
     /// Whether partitions are assigned as by `valkey-cli`.
     emulates_valkey: bool,
 }
@@ -23,6 +35,7 @@ impl PartitionTable {
         }
     }
 
+    /// A table of the slots of a Valkey or Redis cluster.
     pub(crate) fn valkey() -> Self {
         Self { emulates_valkey: true, ..Self::new(valkey::SLOT_COUNT) }
     }
@@ -36,7 +49,7 @@ impl PartitionTable {
         if !self.prefers_batch_join() {
             return specs.iter().for_each(|spec| self.join(spec.node, spec.weight));
         }
-        self.nodes = specs.iter().map(|spec| (spec.node, spec.weight.max(1))).collect();
+        self.nodes = specs.iter().map(|spec| WeightedNode::new(spec.node, spec.weight)).collect();
         valkey::create(&mut self.partition_owners, &self.nodes);
         if specs.windows(2).any(|pair| pair[0].weight != pair[1].weight) {
             self.rebalance();
@@ -60,8 +73,8 @@ impl PartitionTable {
         let mut owners = Owners::NONE;
         let Some(first) = self.owner_of(partition) else { return owners };
         owners.add(first);
-        let index = self.nodes.iter().position(|(node, _)| *node == first).unwrap_or(0);
-        let nodes = self.nodes.iter().map(|(node, _)| *node);
+        let index = self.nodes.iter().position(|member| member.node == first).unwrap_or(0);
+        let nodes = self.nodes.iter().map(|member| member.node);
         for node in nodes.clone().skip(index + 1).chain(nodes) {
             if owners.len() >= count.min(self.nodes.len()) {
                 break;
@@ -90,10 +103,12 @@ impl PartitionTable {
         }
     }
 
+    /// Adds a node or updates its weight, and rebalances.
     pub fn join(&mut self, node: NodeId, weight: u32) {
-        match self.nodes.iter_mut().find(|(other, _)| *other == node) {
-            Some((_, existing_weight)) => *existing_weight = weight.max(1),
-            None => self.nodes.push((node, weight.max(1))),
+        let joining = WeightedNode::new(node, weight);
+        match self.nodes.iter_mut().find(|member| member.node == node) {
+            Some(member) => *member = joining,
+            None => self.nodes.push(joining),
         }
         self.rebalance();
     }
@@ -105,9 +120,9 @@ impl PartitionTable {
     /// because `valkey-cli` rounds its quotas differently when it creates a cluster.
     pub(crate) fn set_weights(&mut self, specs: &[NodeSpec<'_>]) {
         let old_nodes = self.nodes.clone();
-        for (node, weight) in &mut self.nodes {
-            if let Some(spec) = specs.iter().find(|spec| spec.node == *node) {
-                *weight = spec.weight.max(1);
+        for member in &mut self.nodes {
+            if let Some(spec) = specs.iter().find(|spec| spec.node == member.node) {
+                *member = WeightedNode::new(spec.node, spec.weight);
             }
         }
         if !have_same_proportions(&old_nodes, &self.nodes) {
@@ -116,72 +131,72 @@ impl PartitionTable {
     }
 
     pub fn leave(&mut self, node: NodeId) {
-        self.nodes.retain(|(other, _)| *other != node);
+        self.nodes.retain(|member| member.node != node);
         self.rebalance();
     }
 
     /// Brings each node to its weighted quota. Only surplus and ownerless partitions move.
     fn rebalance(&mut self) {
-        let len = self.partition_owners.len() as u64;
-        let total_weight: u64 = self.nodes.iter().map(|(_, weight)| u64::from(*weight)).sum();
-        if total_weight == 0 {
+        if self.nodes.is_empty() {
             self.partition_owners.fill(NO_OWNER);
             return;
         }
         if self.emulates_valkey {
             return valkey::rebalance(&mut self.partition_owners, &self.nodes);
         }
-        // Largest remainder method; ties go to the earlier node.
-        let quota = |weight: u32| len * u64::from(weight) / total_weight;
-        let mut remaining_quotas: Vec<u64> =
-            self.nodes.iter().map(|(_, weight)| quota(*weight)).collect();
-        let mut order: Vec<usize> = (0..remaining_quotas.len()).collect();
-        let remainder = |index: usize| {
-            let (_, weight) = self.nodes[index];
-            len * u64::from(weight) % total_weight
-        };
-        order.sort_by(|a, b| (remainder(*b), *a).cmp(&(remainder(*a), *b)));
-        let leftover = len - remaining_quotas.iter().sum::<u64>();
-        for index in order.into_iter().take(leftover as usize) {
-            remaining_quotas[index] += 1;
-        }
-        // Sorted for binary search, since every partition needs a lookup.
-        let mut node_indexes: Vec<(NodeId, usize)> =
-            self.nodes.iter().enumerate().map(|(index, (node, _))| (*node, index)).collect();
-        node_indexes.sort();
-        let mut unassigned = Vec::new();
-        let mut cached_lookup: Option<(NodeId, usize)> = None;
-        for (partition, owner) in self.partition_owners.iter().enumerate() {
-            if cached_lookup.is_none_or(|(node, _)| node != *owner) {
-                let position = node_indexes.binary_search_by_key(owner, |(node, _)| *node);
-                cached_lookup = position.ok().map(|row| node_indexes[row]);
+        let mut unfilled_quotas = self.quotas();
+        let node_indexes: BTreeMap<NodeId, usize> =
+            self.nodes.iter().enumerate().map(|(index, member)| (member.node, index)).collect();
+
+        // Each member keeps its lowest partitions. A run with one owner needs only one lookup.
+        let mut unassigned: Vec<usize> = Vec::new();
+        let mut run_start = 0;
+        for run in self.partition_owners.chunk_by(|left, right| left == right) {
+            let mut kept = 0;
+            if let Some(&index) = node_indexes.get(&run[0]) {
+                kept = run.len().min(unfilled_quotas[index]);
+                unfilled_quotas[index] -= kept;
             }
-            match cached_lookup {
-                Some((_, index)) if remaining_quotas[index] > 0 => remaining_quotas[index] -= 1,
-                _ => unassigned.push(partition),
-            }
+            unassigned.extend(run_start + kept..run_start + run.len());
+            run_start += run.len();
         }
-        let mut index = 0;
-        for partition in unassigned {
-            while index + 1 < remaining_quotas.len() && remaining_quotas[index] == 0 {
-                index += 1;
-            }
-            self.partition_owners[partition] = self.nodes[index].0;
-            remaining_quotas[index] = remaining_quotas[index].saturating_sub(1);
+
+        // The other partitions fill the open quotas, in join order.
+        let quotas_by_member = self.nodes.iter().zip(unfilled_quotas);
+        let vacancies =
+            quotas_by_member.flat_map(|(member, count)| core::iter::repeat_n(member.node, count));
+        for (partition, node) in unassigned.into_iter().zip(vacancies) {
+            self.partition_owners[partition] = node;
         }
+    }
+
+    /// The number of partitions due to each of `nodes`, by the largest remainder method: all shares
+    /// are rounded down, and the leftover partitions go to the nodes that lost most by it.
+    fn quotas(&self) -> Vec<usize> {
+        let partition_count = self.partition_owners.len();
+        let denominator = total_weight(&self.nodes);
+        let numerator = |index: usize| partition_count as u64 * u64::from(self.nodes[index].weight);
+        let mut quotas: Vec<usize> =
+            (0..self.nodes.len()).map(|index| (numerator(index) / denominator) as usize).collect();
+        // The sort is stable, so ties go to the earlier node.
+        let mut by_remainder: Vec<usize> = (0..self.nodes.len()).collect();
+        by_remainder.sort_by_key(|index| Reverse(numerator(*index) % denominator));
+        let leftover = partition_count - quotas.iter().sum::<usize>();
+        for index in by_remainder.into_iter().take(leftover) {
+            quotas[index] += 1;
+        }
+        quotas
     }
 }
 
-/// Whether each node has the same share of the total weight in both lists, which name the same nodes
-/// in the same order.
-fn have_same_proportions(before: &[(NodeId, u32)], after: &[(NodeId, u32)]) -> bool {
-    let total_weight = |nodes: &[(NodeId, u32)]| -> u64 {
-        nodes.iter().map(|(_, weight)| u64::from(*weight)).sum()
-    };
+/// Whether each node has the same share of the total weight in both lists, which name the same
+/// nodes in the same order.
+fn have_same_proportions(before: &[WeightedNode], after: &[WeightedNode]) -> bool {
     let (old_total, new_total) = (total_weight(before), total_weight(after));
-    before.iter().zip(after).all(|((_, old_weight), (_, new_weight))| {
-        u64::from(*old_weight) * new_total == u64::from(*new_weight) * old_total
-    })
+    before
+        .iter()
+        .zip(after)
+        .all(|(old, new)| u64::from(old.weight) * new_total == u64::from(new.weight) * old_total)
 }
 
 #[cfg(test)]

@@ -12,7 +12,7 @@ use maglev::ConsistentHasher as _;
 use rustix::time::{ClockId, clock_gettime};
 use shardlab::base::NodeId;
 use shardlab::base::hash::mix;
-use shardlab::placement::maglev::populate;
+use shardlab::placement::maglev::{Permutation, populate};
 use shardlab::placement::slots::SlotHash;
 use shardlab::placement::{
     Anchor, HashedKey, Jump, Maglev, Modulo, NodeSpec, Placement, Rendezvous, Ring, Slots,
@@ -325,12 +325,12 @@ fn compare_times(mut subject: impl FnMut(), mut baseline: impl FnMut()) -> (f64,
 }
 
 /// Table population as written in the Maglev paper, from each node's (offset, skip).
-fn plain_maglev(size: u32, permutations: &[(u32, u32)]) -> Vec<u32> {
+fn plain_maglev(size: u32, permutations: &[Permutation]) -> Vec<u32> {
     let mut table = vec![u32::MAX; size as usize];
     let mut next = vec![0_u64; permutations.len()];
     let mut filled = 0;
     loop {
-        for (node, (offset, skip)) in permutations.iter().enumerate() {
+        for (node, Permutation { offset, skip }) in permutations.iter().enumerate() {
             let slot =
                 |attempt: u64| (u64::from(*offset) + attempt * u64::from(*skip)) % u64::from(size);
             let mut index = slot(next[node]) as usize;
@@ -441,10 +441,13 @@ fn bench_joins() -> bool {
 fn bench_maglev_tables() -> bool {
     let mut passed = true;
     for (nodes, size) in [(10_u32, 65_537_u32), (100, 65_537), (1_000, 65_537), (100, 655_373)] {
-        let permutations: Vec<(u32, u32)> = (0..nodes)
+        let permutations: Vec<Permutation> = (0..nodes)
             .map(|node| {
                 let hash = mix(node.into());
-                ((hash % u64::from(size)) as u32, (hash >> 32) as u32 % (size - 1) + 1)
+                Permutation {
+                    offset: (hash % u64::from(size)) as u32,
+                    skip: (hash >> 32) as u32 % (size - 1) + 1,
+                }
             })
             .collect();
         let weights = vec![NODE_WEIGHT; nodes as usize];

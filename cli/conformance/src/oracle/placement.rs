@@ -9,8 +9,8 @@ use std::collections::BTreeMap;
 use serde_json::{Value, json};
 use shardlab::base::hash::md5;
 use shardlab::placement::jump::jump as bucket;
-use shardlab::placement::maglev::populate;
-use shardlab::placement::preset::ketama_points;
+use shardlab::placement::maglev::{Permutation, populate};
+use shardlab::placement::preset::{KetamaServer, ketama_points};
 use shardlab::placement::slots::redis_slot;
 
 use super::vector::{TestVector, VectorError, encode_hex, parse_number};
@@ -59,17 +59,19 @@ pub(super) fn maglev(vector: &TestVector<'_>) -> Result<ComputedFields, VectorEr
     if size > MAX_MAGLEV_SIZE || !is_prime(size) {
         return Err(VectorError::field("M", "a prime"));
     }
-    let parse_offset_skip = |value: &Value| -> Option<(u32, u32)> {
+    let parse_offset_skip = |value: &Value| -> Option<Permutation> {
         let (offset, skip) = (parse_number(&value[0])?, parse_number(&value[1])?);
         // A skip that is a multiple of the table size would probe one slot forever.
-        (1..size).contains(&skip).then_some(((offset % size) as u32, skip as u32))
+        (1..size)
+            .contains(&skip)
+            .then_some(Permutation { offset: (offset % size) as u32, skip: skip as u32 })
     };
-    let offset_skips: Option<Vec<(u32, u32)>> =
+    let offset_skips: Option<Vec<Permutation>> =
         vector.list("offset_skip")?.iter().map(parse_offset_skip).collect();
     let offset_skips = offset_skips
         .ok_or_else(|| VectorError::field("offset_skip", "pairs with a skip below M"))?;
     // A backend prefers the slots `offset`, `offset + skip`, ... modulo the table size.
-    let permutation = |(offset, skip): &(u32, u32)| {
+    let permutation = |Permutation { offset, skip }: &Permutation| {
         (0..size).map(|step| (u64::from(*offset) + step * u64::from(*skip)) % size).collect()
     };
     let permutations: Vec<Vec<u64>> = offset_skips.iter().map(permutation).collect();
@@ -102,12 +104,14 @@ pub(super) fn ketama(vector: &TestVector<'_>) -> Result<ComputedFields, VectorEr
     let servers = vector.json["servers"]
         .as_object()
         .ok_or_else(|| VectorError::field("servers", "an object"))?;
-    let weights: Option<Vec<(&str, u64)>> =
-        servers.iter().map(|(name, weight)| Some((name.as_str(), parse_number(weight)?))).collect();
+    let weights: Option<Vec<KetamaServer<'_>>> = servers
+        .iter()
+        .map(|(address, weight)| Some(KetamaServer { address, weight: parse_number(weight)? }))
+        .collect();
     let servers = weights.ok_or_else(|| VectorError::field("servers", "numeric weights"))?;
     let points: Vec<(u32, &str)> = ketama_points(&servers)
         .into_iter()
-        .map(|(point, index)| (point, servers[index].0))
+        .map(|point| (point.position, servers[point.server].address))
         .collect();
     // A vector cannot list every point, so it gives counts, both ends, and a hash of all of them.
     let mut counts: BTreeMap<&str, u32> = BTreeMap::new();

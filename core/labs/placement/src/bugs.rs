@@ -1,5 +1,6 @@
 //! This lab has no planted bugs.
 
+/// The type of planted bugs that every lab must name. It has no values here.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Bug {}
 

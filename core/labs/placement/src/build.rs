@@ -1,9 +1,9 @@
-//! Builds a placement analysis from a scenario. The analysis computes which node owns each key, and
-//! how many keys move when the topology changes. One simulated process, the analyzer, does that
-//! work; storage nodes are just names.
+//! Builds a placement analysis from a scenario, and implements the hooks through which the runtime
+//! drives it.
 //!
-//! Placing many keys is slow, so the analyzer *precomputes* each change: it works in slices, each
-//! limited by a work `budget`, while simulated time stands still.
+//! An analysis has one simulated process, the analyzer. Each topology command of the scenario
+//! becomes a request to it. Placing many keys is slow, so the runtime *precomputes* each request in
+//! short steps while simulated time stands still. The crate's root defines *analysis* and *change*.
 
 use super::explain::Explain;
 use super::key_cache::{self, KeyCache};
@@ -31,6 +31,7 @@ use shardlab_runtime::session::precomputed::Precomputed;
 /// Number of replicas listed when the user looks up a key.
 const DISPLAYED_REPLICAS: usize = 3;
 
+/// The handle through which the runtime reaches an analysis once it is built.
 #[derive(Clone, Debug)]
 pub struct AnalyzerCluster {
     pub analyzer: NodeId,
@@ -115,6 +116,7 @@ fn placement_change(change: &TopologyChange) -> PlacementChange {
 }
 
 impl ClusterSyntax for Spec {
+    /// Parses the text after `place a:`, such as `ring, 10 nodes, scans of 5%`.
     fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
         let Some(token) = reader.next_token() else {
             return reader.fail(String::from(
@@ -136,6 +138,7 @@ impl ClusterSyntax for Spec {
 }
 
 impl CommandHooks for Spec {
+    /// Parses `explain`, the lab's only command. It is addressed to no node, so the list is empty.
     fn parse_command(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Vec<String>, Explain)> {
         Ok((Vec::new(), Explain::parse(reader)?))
     }
@@ -174,7 +177,7 @@ impl AnalysisHooks<Process> for Hooks {
 
     /// Keys placed so far, and keys in total.
     fn precompute_progress(&self, analyzer: &Process) -> Option<(usize, usize)> {
-        analyzer.pending_progress()
+        Some((analyzer.pending_keys_placed()?, analyzer.keys().len()))
     }
 }
 
@@ -189,9 +192,10 @@ impl InspectionHooks for Spec {
         let owners = analyzer.placement().owners(hashed_key, DISPLAYED_REPLICAS);
         // With bounded loads, a key's owner depends on the keys placed before it. List the owner
         // that the analyzer recorded, if any, ahead of those derived from the hash alone.
-        let assigned = matches!(analyzer.placement(), PlacementMap::Bounded(_))
-            .then(|| analyzer.assigned_owner(hashed_key));
-        let assigned = assigned.flatten();
+        let assigned = match analyzer.placement() {
+            PlacementMap::Bounded(_) => analyzer.assigned_owner(hashed_key),
+            _ => None,
+        };
         let others = owners.as_slice().iter().copied().filter(|node| Some(*node) != assigned);
         let owners = assigned.into_iter().chain(others);
         let owners = owners.map(|node| String::from(analyzer.name(node))).collect();

@@ -1,6 +1,7 @@
 //! Human-readable descriptions of placement changes.
 //!
-//! The lab analyzes key placement offline, so its `Message` and `Timer` enums are empty.
+//! The runtime calls these functions through `Lab::FORMAT` to fill the event log and the timeline.
+//! The analyzer has no messages or timers, so the functions for them can never be called.
 
 use super::message::{AnalyzerEvent, Message, Request, Timer};
 use super::report::{PlacementChange, PlacementReport, Refusal};
@@ -29,6 +30,7 @@ pub fn request(request: &Request) -> String {
     }
 }
 
+/// Like `describe_change`, followed by the percentage of keys that moved.
 #[must_use]
 pub fn describe_report(report: &PlacementReport) -> String {
     let change = describe_change(report);
@@ -39,6 +41,7 @@ pub fn describe_report(report: &PlacementReport) -> String {
     format!("{change} ({})", Number { millionths, unit: DisplayUnit::Percent }.format())
 }
 
+/// For example, `n5 joins: 200 of 1000 keys move`.
 #[must_use]
 pub fn describe_change(report: &PlacementReport) -> String {
     let label = change_label(report);
@@ -109,6 +112,7 @@ pub fn trigger(event: &AnalyzerEvent, _: NodeId) -> Option<(&'static str, NodeId
     }
 }
 
+/// Marks every change on the timeline, but not the initial placement.
 #[must_use]
 pub fn marker(event: &AnalyzerEvent) -> TimelineMarker {
     match event {

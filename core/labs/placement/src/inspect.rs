@@ -8,6 +8,7 @@ use alloc::vec::Vec;
 use shardlab_base::NodeTable;
 use shardlab_base::machine::Machine;
 
+/// Label-value pairs for the node inspector.
 #[must_use]
 pub fn state_fields(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
     let line = |label: &str, value: String| (String::from(label), value);
@@ -18,6 +19,7 @@ pub fn state_fields(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
     lines
 }
 
+/// The analyzer has no disk to describe.
 #[must_use]
 pub fn describe_disk(
     _: &<Process as Machine>::Config,

@@ -15,7 +15,7 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_placement::Strategy;
-use shardlab_placement::job::{InitialPlacement, PlacementInput, PlacementJob};
+use shardlab_placement::job::{InitialNode, InitialPlacement, PlacementInput, PlacementJob};
 use shardlab_placement::keys::KeySet;
 use shardlab_runtime::lab::{Builder, ClusterSpec, Precomputation};
 use shardlab_runtime::scenario::{LoadSource, LoadSpec, Scenario};
@@ -27,9 +27,6 @@ use shardlab_runtime::session::precomputed::Progress;
 const COST_PER_KEY: u64 = 8;
 /// The assumed length of a row of an input file, for estimating how many keys the file has.
 const ESTIMATED_ROW_BYTES: u64 = 12;
-
-/// Each node's name and relative capacity, where 100 means a weight of 1.
-type WeightedNodes = Vec<(Rc<str>, u32)>;
 
 /// The initial keys and placements of a scenario, and the state of the work that computes them.
 #[derive(Clone, Debug, Default)]
@@ -76,10 +73,11 @@ struct PlacedCluster {
 struct UnfinishedPlacement {
     job: PlacementJob,
     /// Kept between steps, because formatting a thousand names would dominate a short step.
-    nodes: WeightedNodes,
+    nodes: Vec<InitialNode>,
 }
 
 impl Entries {
+    /// The key set that these `load` statements produced, if it is cached.
     fn keys(&self, loads: &[&LoadSpec]) -> Option<Rc<KeySet>> {
         let entry =
             self.key_sets.iter().find(|entry| entry.loads.iter().eq(loads.iter().copied()))?;
@@ -90,7 +88,7 @@ impl Entries {
     fn placement(
         &self,
         strategy: &Strategy,
-        nodes: &WeightedNodes,
+        nodes: &[InitialNode],
         keys: &Rc<KeySet>,
     ) -> Option<Rc<InitialPlacement>> {
         let entry = self.placements.iter().find(|entry| {
@@ -135,7 +133,12 @@ impl KeyCache {
     }
 
     /// Reuses the cluster's previous placement if possible, and otherwise begins a new one.
-    fn begin_placement(&mut self, cluster: &ClusterSpec, nodes: WeightedNodes, keys: Rc<KeySet>) {
+    fn begin_placement(
+        &mut self,
+        cluster: &ClusterSpec,
+        nodes: Vec<InitialNode>,
+        keys: Rc<KeySet>,
+    ) {
         let strategy = &cluster.common.strategy;
         match self.previous.placement(strategy, &nodes, &keys) {
             Some(initial) => {
@@ -150,7 +153,8 @@ impl KeyCache {
 }
 
 impl Precomputation for KeyCache {
-    /// Works on the first cluster that has no placement yet.
+    /// Works on the first cluster that has no placement yet. One call either generates keys, begins
+    /// the placement or continues it. Returns true once every cluster is placed.
     fn step(&mut self, scenario: &Scenario, budget: u64) -> bool {
         let Some(index) = place_clusters(scenario).nth(self.current.placements.len()) else {
             self.previous = Entries::default();
@@ -213,9 +217,10 @@ fn place_clusters(scenario: &Scenario) -> impl Iterator<Item = usize> {
     indexes.filter(move |index| scenario.clusters[*index].lab_spec.get::<Process>().is_some())
 }
 
-fn initial_nodes(cluster: &ClusterSpec, weight_of: impl Fn(&str) -> u32) -> WeightedNodes {
+/// The nodes `n1`, `n2` and so on with which the cluster starts.
+fn initial_nodes(cluster: &ClusterSpec, weight_of: impl Fn(&str) -> u32) -> Vec<InitialNode> {
     let names = (1..=cluster.common.nodes).map(|number| format!("n{number}"));
-    names.map(|name| (name.as_str().into(), weight_of(&name))).collect()
+    names.map(|name| InitialNode { name: name.as_str().into(), weight: weight_of(&name) }).collect()
 }
 
 /// The work units needed to generate and place the keys that `previous` does not already have.

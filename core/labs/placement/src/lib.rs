@@ -1,5 +1,20 @@
-//! Placement analysis: computes where a strategy puts a large key set and how many keys a topology
-//! change moves. The lab also estimates the effect of vertical partitioning, in [`tables`].
+//! Placement analysis: computes where a strategy puts a large key set, and how many keys move when
+//! the nodes change.
+//!
+//! Simulating storage nodes would limit a scenario to far fewer keys, so this lab only looks up
+//! each key's owner. For example, `place a: jump, 10 nodes` followed by `at 1s join n11` reports
+//! that about one key in eleven moves. The lab also estimates the effect of vertical partitioning,
+//! in [`tables`].
+//!
+//! # Terms
+//!
+//! - An *analysis* is the cluster that a `place` statement declares. Its nodes are only names.
+//! - The *analyzer* is the one simulated process of an analysis, which does the computation.
+//! - A *change* alters the topology, for example by adding, removing or reweighting a node.
+//! - A *report* describes the distribution of the keys after a change.
+//! - The *fan-out* of a range query is the number of nodes that it must ask.
+//!
+//! [`shardlab_placement`] defines the terms of placement itself, such as *weight* and *budget*.
 #![no_std]
 
 extern crate alloc;
@@ -8,13 +23,17 @@ pub mod analyzer;
 pub mod bugs;
 pub mod build;
 pub mod display;
+mod expected_movement;
 pub mod explain;
+mod fan_out;
 pub mod inspect;
 pub mod invariants;
 mod key_cache;
 pub mod keywords;
+mod membership;
 pub mod message;
 pub mod metrics;
+mod move_counts;
 pub mod report;
 pub mod spec;
 pub mod tables;

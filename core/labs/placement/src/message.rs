@@ -9,6 +9,7 @@ use alloc::rc::Rc;
 use shardlab_base::MessageClass;
 use shardlab_base::hash::tagged;
 
+/// Has no values, because the analyzer talks to no other node.
 #[derive(Clone, Debug, Hash)]
 pub enum Message {}
 
@@ -24,12 +25,15 @@ impl Message {
     }
 }
 
+/// Has no values, because the analyzer acts only on requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Timer {}
 
+/// Has no values, because the analyzer has no disk.
 #[derive(Clone, Debug)]
 pub enum Write {}
 
+/// A command from the scenario to the analyzer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
     ApplyChange(PlacementChange),
@@ -39,9 +43,12 @@ tagged!(Request {
     6 ApplyChange(change),
 });
 
+/// The outcome of a change, as recorded in the trace.
 #[derive(Clone, Debug)]
 pub enum AnalyzerEvent {
+    /// The initial keys were placed, or a change was applied.
     Analyzed(Rc<PlacementReport>),
+    /// A change was refused, and the placement is as before.
     Refused { change: PlacementChange, reason: Refusal },
 }
 

@@ -1,8 +1,8 @@
 //! Metrics derived from the latest placement report.
 //!
-//! A report describes how a placement strategy distributes keys after a change of nodes. `hottest`
-//! is the share of the most frequent key, and `fan-out` the mean number of nodes per range query.
-//! A metric's *evidence* is the sequence number of the trace event that explains it.
+//! The analyzer has already measured everything, so the collector only keeps its last report and
+//! converts the fields to numbers with units. `keywords` describes each metric. A metric's
+//! *evidence* is the sequence number of the trace event that explains it.
 
 use super::message::AnalyzerEvent;
 use super::report::PlacementReport;
@@ -10,14 +10,16 @@ use alloc::collections::BTreeSet;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::number::{
-    DisplayUnit, Number, fraction_millionths, peak_to_mean_and_cv, to_millionths,
+    DisplayUnit, Imbalance, Number, fraction_millionths, peak_to_mean_and_cv, to_millionths,
 };
 use shardlab_base::{NodeId, Time};
 use shardlab_runtime::lab::MetricsCollector;
 use shardlab_runtime::metric::CommonMetrics;
 
+/// The metrics collector of one analysis.
 #[derive(Clone, Debug, Default)]
 pub struct PlacementMetrics {
+    /// The latest report; `None` before the analyzer starts.
     pub report: Option<Rc<PlacementReport>>,
     /// The nodes that have left at some time. A report lists only the current members.
     removed_nodes: BTreeSet<Rc<str>>,
@@ -93,60 +95,55 @@ impl MetricsCollector for PlacementMetrics {
         clusters: &(impl Iterator<Item = &'m Self> + Clone),
         _: Time,
     ) -> Option<Number> {
-        let max_of = |value_of: &dyn Fn(&PlacementReport) -> i64| {
-            clusters.clone().filter_map(|metrics| metrics.report.as_deref()).map(value_of).max()
-        };
-        let keys = |report: &PlacementReport| u64::from(report.keys);
-        let (value, unit): (&dyn Fn(&PlacementReport) -> i64, DisplayUnit) = match metric {
-            "keys" => (&|report| to_millionths(keys(report)), DisplayUnit::Count),
-            "moved" => (
-                &|report| fraction_millionths(report.total_moved, keys(report)),
-                DisplayUnit::Percent,
-            ),
-            "moved-keys" => (&|report| to_millionths(report.total_moved), DisplayUnit::Count),
-            // `expected-moved` is the fraction of keys that theory predicts to move. A prediction
-            // of zero although keys moved means that there is none, as for moves that the scenario
-            // orders explicitly. The metric is undefined if no cluster has a prediction.
-            "expected-moved"
-                if max_of(&|report| {
-                    i64::from(report.expected_total_moved_ppm > 0 || report.total_moved == 0)
-                }) == Some(0) =>
-            {
-                return None;
-            }
-            "expected-moved" => {
-                (&|report| report.expected_total_moved_ppm as i64, DisplayUnit::Percent)
-            }
-            "fan-out" => {
-                // Converts thousandths to millionths.
-                (&|report| i64::from(report.range_query_fan_out()) * 1_000, DisplayUnit::Ratio)
-            }
-            "memory" => (&|report| to_millionths(report.routing_bytes), DisplayUnit::Bytes),
-            "distinct" => (&|report| to_millionths(report.distinct_keys), DisplayUnit::Count),
-            "hottest" => (
-                &|report| fraction_millionths(report.hottest_key_count, keys(report)),
-                DisplayUnit::Percent,
-            ),
-            "receiving-nodes" => {
-                (&|report| to_millionths(report.receiver_count.into()), DisplayUnit::Count)
-            }
-            "balance" => (&|report| balance_and_load_cv(report).0, DisplayUnit::Ratio),
-            "load-cv" => (&|report| balance_and_load_cv(report).1, DisplayUnit::Ratio),
-            _ => return None,
-        };
-        max_of(value).map(|millionths| Number { millionths, unit })
+        let reports = clusters.clone().filter_map(|metrics| metrics.report.as_deref());
+        if metric == "expected-moved" && !reports.clone().any(has_prediction) {
+            return None;
+        }
+        let values = reports.filter_map(|report| report_metric(report, metric));
+        values.max_by_key(|value| value.millionths)
     }
 }
 
-/// Max/mean load and coefficient of variation, in millionths, with loads normalized by weight.
+/// A prediction of zero although keys moved means that theory has none, as for moves that the
+/// scenario orders explicitly.
+fn has_prediction(report: &PlacementReport) -> bool {
+    report.expected_total_moved_ppm > 0 || report.total_moved == 0
+}
+
+/// The value of a metric in one report, or `None` if this lab has no such metric.
+fn report_metric(report: &PlacementReport, metric: &str) -> Option<Number> {
+    let keys = u64::from(report.keys);
+    let count = |count: u64| Number { millionths: to_millionths(count), unit: DisplayUnit::Count };
+    let percent = |millionths| Number { millionths, unit: DisplayUnit::Percent };
+    let ratio = |millionths| Number { millionths, unit: DisplayUnit::Ratio };
+    Some(match metric {
+        "keys" => count(keys),
+        "moved" => percent(fraction_millionths(report.total_moved, keys)),
+        "moved-keys" => count(report.total_moved),
+        "expected-moved" => percent(report.expected_total_moved_ppm as i64),
+        // Converts thousandths to millionths.
+        "fan-out" => ratio(i64::from(report.range_query_fan_out()) * 1_000),
+        "memory" => {
+            Number { millionths: to_millionths(report.routing_bytes), unit: DisplayUnit::Bytes }
+        }
+        "distinct" => count(report.distinct_keys),
+        "hottest" => percent(fraction_millionths(report.hottest_key_count, keys)),
+        "receiving-nodes" => count(u64::from(report.receiver_count)),
+        "balance" => ratio(load_imbalance(report).peak_to_mean),
+        "load-cv" => ratio(load_imbalance(report).coefficient_of_variation),
+        _ => return None,
+    })
+}
+
+/// How unevenly the keys are spread. Each node's key count is first scaled to the largest weight,
+/// so that a node with twice the weight and twice the keys counts as equally loaded.
 #[must_use]
-pub fn balance_and_load_cv(report: &PlacementReport) -> (i64, i64) {
+pub fn load_imbalance(report: &PlacementReport) -> Imbalance {
     let max_weight = report.nodes.iter().map(|load| u64::from(load.weight)).fold(1, u64::max);
     let normalized: Vec<u64> = report
         .nodes
         .iter()
         .map(|load| u64::from(load.keys) * max_weight / u64::from(load.weight.max(1)))
         .collect();
-    let imbalance = peak_to_mean_and_cv(&normalized);
-    (imbalance.peak_to_mean, imbalance.coefficient_of_variation)
+    peak_to_mean_and_cv(&normalized)
 }

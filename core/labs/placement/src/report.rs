@@ -1,14 +1,19 @@
-//! Placement changes and reports of their effects.
+//! The changes that a scenario asks of the analyzer, and the reports in which it describes their
+//! effects.
+//!
+//! Reports are trace events, from which the metrics and views are derived. They are hashed with the
+//! trace, so the order of their fields must not change.
 
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 use shardlab_base::hash::tagged;
 
+/// An alteration of an analysis's topology. Nodes are given by name, and weights in hundredths.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PlacementChange {
+    /// No change; marks the report on the initial placement.
     Initial,
-    /// Weights are in hundredths.
     Join {
         name: Rc<str>,
         weight: u32,
@@ -80,6 +85,7 @@ pub enum Refusal {
     LastNode = 1,
 }
 
+/// The part of the keys that one member owns.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct NodeKeyLoad {
     pub name: Rc<str>,
@@ -90,6 +96,16 @@ pub struct NodeKeyLoad {
     pub key_space_ppm: u32,
 }
 
+/// The keys that a change moved from one node to another. A node is given as an index into the
+/// report's `nodes` followed by its `removed_nodes`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct KeyMove {
+    pub from: u32,
+    pub to: u32,
+    pub keys: u32,
+}
+
+/// The distribution of the keys after a change, and how much moved to reach it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct PlacementReport {
     pub change: PlacementChange,
@@ -100,9 +116,8 @@ pub struct PlacementReport {
     pub total_moved: u64,
     /// Sum, over all changes so far, of the fraction of keys that each should move, in millionths.
     pub expected_total_moved_ppm: u64,
-    /// Source, destination and key count. Nodes are indexes into `nodes` followed by
-    /// `removed_nodes`.
-    pub moves: Vec<(u32, u32, u32)>,
+    pub moves: Vec<KeyMove>,
+    /// The current members.
     pub nodes: Vec<NodeKeyLoad>,
     /// The nodes that left in this change.
     pub removed_nodes: Vec<Rc<str>>,
@@ -110,9 +125,9 @@ pub struct PlacementReport {
     pub fan_out_thousandths: u32,
     /// Size of the metadata needed to route a key to its node.
     pub routing_bytes: u64,
-    /// Estimated number of distinct keys.
+    /// The number of distinct keys, counted by their hashes.
     pub distinct_keys: u64,
-    /// Upper bound on the count of the most frequent key.
+    /// The number of rows with the most frequent key.
     pub hottest_key_count: u64,
     /// Number of nodes that received keys in this change.
     pub receiver_count: u32,
@@ -129,7 +144,7 @@ impl PlacementReport {
     }
 }
 
-/// Excluded from the trace hash, to keep the hashes of existing scenarios stable.
+/// A value that is left out of the trace hash, to keep the hashes of existing scenarios stable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct UnhashedMetric(pub Option<u32>);
 

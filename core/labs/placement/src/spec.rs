@@ -7,9 +7,13 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_placement::Strategy;
-use shardlab_placement::job::InitialPlacement;
+use shardlab_placement::job::{InitialNode, InitialPlacement};
 use shardlab_placement::keys::KeySet;
 
+/// A range query covers 1 % of the keys unless the scenario says otherwise.
+const DEFAULT_SCAN_FRACTION_PPM: u32 = 10_000;
+
+/// The options of a `place` statement, apart from the strategy and its nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Spec {
     /// Fraction of all keys that a range query covers, in millionths.
@@ -18,7 +22,7 @@ pub struct Spec {
 
 impl Default for Spec {
     fn default() -> Self {
-        Self { scan_fraction_ppm: 10_000 }
+        Self { scan_fraction_ppm: DEFAULT_SCAN_FRACTION_PPM }
     }
 }
 
@@ -34,12 +38,12 @@ impl Spec {
         Ok(true)
     }
 
-    /// `nodes` holds each node's name and weight, where 100 is the default weight.
+    /// Combines these options with the nodes, keys and placement that were precomputed.
     #[must_use]
     pub fn analyzer_config(
         &self,
         strategy: &Strategy,
-        nodes: Vec<(Rc<str>, u32)>,
+        nodes: Vec<InitialNode>,
         keys: Rc<KeySet>,
         initial_placement: Rc<InitialPlacement>,
     ) -> AnalyzerConfig {
@@ -69,7 +73,7 @@ mod tests {
         assert!(matches!(spec.parse_option(&mut reader), Ok(false)));
         assert_eq!(spec, Spec { scan_fraction_ppm: 50_000 });
         let keys = Rc::new(KeySet::default());
-        let nodes = Vec::from([(Rc::from("n1"), 100)]);
+        let nodes = Vec::from([InitialNode { name: Rc::from("n1"), weight: 100 }]);
         let initial_placement =
             Rc::new(InitialPlacement::compute(&Strategy::Modulo, &nodes, &keys));
         assert_eq!(

@@ -1,7 +1,7 @@
-//! Owned, serializable data for this lab's UI.
+//! The entry points through which the page reads this lab's state from a session.
 //!
-//! An *analysis* is a cluster that computes where a placement strategy puts a set of keys. A
-//! *change* alters its topology, for example by adding or removing a node.
+//! Each returns owned, serializable data, which `views` computes. The crate's root defines
+//! *analysis* and *change*.
 
 use crate::{Process, views};
 use alloc::string::{String, ToString};
@@ -10,7 +10,7 @@ use serde::Serialize;
 use shardlab_runtime::lab::LabView;
 use shardlab_runtime::session::Session;
 
-pub use crate::views::{AnalysisView, KeyRangeView, NodeLoadView, SampledKey};
+pub use crate::views::{AnalysisView, KeyRangeView, NamedMove, NodeLoadView, SampledKey};
 
 /// The keys that the last change moved between nodes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -19,11 +19,11 @@ pub struct KeyMovement {
     pub label: String,
     /// Node names in display order.
     pub nodes: Vec<String>,
-    /// For each pair of nodes: the source, the destination and the number of keys moved.
-    pub moves: Vec<(String, String, u32)>,
+    pub moves: Vec<NamedMove>,
 }
 
-/// Every analysis with its cluster index. This may visit all keys; see `fingerprints`.
+/// Every analysis, keyed by its cluster index. This may visit all keys, so callers should first
+/// compare `fingerprints`.
 #[must_use]
 pub fn analyses(session: &Session) -> Vec<(usize, AnalysisView)> {
     session

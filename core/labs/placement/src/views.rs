@@ -1,15 +1,14 @@
-//! UI views of a placement analysis, and the strategy comparison table.
+//! The data that the page and the CLI show for a placement analysis, and for a comparison of
+//! strategies.
 //!
-//! A placement analysis computes where a strategy puts a set of keys, and how many of them move
-//! on a *change* of topology, such as a node joining or leaving.
-//!
-//! A scenario declares an analysis with a `place` statement. The runtime hosts it as a cluster
-//! whose state machine is a `PlacementAnalyzer`.
+//! A view combines the analyzer's latest report with details of its placement map, such as the
+//! points of a ring. A comparison runs one analysis per strategy on the same keys, and each
+//! contributes a row. The crate's root defines *analysis*, *change* and *fan-out*.
 
 use super::analyzer::PlacementAnalyzer;
 use super::display::describe_change;
-use super::metrics::balance_and_load_cv;
-use super::report::PlacementReport;
+use super::metrics::load_imbalance;
+use super::report::{NodeKeyLoad, PlacementReport};
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use serde::Serialize;
@@ -18,10 +17,18 @@ use shardlab_base::hash::{HashFunction, StableHasher};
 use shardlab_base::number::{DisplayUnit, Number};
 use shardlab_placement::explain::hash_space;
 use shardlab_placement::keys::{DENSITY_BUCKETS, density_bucket};
-use shardlab_placement::ring::HashSpace;
-use shardlab_placement::{Placement, PlacementMap};
+use shardlab_placement::ring::{HashSpace, Point};
+use shardlab_placement::{Placement, PlacementMap, WeightedNode};
 use shardlab_runtime::lab::ClusterView;
 
+/// A benchmark stops once its keys total this size, so that very long keys cannot freeze the page.
+const MAX_BENCHMARK_KEY_BYTES: usize = 16 << 20;
+
+/// The source's name, the destination's name and the number of keys that moved between them. This
+/// is a cell of the page's matrix of moves, and is serialized as an array.
+pub type NamedMove = (String, String, u32);
+
+/// One member of an analysis and its load.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct NodeLoadView {
     pub name: String,
@@ -34,6 +41,7 @@ pub struct NodeLoadView {
     pub key_space_ppm: u32,
 }
 
+/// One range of a range-partitioned analysis, which ends where the next one starts.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct KeyRangeView {
     /// Inclusive.
@@ -42,6 +50,7 @@ pub struct KeyRangeView {
     pub keys: u32,
 }
 
+/// A key that the page draws, with its owners before and after the last change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct SampledKey {
     pub key: String,
@@ -52,6 +61,7 @@ pub struct SampledKey {
     pub previous_node: NodeId,
 }
 
+/// The state of an analysis after its last change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct AnalysisView {
     pub name: String,
@@ -68,8 +78,8 @@ pub struct AnalysisView {
     pub expected_total_moved_ppm: u64,
     /// Description of the last change.
     pub change_description: String,
-    /// Source, destination and key count for the last change.
-    pub moves: Vec<(String, String, u32)>,
+    /// The moves of the last change.
+    pub moves: Vec<NamedMove>,
     /// The highest load of any node divided by the mean, where load is keys per unit of weight.
     pub max_to_mean_load: Number,
     /// Coefficient of variation of the load.
@@ -79,7 +89,7 @@ pub struct AnalysisView {
     /// Size of the state needed to route a key, such as a ring or a lookup table.
     pub routing_bytes: u64,
     /// Ring tokens in position order; empty for other strategies.
-    pub ring_tokens: Vec<(u64, NodeId)>,
+    pub ring_tokens: Vec<Point>,
     /// Empty unless the strategy has fixed slots.
     pub slot_owners: Vec<NodeId>,
     /// In key order; empty unless range-partitioned.
@@ -88,6 +98,7 @@ pub struct AnalysisView {
     pub hash_histogram: Vec<u32>,
 }
 
+/// The measurements of one analysis in the comparison table.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ComparisonRow {
     pub name: String,
@@ -141,9 +152,9 @@ fn analyzer(cluster: ClusterView<'_, PlacementAnalyzer>) -> Option<&PlacementAna
     cluster.nodes().find_map(|node| cluster.machine(node))
 }
 
-/// Source name, destination name and key count of each move in the last change.
+/// The report's moves, with names in place of node indexes.
 #[must_use]
-pub fn named_moves(report: &PlacementReport) -> Vec<(String, String, u32)> {
+pub fn named_moves(report: &PlacementReport) -> Vec<NamedMove> {
     let name = |index: u32| {
         let removed_index = (index as usize).checked_sub(report.nodes.len());
         let node_name = match removed_index {
@@ -152,7 +163,7 @@ pub fn named_moves(report: &PlacementReport) -> Vec<(String, String, u32)> {
         };
         node_name.map_or_else(String::new, ToString::to_string)
     };
-    report.moves.iter().map(|(from, to, count)| (name(*from), name(*to), *count)).collect()
+    report.moves.iter().map(|flow| (name(flow.from), name(flow.to), flow.keys)).collect()
 }
 
 /// `None` if the cluster is not a placement analysis.
@@ -160,52 +171,16 @@ pub fn named_moves(report: &PlacementReport) -> Vec<(String, String, u32)> {
 pub fn analysis_view(cluster: ClusterView<'_, PlacementAnalyzer>) -> Option<AnalysisView> {
     let analyzer = analyzer(cluster)?;
     let report = analyzer.report()?;
-    let hash_space = hash_space(analyzer.placement());
-    let keys = analyzer.keys();
-    // The precomputed density assumes XXH3; recompute it for other hash functions.
-    let mut hash_histogram = keys.hash_histogram().to_vec();
-    hash_histogram.resize(DENSITY_BUCKETS, 0);
-    if let Some(hash_space) =
-        hash_space.filter(|hash_space| *hash_space != HashSpace::Hash64(HashFunction::Xxh3))
-    {
-        hash_histogram.fill(0);
-        for index in 0..keys.len() {
-            hash_histogram[density_bucket(hash_space.position(keys.hashed_key(index)))] += 1;
-        }
-    }
-    let mut ranges = Vec::new();
-    if let PlacementMap::Range(range) = analyzer.placement() {
-        let counts = range.keys_per_range(keys);
-        ranges = range
-            .partitions()
-            .iter()
-            .zip(counts)
-            .map(|(partition, keys)| KeyRangeView {
-                start: String::from_utf8_lossy(&partition.start).into_owned(),
-                node: partition.node,
-                keys,
-            })
-            .collect();
-    }
-    let (balance, spread) = balance_and_load_cv(report);
+    let imbalance = load_imbalance(report);
     let ratio = |millionths| Number { millionths, unit: DisplayUnit::Ratio };
+    // The report lists the members in the analyzer's order.
+    let members = report.nodes.iter().zip(analyzer.nodes());
     Some(AnalysisView {
-        max_to_mean_load: ratio(balance),
-        load_cv: ratio(spread),
+        max_to_mean_load: ratio(imbalance.peak_to_mean),
+        load_cv: ratio(imbalance.coefficient_of_variation),
         name: String::from(cluster.name()),
         strategy: analyzer.strategy().keyword(),
-        nodes: report
-            .nodes
-            .iter()
-            .zip(analyzer.nodes())
-            .map(|(load, (node, _))| NodeLoadView {
-                name: load.name.to_string(),
-                node: *node,
-                weight: load.weight,
-                keys: load.keys,
-                key_space_ppm: load.key_space_ppm,
-            })
-            .collect(),
+        nodes: members.map(|(load, member)| node_load_view(load, *member)).collect(),
         keys: report.keys,
         max_keys_per_node: match analyzer.placement() {
             PlacementMap::Bounded(bounded) => Some(bounded.load_bound(report.keys)),
@@ -220,9 +195,51 @@ pub fn analysis_view(cluster: ClusterView<'_, PlacementAnalyzer>) -> Option<Anal
         routing_bytes: report.routing_bytes,
         ring_tokens: analyzer.placement().points().to_vec(),
         slot_owners: analyzer.placement().partition_owners().to_vec(),
-        ranges,
-        hash_histogram,
+        ranges: key_ranges(analyzer),
+        hash_histogram: hash_histogram(analyzer),
     })
+}
+
+fn node_load_view(load: &NodeKeyLoad, member: WeightedNode) -> NodeLoadView {
+    NodeLoadView {
+        name: load.name.to_string(),
+        node: member.node,
+        weight: load.weight,
+        keys: load.keys,
+        key_space_ppm: load.key_space_ppm,
+    }
+}
+
+/// Empty unless the analysis is range-partitioned.
+fn key_ranges(analyzer: &PlacementAnalyzer) -> Vec<KeyRangeView> {
+    let PlacementMap::Range(range) = analyzer.placement() else { return Vec::new() };
+    let counts = range.keys_per_range(analyzer.keys());
+    let views = range.partitions().iter().zip(counts).map(|(partition, keys)| KeyRangeView {
+        start: String::from_utf8_lossy(&partition.start).into_owned(),
+        node: partition.node,
+        keys,
+    });
+    views.collect()
+}
+
+/// The key set's own histogram assumes XXH3, so a ring with another hash function needs a recount.
+fn hash_histogram(analyzer: &PlacementAnalyzer) -> Vec<u32> {
+    let keys = analyzer.keys();
+    match hash_space(analyzer.placement()) {
+        None | Some(HashSpace::Hash64(HashFunction::Xxh3)) => {
+            let mut histogram = keys.hash_histogram().to_vec();
+            // A set without keys has no buckets.
+            histogram.resize(DENSITY_BUCKETS, 0);
+            histogram
+        }
+        Some(space) => {
+            let mut histogram = alloc::vec![0; DENSITY_BUCKETS];
+            for index in 0..keys.len() {
+                histogram[density_bucket(space.position(keys.hashed_key(index)))] += 1;
+            }
+            histogram
+        }
+    }
 }
 
 /// A cheap hash that changes whenever `analysis_view` does.
@@ -257,17 +274,16 @@ pub fn sample_keys(cluster: ClusterView<'_, PlacementAnalyzer>, limit: usize) ->
 pub fn comparison_row(cluster: ClusterView<'_, PlacementAnalyzer>) -> Option<ComparisonRow> {
     let analyzer = analyzer(cluster)?;
     let report = analyzer.report()?;
-    let (balance, load_cv) = balance_and_load_cv(report);
-    let (moved_on_join, moved_on_leave) = analyzer.join_and_leave_movement();
+    let imbalance = load_imbalance(report);
     let number = |millionths, unit| Number { millionths, unit };
     Some(ComparisonRow {
         name: String::from(cluster.name()),
         strategy: analyzer.strategy().keyword(),
         cells: alloc::vec![
-            number(balance, DisplayUnit::Ratio),
-            number(load_cv, DisplayUnit::Ratio),
-            number(i64::from(moved_on_join), DisplayUnit::Percent),
-            number(i64::from(moved_on_leave), DisplayUnit::Percent),
+            number(imbalance.peak_to_mean, DisplayUnit::Ratio),
+            number(imbalance.coefficient_of_variation, DisplayUnit::Ratio),
+            number(i64::from(analyzer.moved_by_join_ppm()), DisplayUnit::Percent),
+            number(i64::from(analyzer.moved_by_leave_ppm()), DisplayUnit::Percent),
             // `Number` holds millionths; the fan-out is in thousandths and the size in whole bytes.
             number(i64::from(report.range_query_fan_out()) * 1_000, DisplayUnit::Ratio),
             number(report.routing_bytes as i64 * 1_000_000, DisplayUnit::Bytes),
@@ -275,27 +291,30 @@ pub fn comparison_row(cluster: ClusterView<'_, PlacementAnalyzer>) -> Option<Com
     })
 }
 
-/// Runs up to `count` lookups for the caller to time, fewer if keys are very long. Returns the
-/// number run and a checksum that keeps them from being optimized away.
+/// The outcome of [`benchmark_lookups`].
+#[derive(Clone, Copy, Debug, Default)]
+pub struct LookupRun {
+    pub lookup_count: usize,
+    /// Depends on every result, which keeps the lookups from being optimized away.
+    pub checksum: u64,
+}
+
+/// Runs up to `count` lookups for the caller to time, fewer if keys are very long.
 #[must_use]
-pub fn benchmark_lookups(
-    cluster: ClusterView<'_, PlacementAnalyzer>,
-    count: usize,
-) -> (usize, u64) {
-    const MAX_TOTAL_KEY_BYTES: usize = 16 << 20;
-    let Some(analyzer) = analyzer(cluster) else { return (0, 0) };
+pub fn benchmark_lookups(cluster: ClusterView<'_, PlacementAnalyzer>, count: usize) -> LookupRun {
+    let Some(analyzer) = analyzer(cluster) else { return LookupRun::default() };
     let (keys, placement) = (analyzer.keys(), analyzer.placement());
     if keys.is_empty() {
-        return (0, 0);
+        return LookupRun::default();
     }
     let (mut checksum, mut bytes) = (0, 0);
     for done in 0..count {
         let hashed_key = keys.hashed_key(done % keys.len());
         bytes += hashed_key.key.len();
-        if bytes > MAX_TOTAL_KEY_BYTES {
-            return (done, checksum);
+        if bytes > MAX_BENCHMARK_KEY_BYTES {
+            return LookupRun { lookup_count: done, checksum };
         }
         checksum += placement.owner(hashed_key).map_or(0, |node| u64::from(node.0));
     }
-    (count, checksum)
+    LookupRun { lookup_count: count, checksum }
 }

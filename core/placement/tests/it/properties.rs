@@ -333,7 +333,7 @@ proptest! {
                     for (level, level_plan) in levels.iter().zip(&plan.levels).rev() {
                         let index_in_level = rest % level.len() as usize;
                         rest /= level.len() as usize;
-                        is_scanned &= level_plan.remaining.iter().any(|(kept, _name)| *kept as usize == index_in_level);
+                        is_scanned &= level_plan.remaining.iter().any(|kept| kept.index as usize == index_in_level);
                     }
                     prop_assert!(is_scanned || !row_matches, "{text}: {region}:{month:02}:{row_user}");
                 }

@@ -16,14 +16,14 @@ fn create(nodes: u32) -> PlacementMap {
 /// The node's inclusive slot ranges.
 fn ranges(map: &PlacementMap, node: u32) -> Vec<(usize, usize)> {
     let owners = map.partition_owners();
-    let slots: Vec<_> = (0..owners.len()).filter(|it| owners[*it] == NodeId(node)).collect();
-    slots.chunk_by(|a, b| a + 1 == *b).map(|it| (it[0], it[it.len() - 1])).collect()
+    let slots: Vec<_> = (0..owners.len()).filter(|slot| owners[*slot] == NodeId(node)).collect();
+    slots.chunk_by(|a, b| a + 1 == *b).map(|run| (run[0], run[run.len() - 1])).collect()
 }
 
 #[test]
 fn create_gives_each_node_one_range() {
     let starts = |nodes| -> Vec<usize> {
-        (0..nodes).flat_map(|it| ranges(&create(nodes), it)).map(|it| it.0).collect()
+        (0..nodes).flat_map(|node| ranges(&create(nodes), node)).map(|(first, _)| first).collect()
     };
     assert_eq!(starts(3), [0, 5_461, 10_923]);
     assert_eq!(starts(7), [0, 2_341, 4_681, 7_022, 9_362, 11_703, 14_043]);

@@ -9,6 +9,7 @@ use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::text::token::TokenKind;
 use shardlab_placement::column::{AccessPattern, Query, Table};
 
+// Scenarios are untrusted, so every count and size has a limit.
 const MAX_TABLES: usize = 8;
 const MAX_COLUMNS: usize = 200;
 const MAX_QUERIES: usize = 200;
@@ -74,13 +75,14 @@ fn parse_table(reader: &mut Reader<'_, '_>, name: String) -> ParseResult<TableSp
         queries: Vec::new(),
     };
     loop {
+        // An item is the page size, a row count (which begins with a plain number) or a column.
+        let is_row_count =
+            parse_quantity(reader.peek_text()).is_some_and(|number| number.unit == Unit::Unitless);
         if reader.peek_text() == "pages" {
             reader.next_token();
             reader.accept("of");
             spec.table.page_bytes = reader.bytes("a page size", MAX_PAGE_BYTES)?.max(1);
-        } else if parse_quantity(reader.peek_text())
-            .is_some_and(|number| number.unit == Unit::Unitless)
-        {
+        } else if is_row_count {
             spec.table.rows = reader.count("a number of rows", /* min */ 0, MAX_ROWS)?;
             if !reader.accept("rows") && !reader.accept("row") {
                 return reader

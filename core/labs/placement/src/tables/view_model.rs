@@ -7,7 +7,10 @@ use alloc::vec::Vec;
 use shardlab_placement::column::{AccessPattern, Query};
 use shardlab_runtime::scenario::Scenario;
 
-/// A table's estimated costs. Pairs of byte counts are `(before, after)` the split.
+/// A byte count before and after the split, which is serialized as an array of two.
+pub type BeforeAndAfter = (u64, u64);
+
+/// A table's estimated costs.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
 pub struct ColumnLayoutView {
     pub name: String,
@@ -19,9 +22,9 @@ pub struct ColumnLayoutView {
     pub groups: Vec<ColumnGroupView>,
     pub queries: Vec<QueryCostView>,
     /// Mean bytes read per query.
-    pub bytes_read: (u64, u64),
+    pub bytes_read: BeforeAndAfter,
     /// Total size of all pages in bytes.
-    pub bytes_stored: (u64, u64),
+    pub bytes_stored: BeforeAndAfter,
 }
 
 /// A group of columns that are stored together, and the pages that it occupies.
@@ -44,7 +47,7 @@ pub struct QueryCostView {
     /// Share of the query mix, in millionths.
     pub share: u32,
     /// Bytes read before and after the split.
-    pub bytes_read: (u64, u64),
+    pub bytes_read: BeforeAndAfter,
     /// The groups read after the split, as indexes into `ColumnLayoutView::groups[1..]`.
     pub groups: Vec<u32>,
 }
@@ -73,26 +76,23 @@ fn layout_view(spec: &TableSpec) -> ColumnLayoutView {
             pages: page_usage.pages,
         }
     };
-    let query_view = |query: &Query| QueryCostView {
-        columns: names(&query.columns),
-        is_full_scan: query.access == AccessPattern::Scan,
-        share: query.share_ppm,
-        bytes_read: (spec.table.bytes_read(&before, query), spec.table.bytes_read(&after, query)),
-        groups: spec
-            .table
-            .groups_needed(&after, query)
-            .into_iter()
-            .map(|index| index as u32)
-            .collect(),
+    let query_view = |query: &Query| {
+        let groups_read = spec.table.groups_needed(&after, query);
+        QueryCostView {
+            columns: names(&query.columns),
+            is_full_scan: query.access == AccessPattern::Scan,
+            share: query.share_ppm,
+            bytes_read: (
+                spec.table.bytes_read(&before, query),
+                spec.table.bytes_read(&after, query),
+            ),
+            groups: groups_read.into_iter().map(|index| index as u32).collect(),
+        }
     };
+    let column_widths = spec.table.column_bytes.iter().copied();
     ColumnLayoutView {
         name: spec.name.clone(),
-        columns: spec
-            .column_names
-            .iter()
-            .cloned()
-            .zip(spec.table.column_bytes.iter().copied())
-            .collect(),
+        columns: spec.column_names.iter().cloned().zip(column_widths).collect(),
         rows_and_page_bytes: (spec.table.rows, spec.table.page_bytes),
         groups: before.iter().chain(&after).map(group_view).collect(),
         queries: spec.queries.iter().map(query_view).collect(),

@@ -28,7 +28,7 @@ fn incremental_analysis_matches_single_pass() {
             analysis_view(incremental.cluster_nodes(cluster)),
             analysis_view(single_pass.cluster_nodes(cluster)),
         );
-        assert!(actual.as_ref().is_some_and(|it| it.keys == 60_000 && it.nodes.len() == 5));
+        assert!(actual.as_ref().is_some_and(|view| view.keys == 60_000 && view.nodes.len() == 5));
         assert_eq!(actual, expected);
         assert_eq!(
             sample_keys(incremental.cluster_nodes(cluster), /* limit */ 1_000),
@@ -38,5 +38,5 @@ fn incremental_analysis_matches_single_pass() {
     // The analysis also follows an edit that adds a sixth node.
     incremental.edit(&SCENARIO.replace("at 1s join n5\n", "at 1s join n5\nat 2s join n6\n"));
     while !incremental.compute(1_000) {}
-    assert!(analysis_view(incremental.cluster_nodes(0)).is_some_and(|it| it.nodes.len() == 6));
+    assert!(analysis_view(incremental.cluster_nodes(0)).is_some_and(|view| view.nodes.len() == 6));
 }
