@@ -1,17 +1,29 @@
 //! Chooses the simplest design that meets the demand.
+//!
+//! Sharding is costly to operate, so it is the last resort. The planner first tries an index, a
+//! larger machine, read replicas and a cache, in that order, each in every combination with the
+//! earlier ones. It keeps the best design for each remedy, and the first of those that fits wins,
+//! even if a later one costs less.
+//!
+//! For example, suppose that reads overload even the largest machine. If a machine of twice the
+//! size with three replicas serving reads fits, that is the plan, and the cache and shards are only
+//! listed as alternatives. The crate's root defines *design* and *fits*.
 
 use crate::model::{ceil, one_plus};
 use crate::{Demand, Design, Inputs, Sizing};
 use alloc::vec;
 use alloc::vec::Vec;
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 
 const MAX_SHARDS: u64 = 100_000;
+/// Keeps a rounding error from choosing a shard count that just exceeds the utilization limit.
+const ROUNDING_MARGIN: f64 = 1e-9;
 
-/// In order of operational complexity.
+/// A way to gain capacity, in order of operational complexity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Remedy {
+    /// One database on the given machine.
     None,
     Index,
     LargerMachine,
@@ -22,14 +34,31 @@ pub enum Remedy {
     Manual,
 }
 
+/// The best design that uses a remedy, possibly together with simpler ones.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Alternative {
+    pub remedy: Remedy,
+    pub sizing: Sizing,
+}
+
+/// The CLI's JSON output lists an alternative as a pair.
+impl Serialize for Alternative {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        (self.remedy, self.sizing).serialize(serializer)
+    }
+}
+
+/// The recommended design for some inputs, with the alternatives that were considered.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Plan {
     pub inputs: Inputs,
     pub first_month: Demand,
     pub last_month: Demand,
-    /// The best design for each applicable remedy, which may include earlier remedies.
-    pub alternatives: Vec<(Remedy, Sizing)>,
+    /// One entry for each applicable remedy, the simplest first.
+    pub alternatives: Vec<Alternative>,
+    /// The remedy of the chosen alternative.
     pub remedy: Remedy,
+    /// The chosen design under the demand of the last month.
     pub sizing: Sizing,
 }
 
@@ -47,8 +76,12 @@ impl Plan {
         };
         let mut alternatives = unsharded(base, &inputs, &last_month);
         let last_resort = sharded(base, &inputs, &last_month);
-        let simpler = alternatives.iter().find(|(_, it)| inputs.shards == 0 && it.fits(&inputs));
-        let (remedy, sizing) = simpler.copied().unwrap_or(last_resort);
+        // A shard count that the user entered overrides the search.
+        let simplest_fit = match inputs.shards {
+            0 => alternatives.iter().find(|alternative| alternative.sizing.fits(&inputs)).copied(),
+            _ => None,
+        };
+        let Alternative { remedy, sizing } = simplest_fit.unwrap_or(last_resort);
         alternatives.push(last_resort);
         let first_month = Demand::in_month(1, &inputs);
         Self { inputs, first_month, last_month, alternatives, remedy, sizing }
@@ -61,13 +94,19 @@ impl Plan {
     }
 }
 
-fn unsharded(base: Design, inputs: &Inputs, demand: &Demand) -> Vec<(Remedy, Sizing)> {
+/// The alternatives that keep all data on one shard, the simplest first.
+fn unsharded(base: Design, inputs: &Inputs, demand: &Demand) -> Vec<Alternative> {
+    // Every combination of the remedies tried so far.
     let mut designs = vec![base];
-    let mut alternatives = vec![(Remedy::None, base.size(inputs, demand))];
+    let mut alternatives =
+        vec![Alternative { remedy: Remedy::None, sizing: base.size(inputs, demand) }];
     for remedy in [Remedy::Index, Remedy::LargerMachine, Remedy::ReadReplicas, Remedy::Cache] {
-        let added: Vec<_> = designs.iter().flat_map(|it| apply(remedy, *it, inputs)).collect();
+        let added: Vec<Design> =
+            designs.iter().flat_map(|design| apply(remedy, *design, inputs)).collect();
         let sizings = added.iter().map(|design| design.size(inputs, demand));
-        alternatives.extend(sizings.reduce(|a, b| better(a, b, inputs)).map(|it| (remedy, it)));
+        if let Some(sizing) = sizings.reduce(|best, other| better(best, other, inputs)) {
+            alternatives.push(Alternative { remedy, sizing });
+        }
         designs.extend(added);
     }
     alternatives
@@ -88,21 +127,29 @@ fn apply(remedy: Remedy, design: Design, inputs: &Inputs) -> Vec<Design> {
     }
 }
 
-fn sharded(base: Design, inputs: &Inputs, demand: &Demand) -> (Remedy, Sizing) {
-    let [plain, indexed] = [false, true].map(|adds_index| {
-        let design = Design { adds_index, ..base };
-        let load = design.size(inputs, demand).utilization() * one_plus(inputs.skew_percent);
-        // The margin keeps a rounding error from exceeding the limit.
-        let needed = ceil(load / inputs.target() + 1e-9).clamp(2, MAX_SHARDS) as u32;
-        let shards = if inputs.shards == 0 { needed } else { inputs.shards };
+/// The better of the sharded designs with and without an added index.
+fn sharded(base: Design, inputs: &Inputs, demand: &Demand) -> Alternative {
+    let is_manual = inputs.shards != 0;
+    let shard = |design: Design| {
+        let shards = if is_manual { inputs.shards } else { shards_needed(design, inputs, demand) };
         Design { shards, ..design }.size(inputs, demand)
-    });
-    let remedy = if inputs.shards == 0 { Remedy::Shards } else { Remedy::Manual };
-    (remedy, better(plain, indexed, inputs))
+    };
+    let plain = shard(Design { adds_index: false, ..base });
+    let indexed = shard(Design { adds_index: true, ..base });
+    let remedy = if is_manual { Remedy::Manual } else { Remedy::Shards };
+    Alternative { remedy, sizing: better(plain, indexed, inputs) }
 }
 
-/// The cheaper design that fits or, if neither does, the less overloaded one.
-fn better(a: Sizing, b: Sizing, inputs: &Inputs) -> Sizing {
-    let rank = |it: &Sizing| (it.utilization().max(inputs.target()), it.monthly_cost);
-    if rank(&b) < rank(&a) { b } else { a }
+/// The fewest shards, but at least two, over which the load of an unsharded design must be spread
+/// for the busiest of them to fit.
+fn shards_needed(design: Design, inputs: &Inputs, demand: &Demand) -> u32 {
+    let load = design.size(inputs, demand).utilization() * one_plus(inputs.skew_percent);
+    ceil(load / inputs.target() + ROUNDING_MARGIN).clamp(2, MAX_SHARDS) as u32
+}
+
+/// The cheaper design that fits or, if neither does, the less overloaded one. Ties go to `first`.
+fn better(first: Sizing, second: Sizing, inputs: &Inputs) -> Sizing {
+    // All designs that fit count as equally loaded, so that their cost decides.
+    let rank = |sizing: &Sizing| (sizing.utilization().max(inputs.target()), sizing.monthly_cost);
+    if rank(&second) < rank(&first) { second } else { first }
 }

@@ -1,13 +1,13 @@
 //! The text and tables that the page and the CLI show for a plan.
 
 use crate::format::{bytes, dollars, percent, rate};
-use crate::{Demand, Plan, Remedy, Resource, Sizing};
+use crate::{Alternative, Demand, Plan, Remedy, Resource, Sizing};
 use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
 use shardlab_base::number::pluralize;
 
-/// The first cell of each row names it.
+/// A table of formatted text. The first cell of each row names that row.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Table {
     pub header: Vec<String>,
@@ -44,6 +44,7 @@ impl Sizing {
 }
 
 impl Plan {
+    /// The recommendation in one line, such as `Use 4 shards`.
     #[must_use]
     pub fn headline(&self) -> String {
         let changes = self.sizing.changes();
@@ -55,14 +56,18 @@ impl Plan {
         }
     }
 
+    /// A paragraph on the chosen design's bottleneck, size and cost, and its main caveat.
     #[must_use]
     pub fn explanation(&self) -> String {
         let Self { sizing, inputs, .. } = self;
-        let caveat = match sizing.design {
-            it if it.shards > 1 => " Each request is assumed to need only one shard.",
-            it if it.has_cache => " Reads can be stale, and a cold cache exceeds the limit.",
-            it if it.follower_reads => " Reads from followers can be stale.",
-            _ => "",
+        let caveat = if sizing.design.shards > 1 {
+            " Each request is assumed to need only one shard."
+        } else if sizing.design.has_cache {
+            " Reads can be stale, and a cold cache exceeds the limit."
+        } else if sizing.design.follower_reads {
+            " Reads from followers can be stale."
+        } else {
+            ""
         };
         format!(
             "The bottleneck is {}: the busiest machine reaches {} in month {}, against a limit of \
@@ -77,6 +82,7 @@ impl Plan {
         )
     }
 
+    /// Compares the demand in the first and the last month.
     #[must_use]
     pub fn demand_table(&self) -> Table {
         let row = |name: &str, cell: fn(&Demand) -> String| {
@@ -89,25 +95,28 @@ impl Plan {
                 format!("Month {}", self.inputs.months),
             ],
             rows: vec![
-                row("Average writes", |it| rate(it.average_writes)),
-                row("Peak writes", |it| rate(it.peak_writes)),
-                row("Peak reads", |it| rate(it.peak_reads)),
-                row("New data per month", |it| bytes(it.monthly_bytes)),
-                row("One copy, with overhead", |it| bytes(it.stored_bytes)),
+                row("Average writes", |demand| rate(demand.average_writes)),
+                row("Peak writes", |demand| rate(demand.peak_writes)),
+                row("Peak reads", |demand| rate(demand.peak_reads)),
+                row("New data per month", |demand| bytes(demand.monthly_bytes)),
+                row("One copy, with overhead", |demand| bytes(demand.stored_bytes)),
             ],
         }
     }
 
+    /// Lists the utilization and cost of every alternative.
     #[must_use]
     pub fn alternatives_table(&self) -> Table {
-        let row = |(remedy, it): &(Remedy, Sizing)| {
-            let verdict = match it.fits(&self.inputs) {
-                true if *remedy == self.remedy => "yes, chosen",
-                true => "yes",
-                false => "no",
+        let row = |Alternative { remedy, sizing }: &Alternative| {
+            let verdict = if !sizing.fits(&self.inputs) {
+                "no"
+            } else if *remedy == self.remedy {
+                "yes, chosen"
+            } else {
+                "yes"
             };
-            let [cpu, disk, memory] = [it.cpu(), it.disk, it.memory].map(percent);
-            vec![it.changes(), verdict.into(), cpu, disk, memory, dollars(it.monthly_cost)]
+            let [cpu, disk, memory] = [sizing.cpu(), sizing.disk, sizing.memory].map(percent);
+            vec![sizing.changes(), verdict.into(), cpu, disk, memory, dollars(sizing.monthly_cost)]
         };
         let header = ["Options, simplest first", "Fits", "CPU", "Disk", "Memory", "Per month"];
         Table {

@@ -1,7 +1,12 @@
-//! Pinterest's shard-prefixed IDs. The ID locates its row, and each shard has its own counter.
+//! Pinterest's composite IDs, which consist of a shard, an object type and a counter.
+//!
+//! Each shard numbers its own rows, and the shard's number makes the ID globally unique. The ID
+//! also says where its row is stored, so a lookup needs no directory, but a row can never change
+//! its shard. For example, 241294492511762325 is object 7075733 of type 1 on shard 3429.
 
 use super::layout::{BitField, FieldRole};
 
+/// The layout, most significant field first.
 pub const FIELDS: &[BitField] = &[
     BitField::new("reserved", 2, FieldRole::Fixed(0)),
     BitField::new("shard", 16, FieldRole::Node),

@@ -1,7 +1,12 @@
 //! Guesses an ID's scheme from its text and decodes its fields.
 //!
-//! `IdScheme::Increment` is an auto-increment counter. `IdScheme::Composite` is Pinterest's layout
-//! of shard ID, object type and counter.
+//! The form of the text tells a UUID from a ULID or an integer, but five schemes produce plain
+//! integers. The decoder therefore reads an ID under every scheme that fits. It drops the readings
+//! whose fixed bits are wrong, and lists the *plausible* ones first, which for most schemes means a
+//! timestamp between 2010 and 2038.
+//!
+//! For example, `1541815603606036480` is plausible as a tweet's ID from June 2022, and implausibly
+//! large for a counter. `42` is plausible only as a counter.
 
 use super::layout::{BitField, FieldRole, field_values};
 use super::scheme::IdScheme;
@@ -27,6 +32,7 @@ pub struct DecodedId {
     pub fields: Vec<DecodedField>,
 }
 
+/// One bit field of an ID, and its meaning under some scheme.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DecodedField {
     pub name: &'static str,
@@ -34,11 +40,13 @@ pub struct DecodedField {
     pub offset: u32,
     pub bits: u32,
     pub value: u128,
+    /// The value as a reader would want it, such as a formatted time.
     pub description: String,
     /// False if a fixed field, such as a sign bit, does not have its required value.
     pub is_valid: bool,
 }
 
+/// The reason why a text is not an ID of any scheme.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum IdDecodeError {
     Empty,
@@ -67,8 +75,6 @@ impl IdDecodeError {
 
 /// Length of a UUID in URN form.
 const MAX_TEXT_LEN: usize = 45;
-const ULID_LEN: usize = 26;
-const UNHYPHENATED_UUID_LEN: usize = 32;
 /// The variant bits of an RFC 9562 UUID.
 const RFC_VARIANT: u8 = 0b10;
 /// The Unix epoch, in 100 ns ticks since 1582-10-15.
@@ -77,6 +83,22 @@ const TICKS_PER_MILLI: u64 = 10_000;
 
 /// Unix milliseconds from Twitter's Snowflake epoch (2010) to the start of 2038.
 const PLAUSIBLE_TIMES: core::ops::Range<u64> = super::snowflake::TWITTER_EPOCH..2_145_916_800_000;
+
+/// Real counters stay below this, which is about a trillion.
+const MAX_PLAUSIBLE_COUNT: u128 = 1 << 40;
+/// The least composite ID with a nonzero shard, which lies above a 10-bit type and a 36-bit
+/// counter.
+const MIN_PLAUSIBLE_COMPOSITE: u128 = 1 << 46;
+const DAY_MILLIS: u64 = 86_400_000;
+
+/// The schemes whose IDs are written as decimal integers, in the order in which they are listed.
+const INTEGER_SCHEMES: [IdScheme; 5] = [
+    IdScheme::Snowflake,
+    IdScheme::Discord,
+    IdScheme::Instagram,
+    IdScheme::Composite,
+    IdScheme::Increment,
+];
 
 /// Returns the valid interpretations, plausible ones first. Text in UUID form is also read as a
 /// ULID, but only if that reading is plausible and the UUID reading is not.
@@ -88,62 +110,56 @@ pub fn decode(text: &str) -> Result<Vec<DecodedId>, IdDecodeError> {
     if text.len() > MAX_TEXT_LEN {
         return Err(IdDecodeError::TooLong);
     }
-    let mut candidates = Vec::new();
-    if text.bytes().all(|byte| byte.is_ascii_digit())
-        && text.len() != ULID_LEN
-        && text.len() != UNHYPHENATED_UUID_LEN
-    {
-        let Ok(number) = text.parse::<u64>() else { return Err(IdDecodeError::IntegerOverflow) };
-        for scheme in [
-            IdScheme::Snowflake,
-            IdScheme::Discord,
-            IdScheme::Instagram,
-            IdScheme::Composite,
-            IdScheme::Increment,
-        ] {
-            candidates.push(decode_as(scheme, u128::from(number)));
-        }
-        // Drop schemes whose sign or reserved bits are set.
-        candidates
-            .retain(|decoded| decoded.fields.iter().all(|decoded_field| decoded_field.is_valid));
+    // A ULID or a UUID without hyphens may happen to consist of digits alone.
+    let is_integer = text.bytes().all(|byte| byte.is_ascii_digit())
+        && !matches!(text.len(), ulid::TEXT_LEN | uuid::PLAIN_LEN);
+    let mut candidates = if is_integer {
+        integer_candidates(text.parse().map_err(|_| IdDecodeError::IntegerOverflow)?)
     } else if let Some(id) = uuid::parse(text) {
-        candidates.push(decode_uuid(id));
-        // ULIDs are often stored in UUID columns.
-        let as_ulid = decode_as(IdScheme::Ulid, id);
-        if as_ulid.is_plausible && !candidates[0].is_plausible {
-            candidates.push(as_ulid);
-        }
+        uuid_candidates(id)
     } else {
-        match ulid::parse(text) {
-            Ok(id) => candidates.push(decode_as(IdScheme::Ulid, id)),
-            Err(ulid::UlidParseError::Overflow) => return Err(IdDecodeError::UlidOverflow),
-            Err(ulid::UlidParseError::Malformed) => return Err(IdDecodeError::UnrecognizedFormat),
-        }
-    }
-    let (mut plausible, implausible): (Vec<_>, Vec<_>) =
-        candidates.into_iter().partition(|decoded| decoded.is_plausible);
-    plausible.extend(implausible);
-    Ok(plausible)
+        let id = ulid::parse(text).map_err(|error| match error {
+            ulid::UlidParseError::Overflow => IdDecodeError::UlidOverflow,
+            ulid::UlidParseError::Malformed => IdDecodeError::UnrecognizedFormat,
+        })?;
+        Vec::from([decode_as(IdScheme::Ulid, id)])
+    };
+    // The sort is stable, and `false` comes first.
+    candidates.sort_by_key(|decoded| !decoded.is_plausible);
+    Ok(candidates)
 }
 
+/// Reads `number` under each integer scheme, except those whose sign or reserved bits it sets.
+fn integer_candidates(number: u64) -> Vec<DecodedId> {
+    let readings = INTEGER_SCHEMES.into_iter().map(|scheme| decode_as(scheme, u128::from(number)));
+    readings.filter(|decoded| decoded.fields.iter().all(|field| field.is_valid)).collect()
+}
+
+fn uuid_candidates(id: u128) -> Vec<DecodedId> {
+    let as_uuid = decode_uuid(id);
+    // ULIDs are often stored in UUID columns.
+    let as_ulid = decode_as(IdScheme::Ulid, id);
+    if as_ulid.is_plausible && !as_uuid.is_plausible {
+        Vec::from([as_uuid, as_ulid])
+    } else {
+        Vec::from([as_uuid])
+    }
+}
+
+/// Reads `id` under one scheme, whether or not the result is plausible.
 #[must_use]
 pub fn decode_as(scheme: IdScheme, id: u128) -> DecodedId {
     let timestamp = scheme.timestamp(id);
     let fields = decode_fields(scheme.fields(), id);
-    let day_millis = 86_400_000;
+    let has_plausible_time = timestamp.is_some_and(|millis| PLAUSIBLE_TIMES.contains(&millis));
     let is_plausible = match scheme {
-        // Real counters do not get this large.
-        IdScheme::Increment => id < 1 << 40,
-        // Requires a nonzero shard ID, which lies above a 10-bit type and a 36-bit counter.
-        IdScheme::Composite => id >= 1 << 46,
+        IdScheme::Increment => id < MAX_PLAUSIBLE_COUNT,
+        IdScheme::Composite => id >= MIN_PLAUSIBLE_COMPOSITE,
         IdScheme::Uuid4 => true,
-        IdScheme::Uuid7 | IdScheme::Ulid => {
-            timestamp.is_some_and(|millis| PLAUSIBLE_TIMES.contains(&millis))
-        }
+        IdScheme::Uuid7 | IdScheme::Ulid => has_plausible_time,
         IdScheme::Snowflake | IdScheme::Discord | IdScheme::Instagram => {
             // Any small integer would decode to a time on the first day of the scheme's epoch.
-            scheme.components(id).time > day_millis
-                && timestamp.is_some_and(|millis| PLAUSIBLE_TIMES.contains(&millis))
+            has_plausible_time && scheme.components(id).time > DAY_MILLIS
         }
     };
     DecodedId {
@@ -158,43 +174,42 @@ pub fn decode_as(scheme: IdScheme, id: u128) -> DecodedId {
     }
 }
 
+/// Reads `id` as the version of UUID that it claims to be.
 fn decode_uuid(id: u128) -> DecodedId {
-    let (version, variant) = ((id >> 76) as u8 & 15, (id >> 62) as u8 & 3);
-    match (version, variant) {
-        (4, RFC_VARIANT) => decode_as(IdScheme::Uuid4, id),
-        (7, RFC_VARIANT) => decode_as(IdScheme::Uuid7, id),
-        _ => {
-            let name = match (id, version, variant) {
-                (0, ..) => String::from("nil UUID"),
-                (u128::MAX, ..) => String::from("max UUID"),
-                (_, 1..=8, RFC_VARIANT) => format!("uuidv{version}"),
-                _ => String::from("128-bit value"),
-            };
-            let is_plausible =
-                id == 0 || id == u128::MAX || matches!((version, variant), (1..=8, RFC_VARIANT));
-            let timestamp = match (version, variant) {
-                (1 | 6, RFC_VARIANT) => gregorian_timestamp(id, version),
-                _ => None,
-            };
-            let fields = decode_fields(uuid::GENERIC_FIELDS, id);
-            DecodedId {
-                scheme: None,
-                name,
-                bits: 128,
-                id,
-                timestamp,
-                node_id: None,
-                is_plausible,
-                fields,
-            }
-        }
+    // The version has 4 bits and the variant 2, at the offsets of `uuid::GENERIC_FIELDS`.
+    let variant = (id >> 62) as u8 & 0b11;
+    // Other variants, such as Microsoft's, do not have the RFC's versions.
+    let version = (variant == RFC_VARIANT).then_some((id >> 76) as u8 & 0b1111);
+    let name = match version {
+        Some(4) => return decode_as(IdScheme::Uuid4, id),
+        Some(7) => return decode_as(IdScheme::Uuid7, id),
+        Some(version @ 1..=8) => Some(format!("uuidv{version}")),
+        _ if id == 0 => Some(String::from("nil UUID")),
+        _ if id == u128::MAX => Some(String::from("max UUID")),
+        _ => None,
+    };
+    let timestamp = match version {
+        Some(version @ (1 | 6)) => gregorian_timestamp(id, version),
+        _ => None,
+    };
+    DecodedId {
+        scheme: None,
+        is_plausible: name.is_some(),
+        name: name.unwrap_or_else(|| String::from("128-bit value")),
+        bits: u128::BITS,
+        id,
+        timestamp,
+        node_id: None,
+        fields: decode_fields(uuid::GENERIC_FIELDS, id),
     }
 }
 
 /// Converts a UUIDv1 or v6 timestamp (100 ns ticks since 1582) to Unix milliseconds.
 fn gregorian_timestamp(id: u128, version: u8) -> Option<u64> {
-    let (first_field, second_field, third_field) =
-        ((id >> 96) as u64, (id >> 80) as u64 & 0xffff, (id >> 64) as u64 & 0xfff);
+    // The 60 time bits are the first three groups of the text, less the version digit.
+    let first_field = (id >> 96) as u64;
+    let second_field = (id >> 80) as u64 & 0xffff;
+    let third_field = (id >> 64) as u64 & 0xfff;
     // Version 1 stores the least significant time bits first, version 6 the most significant.
     let ticks = match version {
         1 => third_field << 48 | second_field << 32 | first_field,
@@ -204,24 +219,19 @@ fn gregorian_timestamp(id: u128, version: u8) -> Option<u64> {
 }
 
 fn decode_fields(fields: &[BitField], id: u128) -> Vec<DecodedField> {
+    let mut decoded = Vec::new();
     let mut offset = 0;
-    field_values(fields, id)
-        .map(|(field, value)| {
-            let decoded_field = DecodedField {
-                name: field.name,
-                offset,
-                bits: field.bits,
-                value,
-                description: describe_field(field, value),
-                is_valid: match field.role {
-                    FieldRole::Fixed(required) => u128::from(required) == value,
-                    _ => true,
-                },
-            };
-            offset += field.bits;
-            decoded_field
-        })
-        .collect()
+    for (field, value) in field_values(fields, id) {
+        let is_valid = match field.role {
+            FieldRole::Fixed(required) => u128::from(required) == value,
+            _ => true,
+        };
+        let BitField { name, bits, .. } = field;
+        let description = describe_field(field, value);
+        decoded.push(DecodedField { name, offset, bits, value, description, is_valid });
+        offset += bits;
+    }
+    decoded
 }
 
 fn describe_field(field: BitField, value: u128) -> String {

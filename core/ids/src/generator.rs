@@ -1,13 +1,26 @@
-//! Per-node ID generation.
+//! Generates the IDs of one node, from its clock, a counter and random bits.
 //!
-//! An ID is an integer made of bit fields, such as a timestamp, a node number, a sequence counter
-//! and random bits. An `IdScheme` defines the fields, and the *epoch* from which timestamps count.
+//! A node must never repeat an ID, although its clock may return the same millisecond many times,
+//! or even move backwards. Each family of schemes has its own answer:
+//!
+//! - Counter schemes ignore the clock, and UUIDv4 relies on chance alone.
+//! - UUIDv7 and ULID draw fresh random bits in each new millisecond. Until the clock advances, they
+//!   keep the last timestamp and increment those bits.
+//! - Snowflake, Discord and Instagram number the IDs within a millisecond, and wait for the next
+//!   one when the numbers run out. If the clock moves backwards, a [`ClockRegressionPolicy`]
+//!   decides.
+//!
+//! For example, a Snowflake node issues sequence number 0 at 100 ms and again at 107 ms, and then
+//! its clock is set back to 100 ms. If it trusts the clock, it issues its first ID a second time.
+//!
+//! The crate's root defines *field*, *epoch* and *sequence*.
 
 use super::layout::{FieldRole, IdComponents, low_bits, pack, width};
 use super::scheme::IdScheme;
 use shardlab_base::Rng;
 use shardlab_base::hash::tagged;
 
+/// The reaction of a Snowflake-style generator to a clock that is behind its last timestamp.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 pub enum ClockRegressionPolicy {
@@ -20,14 +33,29 @@ pub enum ClockRegressionPolicy {
 }
 
 impl ClockRegressionPolicy {
-    /// Each policy with its scenario keyword and description.
-    pub const ALL: [(Self, &'static str, &'static str); 3] = [
-        (Self::Refuse, "refuse", "reject requests until a regressed clock catches up"),
-        (Self::Wait, "wait", "defer requests until a regressed clock catches up"),
-        (Self::Trust, "trust", "use a regressed clock anyway, risking duplicate IDs"),
-    ];
+    pub const ALL: [Self; 3] = [Self::Refuse, Self::Wait, Self::Trust];
+
+    /// The scenario keyword.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Refuse => "refuse",
+            Self::Wait => "wait",
+            Self::Trust => "trust",
+        }
+    }
+
+    #[must_use]
+    pub const fn description(self) -> &'static str {
+        match self {
+            Self::Refuse => "reject requests until a regressed clock catches up",
+            Self::Wait => "defer requests until a regressed clock catches up",
+            Self::Trust => "use a regressed clock anyway, risking duplicate IDs",
+        }
+    }
 }
 
+/// The reason why a generator issued no ID.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum GenerateError {
     /// The clock moved back by this many milliseconds.
@@ -51,9 +79,11 @@ tagged!(GenerateError {
     4 NodeOutOfRange,
 });
 
+/// The state that one node needs to issue IDs of one scheme.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct IdGenerator {
     scheme: IdScheme,
+    /// The node or shard number; unused if the scheme has no field for it.
     node: u64,
     regression_policy: ClockRegressionPolicy,
     /// Timestamp of the last ID, in milliseconds since the scheme's epoch.
@@ -121,30 +151,13 @@ impl IdGenerator {
         }
         let mut parts = IdComponents { node: self.node, ..IdComponents::default() };
         match self.scheme {
-            IdScheme::Increment | IdScheme::Composite => {
-                let bits = width(fields, |role| role == FieldRole::Sequence);
-                let next = self.sequence.checked_add(1).ok_or(GenerateError::Exhausted)?;
-                if low_bits(u128::from(next), bits) != u128::from(next) {
-                    return Err(GenerateError::Exhausted);
-                }
-                self.sequence = next;
-                parts.sequence = next;
-            }
+            IdScheme::Increment | IdScheme::Composite => parts.sequence = self.next_count()?,
             IdScheme::Uuid4 => parts.random = random_u128(rng),
             IdScheme::Uuid7 | IdScheme::Ulid => {
                 let time = self.since_epoch(now_millis)?;
-                let bits = width(fields, |role| role == FieldRole::Random);
-                // If the clock stalls or regresses, keep the timestamp and increment the random
-                // bits.
+                parts.random = self.next_random(time, rng)?;
+                // The timestamp never decreases, even if the clock does.
                 parts.time = self.last_time.map_or(time, |last| last.max(time));
-                parts.random = if self.last_time.is_none_or(|last| time > last) {
-                    low_bits(random_u128(rng), bits)
-                } else if self.random == low_bits(u128::MAX, bits) {
-                    return Err(GenerateError::Exhausted);
-                } else {
-                    self.random + 1
-                };
-                self.random = parts.random;
                 self.last_time = Some(parts.time);
             }
             IdScheme::Snowflake | IdScheme::Discord | IdScheme::Instagram => {
@@ -156,7 +169,32 @@ impl IdGenerator {
         Ok(pack(fields, parts))
     }
 
-    /// Fails if the result does not fit the timestamp field.
+    /// The next value of a counter that never resets. Fails if it does not fit its field.
+    fn next_count(&mut self) -> Result<u64, GenerateError> {
+        let bits = width(self.scheme.fields(), |role| role == FieldRole::Sequence);
+        let max_count = low_bits(u128::MAX, bits);
+        if u128::from(self.sequence) >= max_count {
+            return Err(GenerateError::Exhausted);
+        }
+        self.sequence += 1;
+        Ok(self.sequence)
+    }
+
+    /// The random bits for an ID at `time`: fresh ones in a new millisecond, and otherwise the last
+    /// ones plus 1, so that IDs keep ascending.
+    fn next_random(&mut self, time: u64, rng: &mut Rng) -> Result<u128, GenerateError> {
+        let bits = width(self.scheme.fields(), |role| role == FieldRole::Random);
+        if self.last_time.is_none_or(|last| time > last) {
+            self.random = low_bits(random_u128(rng), bits);
+        } else if self.random == low_bits(u128::MAX, bits) {
+            return Err(GenerateError::Exhausted);
+        } else {
+            self.random += 1;
+        }
+        Ok(self.random)
+    }
+
+    /// Converts Unix milliseconds to the scheme's timestamp. Fails if that does not fit its field.
     fn since_epoch(&self, now_millis: u64) -> Result<u64, GenerateError> {
         let bits = width(self.scheme.fields(), |role| matches!(role, FieldRole::Time { .. }));
         let time = now_millis
@@ -170,28 +208,29 @@ impl IdGenerator {
     fn next_sequence(&mut self, time: u64) -> Result<u64, GenerateError> {
         let bits = width(self.scheme.fields(), |role| role == FieldRole::Sequence);
         let epoch = self.scheme.epoch().unwrap_or(0);
-        // Instagram uses a database sequence, which never resets.
-        let is_continuous = self.scheme == IdScheme::Instagram;
-        match self.last_time {
-            Some(last) if time < last && self.regression_policy != ClockRegressionPolicy::Trust => {
-                return Err(match self.regression_policy {
-                    ClockRegressionPolicy::Refuse => GenerateError::ClockRegression(last - time),
-                    ClockRegressionPolicy::Wait | ClockRegressionPolicy::Trust => {
-                        GenerateError::WaitUntil(epoch + last)
-                    }
-                });
-            }
-            Some(last) if time == last => {
-                let next = self.sequence.wrapping_add(1);
-                if next.wrapping_sub(self.first_sequence) >> bits != 0 {
-                    return Err(GenerateError::WaitUntil(epoch + time + 1));
+        if let Some(last) = self.last_time
+            && time < last
+        {
+            match self.regression_policy {
+                ClockRegressionPolicy::Refuse => {
+                    return Err(GenerateError::ClockRegression(last - time));
                 }
-                self.sequence = next;
+                ClockRegressionPolicy::Wait => return Err(GenerateError::WaitUntil(epoch + last)),
+                // The earlier millisecond is treated as a new one.
+                ClockRegressionPolicy::Trust => {}
             }
-            Some(_) | None => {
-                self.sequence = if is_continuous { self.sequence.wrapping_add(1) } else { 0 };
-                self.first_sequence = self.sequence;
+        }
+        let next = self.sequence.wrapping_add(1);
+        if self.last_time == Some(time) {
+            let ids_this_millisecond = next.wrapping_sub(self.first_sequence);
+            if ids_this_millisecond >= 1 << bits {
+                return Err(GenerateError::WaitUntil(epoch + time + 1));
             }
+            self.sequence = next;
+        } else {
+            // Instagram uses a database sequence, which never resets.
+            self.sequence = if self.scheme == IdScheme::Instagram { next } else { 0 };
+            self.first_sequence = self.sequence;
         }
         Ok(low_bits(u128::from(self.sequence), bits) as u64)
     }

@@ -1,5 +1,14 @@
 //! Packs and unpacks the bit fields of an ID.
+//!
+//! All schemes are built from the same few ingredients, so a layout is just a list of fields, each
+//! with a width and a *role*. Generators and decoders work with one value per role, the
+//! *components*, and need not know where the bits go.
+//!
+//! A role may have several fields, which share its value from the most significant bits down. For
+//! example, Snowflake has two 5-bit node fields, so node 34 (`0b00001_00010`) becomes datacenter 1
+//! and worker 2.
 
+/// The kind of value that a field holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FieldRole {
     /// Always has this value, like a sign bit or a UUID version.
@@ -12,10 +21,12 @@ pub enum FieldRole {
     Node,
     /// The type of the identified entity.
     TypeTag,
+    /// A counter that the generator increments.
     Sequence,
     Random,
 }
 
+/// A run of adjacent bits in an ID.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BitField {
     /// The name used in the scheme's specification.
@@ -43,6 +54,7 @@ pub struct IdComponents {
     pub random: u128,
 }
 
+/// The least significant `bits` bits of `number`.
 #[must_use]
 pub const fn low_bits(number: u128, bits: u32) -> u128 {
     if bits >= 128 { number } else { number & ((1 << bits) - 1) }
@@ -58,6 +70,7 @@ pub fn width(fields: &[BitField], predicate: impl Fn(FieldRole) -> bool) -> u32 
 #[must_use]
 pub fn pack(fields: &[BitField], mut parts: IdComponents) -> u128 {
     let (mut id, mut shift) = (0, 0);
+    // Starting at the least significant field, each one consumes the low bits of its component.
     for field in fields.iter().rev() {
         let take_bits = |component: &mut u64| {
             let value = low_bits(u128::from(*component), field.bits);
@@ -91,6 +104,7 @@ pub fn field_values(fields: &[BitField], id: u128) -> impl Iterator<Item = (BitF
     })
 }
 
+/// The inverse of [`pack`]. Fixed fields are not checked.
 #[must_use]
 pub fn unpack(fields: &[BitField], id: u128) -> IdComponents {
     let mut parts = IdComponents::default();

@@ -1,36 +1,45 @@
-//! Models the leaf level of a B+-tree to measure insert locality.
+//! Models the leaf level of a B+-tree, to measure how well a scheme's IDs suit an index.
 //!
-//! Ascending keys go to the rightmost leaf and leave full pages. Random keys touch pages throughout
-//! the tree and leave them about 69% full (Yao, 1978).
+//! An insert is cheap if its page is already in memory, so it matters how many different pages a
+//! run of inserts touches. The model keeps real sorted leaves, and splits a full one in half,
+//! except that a new maximum starts a new leaf and leaves the old one full. The distinct leaves
+//! touched are counted for each *window* of 1,000 inserts.
+//!
+//! For example, with 100 keys per page, a window of ascending keys touches about 11 leaves and
+//! fills them. Random keys touch hundreds, and leave them about 69 % full (Yao, 1978).
 
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 
+/// The outcome of inserting a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LeafInsert {
     Inserted,
     /// Inserted after a page split.
     Split,
+    /// The key was already present.
     Duplicate,
 }
 
-/// Leaf pages, keyed by lower bound.
+/// The leaf pages of an index, with statistics about the inserts so far.
 #[derive(Clone, Debug)]
 pub struct LeafPages {
     page_capacity: usize,
+    /// Keyed by the least key that belongs in each leaf.
     leaves: BTreeMap<u128, Leaf>,
+    /// Includes duplicates, unlike `len`.
     inserts: u64,
     len: u64,
     splits: u64,
     rightmost_inserts: u64,
     /// Distinct leaves touched per window of `WINDOW_INSERTS` inserts, summed over all windows.
     leaf_touches: u64,
-    /// `touches` just before the first insert of the latest window.
+    /// `leaf_touches` just before the first insert of the latest window.
     touches_before_latest_window: u64,
 }
 
-/// Keys are copy-on-write, so clones are cheap.
+/// One page of sorted keys. They are copy-on-write, so that checkpoints of a run are cheap.
 #[derive(Clone, Debug, Default)]
 struct Leaf {
     keys: Rc<Vec<u128>>,
@@ -61,6 +70,7 @@ impl LeafPages {
         }
     }
 
+    /// Inserts a key, splitting its leaf if that is full.
     pub fn insert(&mut self, key: u128) -> LeafInsert {
         let rightmost_bound =
             self.leaves.last_key_value().map_or(0, |(lower_bound, _)| *lower_bound);
@@ -68,6 +78,8 @@ impl LeafPages {
         let Some((&lower_bound, leaf)) = self.leaves.range_mut(..=key).next_back() else {
             return LeafInsert::Duplicate;
         };
+
+        // Count the leaf once per window. Even a duplicate has to read it.
         if self.inserts.is_multiple_of(WINDOW_INSERTS) {
             self.touches_before_latest_window = self.leaf_touches;
         }
@@ -77,23 +89,23 @@ impl LeafPages {
             leaf.last_window = window;
             self.leaf_touches += 1;
         }
+
         let Err(index) = leaf.keys.binary_search(&key) else { return LeafInsert::Duplicate };
+        let is_rightmost = lower_bound == rightmost_bound;
         self.len += 1;
-        self.rightmost_inserts += u64::from(lower_bound == rightmost_bound);
+        self.rightmost_inserts += u64::from(is_rightmost);
         let keys = Rc::make_mut(&mut leaf.keys);
         if keys.len() < self.page_capacity {
             keys.insert(index, key);
             return LeafInsert::Inserted;
         }
-        // Rightmost split: a new maximum starts a new leaf, leaving the old one full.
-        let split_index = if lower_bound == rightmost_bound && index == keys.len() {
-            index
-        } else {
-            keys.len() / 2
-        };
+
+        // The leaf is full. A new maximum goes to a leaf of its own, since more will probably
+        // follow; any other key divides the leaf in half.
+        let is_new_maximum = is_rightmost && index == keys.len();
+        let split_index = if is_new_maximum { index } else { keys.len() / 2 };
         let mut upper = keys.split_off(split_index);
-        // A key exactly at the split point stays in the lower leaf, unless that leaf is still full.
-        if index < split_index || split_index < self.page_capacity && index == split_index {
+        if !is_new_maximum && index <= split_index {
             keys.insert(index, key);
         } else {
             upper.insert(index - split_index, key);
@@ -143,12 +155,12 @@ impl LeafPages {
     #[must_use]
     pub fn leaves_per_window_millionths(&self) -> u64 {
         let windows = self.inserts / WINDOW_INSERTS;
-        let full_window_touches = if self.inserts.is_multiple_of(WINDOW_INSERTS) {
+        let is_window_complete = self.inserts.is_multiple_of(WINDOW_INSERTS);
+        let touches = if is_window_complete || windows == 0 {
             self.leaf_touches
         } else {
             self.touches_before_latest_window
         };
-        let touches = if windows == 0 { self.leaf_touches } else { full_window_touches };
         (u128::from(touches) * 1_000_000 / u128::from(windows.max(1))) as u64
     }
 

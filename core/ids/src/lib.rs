@@ -1,14 +1,21 @@
 //! Unique ID schemes: bit layouts, generation, decoding and index locality.
 //!
-//! - Snowflake: time-ordered; needs a unique number per machine.
-//! - UUIDv7 and ULID: time-ordered; need no coordination.
-//! - UUIDv4: needs no coordination, but scatters index inserts.
-//! - Composite: embeds the shard that holds the row.
+//! Once a table is sharded, no single counter can number its rows, and the replacements trade
+//! coordination against order:
+//!
+//! - Snowflake IDs are ordered by time, but each machine needs a unique number.
+//! - UUIDv7 and ULID are ordered by time and need no coordination, but take 128 bits.
+//! - UUIDv4 needs no coordination either, but scatters the inserts into an index.
+//! - A composite ID embeds the shard that holds its row.
+//!
+//! An ID is an integer made of bit *fields*, and a scheme's list of them is its *layout*. A
+//! timestamp field counts milliseconds from the scheme's *epoch*, and a *sequence* field tells
+//! apart the IDs of one generator that would otherwise be equal.
 //!
 //! An `IdScheme` defines the fields, an `IdGenerator` fills them and `decode` parses them.
 //! `LeafPages` measures the cost of inserting IDs into a B+-tree.
 //!
-//! Not modeled: IDs under 64 bits and the tree's inner nodes.
+//! IDs of fewer than 64 bits and the tree's inner nodes are not modeled.
 //!
 //! # Example
 //!

@@ -1,9 +1,14 @@
 //! The supported ID schemes.
+//!
+//! An [`IdScheme`] selects a bit layout, and derives from it everything else that the generator,
+//! the decoder and the lab need to know, such as how many nodes fit. The crate's root defines
+//! *layout* and *epoch*.
 
 use super::layout::{BitField, FieldRole, IdComponents, unpack, width};
 use super::{composite, increment, instagram, snowflake, ulid, uuid};
 use alloc::string::{String, ToString};
 
+/// A format of unique IDs. The discriminants are part of trace hashes and must not change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 pub enum IdScheme {
@@ -13,11 +18,13 @@ pub enum IdScheme {
     Uuid4 = 1,
     /// Time-ordered UUID.
     Uuid7 = 2,
+    /// A timestamp and random bits, written in Base32.
     Ulid = 3,
     /// Twitter's Snowflake.
     Snowflake = 4,
     /// Discord's Snowflake.
     Discord = 5,
+    /// Instagram's timestamp, shard and sequence.
     Instagram = 6,
     /// Pinterest's shard, type and counter.
     Composite = 7,
@@ -84,6 +91,7 @@ impl IdScheme {
         }
     }
 
+    /// The width of an ID: 64 or 128.
     #[must_use]
     pub fn bits(self) -> u32 {
         let every_role = |_| true;

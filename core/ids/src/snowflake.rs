@@ -1,7 +1,12 @@
-//! Snowflake IDs: timestamp, machine and sequence in 64 bits, sortable by time across machines.
+//! Snowflake IDs: a timestamp, a machine number and a sequence in 64 bits.
 //!
-//! Each machine can generate 4,096 IDs per millisecond. A generator can produce duplicates if its
-//! clock moves backwards. Epochs are in Unix milliseconds.
+//! Machines generate IDs without talking to each other. The machine number keeps their IDs apart,
+//! and the sequence those of one machine within a millisecond, of which there can be 4,096. The
+//! timestamp comes first, so IDs sort by time across machines. For example, the fourth ID of
+//! machine 34 in the millisecond 1000 after the epoch is `1000 << 22 | 34 << 12 | 3`.
+//!
+//! A generator can produce duplicates if its clock moves backwards. Epochs are in Unix
+//! milliseconds.
 
 use super::layout::{BitField, FieldRole};
 
@@ -10,6 +15,8 @@ pub const TWITTER_EPOCH: u64 = 1_288_834_974_657;
 /// 2015-01-01T00:00:00Z.
 pub const DISCORD_EPOCH: u64 = 1_420_070_400_000;
 
+/// Twitter's layout, most significant field first. The two node fields together are the machine
+/// number.
 pub const TWITTER: &[BitField] = &[
     BitField::new("sign", 1, FieldRole::Fixed(0)),
     BitField::new("time", 41, FieldRole::Time { epoch: TWITTER_EPOCH }),
@@ -18,6 +25,7 @@ pub const TWITTER: &[BitField] = &[
     BitField::new("sequence", 12, FieldRole::Sequence),
 ];
 
+/// Discord's layout, which also uses the sign bit for the timestamp.
 pub const DISCORD: &[BitField] = &[
     BitField::new("time", 42, FieldRole::Time { epoch: DISCORD_EPOCH }),
     BitField::new("worker", 5, FieldRole::Node),

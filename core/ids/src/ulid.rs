@@ -1,11 +1,15 @@
-//! ULIDs: a 48-bit timestamp and 80 random bits, as 26 order-preserving Base32 characters.
+//! ULIDs: a 48-bit timestamp and 80 random bits, written as 26 Base32 characters.
 //!
-//! Within a millisecond the random component increments. Overflow is an error, as the specification
-//! requires.
+//! The random bits make collisions between generators negligible without any coordination. The
+//! timestamp comes first and the alphabet is in ASCII order, so the text sorts by time. In
+//! `01ARZ3NDEKTSV4RRFFQ69G5FAV`, for example, the first ten characters are the time.
+//!
+//! This module has the layout and the text form. `IdGenerator` fills the fields.
 
 use super::layout::{BitField, FieldRole};
 use alloc::string::String;
 
+/// The layout, most significant field first.
 pub const FIELDS: &[BitField] = &[
     BitField::new("time", 48, FieldRole::Time { epoch: 0 }),
     BitField::new("randomness", 80, FieldRole::Random),
@@ -13,7 +17,13 @@ pub const FIELDS: &[BitField] = &[
 
 /// Crockford's Base32: no I, L, O or U.
 const ALPHABET: &[u8; 32] = b"0123456789ABCDEFGHJKMNPQRSTVWXYZ";
+const BITS_PER_DIGIT: usize = 5;
+/// The number of characters in a ULID.
+pub(crate) const TEXT_LEN: usize = 26;
+/// The text has room for 130 bits, so only the low three of the first digit may be set.
+const MAX_FIRST_DIGIT: usize = 0b111;
 
+/// The reason why a text is not a ULID.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum UlidParseError {
     /// Not 26 Base32 characters.
@@ -22,14 +32,16 @@ pub enum UlidParseError {
     Overflow,
 }
 
+/// The canonical text form, in upper case.
 #[must_use]
 pub fn encode(id: u128) -> String {
-    (0..26).rev().map(|index| char::from(ALPHABET[(id >> (5 * index)) as usize & 31])).collect()
+    let digit = |place: usize| (id >> (BITS_PER_DIGIT * place)) as usize % ALPHABET.len();
+    (0..TEXT_LEN).rev().map(|place| char::from(ALPHABET[digit(place)])).collect()
 }
 
-/// Case-insensitive.
+/// Parses the text form, in either case.
 pub fn parse(text: &str) -> Result<u128, UlidParseError> {
-    if text.len() != 26 {
+    if text.len() != TEXT_LEN {
         return Err(UlidParseError::Malformed);
     }
     let mut id = 0_u128;
@@ -38,8 +50,8 @@ pub fn parse(text: &str) -> Result<u128, UlidParseError> {
         let byte = byte.to_ascii_uppercase();
         let digit =
             ALPHABET.iter().position(|symbol| *symbol == byte).ok_or(UlidParseError::Malformed)?;
-        overflow |= index == 0 && digit > 7;
-        id = id << 5 | digit as u128;
+        overflow |= index == 0 && digit > MAX_FIRST_DIGIT;
+        id = (id << BITS_PER_DIGIT) | digit as u128;
     }
     if overflow { Err(UlidParseError::Overflow) } else { Ok(id) }
 }

@@ -1,7 +1,13 @@
 //! UUID versions 4 and 7 (RFC 9562): 128-bit IDs that need no coordination.
 //!
-//! Version 4 is random. Version 7 starts with a timestamp and increments its random bits within a
-//! millisecond, so each generator's IDs are monotonic.
+//! A UUID has so many random bits that two generators practically never collide. Six bits are fixed
+//! and say which version it is. Version 4 is otherwise all random, whereas version 7 starts with a
+//! timestamp, so that new IDs go to the end of an index. For example, in
+//! `017f22e2-79b0-7cc3-98c4-dc0c0c07398f` the first two groups are the time, and the next digit is
+//! the version.
+//!
+//! This module has the layouts, with the RFC's field names, and the text form. `IdGenerator` fills
+//! the fields.
 
 use super::layout::{BitField, FieldRole};
 use alloc::format;
@@ -32,6 +38,12 @@ pub const GENERIC_FIELDS: &[BitField] = &[
     BitField::new("low", 62, FieldRole::Random),
 ];
 
+/// The length of a UUID that is written as hexadecimal digits alone.
+pub(crate) const PLAIN_LEN: usize = 32;
+/// The offsets of the hyphens in the canonical form.
+const HYPHEN_OFFSETS: [usize; 4] = [8, 13, 18, 23];
+const HYPHENATED_LEN: usize = PLAIN_LEN + HYPHEN_OFFSETS.len();
+
 /// The canonical hyphenated form.
 #[must_use]
 pub fn encode(id: u128) -> String {
@@ -51,13 +63,13 @@ pub fn parse(text: &str) -> Option<u128> {
     let text = text.strip_prefix("urn:uuid:").unwrap_or(text);
     let text = text.strip_prefix('{').and_then(|rest| rest.strip_suffix('}')).unwrap_or(text);
     let is_hyphenated = match text.len() {
-        32 => false,
-        36 => true,
+        PLAIN_LEN => false,
+        HYPHENATED_LEN => true,
         _ => return None,
     };
     let mut id = 0_u128;
     for (index, byte) in text.bytes().enumerate() {
-        if is_hyphenated && matches!(index, 8 | 13 | 18 | 23) {
+        if is_hyphenated && HYPHEN_OFFSETS.contains(&index) {
             if byte != b'-' {
                 return None;
             }

@@ -1,5 +1,6 @@
 //! Planted bugs that a scenario can enable.
 
+/// A deliberate protocol error, which a scenario enables with `bug` to see the checker catch it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Bug {
     /// A node keeps the token after passing it on.

@@ -14,10 +14,16 @@ use shardlab_runtime::lab::hooks::{ClusterSyntax, CommandHooks, InspectionHooks,
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoMode, Setup};
 use shardlab_runtime::lab::{Capabilities, LabInfo};
 
-/// Per-cluster state: the first node, which as `coordinator` receives cluster-wide requests.
+/// The handle through which the runtime reaches a ring once it is built.
 #[derive(Clone, Debug)]
-pub struct ToyCluster(NodeId);
+pub struct ToyCluster {
+    /// Serves as the `coordinator`, which receives cluster-wide requests.
+    first_node: NodeId,
+}
 
+const DEFAULT_HOLD_TIME: Duration = Duration::millis(100);
+
+/// The keywords that this lab adds to the scenario language.
 pub(crate) const INFO: LabInfo = LabInfo {
     cluster_keywords: keywords::STATEMENTS,
     options: keywords::OPTIONS,
@@ -41,6 +47,7 @@ impl Capabilities for Spec {
         "toy"
     }
 
+    /// Random faults must not wipe a disk, because a lost token is never regenerated.
     fn tolerated_disk_losses(&self, _: &CommonConfig) -> Option<u32> {
         Some(0)
     }
@@ -61,29 +68,29 @@ impl Setup for Spec {
             .map(|number| builder.register_node(&format!("n{number}"), Role::Storage))
             .collect();
         let successors = nodes.iter().cycle().skip(1);
-        for (node, next) in nodes.iter().zip(successors) {
-            let (next, starts_with_token) = (*next, *node == nodes[0]);
+        for (node, successor) in nodes.iter().zip(successors) {
             let config = Config {
-                successor: next,
+                successor: *successor,
                 hold_time: self.hold_time,
-                starts_with_token,
+                starts_with_token: *node == nodes[0],
                 duplicates_token,
             };
             builder.install(*node, config);
         }
-        ToyCluster(nodes[0])
+        ToyCluster { first_node: nodes[0] }
     }
 
-    fn coordinator(state: &ToyCluster) -> NodeId {
-        state.0
+    fn coordinator(cluster: &ToyCluster) -> NodeId {
+        cluster.first_node
     }
 }
 
 impl ClusterSyntax for Spec {
+    /// Parses the options after `toy a:`.
     fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
         // The strategy is unused: this lab stores no keys.
         let mut common = CommonConfig::new(Strategy::Directory);
-        let mut spec = Self { hold_time: Duration::millis(100) };
+        let mut spec = Self { hold_time: DEFAULT_HOLD_TIME };
         while reader.peek().is_some() {
             spec.parse_option(reader, &mut common.nodes)?;
             if !reader.accept(",") {
@@ -95,11 +102,14 @@ impl ClusterSyntax for Spec {
 }
 
 impl CommandHooks for Spec {
+    /// Parses the arguments of `hold n2 500ms`: the nodes that it addresses, and the command
+    /// itself.
     fn parse_command(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Vec<String>, Duration)> {
         let nodes = reader.names("a node name")?;
         Ok((nodes, reader.duration("a hold time")?))
     }
 
+    /// The request that an addressed node receives when the command is due.
     fn command_request(
         duration: &Duration,
         _: &mut Self::Built,
@@ -110,6 +120,7 @@ impl CommandHooks for Spec {
     }
 }
 
+// The remaining hooks keep their defaults.
 impl InspectionHooks for Spec {}
 
 impl MetricHooks for Spec {}

@@ -1,4 +1,6 @@
 //! Descriptions of messages, timers, requests and trace events.
+//!
+//! The runtime calls these functions through `Lab::FORMAT` to fill the event log and the timeline.
 
 use super::{Message, Request, Timer, TokenEvent};
 use alloc::format;
@@ -47,6 +49,7 @@ pub fn trigger(event: &TokenEvent, node: NodeId) -> Option<(&'static str, NodeId
     }
 }
 
+/// Passes are too frequent to mark on the timeline.
 #[must_use]
 pub fn timeline_marker(event: &TokenEvent) -> TimelineMarker {
     match event {

@@ -1,4 +1,9 @@
-//! Mutual exclusion: at most one node holds the token, in memory or, while crashed, on disk.
+//! Checks mutual exclusion: at most one node holds the token.
+//!
+//! The check has two parts, as in most labs. The *monitor* counts the holders after each of the
+//! lab's trace events, and remembers the first violation. The *invariant* turns that record into
+//! the verdict of `expect one-token`. A crashed node counts as a holder if its disk says so,
+//! because it will resume with the token.
 
 use super::machine::Process;
 use super::{TokenEvent, metrics::TokenMetrics};
@@ -11,6 +16,7 @@ use shardlab_runtime::lab::Monitor;
 use shardlab_runtime::lab::{CheckInput, ClusterView, EventMeta, MonitorResult, Observation};
 use shardlab_runtime::metric::CommonMetrics;
 
+/// Watches one ring during a run.
 #[derive(Clone, Debug, Default)]
 pub struct TokenMonitor {
     /// Peak number of simultaneous token holders.
@@ -43,6 +49,7 @@ impl Monitor<Process> for TokenMonitor {
     }
 }
 
+/// A property that a scenario can `expect` of a ring.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum TokenInvariant {
     OneToken,

@@ -43,6 +43,7 @@ impl Lab for Process {
 
     const INFO: &LabInfo = &build::INFO;
     const BUGS: &[(bugs::Bug, &str, &str)] = bugs::BUGS;
+    // The functions that turn this lab's types into text for the event log and the inspector.
     const FORMAT: Formatters<Self> = Formatters {
         state: inspect::state_fields,
         disk: inspect::describe_disk,

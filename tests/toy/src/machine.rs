@@ -1,4 +1,11 @@
 //! The state machine of a token ring node.
+//!
+//! A node that receives the token records that on disk, holds it for a while and passes it on. The
+//! token must never be duplicated, although nodes crash and messages can arrive twice. The node
+//! therefore writes its release to disk before it sends the token, and numbers each pass.
+//!
+//! For example, n1 passes the token to n2 with number 2. If that message arrives again after n2 has
+//! passed the token on, n2 ignores it, because it has already accepted number 2.
 
 use super::{Message, Request, Timer, TokenEvent};
 use shardlab_base::machine::{Context, Input, Machine};
@@ -8,6 +15,7 @@ use shardlab_runtime::client::{NodeEvent, Reply};
 /// Modeled size of the token, on disk and on the wire.
 const TOKEN_BYTES: u64 = 16;
 
+/// The settings of one node, which do not change during a run.
 #[derive(Clone, Copy, Debug)]
 pub struct Config {
     pub successor: NodeId,
@@ -27,6 +35,7 @@ pub struct TokenState {
     pub initialized: bool,
 }
 
+/// A running node. A crash discards it, and `boot` creates a new one from the disk.
 #[derive(Clone, Debug)]
 pub struct Process {
     config: Config,
@@ -47,10 +56,12 @@ impl Process {
     }
 
     fn pass(&mut self, ctx: &mut Context<'_, Self>) {
-        match self.config.duplicates_token {
-            true => ctx.set_timer(Timer::Pass, self.config.hold_time),
-            false => self.state.has_token = false,
+        if self.config.duplicates_token {
+            ctx.set_timer(Timer::Pass, self.config.hold_time);
+        } else {
+            self.state.has_token = false;
         }
+        // The simulator holds back the effects after a write until that write is durable.
         ctx.persist(self.state);
         ctx.trace(TokenEvent::Passed(self.config.successor));
         ctx.send(self.config.successor, Message::Token(self.state.last_seq + 1));
@@ -72,7 +83,7 @@ impl Machine for Process {
         if state.has_token {
             ctx.set_timer(Timer::Pass, config.hold_time);
         } else if config.starts_with_token && !state.initialized {
-            node.acquire(1, ctx);
+            node.acquire(/* seq */ 1, ctx);
         }
         node
     }

@@ -5,6 +5,7 @@
 use shardlab_base::hash::tagged;
 use shardlab_base::{Duration, MessageClass, NodeId};
 
+/// A message from a node to its successor.
 #[derive(Clone, Debug)]
 pub enum Message {
     /// Passes the token, with the sequence number of the pass.
@@ -39,6 +40,7 @@ pub enum Request {
 
 tagged!(Request { 0 Hold(duration) });
 
+/// A timer that a node sets for itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 pub enum Timer {
@@ -46,6 +48,7 @@ pub enum Timer {
     Pass = 0,
 }
 
+/// An event that a node records in the trace, for the metrics and the monitor to observe.
 #[derive(Clone, Debug)]
 pub enum TokenEvent {
     /// The node accepted the pass with this sequence number.

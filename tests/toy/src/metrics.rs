@@ -6,9 +6,11 @@ use shardlab_base::{NodeId, Time};
 use shardlab_runtime::lab::MetricsCollector;
 use shardlab_runtime::metric::CommonMetrics;
 
+/// The metrics of one ring, accumulated from its trace events.
 #[derive(Clone, Debug, Default)]
 pub struct TokenMetrics {
     pub passes: u64,
+    /// The sequence number of the trace event of the latest pass.
     last_pass_seq: Option<u32>,
 }
 
@@ -25,7 +27,8 @@ impl MetricsCollector for TokenMetrics {
     ) {
         match event {
             TokenEvent::Passed(_) => {
-                (self.passes, self.last_pass_seq) = (self.passes + 1, Some(seq));
+                self.passes += 1;
+                self.last_pass_seq = Some(seq);
             }
             TokenEvent::Acquired(_) => {}
         }
@@ -36,6 +39,8 @@ impl MetricsCollector for TokenMetrics {
         self.last_pass_seq.filter(|_| name == "passes")
     }
 
+    /// The value of the metric `name` over several clusters, or `None` if this lab has no such
+    /// metric.
     fn aggregate<'m>(
         name: &str,
         clusters: &(impl Iterator<Item = &'m Self> + Clone),

@@ -9,6 +9,7 @@ use shardlab_runtime::lab::MAX_NODES;
 /// Keeps token passes from flooding the trace.
 const MIN_HOLD_TIME: Duration = Duration::millis(1);
 
+/// A parsed `toy` statement, apart from the node count, which the runtime keeps for every lab.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Spec {
     pub hold_time: Duration,
@@ -28,7 +29,7 @@ impl Spec {
             }
             return Ok(());
         }
-        let count = reader.count("a node count", 2, MAX_NODES)? as u32;
+        let count = reader.count("a node count", /* min */ 2, MAX_NODES)? as u32;
         if !reader.accept("nodes") {
             return reader.expected_next("`nodes`");
         }

@@ -42,7 +42,10 @@ fn keywords_are_autocompleted() {
         ("toy 3 nodes\nexpect pass", "passes"),
     ] {
         let completions = complete(LABS, prefix, /* cursor */ prefix.len() as u32);
-        assert!(completions.iter().any(|it| it.word == keyword), "{prefix}: {completions:?}");
+        assert!(
+            completions.iter().any(|completion| completion.word == keyword),
+            "{prefix}: {completions:?}"
+        );
     }
 }
 
@@ -56,9 +59,11 @@ fn keywords_are_in_the_reference_with_valid_examples() {
         ("one-token", "Invariants"),
         ("passes", "Metrics"),
     ] {
-        let section =
-            search_reference(LABS, keyword).into_iter().find(|it| it.title == title).expect(title);
-        let entry = section.entries.iter().find(|it| it.keyword == keyword).expect(keyword);
+        let section = search_reference(LABS, keyword)
+            .into_iter()
+            .find(|section| section.title == title)
+            .expect(title);
+        let entry = section.entries.iter().find(|entry| entry.keyword == keyword).expect(keyword);
         assert!(!entry.description.is_empty());
         let cluster = if keyword == "toy" { "" } else { "toy a: 3 nodes, every 100ms\n" };
         run(&format!("{cluster}{}\nend 1s", entry.example));
@@ -91,7 +96,7 @@ fn invalid_statements_are_reported() {
     ] {
         let diagnostics = Session::open(LABS, text).diagnostics();
         assert!(
-            diagnostics.iter().any(|it| it.message.contains(expected)),
+            diagnostics.iter().any(|diagnostic| diagnostic.message.contains(expected)),
             "{text}: {diagnostics:?}"
         );
     }
@@ -104,10 +109,15 @@ fn events_metrics_and_node_state_are_reported() {
     let passes = events(&session, "passed");
     assert_eq!((&*passes[0].node_name, &*passes[0].text), ("n1", "passes the token to n2"));
     assert_eq!((&*passes[1].node_name, &*passes[1].text), ("n2", "passes the token to n3"));
-    assert!(events(&session, "sent").iter().any(|it| it.text.contains("token")));
+    assert!(events(&session, "sent").iter().any(|event| event.text.contains("token")));
     assert!((5..=9).contains(&passes.len()), "a pass takes a little over 100 ms");
     let count = passes.len().to_string();
-    assert!(session.final_metrics().iter().any(|it| it.name == "passes" && it.formatted == count));
+    assert!(
+        session
+            .final_metrics()
+            .iter()
+            .any(|metric| metric.name == "passes" && metric.formatted == count)
+    );
     let nodes = session.snapshot().nodes;
     assert!(nodes[0].state.contains(&("State".into(), "holds the token".into())));
     assert!(nodes[1].state.contains(&("State".into(), "no token".into())));
@@ -149,7 +159,7 @@ fn faults_never_duplicate_the_token() {
 fn lab_command_reaches_its_node() {
     let session = run(&format!("{THREE_NODES}\nat 150ms hold n2 600ms"));
     let trace = session.events(0, session.event_count());
-    assert!(trace.iter().any(|it| it.text == "hold the token for 600ms"));
+    assert!(trace.iter().any(|event| event.text == "hold the token for 600ms"));
     // Holding the token for 600 ms costs at least three passes.
     assert!(events(&session, "passed").len() + 3 <= events(&run(THREE_NODES), "passed").len());
 }

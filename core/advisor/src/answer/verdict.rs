@@ -264,7 +264,7 @@ pub(super) fn verdict(advisor: &Advisor) -> Verdict {
 /// Sentences on how full a single server would be, and on what follows from that.
 fn outlook(load: &Load, plan: &Plan, compared_shards: usize) -> String {
     // The planner's first alternative is always one server of the default size.
-    let (_, one_server) = plan.alternatives[0];
+    let one_server = plan.alternatives[0].sizing;
     let consequence = if plan.remedy == Remedy::Shards {
         format!(
             " It takes {} shards if every call needs only one; the designs are compared on \

@@ -49,7 +49,7 @@ proptest! {
                     prop_assert!(seen.insert(id), "duplicate ID {}", scheme.format(id));
                     prop_assert!(scheme.node_id(id).is_none_or(|node_id| node_id == node));
                     let candidates = decode(&scheme.format(id)).map_err(|error| TestCaseError::fail(error.message()))?;
-                    prop_assert!(candidates.iter().any(|it| it.scheme == Some(scheme) && it.id == id));
+                    prop_assert!(candidates.iter().any(|candidate| candidate.scheme == Some(scheme) && candidate.id == id));
                     for candidate in candidates {
                         let bits: u32 = candidate.fields.iter().map(|part| part.bits).sum();
                         prop_assert_eq!(bits, candidate.bits);
@@ -116,8 +116,8 @@ proptest! {
     #[test]
     fn every_u64_decodes(number in any::<u64>()) {
         let candidates = decode(&number.to_string()).map_err(|error| TestCaseError::fail(error.message()))?;
-        prop_assert!(candidates.iter().any(|it| it.scheme == Some(IdScheme::Increment)));
-        prop_assert!(candidates.iter().all(|it| it.id == u128::from(number)));
+        prop_assert!(candidates.iter().any(|candidate| candidate.scheme == Some(IdScheme::Increment)));
+        prop_assert!(candidates.iter().all(|candidate| candidate.id == u128::from(number)));
     }
 
     /// `LeafPages` models the leaf level of a B-tree index on the IDs.

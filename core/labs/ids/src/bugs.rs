@@ -1,5 +1,6 @@
 //! Planted bugs: deliberate defects that a scenario can enable. This lab has none.
 
+/// The type of planted bugs that every lab must name. It has no values here.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Bug {}
 

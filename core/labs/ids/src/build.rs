@@ -1,4 +1,8 @@
 //! Builds a cluster of ID generators from a scenario.
+//!
+//! The runtime calls the traits implemented here to parse an `ids` statement, to complete it in the
+//! editor, and to install one generator per node. The lab has no commands or clients, so the
+//! remaining hooks keep their defaults.
 
 use super::spec::MAX_IDS;
 use super::{Process, Spec, keywords, spec};

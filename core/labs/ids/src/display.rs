@@ -1,6 +1,7 @@
 //! Human-readable descriptions of timers and trace events.
 //!
-//! ID generators exchange no messages and take no scenario requests, so those enums are empty.
+//! The runtime calls these functions through `Lab::FORMAT` to fill the event log and the timeline.
+//! ID generators have no messages or requests, so the functions for them can never be called.
 
 use super::generator::StallReason;
 use super::message::{GeneratorEvent, Message, Request, Timer};
@@ -43,6 +44,7 @@ pub fn event(event: &GeneratorEvent, _: &NodeTable) -> EventDescription {
                     batch.scheme.format(*last)
                 ),
             };
+            // The timeline lists routine events in its `Network` lane.
             EventDescription::new(TimelineLane::Network, "generated", text)
         }
         GeneratorEvent::Stalled(stall) => {
@@ -78,6 +80,7 @@ pub fn trigger(event: &GeneratorEvent, node: NodeId) -> Option<(&'static str, No
     }
 }
 
+/// Marks stalls on the timeline. Batches are far too frequent for that.
 #[must_use]
 pub fn marker(event: &GeneratorEvent) -> TimelineMarker {
     match event {

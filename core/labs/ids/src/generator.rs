@@ -1,8 +1,14 @@
 //! A node that generates IDs at a fixed request rate from its wall clock.
 //!
-//! Each tick produces one batch and one trace event. The count of issued IDs is persisted before
-//! the batch is emitted, so counters survive a crash. As in production generators, the last
-//! timestamp is not persisted.
+//! One event per ID would swamp the simulation at millions of IDs a second. The node therefore
+//! ticks at most once per millisecond, and serves all the requests that have become due in one
+//! batch. For example, at 2,500 requests a second the batches alternate between two and three IDs,
+//! because the half request is carried over.
+//!
+//! The count of issued IDs is persisted before the batch is traced, so counters survive a crash. As
+//! in production generators, the last timestamp is not persisted, so a node that restarts with an
+//! earlier clock can repeat IDs. The crate's root defines *tick*, *batch*, *deferred* and
+//! *rejected*.
 
 use super::message::{GeneratorEvent, IdBatch, IssuedCount, Message, Request, Timer};
 use alloc::rc::Rc;
@@ -13,10 +19,11 @@ use shardlab_base::{Duration, Time};
 use shardlab_ids::{ClockRegressionPolicy, GenerateError, IdGenerator, IdScheme};
 use shardlab_runtime::client::{NodeEvent, Reply};
 
+/// The settings of one generator, derived from its cluster's `ids` statement.
 #[derive(Clone, Debug)]
 pub struct GeneratorConfig {
     pub scheme: IdScheme,
-    /// One-based.
+    /// The node's number in its cluster, counted from 1, which most schemes embed in their IDs.
     pub worker_id: u32,
     /// Requests per second, times 1,000,000.
     pub rate_millionths: u64,
@@ -30,16 +37,19 @@ pub struct GeneratorConfig {
 /// Simulated time zero: 2026-01-01 00:00 UTC.
 pub const START_UNIX_MILLIS: u64 = 1_767_225_600_000;
 
+/// Timestamps count milliseconds, so more frequent ticks would gain nothing.
 const MIN_INTERVAL: Duration = Duration::millis(1);
 /// Caps the tick interval at about 35 years, so that time arithmetic cannot overflow.
 const MAX_INTERVAL_MICROS: u128 = 1 << 50;
 /// One request, in the unit of a rate (millionths per second) multiplied by microseconds.
 const UNITS_PER_REQUEST: u128 = 1_000_000_000_000;
 
+/// The state machine of one generator.
 #[derive(Clone, Debug)]
 pub struct GeneratorNode {
     config: Rc<GeneratorConfig>,
     generator: IdGenerator,
+    /// The time between ticks.
     interval: Duration,
     /// Requests that have arrived so far.
     requested: u32,
@@ -53,6 +63,8 @@ pub struct GeneratorNode {
     stall: Option<StallReason>,
 }
 
+/// The reason why a generator cannot serve all its requests. The discriminants are part of trace
+/// hashes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 pub enum StallReason {
@@ -70,10 +82,9 @@ impl GeneratorNode {
     /// Resumes after `issued` IDs.
     fn start(config: &Rc<GeneratorConfig>, issued: u32, ctx: &mut Context<'_, Self>) -> Self {
         let rate_millionths = u128::from(config.rate_millionths.max(1));
-        let interval = Duration(
-            (UNITS_PER_REQUEST / rate_millionths).clamp(MIN_INTERVAL.0.into(), MAX_INTERVAL_MICROS)
-                as u64,
-        );
+        let micros_per_request = UNITS_PER_REQUEST / rate_millionths;
+        let interval_micros = micros_per_request.clamp(MIN_INTERVAL.0.into(), MAX_INTERVAL_MICROS);
+        let interval = Duration(interval_micros as u64);
         let generator = IdGenerator::new(
             config.scheme,
             u64::from(config.worker_id),
@@ -99,10 +110,22 @@ impl GeneratorNode {
         self.config.scheme
     }
 
-    /// Returns the issued count, the deferred count and the last ID.
+    /// The number of IDs issued, including those before a restart.
     #[must_use]
-    pub fn counts_and_last_id(&self) -> (u32, u32, Option<u128>) {
-        (self.issued, self.deferred, self.last_id)
+    pub fn issued(&self) -> u32 {
+        self.issued
+    }
+
+    /// The number of requests that are waiting for the clock.
+    #[must_use]
+    pub fn deferred(&self) -> u32 {
+        self.deferred
+    }
+
+    /// `None` until the first ID since the node started.
+    #[must_use]
+    pub fn last_id(&self) -> Option<u128> {
+        self.last_id
     }
 
     #[must_use]
@@ -116,24 +139,31 @@ impl GeneratorNode {
         }
     }
 
-    fn generate_batch(&mut self, ctx: &mut Context<'_, Self>) {
+    /// Returns the number of requests that have arrived since the last tick.
+    fn admit_requests(&mut self) -> u32 {
         let due = u128::from(self.fractional_request)
             + u128::from(self.config.rate_millionths) * u128::from(self.interval.0);
-        let new_requests = (due / UNITS_PER_REQUEST)
-            .min(u128::from(self.config.request_count.saturating_sub(self.requested)))
-            as u32;
+        let yet_to_arrive = self.config.request_count.saturating_sub(self.requested);
+        let new_requests = (due / UNITS_PER_REQUEST).min(u128::from(yet_to_arrive)) as u32;
         self.fractional_request = (due % UNITS_PER_REQUEST) as u64;
         self.requested += new_requests;
+        new_requests
+    }
+
+    /// Serves the deferred and the new requests, until all are done or the generator stalls.
+    fn generate_batch(&mut self, ctx: &mut Context<'_, Self>) {
+        let new_requests = self.admit_requests();
+        let now_millis = unix_millis(ctx.wall);
         let mut batch = IdBatch::new(&self.config, ctx.true_time);
         let (mut remaining, mut stall) = (self.deferred + new_requests, None);
         while remaining > 0 {
-            match self.generator.generate(unix_millis(ctx.wall), ctx.rng) {
+            match self.generator.generate(now_millis, ctx.rng) {
                 Ok(id) => {
                     batch.ids.push(id);
                     remaining -= 1;
                 }
                 Err(GenerateError::WaitUntil(until)) => {
-                    let is_next_millisecond = until <= unix_millis(ctx.wall) + 1;
+                    let is_next_millisecond = until <= now_millis + 1;
                     stall = Some(if is_next_millisecond {
                         StallReason::SequenceExhausted
                     } else {
@@ -141,7 +171,7 @@ impl GeneratorNode {
                     });
                     // The batch reports only newly deferred requests; earlier batches reported the
                     // rest.
-                    batch.deferred = remaining - self.deferred.min(remaining);
+                    batch.deferred = remaining.saturating_sub(self.deferred);
                     break;
                 }
                 Err(error) => {
@@ -157,14 +187,18 @@ impl GeneratorNode {
         self.deferred = remaining;
         self.issued += batch.ids.len() as u32;
         self.last_id = batch.ids.last().copied().or(self.last_id);
-        if let Some(stall) = stall.filter(|_| stall != self.stall) {
-            ctx.trace(GeneratorEvent::Stalled(stall));
+
+        // A stall that lasts for many ticks is traced only when it begins.
+        if stall != self.stall
+            && let Some(reason) = stall
+        {
+            ctx.trace(GeneratorEvent::Stalled(reason));
         }
         self.stall = stall;
+        if !batch.ids.is_empty() {
+            ctx.persist(IssuedCount(self.issued));
+        }
         if !batch.is_empty() {
-            if !batch.ids.is_empty() {
-                ctx.persist(IssuedCount(self.issued));
-            }
             ctx.trace(GeneratorEvent::Generated(Rc::new(batch)));
         }
     }
@@ -227,6 +261,7 @@ impl Machine for GeneratorNode {
     }
 }
 
+/// Converts a simulated time, in microseconds, to Unix milliseconds.
 #[must_use]
 pub fn unix_millis(now: Time) -> u64 {
     START_UNIX_MILLIS.saturating_add(now.0 / 1_000)
@@ -246,6 +281,7 @@ impl IdBatch {
         }
     }
 
+    /// Whether the tick has nothing at all to report.
     fn is_empty(&self) -> bool {
         self.ids.is_empty() && self.rejected == 0 && self.deferred == 0
     }

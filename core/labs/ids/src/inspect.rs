@@ -1,4 +1,5 @@
-//! UI views of ID generators.
+//! The data that the page shows for ID generators: the inspector's fields for one node, and a view
+//! of a whole cluster with the index that receives its IDs.
 
 use super::Process;
 use alloc::format;
@@ -14,13 +15,12 @@ use shardlab_runtime::lab::LabView;
 #[must_use]
 pub fn state_fields(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
     let field = |label: &str, value: String| (String::from(label), value);
-    let (issued, deferred, last_id) = process.counts_and_last_id();
     let mut fields = alloc::vec![
         field("Scheme", String::from(process.scheme().name())),
-        field("Issued", pluralize(issued, "id")),
-        field("Deferred requests", deferred.to_string()),
+        field("Issued", pluralize(process.issued(), "id")),
+        field("Deferred requests", process.deferred().to_string()),
     ];
-    if let Some(id) = last_id {
+    if let Some(id) = process.last_id() {
         fields.push(field("Last ID", process.scheme().format(id)));
     }
     fields
@@ -62,20 +62,23 @@ pub struct GeneratorsView {
     pub leaves_per_window_millionths: u64,
 }
 
+/// The most leaves that a view lists, since the page draws each of them.
 pub const MAX_SAMPLED_LEAVES: usize = 400;
 
+/// Describes one cluster; `None` if it belongs to another lab.
 #[must_use]
 pub fn generators(view: LabView<'_, Process>) -> Option<GeneratorsView> {
     let (cluster, metrics) = (view.cluster, view.lab_metrics()?);
     let spec = view.spec.lab_spec.get::<Process>()?;
     let last_ids = cluster.nodes().filter_map(|node| {
         let generator = cluster.machine(node)?;
-        let (_, _, id) = generator.counts_and_last_id();
-        Some((cluster.node_table().name(node), generator.scheme().format(id?)))
+        let id = generator.last_id()?;
+        Some((cluster.node_table().name(node), generator.scheme().format(id)))
     });
     let leaf_count = metrics.leaves.leaf_count();
     let step = (leaf_count as usize).div_ceil(MAX_SAMPLED_LEAVES).max(1);
-    let fills = metrics.leaves.leaf_sizes().step_by(step);
+    let sampled_sizes = metrics.leaves.leaf_sizes().step_by(step);
+    let fill_per_mille = |size: usize| (size as u64 * 1_000 / u64::from(spec.page_capacity)) as u32;
     Some(GeneratorsView {
         name: view.spec.name.clone(),
         scheme: spec.scheme.name(),
@@ -87,9 +90,7 @@ pub fn generators(view: LabView<'_, Process>) -> Option<GeneratorsView> {
         deferred: metrics.deferred,
         last_ids: last_ids.collect(),
         page_capacity: spec.page_capacity,
-        leaf_fill_per_mille: fills
-            .map(|len| (len as u64 * 1_000 / u64::from(spec.page_capacity)) as u32)
-            .collect(),
+        leaf_fill_per_mille: sampled_sizes.map(fill_per_mille).collect(),
         leaf_count,
         splits: metrics.leaves.splits(),
         leaves_per_window_millionths: metrics.leaves.leaves_per_window_millionths(),

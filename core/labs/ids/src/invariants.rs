@@ -11,8 +11,10 @@ use shardlab_runtime::lab::CheckInput;
 use shardlab_runtime::lab::Invariant;
 pub use shardlab_runtime::lab::NoMonitor;
 
+/// A property that a scenario can `expect` of its generators.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum IdInvariant {
+    /// No ID is generated twice within a cluster.
     Unique,
 }
 

@@ -1,5 +1,13 @@
 //! Unique ID generation under simulated clocks.
 //!
+//! A statement such as `ids a: snowflake, 3 nodes, 1000/s each` declares a cluster of *generators*,
+//! each of which issues IDs at a fixed rate with a scheme from [`shardlab_ids`]. The scenario can
+//! crash them or set their clocks back. The metrics insert all IDs into a model of a database
+//! index, which reveals both duplicates and poor locality.
+//!
+//! A generator works in *ticks*, and the IDs of one tick are a *batch*. A request that it cannot
+//! serve is either *rejected*, or *deferred* to a later tick.
+//!
 //! Invariant: a generator uses only its own clock and state; generators never communicate.
 #![no_std]
 

@@ -8,6 +8,7 @@ use shardlab_base::hash::tagged;
 use shardlab_base::{MessageClass, Time};
 use shardlab_ids::IdScheme;
 
+/// Has no values, because generators never communicate.
 #[derive(Clone, Debug, Hash)]
 pub enum Message {}
 
@@ -23,9 +24,11 @@ impl Message {
     }
 }
 
+/// Has no values, because a generator creates its own demand for IDs.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Request {}
 
+/// The timer that drives a generator's ticks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 pub enum Timer {
@@ -33,9 +36,12 @@ pub enum Timer {
     NextBatch = 3,
 }
 
+/// An event that a generator records in the trace.
 #[derive(Clone, Debug)]
 pub enum GeneratorEvent {
+    /// A tick issued, rejected or deferred at least one ID.
     Generated(Rc<IdBatch>),
+    /// The generator stopped keeping up, or the reason changed.
     Stalled(StallReason),
 }
 

@@ -13,6 +13,7 @@ use shardlab_ids::{IdScheme, LeafInsert, LeafPages};
 use shardlab_runtime::lab::MetricsCollector;
 use shardlab_runtime::metric::CommonMetrics;
 
+/// The statistics of one cluster of generators, accumulated from its trace events.
 #[derive(Clone, Debug)]
 pub struct IdMetrics {
     pub generated: u64,
@@ -31,10 +32,13 @@ pub struct IdMetrics {
     pub ids_with_worker_id: u64,
     /// Largest difference between an embedded timestamp and the true time of its generation.
     pub max_time_error_millis: u64,
+    /// Whether any ID so far contained a timestamp.
     has_timestamps: bool,
+    /// The model index. It holds every ID, and thus also detects collisions.
     pub leaves: LeafPages,
     max_id: u128,
     generated_by_node: BTreeMap<NodeId, u64>,
+    /// `None` until the first batch.
     scheme: Option<IdScheme>,
 }
 
@@ -66,7 +70,7 @@ impl MetricsCollector for IdMetrics {
     fn record_event(
         &mut self,
         node: NodeId,
-        at: Time,
+        now: Time,
         seq: u32,
         event: &GeneratorEvent,
         common: &mut CommonMetrics,
@@ -74,7 +78,7 @@ impl MetricsCollector for IdMetrics {
         match event {
             GeneratorEvent::Generated(batch) => {
                 self.record_batch(node, batch, seq);
-                let bucket = common.series.bucket_mut(at);
+                let bucket = common.series.bucket_mut(now);
                 bucket.succeeded += batch.ids.len() as u32;
                 bucket.failed += batch.rejected;
             }
@@ -159,6 +163,7 @@ impl MetricsCollector for IdMetrics {
 
 impl IdMetrics {
     fn record_batch(&mut self, node: NodeId, batch: &IdBatch, seq: u32) {
+        // A collector is created without the cluster's options, so the first batch supplies them.
         if self.scheme.is_none() {
             self.leaves = LeafPages::new(batch.page_capacity as usize);
             self.scheme = Some(batch.scheme);

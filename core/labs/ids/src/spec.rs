@@ -14,7 +14,10 @@ pub const MAX_IDS: u64 = 100_000;
 const MAX_RATE_PER_SECOND: u64 = 10_000_000;
 const MAX_PAGE_CAPACITY: u64 = 10_000;
 pub(crate) const DEFAULT_PAGE_CAPACITY: u32 = 100;
+const DEFAULT_RATE_PER_SECOND: u64 = 1_000;
+const DEFAULT_REQUEST_COUNT: u32 = 10_000;
 
+/// A parsed `ids` statement.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Spec {
     pub scheme: IdScheme,
@@ -34,28 +37,27 @@ pub fn schemes() -> [KeywordDoc; IdScheme::ALL.len()] {
     IdScheme::ALL.map(|scheme| (scheme.name(), scheme.description()))
 }
 
+/// The keywords that may follow `backwards`, for diagnostics and completion.
 #[must_use]
 pub fn regression_policies() -> [KeywordDoc; ClockRegressionPolicy::ALL.len()] {
-    ClockRegressionPolicy::ALL.map(|(_, keyword, description)| (keyword, description))
+    ClockRegressionPolicy::ALL.map(|policy| (policy.name(), policy.description()))
 }
 
 impl Spec {
+    /// Parses a scheme and the comma-separated options that follow it.
     pub fn parse(reader: &mut Reader<'_, '_>) -> ParseResult<Self> {
-        let scheme = match reader.next_token() {
-            Some(token) => match IdScheme::from_name(token.raw) {
-                Some(scheme) => scheme,
-                None => return reader.fail_unknown_keyword("ID scheme", token, &schemes()),
-            },
-            None => {
-                let schemes = schemes().map(|(scheme, _)| scheme).join(", ");
-                return reader.expected_next(&format!("an ID scheme ({schemes})"));
-            }
+        let Some(token) = reader.next_token() else {
+            let schemes = IdScheme::ALL.map(IdScheme::name).join(", ");
+            return reader.expected_next(&format!("an ID scheme ({schemes})"));
+        };
+        let Some(scheme) = IdScheme::from_name(token.raw) else {
+            return reader.fail_unknown_keyword("ID scheme", token, &schemes());
         };
         let mut spec = Self {
             scheme,
             nodes: 1,
-            rate_millionths: 1_000_000_000, // 1000/s
-            request_count: 10_000,
+            rate_millionths: DEFAULT_RATE_PER_SECOND * 1_000_000,
+            request_count: DEFAULT_REQUEST_COUNT,
             page_capacity: DEFAULT_PAGE_CAPACITY,
             on_clock_regression: ClockRegressionPolicy::Refuse,
         };
@@ -73,57 +75,33 @@ impl Spec {
                 self.page_capacity =
                     reader.count("a page capacity", /* min */ 2, MAX_PAGE_CAPACITY)? as u32;
             }
-            // This option sets what a generator does when its clock moves backwards: `refuse`
-            // requests, `wait` for the clock to catch up, or `trust` it and carry on.
             "backwards" => {
                 reader.next_token();
-                let Some(token) = reader.next_token() else {
-                    return reader.expected_next("one of `refuse`, `wait`, `trust`");
-                };
-                match ClockRegressionPolicy::ALL
-                    .iter()
-                    .find(|(_, keyword, _)| *keyword == token.raw)
-                {
-                    Some((policy, ..)) => self.on_clock_regression = *policy,
-                    None => {
-                        return reader.fail_unknown_keyword(
-                            "clock regression policy",
-                            token,
-                            &regression_policies(),
-                        );
-                    }
-                }
+                self.on_clock_regression = parse_regression_policy(reader)?;
             }
-            token if token.ends_with("/s") => {
-                self.rate_millionths =
-                    reader.quantity_millionths("a rate such as `1000/s`", Unit::Rate)?;
-                if self.rate_millionths == 0
-                    || self.rate_millionths > MAX_RATE_PER_SECOND * 1_000_000
-                {
-                    return reader.expected(&format!(
-                        "a rate above 0/s and at most {MAX_RATE_PER_SECOND}/s"
+            token if token.ends_with("/s") => self.rate_millionths = parse_rate(reader)?,
+            _ => self.parse_count(reader)?,
+        }
+        Ok(())
+    }
+
+    /// Parses `3 nodes` or `10000 ids`.
+    fn parse_count(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
+        let count = reader.count("a node or ID count", /* min */ 1, MAX_IDS)?;
+        let noun = reader.peek_text();
+        reader.next_token();
+        match noun {
+            "nodes" | "node" | "shards" | "shard" => {
+                if count > MAX_NODES {
+                    return reader.fail(format!(
+                        "expected a node count from 1 to {MAX_NODES}, found `{count}`"
                     ));
                 }
-                reader.accept("each");
+                self.nodes = count as u32;
             }
-            _ => {
-                let count = reader.count("a node or ID count", 1, MAX_IDS)?;
-                let noun = reader.peek_text();
-                reader.next_token();
-                match noun {
-                    "nodes" | "node" | "shards" | "shard" if count <= MAX_NODES => {
-                        self.nodes = count as u32;
-                    }
-                    "nodes" | "node" | "shards" | "shard" => {
-                        return reader.fail(format!(
-                            "expected a node count from 1 to {MAX_NODES}, found `{count}`"
-                        ));
-                    }
-                    "ids" | "id" => self.request_count = count as u32,
-                    "" => return reader.expected_next("`nodes` or `ids`"),
-                    _ => return reader.expected("`nodes` or `ids`"),
-                }
-            }
+            "ids" | "id" => self.request_count = count as u32,
+            "" => return reader.expected_next("`nodes` or `ids`"),
+            _ => return reader.expected("`nodes` or `ids`"),
         }
         Ok(())
     }
@@ -131,16 +109,40 @@ impl Spec {
     /// Configures node number `worker_id`, counted from 1, with an even share of the requests.
     #[must_use]
     pub fn node_config(&self, worker_id: u32) -> GeneratorConfig {
+        // The first nodes each take one of the requests that do not divide evenly.
+        let takes_extra_request = worker_id <= self.request_count % self.nodes;
         GeneratorConfig {
             scheme: self.scheme,
             worker_id,
             rate_millionths: self.rate_millionths,
-            request_count: self.request_count / self.nodes
-                + u32::from(worker_id <= self.request_count % self.nodes),
+            request_count: self.request_count / self.nodes + u32::from(takes_extra_request),
             page_capacity: self.page_capacity,
             on_clock_regression: self.on_clock_regression,
         }
     }
+}
+
+/// Parses the word after `backwards`, which says what to do when the clock moves backwards.
+fn parse_regression_policy(reader: &mut Reader<'_, '_>) -> ParseResult<ClockRegressionPolicy> {
+    let Some(token) = reader.next_token() else {
+        return reader.expected_next("one of `refuse`, `wait`, `trust`");
+    };
+    match ClockRegressionPolicy::ALL.into_iter().find(|policy| policy.name() == token.raw) {
+        Some(policy) => Ok(policy),
+        None => {
+            reader.fail_unknown_keyword("clock regression policy", token, &regression_policies())
+        }
+    }
+}
+
+/// Parses `1000/s each`, and returns the rate in millionths.
+fn parse_rate(reader: &mut Reader<'_, '_>) -> ParseResult<u64> {
+    let rate_millionths = reader.quantity_millionths("a rate such as `1000/s`", Unit::Rate)?;
+    if rate_millionths == 0 || rate_millionths > MAX_RATE_PER_SECOND * 1_000_000 {
+        return reader.expected(&format!("a rate above 0/s and at most {MAX_RATE_PER_SECOND}/s"));
+    }
+    reader.accept("each");
+    Ok(rate_millionths)
 }
 
 #[cfg(test)]

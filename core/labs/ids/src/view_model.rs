@@ -1,4 +1,5 @@
-//! Owned, serializable data for this lab's UI.
+//! The entry points through which the page reads this lab's state from a session. Each returns
+//! owned, serializable data.
 
 use crate::inspect;
 use alloc::string::String;
@@ -16,7 +17,8 @@ pub fn generators(session: &Session, cluster: usize) -> Option<GeneratorsView> {
         .and_then(inspect::generators)
 }
 
-/// The name and a recent ID of each cluster that has generated one.
+/// A recent ID of each cluster that has generated one, keyed by the cluster's name. The decoder
+/// offers them as examples.
 #[must_use]
 pub fn recent_ids(session: &Session) -> Vec<(String, String)> {
     let clusters = session.lab_views().filter_map(inspect::generators);
