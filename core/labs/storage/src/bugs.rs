@@ -2,6 +2,7 @@
 
 use shardlab_storage::disk::StorageBugs;
 
+/// A deliberate error in an engine, which a scenario enables with `bug`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Bug {
     /// Acknowledges a write before its WAL record is durable.
@@ -59,6 +60,7 @@ pub const BUGS: &[(Bug, &str, &str)] = &[
     ),
 ];
 
+/// Translates the enabled bugs into the switches that the engines read.
 #[must_use]
 pub fn engine_flags(bugs: &[Bug]) -> StorageBugs {
     let has = |bug| bugs.contains(&bug);

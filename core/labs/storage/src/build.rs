@@ -1,4 +1,8 @@
-//! Builds a single-node storage engine from a scenario. The node generates its own workload.
+//! Builds a single-node storage engine from a scenario.
+//!
+//! The runtime calls the traits implemented here to parse an `engine` statement, to complete it in
+//! the editor, to install the node, and to tell the metrics about faults. The node generates its
+//! own workload, so the lab has no clients or commands.
 
 use super::bugs::{self, Bug};
 use super::machine::EngineNodeConfig;
@@ -18,8 +22,11 @@ use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoCommand, NoMode, Set
 use shardlab_runtime::lab::{Capabilities, ClusterView, LabInfo};
 use shardlab_sim::Fault;
 
+/// The handle through which the runtime reaches an engine once it is built.
 #[derive(Clone, Copy, Debug)]
-pub struct EngineNode(NodeId);
+pub struct EngineNode {
+    node: NodeId,
+}
 
 pub(crate) const INFO: LabInfo = LabInfo {
     cluster_keywords: keywords::STATEMENTS,
@@ -76,12 +83,12 @@ impl Setup for Spec {
         if self.workload.is_preloaded() {
             builder.preload(node, |disk| disk.files = preload::initial_files(self));
         }
-        EngineNode(node)
+        EngineNode { node }
     }
 
     /// The node that represents the cluster, which here is the only one.
     fn coordinator(built: &EngineNode) -> NodeId {
-        built.0
+        built.node
     }
 }
 
@@ -122,6 +129,8 @@ impl CommandHooks for Spec {}
 impl InspectionHooks for Spec {}
 
 impl MetricHooks for Spec {
+    /// Faults are not among this lab's trace events, but the metrics need them to tell why no
+    /// operation completes, and when writes are lost.
     fn record_fault(
         metrics: &mut EngineMetrics,
         cluster: &ClusterView<'_, Process>,

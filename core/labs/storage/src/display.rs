@@ -1,9 +1,8 @@
 //! Human-readable descriptions of timers and trace events.
 //!
-//! This lab has no messages or requests, so those types are empty enums.
-//!
-//! A *worker* is a simulated thread that runs operations on the storage engine; workers are
-//! displayed from 1. The *snapshot reader* scans an MVCC snapshot alongside them.
+//! The runtime calls these functions through `Lab::FORMAT` to fill the event log and the timeline.
+//! This lab has no messages or requests, so the functions for them can never be called. The crate's
+//! root defines *worker* and *snapshot reader*.
 
 use super::message::CompletedStorageOp;
 use super::{EngineEvent, Message, Request, Timer};
@@ -38,8 +37,7 @@ fn format_bytes(count: u64) -> String {
     Number::bytes(count).format()
 }
 
-/// Returns the event's kind (a short tag) and its text.
-fn describe_operation(operation: &CompletedStorageOp) -> (&'static str, String) {
+fn describe_operation(operation: &CompletedStorageOp) -> EventDescription {
     let CompletedStorageOp { worker, key, latency, response, .. } = operation;
     let (kind, action) = match response {
         // An entry without a value is a tombstone.
@@ -53,30 +51,32 @@ fn describe_operation(operation: &CompletedStorageOp) -> (&'static str, String) 
             ("scanned", format!("scans {} starting at key {key}", pluralize(found.len(), "key")))
         }
     };
-    if operation.context.is_snapshot_scan {
-        return (kind, format!("the snapshot reader {action} in {latency}"));
-    }
-    (kind, format!("worker {} {action} in {latency}", worker + 1))
+    let text = if operation.context.is_snapshot_scan {
+        format!("the snapshot reader {action} in {latency}")
+    } else {
+        // Workers are displayed from 1.
+        format!("worker {} {action} in {latency}", worker + 1)
+    };
+    EventDescription::new(TimelineLane::Operation, kind, text)
 }
 
-/// Returns the event's kind (a short tag) and its text.
-fn describe_background_event(event: BackgroundEvent) -> (&'static str, String) {
-    match event {
+fn describe_background_event(event: BackgroundEvent) -> EventDescription {
+    let (kind, text) = match event {
         BackgroundEvent::WritesStalled => ("stalled", String::from("stalls writes")),
         BackgroundEvent::WritesResumed => ("resumed", String::from("resumes writes")),
-        BackgroundEvent::Flushed { bytes: size } => {
-            ("flushed", format!("flushed a memtable of {}", format_bytes(size)))
+        BackgroundEvent::Flushed { bytes } => {
+            ("flushed", format!("flushed a memtable of {}", format_bytes(bytes)))
         }
-        BackgroundEvent::CompactionStarted { source_level: from, input_bytes: size } => (
-            "compacts",
-            format!(
-                "starts compacting {} from level {from} into level {}",
-                format_bytes(size),
-                from + 1
-            ),
-        ),
-        BackgroundEvent::Compacted { source_level: from, output_bytes: size } => {
-            ("merged", format!("compacted {} into level {}", format_bytes(size), from + 1))
+        BackgroundEvent::CompactionStarted { source_level, input_bytes } => {
+            let (size, target_level) = (format_bytes(input_bytes), source_level + 1);
+            let text = format!(
+                "starts compacting {size} from level {source_level} into level {target_level}"
+            );
+            ("compacts", text)
+        }
+        BackgroundEvent::Compacted { source_level, output_bytes } => {
+            let (size, target_level) = (format_bytes(output_bytes), source_level + 1);
+            ("merged", format!("compacted {size} into level {target_level}"))
         }
         BackgroundEvent::CheckpointStarted { pages } => {
             ("checkpoint", format!("begins a checkpoint of {}", pluralize(pages, "dirty page")))
@@ -84,7 +84,8 @@ fn describe_background_event(event: BackgroundEvent) -> (&'static str, String) {
         BackgroundEvent::Checkpointed { pages } => {
             ("checkpointed", format!("checkpointed {}", pluralize(pages, "dirty page")))
         }
-    }
+    };
+    EventDescription::new(TimelineLane::Protocol, kind, text)
 }
 
 #[must_use]
@@ -102,47 +103,33 @@ pub fn event(event: &EngineEvent, _: &NodeTable) -> EventDescription {
             "opened",
             String::from("opened an empty database"),
         ),
-        EngineEvent::Snapshot(Some(at)) => EventDescription::new(
+        EngineEvent::Snapshot(Some(timestamp)) => EventDescription::new(
             TimelineLane::Protocol,
             "snapshot",
-            format!("a reader opens a snapshot at timestamp {at}"),
+            format!("a reader opens a snapshot at timestamp {timestamp}"),
         ),
         EngineEvent::Snapshot(None) => EventDescription::new(
             TimelineLane::Protocol,
             "snapshot",
             String::from("the reader releases its snapshot"),
         ),
-        EngineEvent::Completed(completed) => {
-            let (kind, text) = describe_operation(completed);
-            EventDescription::new(TimelineLane::Operation, kind, text)
-        }
-        EngineEvent::Background { event, .. } => {
-            let (kind, text) = describe_background_event(*event);
-            EventDescription::new(TimelineLane::Protocol, kind, text)
-        }
+        EngineEvent::Completed(completed) => describe_operation(completed),
+        EngineEvent::Background { event, .. } => describe_background_event(*event),
     }
 }
 
 /// The keyword by which a scenario's `when` statement reacts to the event, and the node concerned.
 #[must_use]
 pub fn trigger(event: &EngineEvent, node: NodeId) -> Option<(&'static str, NodeId)> {
+    let EngineEvent::Background { event, .. } = event else { return None };
     let keyword = match event {
-        EngineEvent::Background { event: BackgroundEvent::WritesStalled, .. } => "stalled",
-        EngineEvent::Background { event: BackgroundEvent::Flushed { .. }, .. } => "flushed",
-        EngineEvent::Background { event: BackgroundEvent::Compacted { .. }, .. } => "merged",
-        EngineEvent::Background { event: BackgroundEvent::Checkpointed { .. }, .. } => {
-            "checkpointed"
-        }
-        EngineEvent::Background {
-            event:
-                BackgroundEvent::WritesResumed
-                | BackgroundEvent::CompactionStarted { .. }
-                | BackgroundEvent::CheckpointStarted { .. },
-            ..
-        }
-        | EngineEvent::Opened(_)
-        | EngineEvent::Snapshot(_)
-        | EngineEvent::Completed(_) => return None,
+        BackgroundEvent::WritesStalled => "stalled",
+        BackgroundEvent::Flushed { .. } => "flushed",
+        BackgroundEvent::Compacted { .. } => "merged",
+        BackgroundEvent::Checkpointed { .. } => "checkpointed",
+        BackgroundEvent::WritesResumed
+        | BackgroundEvent::CompactionStarted { .. }
+        | BackgroundEvent::CheckpointStarted { .. } => return None,
     };
     Some((keyword, node))
 }

@@ -1,7 +1,9 @@
-//! UI views of a storage engine's structure and amplification.
+//! The data that the page shows for a storage engine: the inspector's fields, and a view of the
+//! engine's structure and amplification.
 //!
-//! A `Process` is the simulated node that hosts one engine. Its *workers* are closed-loop clients
-//! that each run one operation at a time.
+//! A view is a copy that shares nothing with the simulation, and building it changes nothing, not
+//! even the order of a cache. The crate's root defines *worker*, *write stall* and the kinds of
+//! amplification.
 
 use super::Process;
 use super::amplification::{self, ExpectedAmplification};
@@ -15,9 +17,18 @@ use shardlab_base::number::Number;
 use shardlab_base::{NodeTable, Time};
 use shardlab_runtime::lab::{LabView, MetricsCollector};
 use shardlab_storage::disk::btree::page::PageKind;
+use shardlab_storage::disk::entry::ENTRY_HEADER_BYTES;
 use shardlab_storage::disk::files::{Block, BlockAddr, PAGE_FILE};
 use shardlab_storage::disk::lsm::job::JobProgress;
+use shardlab_storage::disk::lsm::levels::SortedRun;
 use shardlab_storage::disk::{Btree, DiskEngine, Files, Lsm};
+
+/// A view shows at most this many levels of a B-tree, because corrupt pages may form a cycle.
+const MAX_DEPTH: usize = 16;
+
+/// The metrics in `EngineView::measured_amplification`.
+const AMPLIFICATION_METRICS: [&str; 3] =
+    ["write-amplification", "read-amplification", "space-amplification"];
 
 fn format_bytes(count: u64) -> String {
     Number::bytes(count).format()
@@ -26,7 +37,7 @@ fn format_bytes(count: u64) -> String {
 /// Label-value pairs for the node inspector.
 #[must_use]
 pub fn state_fields(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
-    let (workers, busy) = process.total_and_busy_workers();
+    let (workers, busy) = (process.worker_count(), process.busy_worker_count());
     let line = |label: &str, value: String| (String::from(label), value);
     let mut rows = Vec::from([
         line("Busy workers", format!("{busy} of {workers}")),
@@ -51,12 +62,15 @@ pub fn describe_disk(_: &Rc<EngineNodeConfig>, disk: &EngineDisk) -> Option<Stri
     Some(format_bytes(disk.files.bytes()))
 }
 
-/// `(part, total)`: usage and capacity, or completed and total work.
+/// The data of one gauge, `(part, total)`: usage and capacity, or completed and total work. It is
+/// serialized as an array of two.
 pub type PartOfTotal = (u64, u64);
 
+/// One storage engine at the current time.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct EngineView {
     pub name: String,
+    /// The engine's title, such as `LSM, tiered`.
     pub kind: &'static str,
     pub is_up: bool,
     /// `None` while the node is down.
@@ -74,12 +88,14 @@ pub struct EngineView {
     pub expected_amplification: Option<ExpectedAmplification>,
 }
 
+/// The internal structure of a running engine.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub enum EngineLayout {
     Lsm(LsmView),
     Btree(BtreeView),
 }
 
+/// The memtable, levels and background work of an LSM tree.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct LsmView {
     /// Bytes used and capacity.
@@ -93,6 +109,7 @@ pub struct LsmView {
     pub cache: PartOfTotal,
 }
 
+/// One level of an LSM tree.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct LsmLevelView {
     /// Sorted runs, newest first.
@@ -101,14 +118,18 @@ pub struct LsmLevelView {
     pub bytes: (u64, Option<u64>),
 }
 
+/// Where the current version of a B-tree page is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum PageState {
     /// On disk only.
     Cold,
+    /// In the buffer pool, and the same as on disk.
     Cached,
+    /// In the buffer pool, with changes that the page on disk lacks.
     Dirty,
 }
 
+/// The pages, buffer pool and running checkpoint of a B-tree.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct BtreeView {
     /// Pages by level from the root, in key order.
@@ -119,17 +140,21 @@ pub struct BtreeView {
     pub checkpoint: Option<PartOfTotal>,
 }
 
+/// One SSTable of a sorted run.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct TableView {
     /// The first and last key.
     pub key_range: (u64, u64),
+    /// Whether the table is an input of the running compaction.
     pub is_compacting: bool,
 }
 
+/// One page of a B-tree.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct PageView {
     /// The inclusive fence keys.
     pub key_range: (u64, u64),
+    /// The used fraction of the page, in thousandths.
     pub fill_permille: u32,
     pub state: PageState,
     /// Indexes into the next level; empty for a leaf.
@@ -141,9 +166,9 @@ fn lsm_view(tree: &Lsm) -> LsmView {
     let (config, compaction) = (tree.config(), tree.compaction_plan());
     let inputs = compaction.map(|plan| &plan.inputs);
     let is_compacting =
-        |file: u32| inputs.is_some_and(|tables| tables.iter().any(|it| it.file == file));
+        |file: u32| inputs.is_some_and(|tables| tables.iter().any(|table| table.file == file));
     let levels = tree.levels().runs_by_level.iter().enumerate().map(|(level, runs)| {
-        let tables = |run: &shardlab_storage::disk::lsm::levels::SortedRun| {
+        let tables = |run: &SortedRun| {
             run.iter()
                 .map(|table| TableView {
                     key_range: (table.first_key, table.last_key),
@@ -158,19 +183,19 @@ fn lsm_view(tree: &Lsm) -> LsmView {
         }
     });
     let done_and_total = |progress: JobProgress| (progress.done_bytes, progress.total_bytes);
+    let source_level = compaction.map(|plan| plan.source_level);
+    let compaction_progress = tree.compaction_progress().map(done_and_total);
     LsmView {
         memtable: (memtable.bytes, config.memtable_bytes),
         flush: tree.flush_progress().map(done_and_total),
         levels: levels.collect(),
-        compaction: compaction
-            .map(|plan| plan.source_level)
-            .zip(tree.compaction_progress().map(done_and_total)),
+        compaction: source_level.zip(compaction_progress),
         cache: (tree.cached_bytes(), config.cache_bytes),
     }
 }
 
+/// Walks the tree breadth first. A page that is neither cached nor readable on disk is left out.
 fn btree_view(tree: &Btree, files: &Files) -> BtreeView {
-    const MAX_DEPTH: usize = 16;
     let pool = tree.pool();
     let mut levels = Vec::new();
     let mut level_page_ids = Vec::from([tree.root_page()]);
@@ -198,36 +223,39 @@ fn btree_view(tree: &Btree, files: &Files) -> BtreeView {
             });
         }
         levels.push(level);
-        // Limit the depth, because corrupt pages may form a cycle.
         level_page_ids = if levels.len() < MAX_DEPTH { child_page_ids } else { Vec::new() };
     }
-    let checkpoint = tree
-        .checkpoint()
-        .map(|it| (u64::from(it.total_steps - it.remaining_steps()), u64::from(it.total_steps)));
+    let checkpoint = tree.checkpoint().map(|checkpoint| {
+        let completed_steps = checkpoint.total_steps - checkpoint.remaining_steps();
+        (u64::from(completed_steps), u64::from(checkpoint.total_steps))
+    });
     let cache = (pool.len() as u64, pool.capacity() as u64);
     BtreeView { levels, cache, checkpoint }
 }
 
+/// Describes one cluster's engine; `None` if the cluster belongs to another lab.
 #[must_use]
 pub fn engine(view: LabView<'_, Process>) -> Option<EngineView> {
     let spec = view.spec.lab_spec.get::<Process>()?;
     let node = view.cluster.nodes().next()?;
-    let (process, metrics) = (view.cluster.machine(node), view.lab_metrics()?);
-    let (layout, wal_bytes, stalled_writes) = match process.map(|it| (it.engine(), it.files())) {
-        Some((DiskEngine::Lsm(tree), _)) => {
-            (Some(EngineLayout::Lsm(lsm_view(tree))), tree.wal_bytes(), tree.stalled_writes())
-        }
-        Some((DiskEngine::Btree(tree), files)) => (
-            Some(EngineLayout::Btree(btree_view(tree, files))),
-            tree.wal_bytes(),
-            tree.stalled_writes(),
-        ),
-        None => (None, 0, 0),
+    let metrics = view.lab_metrics()?;
+    // There is no process while the node is down.
+    let process = view.cluster.machine(node);
+    let layout = process.map(|process| match process.engine() {
+        DiskEngine::Lsm(tree) => EngineLayout::Lsm(lsm_view(tree)),
+        DiskEngine::Btree(tree) => EngineLayout::Btree(btree_view(tree, process.files())),
+    });
+    let (wal_bytes, stalled_writes) = match process.map(Process::engine) {
+        Some(DiskEngine::Lsm(tree)) => (tree.wal_bytes(), tree.stalled_writes()),
+        Some(DiskEngine::Btree(tree)) => (tree.wal_bytes(), tree.stalled_writes()),
+        None => (0, 0),
     };
-    let metric_names = ["write-amplification", "read-amplification", "space-amplification"];
+    let versions = process.and_then(Process::mvcc).map(|mvcc| {
+        let gc_lag = mvcc.last_acked_ts() - mvcc.watermark();
+        (mvcc.version_count(), gc_lag)
+    });
     let cluster_metrics = core::iter::once(metrics);
-    let entry_bytes = u64::from(spec.workload.value_bytes)
-        + u64::from(shardlab_storage::disk::entry::ENTRY_HEADER_BYTES);
+    let entry_bytes = u64::from(spec.workload.value_bytes) + u64::from(ENTRY_HEADER_BYTES);
     Some(EngineView {
         name: view.spec.name.clone(),
         kind: spec.title(),
@@ -235,16 +263,14 @@ pub fn engine(view: LabView<'_, Process>) -> Option<EngineView> {
         layout,
         wal_bytes,
         stalled_writes,
-        versions: process
-            .and_then(Process::mvcc)
-            .map(|it| (it.version_count(), it.last_acked_ts() - it.watermark())),
+        versions,
         // `aggregate` computes a named metric over some clusters, here just one, at a given time.
         // Amplification ignores that time.
-        measured_amplification: metric_names
+        measured_amplification: AMPLIFICATION_METRICS
             .map(|name| MetricsCollector::aggregate(name, &cluster_metrics, Time::ZERO)),
         // The textbook estimates assume one version per key.
         expected_amplification: process
             .filter(|_| !spec.workload.mvcc)
-            .map(|it| amplification::expected(it.engine(), &spec.engine, entry_bytes)),
+            .map(|process| amplification::expected(process.engine(), &spec.engine, entry_bytes)),
     })
 }

@@ -1,6 +1,10 @@
-//! Storage invariants: acknowledged writes are durable and visible to reads.
+//! The storage invariants: acknowledged writes survive a crash, and are visible to reads.
+//!
+//! The metrics compare every read and every recovery with the reference model, and count the
+//! violations. This module only turns those counts into verdicts, and says what a run has left
+//! unchecked.
 
-use super::keywords::{CRASH_SAFE, INVARIANTS};
+use super::keywords::{CORRECT_READS, CRASH_SAFE};
 use super::metrics::{EngineMetrics, Violations};
 use crate::Process;
 use alloc::format;
@@ -12,26 +16,34 @@ use shardlab_runtime::lab::CheckInput;
 use shardlab_runtime::lab::Invariant;
 pub use shardlab_runtime::lab::NoMonitor;
 
-/// An index into `INVARIANTS`, which lists two: durability (`CRASH_SAFE`) and correct reads.
+/// A property that a scenario can `expect` of an engine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct StorageInvariant(usize);
+pub enum StorageInvariant {
+    /// Every acknowledged write survives a crash.
+    CrashSafe,
+    /// Every read returns a state that its key had while the read ran.
+    CorrectReads,
+}
 
 /// These invariants are decided from metrics alone, so they need no trace monitor.
 type StorageCheckInput<'p> = CheckInput<'p, NoMonitor, EngineMetrics>;
 
 impl StorageInvariant {
-    fn is_durability(self) -> bool {
-        INVARIANTS[self.0].keyword == CRASH_SAFE
-    }
-
     fn violations(self, input: StorageCheckInput<'_>) -> Violations {
-        if self.is_durability() { input.metrics.lost_writes } else { input.metrics.wrong_reads }
+        match self {
+            Self::CrashSafe => input.metrics.lost_writes,
+            Self::CorrectReads => input.metrics.wrong_reads,
+        }
     }
 }
 
 impl Invariant<Process> for StorageInvariant {
     fn from_keyword(keyword: &str) -> Option<Self> {
-        INVARIANTS.iter().position(|invariant| invariant.keyword == keyword).map(Self)
+        match keyword {
+            CRASH_SAFE => Some(Self::CrashSafe),
+            CORRECT_READS => Some(Self::CorrectReads),
+            _ => None,
+        }
     }
 
     fn is_checked_at_end(self) -> bool {
@@ -43,40 +55,19 @@ impl Invariant<Process> for StorageInvariant {
     }
 
     fn vacuous_reason(self, input: StorageCheckInput<'_>) -> Option<&'static str> {
-        match self.is_durability() {
-            true => input.metrics.durability_untested_reason(),
-            false => input.metrics.reads_untested_reason(),
+        match self {
+            Self::CrashSafe => input.metrics.durability_untested_reason(),
+            Self::CorrectReads => input.metrics.reads_untested_reason(),
         }
     }
 
     fn describe(self, clusters: &[StorageCheckInput<'_>], _: &NodeTable) -> String {
-        let sum = |counter: fn(&EngineMetrics) -> u64| -> u64 {
-            clusters.iter().map(|input| counter(input.metrics)).sum()
-        };
         let count: u64 = clusters.iter().map(|input| self.violations(*input).count).sum();
-        match (self.is_durability(), count) {
-            (true, 0) => match sum(|metrics| metrics.writes_since_recovery) {
-                0 => String::from("no writes lost"),
-                untested => format!(
-                    "no writes lost; not checked: {} since the engine last started",
-                    pluralize(untested, "write")
-                ),
-            },
-            (true, _) => format!("{} lost", pluralize(count, "write")),
-            (false, 0) => {
-                let mut text = match sum(|metrics| metrics.unchecked_reads) {
-                    0 => String::from("no incorrect reads"),
-                    unchecked => format!(
-                        "no incorrect reads; not checked: {} that overlapped several writes of one key",
-                        pluralize(unchecked, "read")
-                    ),
-                };
-                if clusters.iter().any(|input| input.metrics.is_snapshot_unchecked()) {
-                    text.push_str("; not checked: the snapshot, in which no written key was read");
-                }
-                text
-            }
-            (false, _) => pluralize(count, "incorrect read"),
+        match self {
+            Self::CrashSafe if count > 0 => format!("{} lost", pluralize(count, "write")),
+            Self::CrashSafe => describe_no_lost_writes(clusters),
+            Self::CorrectReads if count > 0 => pluralize(count, "incorrect read"),
+            Self::CorrectReads => describe_no_wrong_reads(clusters),
         }
     }
 
@@ -84,4 +75,26 @@ impl Invariant<Process> for StorageInvariant {
     fn evidence(self, clusters: &[StorageCheckInput<'_>]) -> Vec<u32> {
         clusters.iter().filter_map(|input| self.violations(*input).first_event_seq).collect()
     }
+}
+
+fn describe_no_lost_writes(clusters: &[StorageCheckInput<'_>]) -> String {
+    let untested: u64 = clusters.iter().map(|input| input.metrics.writes_since_recovery).sum();
+    if untested == 0 {
+        return String::from("no writes lost");
+    }
+    let writes = pluralize(untested, "write");
+    format!("no writes lost; not checked: {writes} since the engine last started")
+}
+
+fn describe_no_wrong_reads(clusters: &[StorageCheckInput<'_>]) -> String {
+    let mut text = String::from("no incorrect reads");
+    let unchecked: u64 = clusters.iter().map(|input| input.metrics.unchecked_reads).sum();
+    if unchecked > 0 {
+        let reads = pluralize(unchecked, "read");
+        text.push_str(&format!("; not checked: {reads} that overlapped several writes of one key"));
+    }
+    if clusters.iter().any(|input| input.metrics.is_snapshot_unchecked()) {
+        text.push_str("; not checked: the snapshot, in which no written key was read");
+    }
+    text
 }

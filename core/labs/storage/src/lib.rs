@@ -1,8 +1,23 @@
-//! Amplification and write stalls of an LSM tree and a B-tree on one simulated disk.
+//! Compares an LSM tree and a B-tree on one simulated disk.
 //!
-//! Workers model threads of a program that embeds the engine, with no network in between. Each runs
-//! one operation at a time. Flushes, compactions and checkpoints compete with them for the disk
-//! queue.
+//! An `engine` statement declares one node, which embeds a storage engine from `shardlab_storage`
+//! and runs a workload against it, with no network in between. Flushes, compactions and checkpoints
+//! compete with the workload for the disk queue. The lab measures what that costs, and checks that
+//! reads are correct and that acknowledged writes survive a crash.
+//!
+//! # Terms
+//!
+//! - A *worker* models a thread of the program that embeds the engine. It runs one operation at a
+//!   time, and rests for the *think time* between two.
+//! - The *snapshot reader* is an extra worker that holds an MVCC snapshot open and scans it.
+//! - *Write amplification* is the bytes written to disk per byte that workers write, *read
+//!   amplification* the blocks accessed per point read, and *space amplification* the bytes on disk
+//!   per byte of live data.
+//! - During a *write stall*, the engine delays writes until its background work catches up.
+//! - An engine *preloads* its keys before the run, or writes them in a *load phase* at its start,
+//!   if the workload needs them to exist.
+//!
+//! # Scope
 //!
 //! The `mvcc` option is a teaching model of what versions cost on disk. The database in the SQL lab
 //! uses `shardlab_mvcc` instead.

@@ -1,12 +1,16 @@
-//! The storage lab's simulated node: an embedded storage engine, its disk and its workers. A worker
-//! is a closed-loop client that runs one operation at a time.
+//! The storage lab's simulated node: an embedded storage engine, its disk and its workers.
+//!
+//! An engine performs no I/O itself. Each call returns the reads and writes that it wants and the
+//! operations that it has finished, and this node connects those to the simulated disk. For
+//! example, a worker's put makes the engine ask for a WAL append. When the disk completes that
+//! write, the engine answers the put, and the worker sets a timer for its next operation.
 //!
 //! The simulator calls `step` once per input, and the node responds with *effects* on `ctx`:
 //! timers, trace events and disk I/O. Effects issued after a `persist` in the same step are held
-//! back until that write completes.
+//! back until that write completes. The crate's root defines *worker* and *snapshot reader*.
 
 use super::message::{CompletedStorageOp, EngineEvent, OpContext, RecoveryReport, Timer};
-use super::workload::EngineWorkload;
+use super::workload::{EngineWorkload, PlannedOp, SnapshotWindow};
 use super::{Message, Request};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
@@ -22,6 +26,7 @@ use shardlab_storage::disk::{
 };
 use shardlab_storage::mvcc::{Mvcc, RecoveredMvcc, Timestamp};
 
+/// The settings of an engine's node, which do not change during a run.
 #[derive(Clone, Debug)]
 pub struct EngineNodeConfig {
     pub engine: EngineConfig,
@@ -29,6 +34,7 @@ pub struct EngineNodeConfig {
     pub workload: EngineWorkload,
 }
 
+/// The durable state of an engine's node, which survives a crash.
 #[derive(Clone, Debug, Default)]
 pub struct EngineDisk {
     pub files: Files,
@@ -37,6 +43,7 @@ pub struct EngineDisk {
     pub was_ever_written: bool,
 }
 
+/// The file changes of one step, which the disk writes together.
 #[derive(Clone, Debug)]
 pub struct WriteBatch(Vec<FileChange>);
 
@@ -49,22 +56,27 @@ struct InFlightOp {
     acked_writes_at_start: u64,
 }
 
+/// A running engine with its workers. A crash discards it, and `boot` recovers a new one from the
+/// disk.
 #[derive(Clone, Debug)]
 pub struct Process {
     config: Rc<EngineNodeConfig>,
     engine: DiskEngine,
+    /// If present, this layer receives all operations and completions, and calls the engine itself.
     mvcc: Option<Box<Mvcc>>,
-    /// The open MVCC snapshot. It is scanned by the *snapshot reader*, an extra worker whose index
-    /// follows those of the workload's workers.
+    /// The open MVCC snapshot.
     snapshot: Option<Timestamp>,
     /// The files including writes that are not durable yet.
     files: Files,
     keys: KeyGenerator,
+    /// The operation that each worker is waiting for. The snapshot reader, if any, comes last.
     workers: Vec<Option<InFlightOp>>,
+    /// Reads that the disk has not completed yet.
     pending_reads: Vec<BlockRead>,
     started_ops: u64,
     /// Number of writes acknowledged since the node started.
     acked_writes: u64,
+    /// The number of keys that the workload has added beyond its initial key space.
     inserted_keys: u32,
     /// Each worker's pending write of a read-modify-write.
     follow_up: Vec<Option<StorageOp>>,
@@ -77,6 +89,7 @@ pub struct Process {
 
 type Ctx<'t, 'a> = &'t mut Context<'a, Process>;
 
+/// Workers start at random times within this interval, so that they do not run in lockstep.
 const START_JITTER_MICROS: u64 = 200;
 
 impl Process {
@@ -95,10 +108,16 @@ impl Process {
         &self.files
     }
 
-    /// Returns the number of workers and how many have an operation in flight.
+    /// Includes the snapshot reader.
     #[must_use]
-    pub fn total_and_busy_workers(&self) -> (usize, usize) {
-        (self.workers.len(), self.workers.iter().flatten().count())
+    pub fn worker_count(&self) -> usize {
+        self.workers.len()
+    }
+
+    /// The number of workers that have an operation in flight.
+    #[must_use]
+    pub fn busy_worker_count(&self) -> usize {
+        self.workers.iter().flatten().count()
     }
 
     fn start_next_op(&mut self, worker: u32, ctx: Ctx<'_, '_>) {
@@ -106,9 +125,8 @@ impl Process {
         let Some(follow_up) = self.follow_up.get_mut(worker as usize) else {
             return self.step_snapshot_reader(worker, ctx);
         };
-        let op;
-        (op, *follow_up) = match *follow_up {
-            Some(op) => (op, None),
+        let PlannedOp { op, follow_up: next } = match *follow_up {
+            Some(write) => PlannedOp::single(write),
             None => self.config.workload.next_op(
                 &self.keys,
                 self.started_ops,
@@ -116,15 +134,16 @@ impl Process {
                 ctx.rng,
             ),
         };
+        *follow_up = next;
         self.started_ops += 1;
         self.submit(worker, op, /* read_ts */ None, ctx);
     }
 
     /// Opens the snapshot at its start time, scans random ranges and releases it at the end.
     fn step_snapshot_reader(&mut self, worker: u32, ctx: Ctx<'_, '_>) {
-        let EngineWorkload { snapshot_window: snapshot_period, key_count, scan_length, .. } =
-            self.config.workload;
-        let (Some(mvcc), Some((from, until))) = (&mut self.mvcc, snapshot_period) else { return };
+        let EngineWorkload { snapshot_window, key_count, scan_length, .. } = self.config.workload;
+        let Some(SnapshotWindow { from, until }) = snapshot_window else { return };
+        let Some(mvcc) = &mut self.mvcc else { return };
         if ctx.now < from {
             ctx.set_timer(Timer::NextOp { worker }, from.since(ctx.now));
         } else if ctx.now < until {
@@ -132,12 +151,8 @@ impl Process {
                 self.snapshot = Some(mvcc.open_snapshot());
                 ctx.trace(EngineEvent::Snapshot(self.snapshot));
             }
-            self.submit(
-                worker,
-                StorageOp::Scan { start: ctx.rng.below(key_count.into()), limit: scan_length },
-                self.snapshot,
-                ctx,
-            );
+            let start = ctx.rng.below(key_count.into());
+            self.submit(worker, StorageOp::Scan { start, limit: scan_length }, self.snapshot, ctx);
         } else if let Some(snapshot) = self.snapshot.take() {
             // `None` reports that the snapshot is no longer open.
             ctx.trace(EngineEvent::Snapshot(None));
@@ -146,6 +161,8 @@ impl Process {
         }
     }
 
+    /// Starts a worker's operation. A read sees the snapshot `read_ts`, or the latest data for
+    /// `None`.
     fn submit(&mut self, worker: u32, op: StorageOp, read_ts: Option<Timestamp>, ctx: Ctx<'_, '_>) {
         let Some(in_flight) = self.workers.get_mut(worker as usize) else { return };
         *in_flight =
@@ -171,36 +188,8 @@ impl Process {
         for event in events {
             ctx.trace(EngineEvent::Background { event, compaction_debt });
         }
-        for Completion { op_id: worker, response, cost: io_cost } in responses {
-            let in_flight = self.workers.get_mut(worker as usize).and_then(Option::take);
-            let Some(InFlightOp { op, started_at, acked_writes_at_start }) = in_flight else {
-                continue;
-            };
-            let bytes_written = core::mem::take(&mut self.unreported_bytes_written);
-            let bytes_read = core::mem::take(&mut self.unreported_bytes_read);
-            let (latency, file_bytes) = (ctx.now.since(started_at), self.files.bytes());
-            let context = OpContext {
-                version_count: self.mvcc().map(Mvcc::version_count),
-                scan_limit: if let StorageOp::Scan { limit, .. } = op { limit } else { 0 },
-                is_snapshot_scan: worker == self.config.workload.workers,
-                has_snapshot_window: self.config.workload.snapshot_window.is_some(),
-                overlapping_writes: self.acked_writes - acked_writes_at_start,
-                think_time: self.config.workload.think_time,
-            };
-            self.acked_writes += u64::from(op.is_write());
-            let completed = CompletedStorageOp {
-                worker,
-                key: op.key(),
-                latency,
-                response,
-                cost: io_cost,
-                bytes_written,
-                bytes_read,
-                file_bytes,
-                context,
-            };
-            ctx.trace(EngineEvent::Completed(Rc::new(completed)));
-            ctx.set_timer(Timer::NextOp { worker }, self.config.workload.think_time);
+        for completion in responses {
+            self.complete_op(completion, ctx);
         }
         for read in reads {
             ctx.read_disk(Timer::ReadCompleted { read_id: read.id }, read.bytes);
@@ -216,6 +205,52 @@ impl Process {
             // The timer fires only once the write above is durable.
             ctx.set_timer(Timer::WriteCompleted, Duration::ZERO);
         }
+    }
+
+    /// Traces a worker's finished operation, and schedules its next one.
+    fn complete_op(&mut self, completion: Completion, ctx: Ctx<'_, '_>) {
+        // Operations are submitted under their worker's index.
+        let Completion { op_id: worker, response, cost } = completion;
+        let in_flight = self.workers.get_mut(worker as usize).and_then(Option::take);
+        let Some(InFlightOp { op, started_at, acked_writes_at_start }) = in_flight else { return };
+        let EngineWorkload { workers, snapshot_window, think_time, .. } = self.config.workload;
+        let context = OpContext {
+            version_count: self.mvcc().map(Mvcc::version_count),
+            scan_limit: if let StorageOp::Scan { limit, .. } = op { limit } else { 0 },
+            is_snapshot_scan: worker == workers,
+            has_snapshot_window: snapshot_window.is_some(),
+            overlapping_writes: self.acked_writes - acked_writes_at_start,
+            think_time,
+        };
+        self.acked_writes += u64::from(op.is_write());
+        let completed = CompletedStorageOp {
+            worker,
+            key: op.key(),
+            latency: ctx.now.since(started_at),
+            response,
+            cost,
+            bytes_written: core::mem::take(&mut self.unreported_bytes_written),
+            bytes_read: core::mem::take(&mut self.unreported_bytes_read),
+            file_bytes: self.files.bytes(),
+            context,
+        };
+        ctx.trace(EngineEvent::Completed(Rc::new(completed)));
+        ctx.set_timer(Timer::NextOp { worker }, think_time);
+    }
+
+    /// Gives the engine the blocks of a read that the disk has completed.
+    fn on_read_completed(&mut self, read_id: u32, ctx: Ctx<'_, '_>) {
+        let Some(index) = self.pending_reads.iter().position(|read| read.id == read_id) else {
+            return;
+        };
+        let read = self.pending_reads.swap_remove(index);
+        let blocks = self.files.read(&read);
+        let mut out = EngineOutput::default();
+        match &mut self.mvcc {
+            Some(mvcc) => out = mvcc.on_read_complete(&mut self.engine, read_id, &blocks),
+            None => self.engine.on_read_complete(read_id, &blocks, &mut out),
+        }
+        self.apply_output(out, ctx);
     }
 
     /// Tells the engine of one write that the disk has completed (`ctx.completed_writes` counts
@@ -251,20 +286,19 @@ impl Machine for Process {
     fn boot(config: &Rc<EngineNodeConfig>, disk: &EngineDisk, ctx: &mut Context<'_, Self>) -> Self {
         let Recovered { engine, mut bytes_read } =
             DiskEngine::open(config.engine, config.bugs, &disk.files);
-        // Put the recovered entries in the trace, where the checker looks for lost writes.
-        let mut entries = if disk.was_ever_written || config.workload.is_preloaded() {
-            recoverable_entries(config.engine, &disk.files)
-        } else {
-            Vec::new()
-        };
+        let is_restart = disk.was_ever_written || config.workload.is_preloaded();
+        // The recovered entries go into the trace, where the checker looks for lost writes.
+        let mut entries =
+            if is_restart { recoverable_entries(config.engine, &disk.files) } else { Vec::new() };
         let mvcc = config.workload.mvcc.then(|| {
             // MVCC recovery scans everything to find the last timestamp and obsolete versions.
             let RecoveredMvcc { mvcc, newest_versions } = Mvcc::open(&entries, config.bugs);
-            (entries, bytes_read) = (newest_versions, bytes_read.max(disk.files.bytes()));
+            entries = newest_versions;
+            bytes_read = bytes_read.max(disk.files.bytes());
             Box::new(mvcc)
         });
         ctx.trace(EngineEvent::Opened(Rc::new(RecoveryReport {
-            is_restart: disk.was_ever_written || config.workload.is_preloaded(),
+            is_restart,
             bytes_read,
             entries: entries.into(),
         })));
@@ -306,17 +340,7 @@ impl Machine for Process {
                 }
             }
             Input::Timer(Timer::NextOp { worker }) => self.start_next_op(worker, ctx),
-            Input::Timer(Timer::ReadCompleted { read_id: id }) => {
-                let index = self.pending_reads.iter().position(|read| read.id == id);
-                if let Some(read) = index.map(|index| self.pending_reads.swap_remove(index)) {
-                    let (blocks, mut out) = (self.files.read(&read), EngineOutput::default());
-                    match &mut self.mvcc {
-                        Some(mvcc) => out = mvcc.on_read_complete(&mut self.engine, id, &blocks),
-                        None => self.engine.on_read_complete(id, &blocks, &mut out),
-                    }
-                    self.apply_output(out, ctx);
-                }
-            }
+            Input::Timer(Timer::ReadCompleted { read_id }) => self.on_read_completed(read_id, ctx),
             Input::Timer(Timer::WriteCompleted) => self.on_write_completed(ctx),
             Input::WriteFailed(_) => ctx.halt(),
             Input::Message { message, .. } => match message {},

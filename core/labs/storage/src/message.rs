@@ -10,6 +10,7 @@ use shardlab_base::hash::tagged;
 use shardlab_storage::disk::{BackgroundEvent, Entry, IoCost, Key, StorageResponse};
 use shardlab_storage::mvcc::Timestamp;
 
+/// Has no values, because the engine's node talks to no other.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Message {}
 
@@ -31,6 +32,7 @@ impl Message {
     }
 }
 
+/// Has no values, because the node generates its own workload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Request {}
 
@@ -40,11 +42,12 @@ impl Hash for Request {
     }
 }
 
+/// A wake-up that the node schedules for itself. Disk completions arrive this way too.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Timer {
     /// The startup reads have finished.
     Recovered,
-    /// A worker, one of the workload's concurrent clients, issues its next operation.
+    /// A worker issues its next operation.
     NextOp {
         worker: u32,
     },
@@ -56,29 +59,38 @@ pub enum Timer {
 
 tagged!(Timer { 0 Recovered, 1 NextOp { worker }, 2 ReadCompleted { read_id }, 3 WriteCompleted });
 
+/// An event that an engine's node records in the trace, from which all metrics and checks are
+/// derived.
 #[derive(Clone, Debug)]
 pub enum EngineEvent {
+    /// The engine started, for the first time or after a crash.
     Opened(Rc<RecoveryReport>),
+    /// A worker's operation finished.
     Completed(Rc<CompletedStorageOp>),
     /// Background work. `compaction_debt` is the number of bytes that await compaction.
-    Background {
-        event: BackgroundEvent,
-        compaction_debt: u64,
-    },
+    Background { event: BackgroundEvent, compaction_debt: u64 },
     /// An MVCC snapshot was opened at this timestamp, or released (`None`).
     Snapshot(Option<Timestamp>),
 }
 
-tagged!(EngineEvent { 0 Opened(payload), 1 Completed(payload), 2 Background { event, compaction_debt }, 3 Snapshot(payload) });
+tagged!(EngineEvent {
+    0 Opened(payload),
+    1 Completed(payload),
+    2 Background { event, compaction_debt },
+    3 Snapshot(payload),
+});
 
+/// The data that an engine found on its disk when it started.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct RecoveryReport {
+    /// False only for the first start on a disk that has never held data.
     pub is_restart: bool,
     pub bytes_read: u64,
     /// The newest recovered entry of each key.
     pub entries: Rc<[Entry]>,
 }
 
+/// A finished operation with its result and cost. For a write, this is the acknowledgement.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct CompletedStorageOp {
     pub worker: u32,

@@ -1,7 +1,14 @@
-//! Storage engine metrics: amplification, write stalls and latency.
+//! The metrics of a storage engine: amplification, write stalls, latency and violations.
 //!
-//! *Workers* are the closed-loop clients that run the workload. Each cluster of this lab is a
-//! single engine. `seq` is the sequence number of a trace event.
+//! The collector sees only the node's trace events. It adds up the bytes and blocks that each
+//! completed operation reports, and passes writes, reads and recoveries to the reference model,
+//! which says whether they were right. For example, 5 MB of disk writes for 1 MB of puts is a write
+//! amplification of 5.
+//!
+//! A latency is known only once its operation completes, so a hung disk would leave the percentiles
+//! looking good. The collector therefore also tracks how long the workers have been waiting.
+//!
+//! The crate's root defines the terms. `seq` is the sequence number of a trace event.
 
 use super::message::{CompletedStorageOp, EngineEvent};
 use super::reference_model::{ReadCheck, ReferenceModel};
@@ -12,6 +19,11 @@ use shardlab_runtime::lab::{AttemptOutcome, MetricsCollector};
 use shardlab_runtime::metric::{Backlog, CommonMetrics, Histogram};
 use shardlab_storage::disk::{BackgroundEvent, Entry, StorageResponse};
 
+// `Histogram::quantile` takes thousandths.
+const P50: u64 = 500;
+const P99: u64 = 990;
+
+/// The statistics of one engine, accumulated over all its restarts.
 #[derive(Clone, Debug, Default)]
 pub struct EngineMetrics {
     /// The acknowledged writes, against which reads and recovery are checked.
@@ -74,6 +86,7 @@ pub struct EngineMetrics {
     last_event_seq: Option<u32>,
 }
 
+/// The violations of one invariant.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Violations {
     pub count: u64,
@@ -91,24 +104,25 @@ impl Violations {
 }
 
 impl EngineMetrics {
+    /// Accounts for a completed operation, and checks it if it is a read.
     fn record_op(
         &mut self,
-        at: Time,
+        now: Time,
         seq: u32,
         completed: &CompletedStorageOp,
         common: &mut CommonMetrics,
     ) {
         self.latency.add(completed.latency);
-        self.next_op_at = Some(at + completed.context.think_time);
+        self.next_op_at = Some(now + completed.context.think_time);
         self.disk_bytes_written += completed.bytes_written;
         self.disk_bytes_read += completed.bytes_read;
-        (self.file_bytes, self.versions) = (completed.file_bytes, completed.context.version_count);
-        let (accessed_blocks, fetched) =
-            (u64::from(completed.cost.blocks_accessed), u64::from(completed.cost.cache_misses));
-        // `fetched` counts blocks read from disk, that is, cache misses. Hits are computed as
-        // accesses minus misses, so count at least as many accesses as misses.
-        self.block_accesses += accessed_blocks.max(fetched);
-        self.cache_misses += fetched;
+        self.file_bytes = completed.file_bytes;
+        self.versions = completed.context.version_count;
+        let accessed_blocks = u64::from(completed.cost.blocks_accessed);
+        let cache_misses = u64::from(completed.cost.cache_misses);
+        // Hits are computed as accesses minus misses, so there must be at least as many accesses.
+        self.block_accesses += accessed_blocks.max(cache_misses);
+        self.cache_misses += cache_misses;
         match &completed.response {
             StorageResponse::Written(entry) => {
                 self.write_latency.add(completed.latency);
@@ -134,21 +148,21 @@ impl EngineMetrics {
             ReadCheck::Unchecked => self.unchecked_reads += 1,
             ReadCheck::Wrong => self.wrong_reads.record(1, seq),
         }
-        let bucket = common.series.bucket_mut(at);
+        let bucket = common.series.bucket_mut(now);
         bucket.succeeded += 1;
         bucket.latency_sum += completed.latency.0;
         bucket.latency_max = bucket.latency_max.max(completed.latency.0);
     }
 
     /// A crash ends a write stall, since the stalled writes are gone.
-    pub(super) fn on_crash(&mut self, at: Time) {
-        if let Some(start) = self.blocked_since(at) {
-            self.longest_abandoned_wait = self.longest_abandoned_wait.max(at.since(start));
+    pub(super) fn on_crash(&mut self, now: Time) {
+        if let Some(start) = self.blocked_since(now) {
+            self.longest_abandoned_wait = self.longest_abandoned_wait.max(now.since(start));
         }
         self.is_down = true;
         self.paused_since = None;
         self.next_op_at = None;
-        self.end_stall(at);
+        self.end_stall(now);
     }
 
     /// The time since which the engine has been paused or has completed no operation.
@@ -166,6 +180,7 @@ impl EngineMetrics {
         self.check_recovery(&[], self.last_event_seq.unwrap_or(0));
     }
 
+    /// Counts the acknowledged writes that are missing from the `recovered` entries.
     fn check_recovery(&mut self, recovered: &[Entry], seq: u32) {
         self.has_recovered_values |= self.model.has_held_values;
         self.recovered_writes += core::mem::take(&mut self.writes_since_recovery);
@@ -209,15 +224,17 @@ impl EngineMetrics {
         self.has_snapshot_window && !self.has_checked_snapshot
     }
 
-    fn end_stall(&mut self, at: Time) {
-        self.past_stall_time = self.stall_time(at);
+    fn end_stall(&mut self, now: Time) {
+        self.past_stall_time = self.stall_time(now);
         self.stalled_since = None;
     }
 
+    /// The total duration of write stalls, including one that is still going on.
     fn stall_time(&self, now: Time) -> Duration {
         self.past_stall_time + self.stalled_since.map_or(Duration::ZERO, |start| now.since(start))
     }
 
+    /// The value of a metric for this engine; `None` if it is unknown or has no samples.
     fn metric(&self, name: &str, now: Time) -> Option<Number> {
         let ratio = |numerator: u64, denominator: u64| {
             (denominator > 0).then(|| Number::ratio(fraction_millionths(numerator, denominator)))
@@ -225,7 +242,6 @@ impl EngineMetrics {
         let time = |latency: Duration, samples: &Histogram| {
             (samples.sample_count() > 0).then(|| Number::time(latency.0))
         };
-        // Quantiles are given in thousandths.
         match name {
             "write-amplification" => ratio(self.disk_bytes_written, self.user_bytes),
             "read-amplification" => ratio(self.point_read_blocks, self.point_reads),
@@ -237,8 +253,8 @@ impl EngineMetrics {
             }
             "stalls" => Some(Number::count(self.stalls)),
             "stalled-time" => Some(Number::time(self.stall_time(now).0)),
-            "write-p99" => time(self.write_latency.quantile(990), &self.write_latency),
-            "read-p99" => time(self.read_latency.quantile(990), &self.read_latency),
+            "write-p99" => time(self.write_latency.quantile(P99), &self.write_latency),
+            "read-p99" => time(self.read_latency.quantile(P99), &self.read_latency),
             "slowest-write" => time(self.slowest_write, &self.write_latency),
             "compaction-debt" => Some(Number::bytes(self.compaction_debt)),
             "retained-versions" => self.versions.map(Number::count),
@@ -250,8 +266,8 @@ impl EngineMetrics {
                 Some(Number::rate(completed_ops * 1_000_000_000_000 / u128::from(now.0.max(1))))
             }
             "latency" => time(self.latency.mean(), &self.latency),
-            "p50" => time(self.latency.quantile(500), &self.latency),
-            "p99" => time(self.latency.quantile(990), &self.latency),
+            "p50" => time(self.latency.quantile(P50), &self.latency),
+            "p99" => time(self.latency.quantile(P99), &self.latency),
             _ => None,
         }
     }
@@ -263,7 +279,7 @@ impl MetricsCollector for EngineMetrics {
     fn record_event(
         &mut self,
         _: NodeId,
-        at: Time,
+        now: Time,
         seq: u32,
         event: &EngineEvent,
         common: &mut CommonMetrics,
@@ -273,10 +289,10 @@ impl MetricsCollector for EngineMetrics {
             EngineEvent::Opened(recovery) => {
                 self.start_count += 1;
                 self.is_down = false;
-                self.next_op_at = Some(at);
+                self.next_op_at = Some(now);
                 self.check_recovery(&recovery.entries, seq);
             }
-            EngineEvent::Completed(completed) => self.record_op(at, seq, completed, common),
+            EngineEvent::Completed(completed) => self.record_op(now, seq, completed, common),
             // The workload opened (`Some`) or released (`None`) its MVCC snapshot.
             EngineEvent::Snapshot(snapshot_ts) => {
                 self.model.set_snapshot_open(snapshot_ts.is_some());
@@ -286,9 +302,9 @@ impl MetricsCollector for EngineMetrics {
                 match background {
                     BackgroundEvent::WritesStalled => {
                         self.stalls += 1;
-                        self.stalled_since = Some(at);
+                        self.stalled_since = Some(now);
                     }
-                    BackgroundEvent::WritesResumed => self.end_stall(at),
+                    BackgroundEvent::WritesResumed => self.end_stall(now),
                     BackgroundEvent::Flushed { .. }
                     | BackgroundEvent::CompactionStarted { .. }
                     | BackgroundEvent::Compacted { .. }

@@ -1,4 +1,9 @@
 //! Builds an engine's initial files by writing each key once, outside simulated time.
+//!
+//! A workload without puts would find nothing to read in an empty engine. Instead of constructing
+//! files by hand, this module runs the real engine against a disk that completes every request at
+//! once. The files thus look as they would after a load phase, with whatever flushes and
+//! compactions that causes.
 
 use super::spec::Spec;
 use alloc::collections::VecDeque;
@@ -6,6 +11,7 @@ use shardlab_storage::disk::files::{BlockRead, Files};
 use shardlab_storage::disk::{DiskEngine, EngineOutput, StorageBugs, StorageOp};
 use shardlab_storage::mvcc::Mvcc;
 
+/// An engine, its files, and the I/O that it has requested but not yet seen complete.
 struct Loader {
     engine: DiskEngine,
     mvcc: Option<Mvcc>,
@@ -13,11 +19,14 @@ struct Loader {
     pending_io: VecDeque<PendingIo>,
 }
 
+/// A request to the disk. A write has already been applied, and only its completion is outstanding.
 enum PendingIo {
     Read(BlockRead),
     Write,
 }
 
+/// The files after a put of every key. Planted bugs are disabled, so that the data starts out
+/// intact.
 pub(super) fn initial_files(spec: &Spec) -> Files {
     let (files, bugs) = (Files::default(), StorageBugs::default());
     let engine = DiskEngine::open(spec.engine, bugs, &files).engine;
@@ -25,6 +34,7 @@ pub(super) fn initial_files(spec: &Spec) -> Files {
     let mut loader = Loader { engine, mvcc, files, pending_io: VecDeque::new() };
     for key in 0..spec.workload.key_count {
         loader.submit(StorageOp::Put { key: key.into(), value_len: spec.workload.value_bytes });
+        // A completion may start further I/O, such as a flush, which also runs to its end here.
         while let Some(io) = loader.pending_io.pop_front() {
             loader.complete(io);
         }
@@ -34,7 +44,9 @@ pub(super) fn initial_files(spec: &Spec) -> Files {
 
 impl Loader {
     fn submit(&mut self, op: StorageOp) {
-        let (op_id, read_ts, mut out) = (0, None, EngineOutput::default());
+        // Only one operation runs at a time, so all can have the same ID.
+        let (op_id, read_ts) = (0, None);
+        let mut out = EngineOutput::default();
         match &mut self.mvcc {
             Some(mvcc) => {
                 let result = mvcc.submit(&mut self.engine, op_id, op, read_ts);

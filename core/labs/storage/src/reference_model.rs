@@ -2,8 +2,8 @@
 //!
 //! An engine answers a read only once the writes that it observed are durable, and therefore
 //! acknowledged. For each key, a read must thus return a state that the key had at some moment
-//! while the read ran. For example, if a key is overwritten and then deleted during a read, the read
-//! may return the old value, the new value or nothing. It may never return a value that was
+//! while the read ran. For example, if a key is overwritten and then deleted during a read, the
+//! read may return the old value, the new value or nothing. It may never return a value that was
 //! replaced before it began, nor one whose write has not been acknowledged.
 //!
 //! Recovery does not release the engine from this promise. If a crash loses an acknowledged write,
@@ -23,12 +23,15 @@ use shardlab_storage::{CowTree, OrderedStore};
 pub enum ReadCheck {
     /// The read found nothing where nothing was ever written, which any engine would do.
     Trivial,
+    /// The read returned a state that the key had while it ran.
     Correct,
     /// The result may be that of a write which the model no longer retains.
     Unchecked,
+    /// The read returned a stale value, or one that was never acknowledged.
     Wrong,
 }
 
+/// A write that the engine has confirmed to its worker.
 #[derive(Clone, Copy, Debug)]
 struct AckedWrite {
     /// One-based position among the acknowledgements since the last recovery; zero for a write that
@@ -56,6 +59,7 @@ struct Loss {
 struct KeyHistory {
     last: AckedWrite,
     previous: Option<AckedWrite>,
+    /// Set from a recovery that lost `last` until the key is written again.
     loss: Option<Loss>,
 }
 
@@ -82,6 +86,7 @@ impl KeyHistory {
 
     /// Checks a read that began after `acks_at_start` acknowledgements and returned `found`.
     fn check(&self, acks_at_start: u64, found: Option<Entry>) -> ReadCheck {
+        // Go back through the key's states until one matches or the older ones are ruled out.
         for write in [Some(self.last), self.previous] {
             // The key was absent before its first write.
             let Some(write) = write else {
@@ -91,7 +96,8 @@ impl KeyHistory {
                 return ReadCheck::Correct;
             }
             let older_writes_are_stale = write.number <= acks_at_start;
-            if older_writes_are_stale || found.is_some_and(|found| found.seq >= write.entry.seq) {
+            let is_too_new = found.is_some_and(|found| found.seq >= write.entry.seq);
+            if older_writes_are_stale || is_too_new {
                 return ReadCheck::Wrong;
             }
         }
@@ -105,9 +111,12 @@ pub struct ReferenceModel {
     keys: CowTree<Key, KeyHistory>,
     /// A copy of `keys` from when the open MVCC snapshot was taken.
     snapshot: CowTree<Key, KeyHistory>,
+    /// The number of the latest acknowledgement. A recovery starts over, and counts each recovered
+    /// entry as one.
     ack_count: u64,
     /// Whether any key has had a value since the last recovery, even if it was deleted later.
     pub(super) has_held_values: bool,
+    /// The total size of the values that the engine stores.
     pub live_bytes: u64,
 }
 
@@ -147,17 +156,18 @@ impl ReferenceModel {
                 // A scan that did not reach its limit claims that no further key exists.
                 let last = found.last().filter(|_| found.len() == limit);
                 let range = read.key..=last.map_or(Key::MAX, |entry| entry.key);
-                match read.context.is_snapshot_scan {
+                if read.context.is_snapshot_scan {
                     // No write overlaps the snapshot, so only the last of each key is allowed.
-                    true => check_scan(&self.snapshot, range, u64::MAX, found),
-                    false => check_scan(&self.keys, range, acks_at_start, found),
+                    check_scan(&self.snapshot, range, /* acks_at_start */ u64::MAX, found)
+                } else {
+                    check_scan(&self.keys, range, acks_at_start, found)
                 }
             }
         }
     }
 
-    /// Returns the number of acknowledged writes that are newly missing from `recovered`, and adopts
-    /// the recovered entries of all keys that have lost nothing.
+    /// Returns the number of acknowledged writes that are newly missing from `recovered`, and
+    /// adopts the recovered entries of all keys that have lost nothing.
     pub(super) fn check_recovery(&mut self, recovered: &[Entry]) -> u64 {
         let before = core::mem::take(self);
         recovered.iter().for_each(|entry| self.record_write(*entry));
@@ -175,6 +185,8 @@ impl ReferenceModel {
     }
 }
 
+/// Checks a scan as one read of each key in `range` that was ever written. A key that is missing
+/// from `found` counts as having been read as absent.
 fn check_scan(
     keys: &CowTree<Key, KeyHistory>,
     range: core::ops::RangeInclusive<Key>,

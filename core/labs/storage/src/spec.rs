@@ -1,5 +1,5 @@
-//! Options of the `engine` statement, such as `lsm levelled, memtable 64kB` or `btree, page 4kB,
-//! cache 1MB`.
+//! Parses the `engine` statement, such as `lsm levelled, memtable 64kB` or `btree, page 4kB, cache
+//! 1MB`. The options of its workload are parsed in `workload`.
 
 use super::workload::EngineWorkload;
 use alloc::format;
@@ -9,11 +9,13 @@ use shardlab_storage::disk::EngineConfig;
 use shardlab_storage::disk::btree;
 use shardlab_storage::disk::lsm::{self, CompactionStyle};
 
+/// The keywords that select an engine, with their help texts.
 pub const KINDS: &[KeywordDoc] = &[
     ("lsm", "a log-structured merge tree with background compaction"),
     ("btree", "an update-in-place B+ tree with a buffer pool"),
 ];
 
+/// The keywords that may follow `lsm`, with their help texts.
 pub const COMPACTIONS: &[KeywordDoc] = &[
     ("levelled", "one sorted run per level; lower read amplification, higher write amplification"),
     (
@@ -22,12 +24,15 @@ pub const COMPACTIONS: &[KeywordDoc] = &[
     ),
 ];
 
+/// A parsed `engine` statement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Spec {
     pub engine: EngineConfig,
     pub workload: EngineWorkload,
 }
 
+// The defaults are far smaller than a real engine's, so that a short run shows flushes and
+// compactions.
 const DEFAULT_LSM: lsm::LsmConfig = lsm::LsmConfig {
     compaction: CompactionStyle::Levelled,
     memtable_bytes: 64_000,
@@ -41,6 +46,12 @@ const DEFAULT_BTREE: btree::BtreeConfig =
     btree::BtreeConfig { page_bytes: 4_000, cache_bytes: 256_000, max_wal_bytes: 1_000_000 };
 
 const MAX_SIZE_BYTES: u64 = 1_000_000_000;
+const MIN_MEMTABLE_BYTES: u64 = 1_000;
+const MIN_WAL_BYTES: u64 = 1_000;
+const MIN_PAGE_BYTES: u64 = 256;
+const MAX_PAGE_BYTES: u64 = 64_000;
+const MAX_FANOUT: u64 = 100;
+const MAX_BLOOM_BITS_PER_KEY: u64 = 32;
 
 impl Spec {
     /// Parses the engine kind and compaction style.
@@ -51,21 +62,8 @@ impl Spec {
         };
         let engine = match token.raw {
             "lsm" => {
-                let mut lsm = DEFAULT_LSM;
-                match reader.peek_text() {
-                    "levelled" => drop(reader.next_token()),
-                    "tiered" => {
-                        reader.next_token();
-                        lsm.compaction = CompactionStyle::Tiered;
-                    }
-                    "" | "," => {}
-                    _ => {
-                        if let Some(token) = reader.next_token() {
-                            return reader.fail_unknown_keyword("compaction", token, COMPACTIONS);
-                        }
-                    }
-                }
-                EngineConfig::Lsm(lsm)
+                let compaction = parse_compaction(reader)?;
+                EngineConfig::Lsm(lsm::LsmConfig { compaction, ..DEFAULT_LSM })
             }
             "btree" => EngineConfig::Btree(DEFAULT_BTREE),
             _ => return reader.fail_unknown_keyword("engine", token, KINDS),
@@ -90,30 +88,35 @@ impl Spec {
         };
         match (&mut self.engine, keyword) {
             (EngineConfig::Lsm(lsm), "memtable") => {
-                lsm.memtable_bytes = parse_size("a memtable size", 1_000)?;
+                lsm.memtable_bytes = parse_size("a memtable size", MIN_MEMTABLE_BYTES)?;
             }
-            (EngineConfig::Lsm(lsm), "cache") => lsm.cache_bytes = parse_size("a cache size", 0)?,
+            (EngineConfig::Lsm(lsm), "cache") => {
+                lsm.cache_bytes = parse_size("a cache size", /* min_bytes */ 0)?;
+            }
             (EngineConfig::Btree(tree), "cache") => {
-                tree.cache_bytes = parse_size("a cache size", 0)?;
+                tree.cache_bytes = parse_size("a cache size", /* min_bytes */ 0)?;
             }
             (EngineConfig::Btree(tree), "log") => {
-                tree.max_wal_bytes = parse_size("a WAL size", 1_000)?;
+                tree.max_wal_bytes = parse_size("a WAL size", MIN_WAL_BYTES)?;
             }
             (EngineConfig::Btree(tree), "page") => {
-                let page = parse_size("a page size", 256)?;
-                if page > 64_000 {
+                let page = parse_size("a page size", MIN_PAGE_BYTES)?;
+                if page > MAX_PAGE_BYTES {
                     return reader.expected("a page size of at most `64kB`");
                 }
                 tree.page_bytes = page as u32;
             }
             (EngineConfig::Lsm(lsm), "fanout") => {
                 reader.next_token();
-                lsm.fanout = reader.count("a fanout", 2, 100)? as u32;
+                lsm.fanout = reader.count("a fanout", /* min */ 2, MAX_FANOUT)? as u32;
             }
             (EngineConfig::Lsm(lsm), "filter") => {
                 reader.next_token();
-                lsm.bloom_bits_per_key =
-                    reader.count("a number of Bloom filter bits per key", 0, 32)? as u32;
+                lsm.bloom_bits_per_key = reader.count(
+                    "a number of Bloom filter bits per key",
+                    /* min */ 0,
+                    MAX_BLOOM_BITS_PER_KEY,
+                )? as u32;
             }
             _ => {
                 let keyword = reader.next_token().map_or("", |token| token.raw);
@@ -125,6 +128,7 @@ impl Spec {
         Ok(())
     }
 
+    /// The engine's name on the page.
     #[must_use]
     pub fn title(&self) -> &'static str {
         match self.engine {
@@ -134,5 +138,18 @@ impl Spec {
             },
             EngineConfig::Btree(_) => "B-tree",
         }
+    }
+}
+
+/// Parses the optional compaction style after `lsm`.
+fn parse_compaction(reader: &mut Reader<'_, '_>) -> ParseResult<CompactionStyle> {
+    let Some(token) = reader.peek().filter(|token| token.raw != ",") else {
+        return Ok(DEFAULT_LSM.compaction);
+    };
+    reader.next_token();
+    match token.raw {
+        "levelled" => Ok(CompactionStyle::Levelled),
+        "tiered" => Ok(CompactionStyle::Tiered),
+        _ => reader.fail_unknown_keyword("compaction", token, COMPACTIONS),
     }
 }

@@ -1,5 +1,13 @@
-//! The workload that concurrent workers run against a storage engine, configured by options such as
-//! `10000 keys, value 100B, 8 workers, reads 50%, zipf 0.99`.
+//! The workload that workers run against a storage engine: its options, and the choice of each
+//! operation.
+//!
+//! Options such as `10000 keys, value 100B, 8 workers, reads 50%, zipf 0.99` give a mix of
+//! operations and a distribution of keys, and each operation is drawn from both at random. In this
+//! example, half of the operations are point reads and the rest are puts, mostly of a few hot keys.
+//! `ycsb a` to `ycsb f` select the mixes of the Yahoo! Cloud Serving Benchmark (Cooper et al.,
+//! 2010).
+//!
+//! The crate's root defines *worker*, *think time*, *preload* and *load phase*.
 
 use alloc::string::String;
 use shardlab_base::text::quantity::{Quantity, Unit};
@@ -12,15 +20,58 @@ use shardlab_storage::disk::{Key, StorageOp};
 const MAX_WORKERS: u64 = 256;
 const MAX_KEYS: u64 = 200_000;
 const MAX_VALUE_BYTES: u64 = 64_000;
+const MAX_SCAN_LENGTH: u64 = 1_000;
+/// All operations, in the parts per million in which the mix is given.
+const ALL_OPS_PPM: u32 = 1_000_000;
 /// Preloading cannot be interrupted, so larger data sets are written by a simulated load phase.
 const MAX_PRELOADED_KEYS: u32 = 20_000;
 const MAX_PRELOADED_BYTES: u64 = 2_000_000;
 /// Zipf exponents are in thousandths.
 const MAX_ZIPF_EXPONENT: u64 = 5_000;
 const YCSB_ZIPF_EXPONENT: u32 = 990;
+const YCSB_MAX_SCAN_LENGTH: u32 = 100;
 /// Ensures that simulated time advances.
 const MIN_THINK_TIME: Duration = Duration::micros(10);
 
+/// One of YCSB's core workloads.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Ycsb {
+    /// 50 % reads and 50 % updates.
+    A,
+    /// 95 % reads and 5 % updates.
+    B,
+    /// Only reads.
+    C,
+    /// 95 % reads, which favor the newest keys, and 5 % inserts.
+    D,
+    /// 95 % scans of a uniformly random length and 5 % inserts.
+    E,
+    /// 50 % reads and 50 % read-modify-writes.
+    F,
+}
+
+/// The interval during which the snapshot reader holds an MVCC snapshot open and scans it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SnapshotWindow {
+    pub from: Time,
+    pub until: Time,
+}
+
+/// A worker's next operation.
+#[derive(Clone, Copy, Debug)]
+pub struct PlannedOp {
+    pub op: StorageOp,
+    /// The write of a read-modify-write, which the same worker issues after `op`.
+    pub follow_up: Option<StorageOp>,
+}
+
+impl PlannedOp {
+    pub(super) fn single(op: StorageOp) -> Self {
+        Self { op, follow_up: None }
+    }
+}
+
+/// The workload options of an `engine` statement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EngineWorkload {
     pub workers: u32,
@@ -33,12 +84,11 @@ pub struct EngineWorkload {
     pub scan_length: u32,
     pub distribution: KeyDistribution,
     pub think_time: Duration,
-    /// The YCSB workload, `b'a'` to `b'f'`. If set, a load phase first writes each key once.
-    pub ycsb: Option<u8>,
+    /// If set, a load phase first writes each key once.
+    pub ycsb: Option<Ycsb>,
     /// Whether each write is stored as a new version of its key.
     pub mvcc: bool,
-    /// The interval during which an extra worker holds an MVCC snapshot open and scans it.
-    pub snapshot_window: Option<(Time, Time)>,
+    pub snapshot_window: Option<SnapshotWindow>,
 }
 
 impl Default for EngineWorkload {
@@ -62,7 +112,7 @@ impl Default for EngineWorkload {
 
 impl EngineWorkload {
     fn has_puts(&self) -> bool {
-        self.reads_ppm + self.scans_ppm + self.deletes_ppm < 1_000_000
+        self.reads_ppm + self.scans_ppm + self.deletes_ppm < ALL_OPS_PPM
     }
 
     /// Whether all keys exist before the run. A workload without puts would otherwise find none.
@@ -72,29 +122,16 @@ impl EngineWorkload {
         self.ycsb.is_none() && !self.has_puts() && is_small
     }
 
+    /// Whether the first operations write each key once. YCSB requires that, and so does a workload
+    /// without puts that is too large to preload.
     fn has_load_phase(&self) -> bool {
-        self.ycsb.is_some() || !(self.has_puts() || self.is_preloaded())
+        self.ycsb.is_some() || (!self.has_puts() && !self.is_preloaded())
     }
 
     /// Returns false if the next option is not a workload option.
     pub fn parse_option(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<bool> {
         if reader.peek_text().starts_with(|letter: char| letter.is_ascii_digit()) {
-            let is_worker_count =
-                reader.peek_second().is_some_and(|it| matches!(it.raw, "worker" | "workers"));
-            if is_worker_count {
-                self.workers = reader.count(
-                    "a number of workers",
-                    /* min */ 1,
-                    /* max */ MAX_WORKERS,
-                )? as u32;
-                reader.next_token();
-                return Ok(true);
-            }
-            self.key_count =
-                reader.count("a number of keys", /* min */ 1, /* max */ MAX_KEYS)? as u32;
-            if !reader.accept("keys") {
-                return reader.expected_next("`keys` or `workers`");
-            }
+            self.parse_count(reader)?;
             return Ok(true);
         }
         let keyword = reader.peek_text();
@@ -105,20 +142,7 @@ impl EngineWorkload {
             }
             "reads" | "scans" | "deletes" => {
                 reader.next_token();
-                let fraction_ppm = reader.fraction("a percentage of operations")?;
-                match keyword {
-                    "reads" => self.reads_ppm = fraction_ppm,
-                    "scans" => self.scans_ppm = fraction_ppm,
-                    _ => self.deletes_ppm = fraction_ppm,
-                }
-                if self.reads_ppm + self.scans_ppm + self.deletes_ppm > 1_000_000 {
-                    let message = "`reads`, `scans` and `deletes` add up to more than 100%";
-                    return reader.fail(String::from(message));
-                }
-                if keyword == "scans" && reader.accept("of") {
-                    self.scan_length =
-                        reader.count("a scan length", /* min */ 1, /* max */ 1_000)? as u32;
-                }
+                self.parse_share(keyword, reader)?;
             }
             "zipf" => {
                 reader.next_token();
@@ -159,6 +183,41 @@ impl EngineWorkload {
         Ok(true)
     }
 
+    /// Parses `8 workers` or `10000 keys`.
+    fn parse_count(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
+        let is_worker_count =
+            reader.peek_second().is_some_and(|noun| matches!(noun.raw, "worker" | "workers"));
+        if is_worker_count {
+            self.workers = reader.count("a number of workers", /* min */ 1, MAX_WORKERS)? as u32;
+            reader.next_token();
+        } else {
+            self.key_count = reader.count("a number of keys", /* min */ 1, MAX_KEYS)? as u32;
+            if !reader.accept("keys") {
+                return reader.expected_next("`keys` or `workers`");
+            }
+        }
+        Ok(())
+    }
+
+    /// Parses the percentage after `keyword`, which is `reads`, `scans` or `deletes`.
+    fn parse_share(&mut self, keyword: &str, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
+        let fraction_ppm = reader.fraction("a percentage of operations")?;
+        match keyword {
+            "reads" => self.reads_ppm = fraction_ppm,
+            "scans" => self.scans_ppm = fraction_ppm,
+            _ => self.deletes_ppm = fraction_ppm,
+        }
+        if self.reads_ppm + self.scans_ppm + self.deletes_ppm > ALL_OPS_PPM {
+            let message = "`reads`, `scans` and `deletes` add up to more than 100%";
+            return reader.fail(String::from(message));
+        }
+        if keyword == "scans" && reader.accept("of") {
+            self.scan_length = reader.count("a scan length", /* min */ 1, MAX_SCAN_LENGTH)? as u32;
+        }
+        Ok(())
+    }
+
+    /// Parses the interval after `snapshot`, which implies `mvcc`.
     fn parse_snapshot(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
         let text = reader.word("a time interval such as `1s..3s`")?;
         // Millionths of a second are microseconds, the unit of `Time`.
@@ -166,62 +225,74 @@ impl EngineWorkload {
             u64::try_from(bound.millionths).ok().filter(|_| bound.unit == Unit::Time).map(Time)
         };
         let interval = parse_range(text).and_then(|(from, until)| time(from).zip(time(until)));
-        (self.mvcc, self.snapshot_window) = (true, interval.filter(|(from, until)| from < until));
-        match self.snapshot_window {
-            Some(_) => Ok(()),
-            None => reader.expected("a time interval such as `1s..3s`"),
-        }
+        let Some((from, until)) = interval.filter(|(from, until)| from < until) else {
+            return reader.expected("a time interval such as `1s..3s`");
+        };
+        self.mvcc = true;
+        self.snapshot_window = Some(SnapshotWindow { from, until });
+        Ok(())
     }
 
     fn parse_ycsb(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
         let keyword = reader.word("a YCSB workload from `a` to `f`")?;
-        (self.reads_ppm, self.scans_ppm) = match keyword {
-            "a" | "f" => (500_000, 0),
-            "b" | "d" => (950_000, 0),
-            "c" => (1_000_000, 0),
-            "e" => (0, 950_000),
+        let ycsb = match keyword {
+            "a" => Ycsb::A,
+            "b" => Ycsb::B,
+            "c" => Ycsb::C,
+            "d" => Ycsb::D,
+            "e" => Ycsb::E,
+            "f" => Ycsb::F,
             _ => return reader.fail_not_one_of(keyword, &["a", "b", "c", "d", "e", "f"]),
         };
-        self.distribution = if keyword == "d" {
-            KeyDistribution::Latest(YCSB_ZIPF_EXPONENT)
-        } else {
-            KeyDistribution::Zipf(YCSB_ZIPF_EXPONENT)
+        self.ycsb = Some(ycsb);
+        self.reads_ppm = match ycsb {
+            Ycsb::A | Ycsb::F => 500_000,
+            Ycsb::B | Ycsb::D => 950_000,
+            Ycsb::C => ALL_OPS_PPM,
+            Ycsb::E => 0,
         };
-        (self.deletes_ppm, self.scan_length, self.ycsb) = (0, 100, keyword.bytes().next());
+        self.scans_ppm = if ycsb == Ycsb::E { 950_000 } else { 0 };
+        self.deletes_ppm = 0;
+        self.scan_length = YCSB_MAX_SCAN_LENGTH;
+        self.distribution = match ycsb {
+            Ycsb::D => KeyDistribution::Latest(YCSB_ZIPF_EXPONENT),
+            _ => KeyDistribution::Zipf(YCSB_ZIPF_EXPONENT),
+        };
         Ok(())
     }
 
-    /// Returns the next operation and, for a read-modify-write, the write to follow. `inserted`
-    /// counts keys appended beyond the initial key space.
+    /// Chooses the operation that follows `op_index` earlier ones. `inserted` counts the keys
+    /// appended beyond the initial key space.
     pub fn next_op(
         &self,
         keys: &KeyGenerator,
         op_index: u64,
         inserted: &mut u32,
         rng: &mut Rng,
-    ) -> (StorageOp, Option<StorageOp>) {
+    ) -> PlannedOp {
         if self.has_load_phase() && op_index < u64::from(self.key_count) {
-            return (StorageOp::Put { key: op_index as Key, value_len: self.value_bytes }, None);
+            let put = StorageOp::Put { key: op_index as Key, value_len: self.value_bytes };
+            return PlannedOp::single(put);
         }
-        // In YCSB, the writes of D and E insert new keys, E's scans have a uniformly random length,
-        // and F's writes are read-modify-writes.
+        // Some YCSB workloads turn a plain put or scan into an operation of their own.
         match (self.ycsb, self.random_op(keys, op_index, *inserted, rng)) {
-            (Some(b'd' | b'e'), StorageOp::Put { value_len: len, .. }) => {
+            (Some(Ycsb::D | Ycsb::E), StorageOp::Put { value_len, .. }) => {
+                let new_key = self.key_count + *inserted;
                 *inserted += 1;
-                (
-                    StorageOp::Put { key: (self.key_count + *inserted - 1).into(), value_len: len },
-                    None,
-                )
+                PlannedOp::single(StorageOp::Put { key: new_key.into(), value_len })
             }
-            (Some(b'e'), StorageOp::Scan { start: key, limit: max_length }) => (
-                StorageOp::Scan { start: key, limit: 1 + rng.below(max_length.into()) as u32 },
-                None,
-            ),
-            (Some(b'f'), write @ StorageOp::Put { key, .. }) => (StorageOp::Get(key), Some(write)),
-            (_, op) => (op, None),
+            (Some(Ycsb::E), StorageOp::Scan { start, limit: max_length }) => {
+                let limit = 1 + rng.below(max_length.into()) as u32;
+                PlannedOp::single(StorageOp::Scan { start, limit })
+            }
+            (Some(Ycsb::F), write @ StorageOp::Put { key, .. }) => {
+                PlannedOp { op: StorageOp::Get(key), follow_up: Some(write) }
+            }
+            (_, op) => PlannedOp::single(op),
         }
     }
 
+    /// Draws a kind of operation from the mix, and a key from the distribution.
     fn random_op(
         &self,
         keys: &KeyGenerator,
@@ -229,16 +300,7 @@ impl EngineWorkload {
         inserted: u32,
         rng: &mut Rng,
     ) -> StorageOp {
-        let mut roll = rng.below(1_000_000) as u32;
-        // Each call tests the next slice of the range. After a hit, `roll` wraps to a huge value,
-        // so later calls miss.
-        let mut falls_in = |fraction_ppm: u32| {
-            let hit = roll < fraction_ppm;
-            roll = roll.wrapping_sub(fraction_ppm);
-            hit
-        };
-        let (is_read, is_scan, is_delete) =
-            (falls_in(self.reads_ppm), falls_in(self.scans_ppm), falls_in(self.deletes_ppm));
+        let roll = rng.below(ALL_OPS_PPM.into()) as u32;
         let key_index = match self.distribution {
             KeyDistribution::Sequential => op_index % u64::from(self.key_count.max(1)),
             _ => {
@@ -249,11 +311,15 @@ impl EngineWorkload {
             }
         };
         let key = key_index as Key;
-        match (is_read, is_scan, is_delete) {
-            (true, ..) => StorageOp::Get(key),
-            (_, true, _) => StorageOp::Scan { start: key, limit: self.scan_length },
-            (_, _, true) => StorageOp::Delete(key),
-            _ => StorageOp::Put { key, value_len: self.value_bytes },
+        // Reads, scans, deletes and puts take consecutive slices of the range of `roll`.
+        if roll < self.reads_ppm {
+            StorageOp::Get(key)
+        } else if roll < self.reads_ppm + self.scans_ppm {
+            StorageOp::Scan { start: key, limit: self.scan_length }
+        } else if roll < self.reads_ppm + self.scans_ppm + self.deletes_ppm {
+            StorageOp::Delete(key)
+        } else {
+            StorageOp::Put { key, value_len: self.value_bytes }
         }
     }
 }

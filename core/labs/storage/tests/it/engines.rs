@@ -175,7 +175,8 @@ fn ycsb_workloads_have_standard_mixes() {
         let (mut counts, mut inserted) = ([0; 5], 0);
         // Skip the first 100 operations, which load the keys. `counts` is ordered like `mix`.
         for op_index in 100..100_100 {
-            counts[match workload.next_op(&keys, op_index, &mut inserted, &mut rng) {
+            let planned = workload.next_op(&keys, op_index, &mut inserted, &mut rng);
+            counts[match (planned.op, planned.follow_up) {
                 (_, Some(_follow_up_write)) => 4,
                 (StorageOp::Scan { .. }, _) => 3,
                 // A put beyond the 100 loaded keys is an insert.
