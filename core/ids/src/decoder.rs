@@ -114,7 +114,7 @@ pub fn decode(text: &str) -> Result<Vec<DecodedId>, IdDecodeError> {
     let is_integer = text.bytes().all(|byte| byte.is_ascii_digit())
         && !matches!(text.len(), ulid::TEXT_LEN | uuid::PLAIN_LEN);
     let mut candidates = if is_integer {
-        integer_candidates(text.parse().map_err(|_| IdDecodeError::IntegerOverflow)?)
+        integer_candidates(text.parse::<u64>().map_err(|_| IdDecodeError::IntegerOverflow)?)
     } else if let Some(id) = uuid::parse(text) {
         uuid_candidates(id)
     } else {

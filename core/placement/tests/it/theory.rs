@@ -31,8 +31,14 @@ fn nodes(count: usize) -> Vec<NodeId> {
     (0..count as u32).map(NodeId).collect()
 }
 
-/// Returns the share of keys moved by a join, and whether any moved between existing nodes.
-fn measure_join(strategy: &Strategy, count: usize) -> (f64, bool) {
+struct JoinEffect {
+    /// The share of keys that moved.
+    moved: f64,
+    /// Whether any key moved between existing nodes.
+    moved_elsewhere: bool,
+}
+
+fn measure_join(strategy: &Strategy, count: usize) -> JoinEffect {
     let before = build_map(strategy, 0, &vec![100; count]);
     let newcomer = NodeId(count as u32);
     let mut after = before.clone();
@@ -43,15 +49,20 @@ fn measure_join(strategy: &Strategy, count: usize) -> (f64, bool) {
         moved += u32::from(old != new);
         moved_elsewhere |= old != new && new != Some(newcomer);
     }
-    (f64::from(moved) / KEYS as f64, moved_elsewhere)
+    JoinEffect { moved: f64::from(moved) / KEYS as f64, moved_elsewhere }
 }
 
-/// Coefficient of variation and max/mean ratio.
-fn imbalance(values: &[f64]) -> (f64, f64) {
+struct Imbalance {
+    /// The coefficient of variation.
+    variation: f64,
+    max_to_mean: f64,
+}
+
+fn imbalance(values: &[f64]) -> Imbalance {
     let mean = values.iter().sum::<f64>() / values.len() as f64;
     let variance = values.iter().map(|value| (value - mean) * (value - mean)).sum::<f64>();
     let max = values.iter().copied().fold(0.0, f64::max);
-    ((variance / values.len() as f64).sqrt() / mean, max / mean)
+    Imbalance { variation: (variance / values.len() as f64).sqrt() / mean, max_to_mean: max / mean }
 }
 
 fn keys_per_node(map: &PlacementMap, count: usize) -> Vec<f64> {
@@ -82,7 +93,7 @@ fn strategies_match_theoretical_predictions() {
     let mut table = Table(format!("{:<58} {:>9} {:>9}\n", "claim", "theory", "measured"));
     for count in [4, 10, 100] {
         let n = count as f64;
-        let (moved, moved_elsewhere) = measure_join(&Strategy::Modulo, count);
+        let JoinEffect { moved, moved_elsewhere } = measure_join(&Strategy::Modulo, count);
         table.check_row(
             &format!("modulo, {count} to {}: moved", count + 1),
             n / (n + 1.0),
@@ -102,7 +113,7 @@ fn strategies_match_theoretical_predictions() {
                 0.06,
             ),
         ] {
-            let (moved, moved_elsewhere) = measure_join(&strategy, count);
+            let JoinEffect { moved, moved_elsewhere } = measure_join(&strategy, count);
             let expected = 1.0 / (n + 1.0);
             table.check_row(
                 &format!("{name}, {count} to {}: moved", count + 1),
@@ -120,7 +131,7 @@ fn strategies_match_theoretical_predictions() {
             let ring = build_map(&Strategy::ring(vnodes), name_salt, &[100; 100]);
             let shares: Vec<f64> =
                 ring.shares_ppm(&nodes(100)).into_iter().map(f64::from).collect();
-            let (variation, _) = imbalance(&shares);
+            let Imbalance { variation, .. } = imbalance(&shares);
             sum += variation;
         }
         // With n nodes of v vnodes each, stddev/mean is √((n - 1) / (nv + 1)).
@@ -128,7 +139,7 @@ fn strategies_match_theoretical_predictions() {
         let claim = format!("ring, 100 nodes, {vnodes} vnodes: stddev/mean");
         table.check_row(&claim, theory, sum / f64::from(SAMPLED_RINGS), theory * 0.12);
     }
-    let (variation, _) =
+    let Imbalance { variation, .. } =
         imbalance(&keys_per_node(&build_map(&Strategy::Jump, 0, &[100; 100]), 100));
     // The prediction is √((n - 1) / KEYS).
     table.check_row("jump, 100 nodes: stddev/mean (binomial)", 0.0222, variation, 0.005);
@@ -153,10 +164,7 @@ fn strategies_match_theoretical_predictions() {
     for (probes, theory) in [(3, 1.5), (5, 1.25), (11, 1.1), (21, 1.05)] {
         let salted_map =
             |name_salt| build_map(&Strategy::MultiProbe { probes }, name_salt, &[100; 100]);
-        let peak = |name_salt| {
-            let (_, max_to_mean) = imbalance(&keys_per_node(&salted_map(name_salt), 100));
-            max_to_mean
-        };
+        let peak = |name_salt| imbalance(&keys_per_node(&salted_map(name_salt), 100)).max_to_mean;
         let claim = format!("multi-probe, {probes} probes: max/mean");
         // With 2,000 keys per node, sampling noise raises the peak by a few percent.
         table.check_row(&claim, theory, (0..6).map(peak).sum::<f64>() / 6.0, 0.12);
