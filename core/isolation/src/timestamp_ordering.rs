@@ -220,7 +220,7 @@ impl Engine {
                 |new| PreparedWrite { row_id, change: ValueChange { old: Some(value), new } };
             match active_statement.statement {
                 Statement::Update(_, assignment) => {
-                    writes.push(write_of(Some(assignment.apply(value))))
+                    writes.push(write_of(Some(assignment.apply(value))));
                 }
                 Statement::Delete(_) => writes.push(write_of(None)),
                 Statement::Read(_) | Statement::Lock(..) | Statement::Insert(..) => {
