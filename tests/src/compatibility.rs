@@ -13,6 +13,7 @@ const MARKER: &str = "<!-- Everything below is generated. -->\n";
 const VALID_HEADER: &str = "Valid | Right | Refused | Failed | Dependent | Undetermined | Wrong";
 const INVALID_HEADER: &str = "Invalid | Same error | Other error | Accepted";
 
+/// The locations of the outside test data that is measured.
 #[derive(Debug, clap::Args)]
 pub struct Options {
     /// A directory of applications, each with `schema.sql` and `statements.csv`.
@@ -39,8 +40,8 @@ pub fn update(options: &Options) -> Result<()> {
 /// The subdirectories that have statements.
 #[must_use]
 pub fn application_directories(directory: &Path) -> Vec<PathBuf> {
-    let files = paths::files(directory).into_iter().filter(|it| it.ends_with("statements.csv"));
-    files.filter_map(|it| Some(it.parent()?.into())).collect()
+    let files = paths::files(directory).into_iter().filter(|file| file.ends_with("statements.csv"));
+    files.filter_map(|file| Some(file.parent()?.into())).collect()
 }
 
 fn table(title: &str, header: &str, rows: &[String]) -> String {
@@ -69,7 +70,8 @@ fn application_table(server: &str, directory: &Path) -> Result<String> {
     for directory in application_directories(directory) {
         let results = applications::run(server, &directory)?;
         let (executed, calls) = applications::executed_calls(&results);
-        let with_rows = results.iter().filter(|it| it.grade == Grade::Right && it.has_rows).count();
+        let with_rows =
+            results.iter().filter(|result| result.grade == Grade::Right && result.has_rows).count();
         rows.push(format!(
             "{} | {executed} of {calls} ({}) | {} | {} | {} | {with_rows}",
             name(&directory),
@@ -89,7 +91,7 @@ fn application_table(server: &str, directory: &Path) -> Result<String> {
 fn regression_table(server: &str, directory: &Path) -> Result<String> {
     let row = |name: &str, results: &[Graded]| {
         let [right, valid] =
-            [&[Grade::Right][..], &Grade::VALID].map(|it| count(results, it) as u64);
+            [&[Grade::Right][..], &Grade::VALID].map(|grades| count(results, grades) as u64);
         format!("{name} | {} | {}", percentage(right, valid), grade_cells(results))
     };
     let (mut rows, mut all) = (Vec::new(), Vec::new());
@@ -121,7 +123,11 @@ fn isolation_table(directory: &Path) -> Result<String> {
             three.mismatches.len(),
             three.skipped(),
         ];
-        rows.push(format!("{} | {}", name(&path), counts.map(|it| it.to_string()).join(" | ")));
+        rows.push(format!(
+            "{} | {}",
+            name(&path),
+            counts.map(|count| count.to_string()).join(" | ")
+        ));
     }
     let header = "Spec | Permutations | Same on 1 shard | Same on 3 shards | Other abort | Different | Refused";
     Ok(table("PostgreSQL's isolation specs", header, &rows))

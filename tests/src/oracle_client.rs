@@ -11,6 +11,7 @@ use crate::paths;
 use crate::static_server::StaticServer;
 use crate::webdriver::{Engine, Window};
 
+/// Where the oracle runs: in this process, or as wasm in a browser that `server` supplies.
 #[derive(Debug)]
 pub enum OracleClient {
     Native,
@@ -61,7 +62,7 @@ impl OracleClient {
                     let response =
                         response.as_array().ok_or("the oracle did not return an array")?;
                     responses.extend(
-                        response.iter().map(|it| it.as_str().unwrap_or_default().to_owned()),
+                        response.iter().map(|line| line.as_str().unwrap_or_default().to_owned()),
                     );
                 }
                 Ok(responses)

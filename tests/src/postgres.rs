@@ -21,7 +21,7 @@ impl Server {
         // The fixtures were recorded on version 15, so it is preferred.
         let preferred = Package::POSTGRES.find(Some(Path::new("/usr/lib/postgresql/15/bin")));
         let bin_dir = preferred.or_else(|_| Package::POSTGRES.find(None));
-        let server = bin_dir.and_then(|it| Postgres::start(&it, 1, &SETTINGS));
+        let server = bin_dir.and_then(|directory| Postgres::start(&directory, 1, &SETTINGS));
         server.map(Self).map_err(|error| error.to_string())
     }
 
@@ -148,7 +148,7 @@ pub fn normalize_response(lines: &[String]) -> String {
     let error = lines.iter().find(|line| line.starts_with("ERROR"));
     let Some(error) = error else {
         let mut rows: Vec<&str> =
-            lines.iter().map(String::as_str).filter(|it| it.contains('=')).collect();
+            lines.iter().map(String::as_str).filter(|line| line.contains('=')).collect();
         rows.sort_unstable();
         return rows.join(",");
     };

@@ -32,6 +32,7 @@ pub struct Oracle {
     stdout: BufReader<ChildStdout>,
 }
 
+/// A statement's rows, each formatted as one string, or its error message.
 pub type QueryResult = Result<Vec<String>, String>;
 
 impl Oracle {

@@ -260,7 +260,8 @@ fn locate(dist: &Path, path: &str) -> Option<(PathBuf, Option<Fault>)> {
 /// Simulates another build by spelling every build ID and file hash backward. This is its own
 /// inverse. The hashes are taken from the service worker, `offline.js`.
 fn reverse_build_hashes(bytes: &[u8], dist: &Path) -> Vec<u8> {
-    let is_hash = |hash: &&str| hash.len() == 16 && hash.bytes().all(|it| it.is_ascii_hexdigit());
+    let is_hash =
+        |hash: &&str| hash.len() == 16 && hash.bytes().all(|byte| byte.is_ascii_hexdigit());
     let service_worker = std::fs::read_to_string(dist.join("offline.js")).unwrap_or_default();
     let hashes =
         service_worker.split(|letter: char| !letter.is_ascii_alphanumeric()).filter(is_hash);
@@ -270,7 +271,7 @@ fn reverse_build_hashes(bytes: &[u8], dist: &Path) -> Vec<u8> {
         let reversed: Vec<u8> = hash.bytes().rev().collect();
         let (hash, mut at) = (hash.as_bytes(), 0);
         while let Some(found) =
-            bytes[at..].windows(hash.len()).position(|it| it == hash || it == reversed)
+            bytes[at..].windows(hash.len()).position(|window| window == hash || window == reversed)
         {
             at += found;
             bytes[at..at + hash.len()].reverse();

@@ -12,7 +12,7 @@ const SYLLABUS_ITEMS: u32 = 127;
 
 fn gallery_scenario(name: &str) -> Option<String> {
     let files = paths::files(&paths::root().join("static/scenarios"));
-    paths::read(files.iter().find(|it| it.file_stem().is_some_and(|it| it == name))?).ok()
+    paths::read(files.iter().find(|file| file.file_stem().is_some_and(|stem| stem == name))?).ok()
 }
 
 /// By ID, such as `lessons/mvcc`.
@@ -30,7 +30,9 @@ fn documents() -> BTreeMap<String, Document> {
 fn sections() -> Vec<(String, Section)> {
     let mut all = Vec::new();
     for (id, Document { intro, sections }) in documents() {
-        all.extend(sections.into_iter().map(|it| (format!("{id}/{}", slug(&it.title)), it)));
+        all.extend(
+            sections.into_iter().map(|section| (format!("{id}/{}", slug(&section.title)), section)),
+        );
         all.push((id, intro));
     }
     all
@@ -39,7 +41,9 @@ fn sections() -> Vec<(String, Section)> {
 #[test]
 fn figures_predictions_switches_and_tasks_agree_with_their_runs() {
     let problems = scale::par_map(&sections(), |(path, section)| {
-        String::from_iter(check(LABS, section).problems.iter().map(|it| format!("{path}: {it}\n")))
+        String::from_iter(
+            check(LABS, section).problems.iter().map(|problem| format!("{path}: {problem}\n")),
+        )
     });
     assert!(problems.iter().all(String::is_empty), "{}", problems.concat());
 }
@@ -50,9 +54,12 @@ fn index_lists_every_lesson_after_its_prerequisites() {
     let lines = documents["index"].sections.iter().flat_map(Section::prose).flat_map(str::lines);
     for name in lines.filter_map(|line| line.strip_prefix("- ")) {
         let lesson = documents.get(&format!("lessons/{name}")).expect(name);
-        assert!(lesson.intro.meta.requires.iter().all(|it| listed.contains(&**it)), "{name}");
         assert!(
-            lesson.sections.iter().any(|it| it.predictions().count() > 0),
+            lesson.intro.meta.requires.iter().all(|required| listed.contains(&**required)),
+            "{name}"
+        );
+        assert!(
+            lesson.sections.iter().any(|section| section.predictions().count() > 0),
             "{name} has no prediction"
         );
         listed.insert(name);
@@ -72,8 +79,9 @@ fn lessons_and_challenges_end_in_a_task_and_name_their_source() {
 
 #[test]
 fn every_syllabus_item_is_covered() {
-    let covered = BTreeSet::from_iter(sections().into_iter().flat_map(|(_, it)| it.meta.items));
-    let missing = Vec::from_iter((1..=SYLLABUS_ITEMS).filter(|it| !covered.contains(it)));
+    let covered =
+        BTreeSet::from_iter(sections().into_iter().flat_map(|(_, section)| section.meta.items));
+    let missing = Vec::from_iter((1..=SYLLABUS_ITEMS).filter(|item| !covered.contains(item)));
     assert!(missing.is_empty(), "{missing:?}");
 }
 
@@ -101,17 +109,17 @@ fn links_are_unique_and_resolve() {
     paths.extend(chapters.iter().map(String::as_str));
     sections.iter().for_each(|(path, _)| assert!(paths.insert(path), "{path} is repeated"));
     for (path, section) in &sections {
-        let texts = section.prose().chain(section.task().map(|it| &*it.explanation));
+        let texts = section.prose().chain(section.task().map(|task| &*task.explanation));
         for link in texts
-            .flat_map(|it| it.split("](#").skip(1))
-            .filter_map(|it| it.split([')', '&']).next())
+            .flat_map(|text| text.split("](#").skip(1))
+            .filter_map(|rest| rest.split([')', '&']).next())
         {
             assert!(
-                link.strip_prefix("learn/").is_none_or(|it| paths.contains(it)),
+                link.strip_prefix("learn/").is_none_or(|target| paths.contains(target)),
                 "{path}: {link}"
             );
             assert!(
-                link.strip_prefix("gallery=").is_none_or(|it| gallery_scenario(it).is_some()),
+                link.strip_prefix("gallery=").is_none_or(|name| gallery_scenario(name).is_some()),
                 "{path}: {link}"
             );
         }
@@ -129,8 +137,8 @@ fn checker_reports_faulty_lessons() {
         ("wipe n1 n2", "heal", "the starting state passes"),
     ] {
         let lesson = Document::parse(&SAMPLE.replace(correct, faulty), &gallery_scenario).unwrap();
-        let mut problems = lesson.sections.iter().flat_map(|it| check(LABS, it).problems);
-        assert!(problems.any(|it| it.contains(problem)), "{problem}");
+        let mut problems = lesson.sections.iter().flat_map(|section| check(LABS, section).problems);
+        assert!(problems.any(|found| found.contains(problem)), "{problem}");
     }
 }
 

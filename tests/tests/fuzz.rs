@@ -69,9 +69,12 @@ fn parser_never_panics_and_printing_round_trips() {
 
 /// The scenario without source positions.
 fn semantic_content(scenario: &scenario::Scenario) -> String {
-    let statements: Vec<_> = scenario.statements.iter().map(|it| (&it.when, &it.command)).collect();
-    let expected =
-        scenario.expectations.iter().map(|it| (it.negated, it.quantifier, &it.assertion));
+    let statements: Vec<_> =
+        scenario.statements.iter().map(|statement| (&statement.when, &statement.command)).collect();
+    let expected = scenario
+        .expectations
+        .iter()
+        .map(|expectation| (expectation.negated, expectation.quantifier, &expectation.assertion));
     let (title, summary, tags) = (&scenario.title, &scenario.summary, &scenario.tags);
     let (clusters, loads, groups) = (&scenario.clusters, &scenario.loads, &scenario.groups);
     let declarations = &scenario.declarations;

@@ -71,7 +71,7 @@ fn assert_described(name: &str, session: &Session) {
     for verdict in session.verdicts() {
         // The abbreviated reason, if any, is a suffix of the full one.
         assert!(
-            verdict.short_reason.iter().all(|it| verdict.reason.ends_with(it)),
+            verdict.short_reason.iter().all(|short| verdict.reason.ends_with(short)),
             "{name}: {verdict:?}"
         );
     }

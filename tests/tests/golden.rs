@@ -36,7 +36,8 @@ fn transcript(scenario: &str) -> String {
     }
     session.run_to_end();
     let all_events = scenario.contains(ALL_EVENTS);
-    for event in events(&session).iter().filter(|it| all_events || it.lane != TimelineLane::Network)
+    for event in
+        events(&session).iter().filter(|event| all_events || event.lane != TimelineLane::Network)
     {
         let _ = writeln!(lines, "{}", format_event(event));
     }

@@ -9,7 +9,7 @@ fn assert_verdicts(histories: &[KnownHistory]) {
     // `check` returns `Ok(Some(message))` for a wrong verdict and `Ok(None)` for a correct one.
     let failures: Vec<String> = histories
         .iter()
-        .filter_map(|it| it.check(&mut OracleClient::Native).transpose())
+        .filter_map(|history| history.check(&mut OracleClient::Native).transpose())
         .map(Result::unwrap)
         .collect();
     assert!(failures.is_empty(), "{failures:#?}");
@@ -18,8 +18,8 @@ fn assert_verdicts(histories: &[KnownHistory]) {
 #[test]
 fn bundled_histories_match_known_verdicts() {
     let histories = KnownHistory::bundled();
-    assert!(histories.iter().filter(|it| it.linearizable).count() >= 5, "{histories:?}");
-    assert!(histories.iter().filter(|it| !it.linearizable).count() >= 5, "{histories:?}");
+    assert!(histories.iter().filter(|history| history.linearizable).count() >= 5, "{histories:?}");
+    assert!(histories.iter().filter(|history| !history.linearizable).count() >= 5, "{histories:?}");
     assert_verdicts(&histories);
 }
 

@@ -137,11 +137,11 @@ fn has_serial_order(engine: &Engine, remaining: &[TxnHistory], final_rows: &[(i6
             // A failed operation has no result to reproduce. Skipping locked rows is not
             // serializable, by design.
             (_, None) | (SessionOp::Statement(Statement::Lock(_, WaitPolicy::Skip)), _) => true,
-            (SessionOp::Statement(it), Some(output)) => {
-                engine.execute(id, it) == StatementStatus::Done(output)
+            (SessionOp::Statement(statement), Some(output)) => {
+                engine.execute(id, statement) == StatementStatus::Done(output)
             }
-            (SessionOp::Savepoint(it), Some(output)) => {
-                engine.savepoint(id, it) == StatementStatus::Done(output)
+            (SessionOp::Savepoint(savepoint), Some(output)) => {
+                engine.savepoint(id, savepoint) == StatementStatus::Done(output)
             }
         });
         engine.commit(id);
@@ -342,7 +342,7 @@ fn run_trial(clients: &mut [Client], control: &mut Client, seed: u64) -> (TrialO
     let (waiting, transcript, ours) =
         (trial.is_session_blocked, trial.transcript, trial.engine.committed_rows());
     if outcome == TrialOutcome::Same {
-        assert!(waiting.iter().all(|it| !it), "{}", transcript.join("\n"));
+        assert!(waiting.iter().all(|is_waiting| !is_waiting), "{}", transcript.join("\n"));
         let rows = normalize_response(&control.query(&sql(Statement::Read(Filter::All))));
         let ours = format_status(&StatementStatus::Done(StatementOutput::Rows(ours.into())));
         assert_eq!(ours, rows, "{}", transcript.join("\n"));

@@ -11,12 +11,12 @@ use shardlab_testkit_sql::{cluster, reply as execute};
 
 /// Sorts unordered rows and strips trailing zeros, because DISTINCT may keep either 1.0 or 1.00.
 fn normalize(rows: &[String], is_ordered: bool) -> Vec<String> {
-    let cell = |it: &str| {
-        if it.contains('.') { it.trim_end_matches('0').trim_end_matches('.') } else { it }
+    let cell = |text: &str| {
+        if text.contains('.') { text.trim_end_matches('0').trim_end_matches('.') } else { text }
             .to_owned()
     };
     let mut rows: Vec<String> =
-        rows.iter().map(|it| it.split('|').map(cell).collect::<Vec<_>>().join("|")).collect();
+        rows.iter().map(|row| row.split('|').map(cell).collect::<Vec<_>>().join("|")).collect();
     if !is_ordered {
         rows.sort();
     }
@@ -24,8 +24,9 @@ fn normalize(rows: &[String], is_ordered: bool) -> Vec<String> {
 }
 
 fn query_cluster(cluster: &mut Cluster, sql: &str) -> Vec<String> {
-    let cell =
-        |it: &Value| if it.is_null() { "NULL".into() } else { it.to_text(Dialect::Postgres) };
+    let cell = |value: &Value| {
+        if value.is_null() { "NULL".into() } else { value.to_text(Dialect::Postgres) }
+    };
     match cluster.run(sql) {
         Ok(replies) => replies[0]
             .rows
@@ -39,7 +40,7 @@ fn query_cluster(cluster: &mut Cluster, sql: &str) -> Vec<String> {
 
 fn query_postgres(client: &mut Client, sql: &str) -> Vec<String> {
     let rows = client.query(&format!("{sql};"));
-    if rows.iter().any(|it| it.contains("duplicate key")) {
+    if rows.iter().any(|row| row.contains("duplicate key")) {
         vec!["unique-violation".into()]
     } else {
         rows
@@ -87,7 +88,7 @@ fn random_statements_match_postgres() {
         let mut clusters =
             [1, 2, 3, 5, 8].map(|shards| (cluster(shards, setup_sql), String::new()));
         client.query("drop table if exists t1, t2, t3;");
-        for sql in TABLES.map(|it| generator.setup_statements(it)).concat() {
+        for sql in TABLES.map(|table| generator.setup_statements(table)).concat() {
             let expected = query_postgres(&mut client, &sql);
             for (cluster, _) in &mut clusters {
                 let scope =
@@ -109,7 +110,7 @@ fn random_statements_match_postgres() {
             }
             let expected = normalize(&query_postgres(&mut client, &sql), is_ordered);
             // PostgreSQL rejects some FULL JOIN conditions, which leaves nothing to compare.
-            if expected.iter().any(|it| it.contains("FULL JOIN is only supported")) {
+            if expected.iter().any(|row| row.contains("FULL JOIN is only supported")) {
                 continue;
             }
             executed += 1;

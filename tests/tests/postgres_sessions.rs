@@ -20,7 +20,8 @@ fn format_reply(reply: &Result<Reply, SqlError>) -> String {
         Ok(reply) => {
             // The test queries return a single column of the form `key=value`.
             let rows = reply.rows.iter().filter_map(|row| row.first());
-            let mut rows: Vec<String> = rows.map(|it| it.to_text(Dialect::Postgres)).collect();
+            let mut rows: Vec<String> =
+                rows.map(|value| value.to_text(Dialect::Postgres)).collect();
             rows.sort_unstable();
             rows.join(",")
         }
@@ -74,7 +75,7 @@ impl Trial<'_> {
     fn step(&mut self, index: usize, text: &str) -> Option<TrialOutcome> {
         self.transcript.push(format!("{} {text}", index + 1));
         let parsed =
-            parse(text, Dialect::Postgres).unwrap_or_else(|it| panic!("{}", it.render(text)));
+            parse(text, Dialect::Postgres).unwrap_or_else(|error| panic!("{}", error.render(text)));
         let (first_statement, _span) = &parsed[0];
         let ours = match self.cluster.start(index as u32 + 1, first_statement) {
             Progress::Done(reply) => format_reply(&reply),
@@ -94,6 +95,7 @@ impl Trial<'_> {
     }
 }
 
+/// Runs one random interleaving on both databases. Returns the outcome and a transcript.
 fn run_trial(
     clients: &mut [Client],
     control: &mut Client,
@@ -162,7 +164,8 @@ fn run_trial(
         } else {
             &[SELECT_TEST_ROWS]
         } {
-            let ours = format_reply(&trial.cluster.run(select_all).map(|mut it| it.remove(0)));
+            let ours =
+                format_reply(&trial.cluster.run(select_all).map(|mut replies| replies.remove(0)));
             let theirs = normalize_response(&trial.control.query(&format!("{select_all};")));
             transcript.push(format!("final rows: {ours} | {theirs}"));
             if ours != theirs {

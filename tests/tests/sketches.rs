@@ -89,7 +89,8 @@ fn space_saving(stream: &[u64], exact_counts: &BTreeMap<u64, u64>, table: &mut S
             top.iter().map(|heavy| heavy.count - count(&heavy.key).unwrap_or(0)).max();
         let max_overestimate = max_overestimate.unwrap_or(0);
         let heavy = exact_counts.iter().filter(|(_, count)| **count > bound);
-        let missing = heavy.filter(|(key, _)| !top.iter().any(|it| *it.key == key.to_string()));
+        let missing =
+            heavy.filter(|(key, _)| !top.iter().any(|entry| *entry.key == key.to_string()));
         let missing = missing.count();
         assert!(
             max_overestimate <= bound && missing == 0,

@@ -80,7 +80,7 @@ fn random_queries_match_sqlite() {
             let mut forced = clusters[2 + index % 2].clone();
             let scope = if (seed + index as u64).is_multiple_of(2) { "global" } else { "local" };
             for (name, table) in clusters[0].gateway().catalog().tables.iter() {
-                for column in table.columns.iter().map(|it| &it.name) {
+                for column in table.columns.iter().map(|column| &column.name) {
                     reply(
                         &mut forced,
                         &format!("create index by_{name}_{column} on {name} ({column}) {scope}"),
@@ -104,7 +104,7 @@ fn random_queries_match_sqlite() {
             let expected = sqlite.query(&query.sql).map(sorted);
             for (index, cluster) in clusters.iter_mut().enumerate() {
                 let replies = cluster.run(&query.sql);
-                let rows = replies.map(|it| sorted(sqlite::format_rows(&it[0].rows)));
+                let rows = replies.map(|replies| sorted(sqlite::format_rows(&replies[0].rows)));
                 let rows = rows.map_err(|error| error.render(&query.sql));
                 let settings = cluster.gateway().settings;
                 if rows != expected {
@@ -174,7 +174,7 @@ fn global_index_maintenance_matches_sqlite() {
                     format!("select * from t where b = {b} order by id")
                 }
             };
-            let actual = ours.run(&text).map(|it| sqlite::format_rows(&it[0].rows));
+            let actual = ours.run(&text).map(|replies| sqlite::format_rows(&replies[0].rows));
             assert_eq!(
                 actual.as_ref().ok(),
                 sqlite.query(&text).ok().as_ref(),

@@ -73,7 +73,10 @@ fn csv_round_trips() {
     let text =
         "id,zip,price,day,note\n1,01234,1.50,2024-02-29,\"a,\"\"b\"\"\nc\"\n2,99,3,,\"\"\n10,,,,\n";
     let mut cluster = cluster(3, "");
-    assert_eq!(import(&mut cluster, "t", text).map(|it| it.command_tag), Ok("INSERT 3".into()));
+    assert_eq!(
+        import(&mut cluster, "t", text).map(|reply| reply.command_tag),
+        Ok("INSERT 3".into())
+    );
     assert_eq!(
         to_csv(&reply(&mut cluster, "select * from t order by id"), Dialect::Postgres),
         text

@@ -28,7 +28,7 @@ fn shards_of(
         cluster
             .gateway()
             .row_counts("t")
-            .and_then(|it| it.iter().position(|rows| *rows == 1))
+            .and_then(|counts| counts.iter().position(|rows| *rows == 1))
             .expect("one shard holds the row")
     };
     keys.iter().map(shard).collect()
@@ -50,7 +50,7 @@ fn published_keys_land_on_their_shards() {
         [0x80, 0x40, 0xc0, 0x20]
     );
     // Vitess divides the top byte among seven shards; each pair of keys straddles a boundary.
-    let boundary_keys = [0x23_i64, 0x24, 0x48, 0x49, 0xda, 0xdb].map(|it| it << 56);
+    let boundary_keys = [0x23_i64, 0x24, 0x48, 0x49, 0xda, 0xdb].map(|top_byte| top_byte << 56);
     assert_eq!(shards_of("vitess_numeric", "bigint", 7, &boundary_keys), [0, 1, 1, 2, 5, 6]);
     // The real 1.0 must hash like the integer 1. With 65,536 shards, the top two bytes count.
     let rule = ShardingRule::Vendor(VendorHash::VitessHash, [Type::BigInt].into());
@@ -92,7 +92,7 @@ fn hashing_matches_postgres() {
         for shards in [3, 32] {
             let mut postgres_shards = |predicate: &str| -> Vec<usize> {
                 let rows = client.query(&format!("select s from {from}, generate_series(0, {shards} - 1) s where {predicate} order by n;"));
-                rows.iter().map(|it| it.parse().expect(it)).collect()
+                rows.iter().map(|row| row.parse().expect(row)).collect()
             };
             let partition =
                 format!("satisfies_hash_partition('by_{sql_type}'::regclass, {shards}, s, k)");

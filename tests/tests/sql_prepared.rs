@@ -40,6 +40,7 @@ const SCRIPTS: [&str; 7] = [
     "1 BEGIN read only; 1 SUM > 0; 2 begin; 2 SET 1; 3 BEGIN read only deferrable; 3 SUM > 0; 1 commit; 2 commit; 3 commit",
 ];
 
+/// Each step of a script, as its session, its SQL and its expected output.
 fn steps(script: &str) -> impl Iterator<Item = (usize, String, &str)> {
     script.split(';').map(str::trim).map(|step| {
         let (sql, expected) = step[2..].split_once(" > ").unwrap_or((&step[2..], ""));
@@ -55,8 +56,8 @@ fn expand_macros(sql: &str) -> String {
 
 fn execute(cluster: &mut Cluster, session: usize, sql: &str) -> String {
     let format_reply = |reply: SqlResult<Reply>| {
-        reply.map_or("!".into(), |it| {
-            it.rows.iter().map(|row| row[0].to_text(Dialect::Postgres)).collect()
+        reply.map_or("!".into(), |reply| {
+            reply.rows.iter().map(|row| row[0].to_text(Dialect::Postgres)).collect()
         })
     };
     if sql == "?" {
@@ -96,7 +97,7 @@ fn failed_end_of_a_block_rolls_back_its_rows_and_variables() {
 
 #[test]
 fn scripts_give_expected_results() {
-    for (script, shards) in SCRIPTS.into_iter().flat_map(|it| [(it, 1), (it, 3)]) {
+    for (script, shards) in SCRIPTS.into_iter().flat_map(|script| [(script, 1), (script, 3)]) {
         let mut cluster = cluster(shards, TABLE);
         for (session, sql, expected) in steps(script) {
             assert_eq!(
@@ -144,7 +145,7 @@ fn scripts_match_postgres() {
                 client.read_response(&mut output, std::time::Duration::from_secs(20)),
                 "{sql} in {script}"
             );
-            output.retain(|it| !it.starts_with("WARNING"));
+            output.retain(|line| !line.starts_with("WARNING"));
             let output = output.concat();
             assert_eq!(
                 if output.starts_with("ERROR") { "!" } else { &output },
@@ -173,9 +174,9 @@ fn commit_prepared_never_fails_and_dependency_cycles_never_commit() {
             expand_macros(&format!("BEGIN;SUM where id = {};SET {id};{end}", id % 3 + 1))
         });
         // Each session's statements are reversed, so that `pop` yields the next one.
-        let mut remaining = scripts.each_ref().map(|it| it.rsplit(';').collect::<Vec<_>>());
+        let mut remaining = scripts.each_ref().map(|script| script.rsplit(';').collect::<Vec<_>>());
         let mut initial_value_reads = 0;
-        while remaining.iter().any(|it| !it.is_empty()) {
+        while remaining.iter().any(|steps| !steps.is_empty()) {
             let index = rng.below(3) as usize;
             let Some(sql) = remaining[index].pop() else { continue };
             let result = execute(&mut cluster, index + 1, sql);

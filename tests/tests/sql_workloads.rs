@@ -39,14 +39,16 @@ fn workloads_pass_their_consistency_checks() {
 fn run_all(mut client: Option<Client>) {
     for name in WorkloadKind::value_variants() {
         // The YCSB workloads each create `usertable`.
-        client.iter_mut().for_each(|it| drop(it.query("drop table if exists usertable;")));
+        client.iter_mut().for_each(|client| drop(client.query("drop table if exists usertable;")));
         // `run` calls the closure with each statement and its result rows.
         let costs_by_txn_type = run(&workload_config(*name, 2, 100), &mut |sql, rows| {
             let Some(client) = &mut client else { return };
             // PostgreSQL has no SHARD BY clause, so end the CREATE TABLE statement in its place.
-            let unsharded: Vec<&str> =
-                sql.lines().map(|it| if it.starts_with("  shard by") { ";" } else { it }).collect();
-            let mut ours: Vec<String> = rows.iter().map(|it| it.join("|")).collect();
+            let unsharded: Vec<&str> = sql
+                .lines()
+                .map(|line| if line.starts_with("  shard by") { ";" } else { line })
+                .collect();
+            let mut ours: Vec<String> = rows.iter().map(|row| row.join("|")).collect();
             let mut theirs = client.query(&(unsharded.join("\n") + ";"));
             if !sql.contains("order by") {
                 ours.sort();

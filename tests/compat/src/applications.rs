@@ -34,10 +34,13 @@ pub fn run(server: &str, directory: &Path) -> Result<Vec<Graded>> {
     let mut cluster = engines::new_cluster();
     cluster.run(&import_schema(&schema).sql).map_err(|error| format!("import: {error}"))?;
     if schema.contains("ENGINE=InnoDB") {
-        return Ok(statements.iter().map(|it| run_unchecked(&mut cluster, it)).collect());
+        return Ok(statements
+            .iter()
+            .map(|statement| run_unchecked(&mut cluster, statement))
+            .collect());
     }
     let mut database = Database::create(server)?;
-    script::split(&schema).iter().for_each(|it| _ = database.run(it));
+    script::split(&schema).iter().for_each(|sql| _ = database.run(sql));
     database.client.batch_execute("reset all")?;
     for row in database.client.query(ADJUSTMENTS_QUERY, &[])? {
         _ = (database.run(row.get(0)), cluster.run(row.get(0)));
@@ -60,15 +63,16 @@ pub fn run(server: &str, directory: &Path) -> Result<Vec<Graded>> {
 #[must_use]
 pub fn executed_calls(results: &[Graded]) -> (u64, u64) {
     let grades = [Grade::Right, Grade::Undetermined, Grade::SameError, Grade::Unchecked];
-    let executed = results.iter().filter(|it| grades.contains(&it.grade));
-    (executed.map(|it| it.calls).sum(), results.iter().map(|it| it.calls).sum())
+    let executed = results.iter().filter(|result| grades.contains(&result.grade));
+    (executed.map(|result| result.calls).sum(), results.iter().map(|result| result.calls).sum())
 }
 
 fn read_statements(path: &Path) -> Result<Vec<Statement>> {
     let mut statements = Vec::new();
     csv::read(&read(path)?, &mut |record| {
-        let [calls, query, example] = [0, 1, 2]
-            .map(|i| record.get(i).map(|it| it.to_text(Dialect::Postgres)).unwrap_or_default());
+        let [calls, query, example] = [0, 1, 2].map(|i| {
+            record.get(i).map(|value| value.to_text(Dialect::Postgres)).unwrap_or_default()
+        });
         let example = if example.is_empty() { query.clone() } else { example };
         statements.extend(calls.parse().map(|calls| Statement { calls, query, example }));
         Ok(())
@@ -81,7 +85,8 @@ fn read_statements(path: &Path) -> Result<Vec<Statement>> {
 fn run_unchecked(cluster: &mut Cluster, statement: &Statement) -> Graded {
     let answer = engines::run(cluster, &statement.example);
     let mut graded = Graded::new(&statement.example, &answer, &Ok(Rows::default()));
-    if answer.err().is_none_or(|it| it.code == "23503") {
+    // SQLSTATE 23503 is `foreign_key_violation`.
+    if answer.err().is_none_or(|failure| failure.code == "23503") {
         graded.grade = Grade::Unchecked;
     }
     graded
@@ -98,11 +103,14 @@ fn compare(
     database.share_clock(cluster)?;
     let mut setup = Vec::new();
     for candidates in generator.inserts(sql) {
-        setup.extend(candidates.into_iter().find(|it| matches!(database.attempt(it), Ok(Ok(_)))));
+        setup.extend(
+            candidates.into_iter().find(|insert| matches!(database.attempt(insert), Ok(Ok(_)))),
+        );
     }
     let prepare = format!("prepare p as {}", statement.query);
     setup.extend(database.attempt(&prepare)?.map(|_| prepare));
-    if let Some(failure) = setup.iter().map(|it| engines::run(cluster, it)).find(Answer::is_err) {
+    if let Some(failure) = setup.iter().map(|step| engines::run(cluster, step)).find(Answer::is_err)
+    {
         return Ok(Graded::new(sql, &failure, &Ok(Rows::default())));
     }
     let mut grade = |query: &str| -> Result<Graded> {
@@ -125,7 +133,7 @@ fn compare(
 
 /// The UUIDs in generated rows and examples start with zeros; all others are random.
 fn mask_random_uuids(mut answer: Answer) -> Answer {
-    for cell in answer.iter_mut().flat_map(|it| &mut it.rows).flatten().flatten() {
+    for cell in answer.iter_mut().flat_map(|result| &mut result.rows).flatten().flatten() {
         if !cell.starts_with("00000000") && regex!(r"^\w{8}(-\w{4}){3}-\w{12}$").is_match(cell) {
             *cell = "random UUID".into();
         }

@@ -1,4 +1,7 @@
-//! The two databases under comparison.
+//! Runs a statement on either of the two databases under comparison, ours or PostgreSQL.
+//!
+//! Both kinds of reply are converted to an `Answer`, in which every value is text, so that `grade`
+//! can compare them.
 
 use crate::Result;
 use postgres::{Client, NoTls, SimpleQueryMessage};
@@ -13,8 +16,10 @@ pub(crate) const PANIC: &str = "panic";
 const SHARDS: usize = 4;
 const WORK_LIMIT: u64 = 5_000_000;
 
+/// A row's values as text; `None` is NULL.
 pub(crate) type Row = Vec<Option<String>>;
 
+/// The result of a statement that succeeded.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Rows {
     pub rows: Vec<Row>,
@@ -23,12 +28,14 @@ pub(crate) struct Rows {
     pub float_columns: BTreeSet<usize>,
 }
 
+/// The error of a statement that failed. `code` is its SQLSTATE.
 #[derive(Clone, Debug)]
 pub(crate) struct Failure {
     pub code: String,
     pub message: String,
 }
 
+/// A database's reply to one statement.
 pub(crate) type Answer = std::result::Result<Rows, Failure>;
 
 pub(crate) fn new_cluster() -> Cluster {
@@ -38,17 +45,25 @@ pub(crate) fn new_cluster() -> Cluster {
 pub(crate) fn run(cluster: &mut Cluster, sql: &str) -> Answer {
     let reply = catch_unwind(AssertUnwindSafe(|| cluster.run(sql)))
         .map_err(|_| Failure { code: PANIC.into(), message: String::new() })?
-        .map_err(|it| Failure { code: it.state.code().into(), message: it.message.clone() })?
+        .map_err(|error| Failure {
+            code: error.state.code().into(),
+            message: error.message.clone(),
+        })?
         .pop()
         .unwrap_or_default();
     let text = |value: &Value| (!value.is_null()).then(|| value.to_text(Dialect::Postgres));
     Ok(Rows {
         rows: reply.rows.iter().map(|row| row.iter().map(text).collect()).collect(),
-        affected: reply.command_tag.rsplit(' ').next().and_then(|it| it.parse().ok()).unwrap_or(0),
+        affected: reply
+            .command_tag
+            .rsplit(' ')
+            .next()
+            .and_then(|count| count.parse().ok())
+            .unwrap_or(0),
         float_columns: reply
             .rows
             .iter()
-            .flat_map(|row| (0..row.len()).filter(|it| matches!(row[*it], Value::Real(_))))
+            .flat_map(|row| (0..row.len()).filter(|column| matches!(row[*column], Value::Real(_))))
             .collect(),
     })
 }
@@ -78,10 +93,10 @@ impl Database {
 
     pub(crate) fn run(&mut self, sql: &str) -> Answer {
         let messages = self.client.simple_query(sql).map_err(|error| Failure {
-            code: error.code().map_or("", |it| it.code()).into(),
+            code: error.code().map_or("", |state| state.code()).into(),
             message: error
                 .as_db_error()
-                .map_or_else(|| error.to_string(), |it| it.message().into()),
+                .map_or_else(|| error.to_string(), |db_error| db_error.message().into()),
         })?;
         let mut result = Rows::default();
         for message in messages {

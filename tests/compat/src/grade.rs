@@ -7,6 +7,7 @@ use std::fmt;
 const FLOAT_TOLERANCE: f64 = 1e-13;
 const MAX_EXCERPT_CHARS: usize = 400;
 
+/// How our answer to a statement relates to PostgreSQL's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Grade {
     /// The same rows and the same count of affected rows.
@@ -43,6 +44,7 @@ impl Grade {
     pub const INVALID: [Self; 3] = [Self::SameError, Self::OtherError, Self::Accepted];
 }
 
+/// A statement with its grade.
 #[derive(Clone, Debug)]
 pub struct Graded {
     pub grade: Grade,
@@ -70,7 +72,7 @@ impl Graded {
             Grade::Refused | Grade::Failed => describe(ours, expected),
             _ => format!("{}; PostgreSQL: {}", describe(ours, expected), describe(expected, ours)),
         };
-        let has_rows = expected.as_ref().is_ok_and(|it| it.affected > 0);
+        let has_rows = expected.as_ref().is_ok_and(|result| result.affected > 0);
         Self { grade, sql: sql.into(), calls: 1, has_rows, detail }
     }
 }
@@ -86,7 +88,7 @@ impl fmt::Display for Graded {
 
 #[must_use]
 pub fn count(results: &[Graded], grades: &[Grade]) -> usize {
-    results.iter().filter(|it| grades.contains(&it.grade)).count()
+    results.iter().filter(|result| grades.contains(&result.grade)).count()
 }
 
 /// The error, or the first row that `other` lacks.
@@ -98,7 +100,7 @@ fn describe(answer: &Answer, other: &Answer) -> String {
     let other = other.as_ref().map(sorted).unwrap_or_default();
     let row = sorted(result).into_iter().find(|row| other.binary_search(row).is_err());
     let cells: Vec<_> =
-        row.into_iter().flatten().map(|it| it.as_deref().unwrap_or("NULL")).collect();
+        row.into_iter().flatten().map(|cell| cell.as_deref().unwrap_or("NULL")).collect();
     format!("{} rows ({:.MAX_EXCERPT_CHARS$})", result.affected, cells.join("|"))
 }
 
@@ -109,7 +111,7 @@ fn sorted(result: &Rows) -> Vec<&Row> {
 }
 
 fn are_close(left: Option<&str>, right: Option<&str>) -> bool {
-    let number = |cell: Option<&str>| cell?.parse::<f64>().ok().filter(|it| it.is_finite());
+    let number = |cell: Option<&str>| cell?.parse::<f64>().ok().filter(|value| value.is_finite());
     number(left).zip(number(right)).is_some_and(|(a, b)| (a - b).abs() <= FLOAT_TOLERANCE * a.abs())
 }
 
@@ -145,7 +147,10 @@ mod tests {
     use super::*;
 
     fn column(cells: &[&str]) -> Rows {
-        Rows { rows: cells.iter().map(|it| vec![Some((*it).into())]).collect(), ..Rows::default() }
+        Rows {
+            rows: cells.iter().map(|cell| vec![Some((*cell).into())]).collect(),
+            ..Rows::default()
+        }
     }
 
     #[test]

@@ -17,6 +17,7 @@ pub mod regress;
 mod rows;
 mod script;
 
+/// Its error means that the measurement itself failed, as opposed to a statement under test.
 pub type Result<T> = std::result::Result<T, Box<dyn std::error::Error + Send + Sync>>;
 
 fn read(path: &std::path::Path) -> Result<String> {

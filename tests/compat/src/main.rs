@@ -31,7 +31,7 @@ fn main() -> Result<()> {
                 println!("{name}\t{result}");
             }
         }
-        let with_rows = results.iter().filter(|it| it.has_rows).count();
+        let with_rows = results.iter().filter(|result| result.has_rows).count();
         println!("{name}\tTotal\t{counts:?}, {with_rows} with rows");
     }
     Ok(())

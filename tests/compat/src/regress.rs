@@ -57,7 +57,7 @@ impl Session {
             // Aborts the mirror's transaction, if there is one.
             Grade::OtherError => _ = self.mirror.run("select 1/0"),
             // The reference may refuse because of an object that the mirror lacks.
-            Grade::SameError if ours.as_ref().is_err_and(|it| it.code == "0A000") => {
+            Grade::SameError if ours.as_ref().is_err_and(|failure| failure.code == "0A000") => {
                 _ = self.mirror.run("select 1/0");
             }
             Grade::Right | Grade::SameError => _ = self.mirror.run(sql),
@@ -85,7 +85,7 @@ impl Session {
     fn run_all(&mut self, statements: &[String]) -> Vec<Graded> {
         // Plans are not comparable, COPY TO needs another protocol, and roles outlive a database.
         let excluded = regex!(r"(?i)^(explain|copy|(create|drop|alter)\s+(role|user))\b");
-        statements.iter().filter(|it| !excluded.is_match(it)).map(|it| self.run(it)).collect()
+        statements.iter().filter(|sql| !excluded.is_match(sql)).map(|sql| self.run(sql)).collect()
     }
 }
 
@@ -100,11 +100,13 @@ pub fn run_file(server: &str, directory: &Path, name: &str) -> Result<Vec<Graded
     // The suite creates these indexes in a file that is not measured.
     for table in ["onek", "tenk1", "tenk2"] {
         let columns = ["unique1", "unique2", "hundred", "thousand"];
-        setup.extend(columns.map(|it| format!("create index {table}_{it} on {table} ({it})")));
+        setup.extend(
+            columns.map(|column| format!("create index {table}_{column} on {table} ({column})")),
+        );
     }
     for large_table in ["tenk", "onek", "road"] {
-        if !statements.iter().any(|it| it.contains(large_table)) {
-            setup.retain(|it| !it.contains(large_table));
+        if !statements.iter().any(|sql| sql.contains(large_table)) {
+            setup.retain(|sql| !sql.contains(large_table));
         }
     }
     let mut session = Session::open(server)?;

@@ -42,6 +42,7 @@ struct Reference {
 /// Literals by lower-case column name.
 type Bindings = BTreeMap<String, String>;
 
+/// The columns and foreign keys of a schema, from which it writes INSERT statements.
 pub(crate) struct Generator {
     tables: BTreeMap<String, Vec<Column>>,
     references: Vec<Reference>,
@@ -72,9 +73,10 @@ impl Generator {
     /// The tables that `sql` names, each after those that it references.
     pub(crate) fn tables_of(&self, sql: &str) -> Vec<&str> {
         let (mut seen, mut ordered) = (Vec::new(), Vec::new());
-        for word in sql.split(|it: char| !it.is_alphanumeric() && it != '_') {
-            if let Some((table, _)) =
-                [word, &word.to_lowercase()].iter().find_map(|it| self.tables.get_key_value(*it))
+        for word in sql.split(|character: char| !character.is_alphanumeric() && character != '_') {
+            if let Some((table, _)) = [word, &word.to_lowercase()]
+                .iter()
+                .find_map(|name| self.tables.get_key_value(*name))
             {
                 self.visit(table, &mut seen, &mut ordered);
             }
@@ -87,7 +89,7 @@ impl Generator {
             return;
         }
         seen.push(table);
-        for reference in self.references.iter().filter(|it| it.table == table) {
+        for reference in self.references.iter().filter(|reference| reference.table == table) {
             self.visit(&reference.parent, seen, ordered);
         }
         ordered.push(table);
@@ -102,7 +104,8 @@ impl Generator {
         let target = target.filter(|_| !sql.to_lowercase().contains("on conflict"));
         let mut inserts = Vec::new();
         for table in tables {
-            let is_target = target.as_ref().is_some_and(|it| it[1].eq_ignore_ascii_case(table));
+            let is_target =
+                target.as_ref().is_some_and(|captures| captures[1].eq_ignore_ascii_case(table));
             for seed in SEEDS.into_iter().skip(is_target.into()) {
                 let bindings = if seed == SEEDS[0] { &bindings } else { &no_bindings };
                 inserts.push(
@@ -120,8 +123,10 @@ impl Generator {
             None if has_nulls && !column.not_null => "NULL".into(),
             None => quote(&column.sample(seed)),
         };
-        let (names, values): (Vec<_>, Vec<_>) =
-            self.tables[table].iter().map(|it| (format!("\"{}\"", it.name), value(it))).unzip();
+        let (names, values): (Vec<_>, Vec<_>) = self.tables[table]
+            .iter()
+            .map(|column| (format!("\"{}\"", column.name), value(column)))
+            .unzip();
         let (names, values) = (names.join(", "), values.join(", "));
         format!("insert into \"{table}\" ({names}) overriding system value values ({values})")
     }
@@ -132,13 +137,15 @@ impl Generator {
         let mut bindings = literals(&sql);
         let joins = regex!(r"(\w+)\s*=\s*(?:\w+\.)?([a-zA-Z]\w*)").captures_iter(&sql);
         let mut equalities: Vec<_> =
-            joins.map(|it| it.extract().1.map(str::to_lowercase)).collect();
-        let references = self.references.iter().filter(|it| tables.contains(&&*it.table));
-        equalities.extend(
-            references.map(|it| [&it.column, &it.parent_column].map(|it| it.to_lowercase())),
-        );
-        let is_bound =
-            |bindings: &Bindings, name: &str| bindings.get(name).is_some_and(|it| it != "NULL");
+            joins.map(|captures| captures.extract().1.map(str::to_lowercase)).collect();
+        let references =
+            self.references.iter().filter(|reference| tables.contains(&&*reference.table));
+        equalities.extend(references.map(|reference| {
+            [&reference.column, &reference.parent_column].map(|name| name.to_lowercase())
+        }));
+        let is_bound = |bindings: &Bindings, name: &str| {
+            bindings.get(name).is_some_and(|value| value != "NULL")
+        };
         while let Some((from, to)) = (equalities.iter().flat_map(|[a, b]| [(a, b), (b, a)]))
             .find(|(from, to)| is_bound(&bindings, from) && !bindings.contains_key(*to))
         {
@@ -162,8 +169,9 @@ fn literals(sql: &str) -> Bindings {
         r"(?i)\b([a-z]\w*)\s*(?:[<>]?=|\bis|\bin\s*\(|=\s*any\s*\(\s*array\[)\s*('(?:[^']|'')*'|-?[0-9.]+|true|false|null)"
     );
     // The SET list is skipped, so that an UPDATE changes its row.
-    let filters = regex!(r"(?i)\bwhere\b").find(sql).map_or("", |it| &sql[it.end()..]);
-    for (_, [name, literal]) in comparison.captures_iter(filters).map(|it| it.extract()) {
+    let filters = regex!(r"(?i)\bwhere\b").find(sql).map_or("", |keyword| &sql[keyword.end()..]);
+    for (_, [name, literal]) in comparison.captures_iter(filters).map(|captures| captures.extract())
+    {
         bindings.entry(name.to_lowercase()).or_insert_with(|| literal.into());
     }
     bindings

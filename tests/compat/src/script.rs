@@ -16,14 +16,14 @@ pub(crate) fn split(mut text: &str) -> Vec<String> {
             }
             statements.push(statement);
             depth = 0;
-        } else if ["--", "/*", "\\"].iter().any(|it| token.starts_with(it)) {
+        } else if ["--", "/*", "\\"].iter().any(|prefix| token.starts_with(prefix)) {
             pending.push(' ');
         } else {
             pending += token;
         }
     }
     statements.push(pending.trim().into());
-    statements.retain(|it| !it.is_empty());
+    statements.retain(|statement| !statement.is_empty());
     statements
 }
 
@@ -31,7 +31,7 @@ fn token_length(text: &str) -> usize {
     let token = regex!(
         r#"^(?s:(?:--|\\)[^\n]*|/\*.*?\*/|[eE]'(?:\\.|''|[^'])*'|'[^']*'|"[^"]*"|\$\w*\$|\w+|\s+|.)"#
     );
-    let token = token.find(text).map_or(text, |it| it.as_str());
+    let token = token.find(text).map_or(text, |found| found.as_str());
     if token.len() > 1 && token.starts_with('$') {
         return text[token.len()..].find(token).map_or(text.len(), |end| end + 2 * token.len());
     }

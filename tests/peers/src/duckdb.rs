@@ -19,6 +19,7 @@ for line in sys.stdin:
         print(json.dumps([(time.process_time() - began) * 1000, len(rows)]), flush=True)
 "#;
 
+/// A connection to DuckDB, through the pipes of the Python process that hosts it.
 pub(crate) struct DuckDb {
     python: Child,
     stdout: BufReader<ChildStdout>,
@@ -36,7 +37,7 @@ impl DuckDb {
             .stderr(Stdio::null());
         let started = python.spawn().ok().and_then(|mut python| {
             let (mut stdout, mut version) = (BufReader::new(python.stdout.take()?), String::new());
-            stdout.read_line(&mut version).ok().filter(|it| *it > 0)?;
+            stdout.read_line(&mut version).ok().filter(|bytes_read| *bytes_read > 0)?;
             Some(Self { python, stdout, version: version.trim().into() })
         });
         if started.is_none() {
@@ -45,6 +46,7 @@ impl DuckDb {
         started
     }
 
+    /// Sends one request, and returns its CPU milliseconds and row count.
     fn send(&mut self, sql: &str, csv: &str) -> (f64, usize) {
         let stdin = self.python.stdin.as_mut().expect("stdin is piped");
         writeln!(stdin, "{}", serde_json::json!([sql, csv])).expect("failed to write to DuckDB");

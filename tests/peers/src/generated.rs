@@ -10,6 +10,7 @@ pub(crate) const CLIENTS: u64 = 50;
 /// A stale read returns a value that was overwritten more than this many steps before it began.
 const MIN_STALENESS_STEPS: u32 = 2_000;
 
+/// The mix of operations in a generated history.
 #[derive(Clone, Copy)]
 pub(crate) struct Workload {
     keys: u64,

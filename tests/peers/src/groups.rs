@@ -122,7 +122,7 @@ struct LoadStats {
 
 fn leader(world: &HostWorld, group: u32) -> Option<NodeId> {
     (0..HOSTS).map(NodeId).find(|host| {
-        let replica = world.machine(*host).and_then(|it| it.replica(GroupId(group)));
+        let replica = world.machine(*host).and_then(|machine| machine.replica(GroupId(group)));
         replica.is_some_and(|member| member.node().role() == Role::Leader)
     })
 }
@@ -161,7 +161,9 @@ fn measure_load(groups: u32) -> LoadStats {
         let spent = cpu_time().checked_sub(started).unwrap_or_default().as_secs_f64();
         let proposals = (LOAD_MILLIS * PROPOSALS_PER_MILLI) as f64;
         let applied: u64 = (0..groups)
-            .filter_map(|group| world.machine(NodeId(0)).and_then(|it| it.replica(GroupId(group))))
+            .filter_map(|group| {
+                world.machine(NodeId(0)).and_then(|machine| machine.replica(GroupId(group)))
+            })
             .map(|member| *member.state())
             .sum();
         if proposals / spent > best.proposals_per_cpu_second {

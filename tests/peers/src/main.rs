@@ -39,12 +39,12 @@ fn main() {
         ("session-rate", raft::session_rate),
         ("sql-time", sql::mean_query_ms),
     ] {
-        if names.iter().any(|it| it == name) {
+        if names.iter().any(|selected| selected == name) {
             println!("{}", measure_baseline());
             return;
         }
     }
-    let selected = |name: &str| names.is_empty() || names.iter().any(|it| it == name);
+    let selected = |name: &str| names.is_empty() || names.iter().any(|requested| requested == name);
     let mut passed = true;
     // Must run first: reuse of freed memory would hide RSS growth.
     if selected("seek") {

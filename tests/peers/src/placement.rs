@@ -91,6 +91,7 @@ fn batch_lookup(lookup: impl Fn(u64) -> u64 + 'static) -> BatchLookup {
 struct ReferenceRing(Vec<(u64, u32)>);
 
 impl ReferenceRing {
+    /// The node's positions on the ring in ascending order, each paired with the node.
     fn points(node: u32) -> Vec<(u64, u32)> {
         let point = |number| (mix(u64::from(node) << 32 | u64::from(number)), node);
         let mut points: Vec<(u64, u32)> = (0..VNODES).map(point).collect();
@@ -376,7 +377,7 @@ pub(crate) fn bench_placement() -> bool {
         let fastest = all
             .iter()
             .zip(&timings)
-            .filter(|((name, _), _)| published.iter().any(|it| name.starts_with(it)))
+            .filter(|((name, _), _)| published.iter().any(|prefix| name.starts_with(prefix)))
             .map(|(_, (_, ratio))| *ratio)
             .fold(f64::MAX, f64::min);
         passed &= report_target(

@@ -175,7 +175,7 @@ pub(crate) fn sql() -> bool {
         let keys = || (0..LOOKUPS).map(|index| 1 + index * 7_919 % USERS);
         let text = format!("select * from orders where {column} = $1");
         let literal_queries: Vec<String> =
-            keys().map(|it| text.replace("$1", &it.to_string())).collect();
+            keys().map(|key| text.replace("$1", &key.to_string())).collect();
         let (mut sqlite_prepared, prepared) = (
             sqlite.prepare(&text).expect("failed to prepare the query"),
             single.prepare(&text).expect("failed to prepare the query"),
@@ -197,23 +197,23 @@ pub(crate) fn sql() -> bool {
             let variants: [(f64, usize); 4] = [
                 time_ms(|| {
                     keys()
-                        .map(|it| {
-                            count_complete_rows(sqlite_prepared.query([it]).expect("query failed"))
+                        .map(|key| {
+                            count_complete_rows(sqlite_prepared.query([key]).expect("query failed"))
                         })
                         .sum()
                 }),
                 time_ms(|| {
                     keys()
-                        .map(|it| single.execute(&prepared, it).expect("query failed").len())
+                        .map(|key| single.execute(&prepared, key).expect("query failed").len())
                         .sum()
                 }),
                 time_ms(|| {
                     literal_queries
                         .iter()
-                        .map(|it| {
+                        .map(|query| {
                             count_complete_rows(
                                 sqlite
-                                    .prepare(it)
+                                    .prepare(query)
                                     .expect("failed to prepare the query")
                                     .query([])
                                     .expect("query failed"),
@@ -224,7 +224,7 @@ pub(crate) fn sql() -> bool {
                 time_ms(|| {
                     literal_queries
                         .iter()
-                        .map(|it| single.run(it).expect("query failed")[0].rows.len())
+                        .map(|query| single.run(query).expect("query failed")[0].rows.len())
                         .sum()
                 }),
             ];

@@ -19,7 +19,7 @@ use crate::measure::report_target;
 use crate::sql::time_ms;
 
 fn collect_test_files(dir: &Path, found: &mut Vec<PathBuf>) {
-    for path in dir.read_dir().into_iter().flatten().flatten().map(|it| it.path()) {
+    for path in dir.read_dir().into_iter().flatten().flatten().map(|entry| entry.path()) {
         // Skip SQLite-specific tests.
         if path.is_dir() && !path.ends_with("evidence") {
             collect_test_files(&path, found);
@@ -72,7 +72,7 @@ fn parenthesize(text: &str) -> Option<String> {
         }
         ControlFlow::<()>::Continue(())
     });
-    Some(statements.iter().map(|it| format!("{it};")).collect())
+    Some(statements.iter().map(|statement| format!("{statement};")).collect())
 }
 
 /// Our AST's debug output, without span offsets and expression heights.
@@ -82,7 +82,7 @@ fn normalized_ast(text: &str) -> Option<String> {
     let is_ignored_field = |word: &&str| ["start:", "end:", "height:"].contains(word);
     let mut previous = "";
     let words = debug_text.split(' ').filter(|word| {
-        let is_number = word.starts_with(|it: char| it.is_ascii_digit());
+        let is_number = word.starts_with(|first: char| first.is_ascii_digit());
         !(is_ignored_field(&std::mem::replace(&mut previous, word)) && is_number)
     });
     Some(words.collect())
@@ -109,13 +109,13 @@ pub(crate) fn sqllogictest() -> bool {
         let sqlite = Connection::open_in_memory().expect("failed to open SQLite");
         for batch in records.chunks(500) {
             let (elapsed_ms, ()) =
-                time_ms(|| batch.iter().for_each(|it| drop(cluster.run(&it.sql))));
+                time_ms(|| batch.iter().for_each(|record| drop(cluster.run(&record.sql))));
             our_ms += elapsed_ms;
             let run_sqlite = |text: &str| {
                 sqlite.prepare(text)?.query_map([], |_| Ok(()))?.collect::<Result<(), _>>()
             };
             let (elapsed_ms, ()) =
-                time_ms(|| batch.iter().for_each(|it| drop(run_sqlite(&it.sql))));
+                time_ms(|| batch.iter().for_each(|record| drop(run_sqlite(&record.sql))));
             sqlite_ms += elapsed_ms;
         }
         for record in &records {

@@ -227,11 +227,11 @@ const CHECK_HISTORY: &str = "
             lists.set(key, [...list, (lastValue += 1)]);
             return ['append', key, lastValue];
         });
-        const invocation = value.map(([f, key, it]) => [f, key, f === 'r' ? null : it]);
+        const invocation = value.map(([f, key, item]) => [f, key, f === 'r' ? null : item]);
         lines.push({ type: 'invoke', f: 'txn', process: at % 10, value: invocation }, { type: 'ok', f: 'txn', process: at % 10, value });
     }
-    const bytes = new TextEncoder().encode(lines.map((it) => JSON.stringify(it)).join('\\n'));
-    const responses = await run({ History: { format: 'elle-append', bytes } }, (it) => !it.Progress);
+    const bytes = new TextEncoder().encode(lines.map((line) => JSON.stringify(line)).join('\\n'));
+    const responses = await run({ History: { format: 'elle-append', bytes } }, (reply) => !reply.Progress);
     const { Checked, Invalid } = responses.at(-1).response;
     return Invalid ?? { took: Checked.elapsed_ms, holds: Checked.report.holds, reason: Checked.report.reason };";
 
@@ -251,6 +251,7 @@ pub(super) fn isolation_checker(dist: &Path) -> Result<bool, String> {
     ))
 }
 
+/// Serves `dist` and opens it in Chromium. The server must be kept for as long as the window.
 pub(super) fn open_release_page(dist: &Path) -> Result<(StaticServer, Window), String> {
     let server = StaticServer::open(dist)?;
     let window = Window::open(Engine::Chromium)?;

@@ -65,7 +65,7 @@ pub(super) fn commit() -> Result<bool, String> {
         // With `shard-coordinated`, a transfer's first shard acts as its coordinator.
         let options = "two-phase, shard-coordinated, commit-wait 2500us";
         let [mean, p99] =
-            measure(environment, options, shards, ["latency", "p99"])?.map(|it| it * 1e3);
+            measure(environment, options, shards, ["latency", "p99"])?.map(|seconds| seconds * 1e3);
         println!(
             "{shards:>12} {mean:>6.1} ms {p99:>6.1} ms {spanner_mean:>15.1} ms {spanner_p99:>6.1} ms"
         );

@@ -21,8 +21,8 @@ const OPEN: &str = "
 pub(super) fn designs(dist: &Path) -> Result<bool, String> {
     let mut all_met = true;
     let files = paths::files(&paths::root().join("static/scenarios/sql"));
-    let names = files.iter().filter_map(|it| it.file_stem()?.to_str());
-    for name in names.filter(|it| it.starts_with("design-")) {
+    let names = files.iter().filter_map(|file| file.file_stem()?.to_str());
+    for name in names.filter(|name| name.starts_with("design-")) {
         // Wasm memory never shrinks, so each design needs a fresh page.
         let (_server, window) = open_release_page(dist)?;
         window.resize(1440, 900)?;

@@ -22,7 +22,7 @@ at 3s    join n1000
 /// Navigates to a URL fragment and starts recording long tasks.
 const OPEN: &str = "
     window.tasks = [];
-    new PerformanceObserver(list => tasks.push(...list.getEntries().map(it => it.duration)))
+    new PerformanceObserver(list => tasks.push(...list.getEntries().map(entry => entry.duration)))
         .observe({ type: 'longtask' });
     location.hash = arguments[0];";
 

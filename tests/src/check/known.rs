@@ -8,6 +8,7 @@ use shardlab_test_scale::corpora;
 use crate::oracle_client::OracleClient;
 use crate::paths;
 
+/// A file with a recorded history, and the verdict that a checker must reach on it.
 #[derive(Debug, Clone)]
 pub struct KnownHistory {
     pub file: PathBuf,
@@ -56,8 +57,8 @@ impl KnownHistory {
         Some(found.concat())
     }
 
-    /// Describes the mismatch if our checker differs from the known verdict. `checker_client` calls the
-    /// checker under test, natively or as wasm in a browser.
+    /// Describes the mismatch if our checker differs from the known verdict. `checker_client` calls
+    /// the checker under test, natively or as wasm in a browser.
     pub fn check(&self, checker_client: &mut OracleClient) -> Result<Option<String>, String> {
         let file = self.file.display().to_string();
         let bytes = std::fs::read(&self.file).map_err(|error| format!("{file}: {error}"))?;

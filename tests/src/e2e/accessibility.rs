@@ -1,8 +1,8 @@
 //! Accessibility: keyboard use, small screens, zoom and axe-core audits.
 //!
-//! The lab page runs a scenario and draws its nodes on the *stage*. `LabPage` wraps the test
-//! context, so `lab.0` is the `TestContext`. Tests that load the app in an iframe set
-//! `page_started` themselves, which distinguishes their failures from a page that never loaded.
+//! The lab page runs a scenario and draws its nodes on the *stage*. Tests that load the app in an
+//! iframe set `page_started` themselves, which distinguishes their failures from a page that never
+//! loaded.
 //!
 //! Below the stage is the timeline, `.lanes`; clicking it seeks to that time.
 
@@ -14,38 +14,38 @@ use crate::webdriver::Engine;
 
 pub(super) fn supports_keyboard(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, RING_SCENARIO)?;
-    lab.0.window.run("document.activeElement.blur()", &[])?;
-    lab.0.window.key("Space")?;
+    lab.ctx.window.run("document.activeElement.blur()", &[])?;
+    lab.ctx.window.key("Space")?;
     lab.wait_for("the clock to advance", |lab| Ok(lab.time_micros()? > 100_000))?;
-    lab.0.window.key("Space")?;
+    lab.ctx.window.key("Space")?;
     lab.wait_for("playback to pause", |lab| Ok(!lab.is_playing()?))?;
     // The shortcut `2` selects the second node, and `c` crashes the selected node.
-    lab.0.window.key("2")?;
-    lab.0.window.find("[data-role='node-panel'][data-node='n2']")?;
-    lab.0.window.key("c")?;
+    lab.ctx.window.key("2")?;
+    lab.ctx.window.find("[data-role='node-panel'][data-node='n2']")?;
+    lab.ctx.window.key("c")?;
     lab.wait_for_scenario_text("crash n2")?;
-    lab.0.window.key("Control+z")?;
+    lab.ctx.window.key("Control+z")?;
     lab.wait_for("the crash to be undone", |lab| Ok(!lab.scenario_text()?.contains("crash n2")))?;
-    lab.0.window.key("?")?;
-    lab.0.window.find("[data-role='shortcuts']")?;
-    lab.0.window.key("Escape")?;
+    lab.ctx.window.key("?")?;
+    lab.ctx.window.find("[data-role='shortcuts']")?;
+    lab.ctx.window.key("Escape")?;
     lab.wait_for("the shortcut list to close", |lab| {
-        Ok(lab.0.window.find_all("[data-role='shortcuts']")?.is_empty())
+        Ok(lab.ctx.window.find_all("[data-role='shortcuts']")?.is_empty())
     })?;
     // From the top of the page, Tab reaches a node, and Enter opens it.
     let mut tab_presses = 0;
     loop {
-        lab.0.window.key("Tab")?;
+        lab.ctx.window.key("Tab")?;
         // Storage nodes on the stage have the role `storage`.
-        let role = lab.0.window.run("return document.activeElement.dataset.role ?? ''", &[])?;
+        let role = lab.ctx.window.run("return document.activeElement.dataset.role ?? ''", &[])?;
         if role == "storage" {
             break;
         }
         tab_presses += 1;
         ensure(tab_presses < 80, "80 tabs do not reach a node on the stage")?;
     }
-    lab.0.window.key("Enter")?;
-    lab.0.window.find("[data-role='node-panel']").map(drop)
+    lab.ctx.window.key("Enter")?;
+    lab.ctx.window.find("[data-role='node-panel']").map(drop)
 }
 
 pub(super) fn fits_a_narrow_screen(ctx: &mut TestContext<'_>) -> Result<(), String> {
@@ -62,10 +62,10 @@ pub(super) fn fits_a_narrow_screen(ctx: &mut TestContext<'_>) -> Result<(), Stri
 
 fn check_panel_heights(ctx: &mut TestContext<'_>, height: u32) -> Result<(), String> {
     ctx.window.resize(360, height)?;
-    let LabPage(ctx) = lab::open(ctx, RING_SCENARIO)?;
+    let LabPage { ctx } = lab::open(ctx, RING_SCENARIO)?;
     // `.side` matches the two side panels: the script, and the inspector with the results.
     let visible_height = "return Math.max(...[...document.querySelectorAll('.lab .side')]
-        .map(it => it.getBoundingClientRect()).map(box => Math.min(box.bottom, innerHeight) - box.top))";
+        .map(element => element.getBoundingClientRect()).map(box => Math.min(box.bottom, innerHeight) - box.top))";
     for tab in ["results", "script"] {
         ctx.window.run("scrollTo(0, 0)", &[])?;
         ctx.window.click(&format!("#tab-{tab}"))?;
@@ -90,7 +90,7 @@ pub(super) fn works_zoomed(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ctx.page_started = true;
     ctx.window.run("frames[0].document.querySelector('#tab-script').click()", &[])?;
     let script = "const page = frames[0].document;
-        const roles = ['share', 'play', 'show-results', 'replica'].map(it => `[data-role=${it}]`);
+        const roles = ['share', 'play', 'show-results', 'replica'].map(role => `[data-role=${role}]`);
         const covered = [...roles, '#tab-log', '.editor-field'].filter(selector => {
             const control = page.querySelector(selector);
             control.scrollIntoView({ block: 'center', inline: 'center', behavior: 'instant' });
@@ -140,9 +140,9 @@ pub(super) fn touch_targets_are_large_enough(ctx: &mut TestContext<'_>) -> Resul
 /// States must stay distinguishable when forced colours remove backgrounds.
 pub(super) fn supports_forced_colors(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, super::raft::RAFT_SCENARIO)?;
-    let window = &lab.0.window;
+    let window = &lab.ctx.window;
     if window.engine != Engine::Chromium {
-        lab.0.notes.push("skipped: only Chromium emulates forced colours".to_owned());
+        lab.ctx.notes.push("skipped: only Chromium emulates forced colours".to_owned());
         return Ok(());
     }
     // Seek to the middle of the timeline, where the log has committed entries.
@@ -180,16 +180,16 @@ fn check_narrow_layout(ctx: &mut TestContext<'_>) -> Result<(), String> {
         format!("the start page scrolls horizontally: {sizes}"),
     )?;
     let lab = lab::open(ctx, RING_SCENARIO)?;
-    let sizes = lab.0.window.run(measure_widths, &[])?;
+    let sizes = lab.ctx.window.run(measure_widths, &[])?;
     ensure(
         sizes[1].as_u64() <= sizes[0].as_u64(),
         format!("the lab scrolls horizontally: {sizes}"),
     )?;
-    lab.0.window.click("#tab-results")?;
+    lab.ctx.window.click("#tab-results")?;
     // Each verdict is the result of one `expect` line. The first must fit on the screen.
-    lab.0.window.find("[data-role='verdicts'] li")?;
-    lab.0.window.wait_until("document.querySelector('[data-role=verdicts] li').getBoundingClientRect().bottom < innerHeight")?;
-    lab.0.window.click("[data-role='play']")?;
+    lab.ctx.window.find("[data-role='verdicts'] li")?;
+    lab.ctx.window.wait_until("document.querySelector('[data-role=verdicts] li').getBoundingClientRect().bottom < innerHeight")?;
+    lab.ctx.window.click("[data-role='play']")?;
     lab.wait_for("the clock to advance", |lab| Ok(lab.time_micros()? > 0))?;
     lab.rewind()?;
     // On a narrow screen, the metric selector moves out of the playback bar to above its chart. It
@@ -200,30 +200,30 @@ fn check_narrow_layout(ctx: &mut TestContext<'_>) -> Result<(), String> {
         select.value = select.options[select.options.length - 1].value;
         select.dispatchEvent(new Event('change', { bubbles: true }));
         return select.value;";
-    let chosen = lab.0.window.run(select_last_metric, &[])?;
+    let chosen = lab.ctx.window.run(select_last_metric, &[])?;
     ensure(chosen != "covered" && chosen != "", format!("the metric selector is {chosen}"))?;
     let is_above_chart =
         "const box = selector => document.querySelector(selector).getBoundingClientRect();
         return box('[data-role=series]').bottom <= box('.lane-series svg').top + 1";
     ensure(
-        lab.0.window.run(is_above_chart, &[])? == true,
+        lab.ctx.window.run(is_above_chart, &[])? == true,
         "the metric selector overlaps its chart",
     )?;
-    lab.0.window.click("#tab-log")?;
-    lab.0.window.find("[data-role='section-log'] .collapsible-body")?;
+    lab.ctx.window.click("#tab-log")?;
+    lab.ctx.window.find("[data-role='section-log'] .collapsible-body")?;
     // Use the event log's "run until" field to play up to the next "delivered" event.
-    lab.0.window.click("[data-role='until-log']")?;
-    lab.0.window.type_text("delivered")?;
-    lab.0.window.key("Enter")?;
+    lab.ctx.window.click("[data-role='until-log']")?;
+    lab.ctx.window.type_text("delivered")?;
+    lab.ctx.window.key("Enter")?;
     lab.wait_for("the run to stop at an event", |lab| {
         Ok(lab.time_micros()? > 0 && !lab.is_playing()?)
     })?;
     // This scenario compares six placement strategies, and each must get a diagram.
-    lab.0.open("#gallery=paper-eight-to-nine&view=nodes")?;
-    lab.0.window.wait_until(
+    lab.ctx.open("#gallery=paper-eight-to-nine&view=nodes")?;
+    lab.ctx.window.wait_until(
         "document.querySelectorAll('.stages [data-role=placement]:has(rect, circle)').length === 6",
     )?;
-    check_caption_overlap(lab.0)
+    check_caption_overlap(lab.ctx)
 }
 
 /// On a phone, the caption (narration shown above the stage) must not cover any node's circle
@@ -232,17 +232,17 @@ fn check_narrow_layout(ctx: &mut TestContext<'_>) -> Result<(), String> {
 fn check_caption_overlap(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let content = "n3 is off. A quarter of all keys cannot be read: there is no other copy. Wait.";
     let lab = lab::open(ctx, &format!("{RING_SCENARIO}at 0s caption {content:?}\n"))?;
-    lab.0.window.find("[data-role='caption']")?;
+    lab.ctx.window.find("[data-role='caption']")?;
     let script = "const caption = document.querySelector('[data-role=caption]').getBoundingClientRect();
         const marks = [...document.querySelectorAll('.lab [data-node] :is(.node-disk, .node-metric)')];
         if (!marks.length) return ['no marks'];
         if (caption.left < 0 || caption.right > innerWidth) return ['the caption is cut off'];
-        const [steps, viewSwitch] = ['.steps', '.switch'].map(it => document.querySelector(it).getBoundingClientRect());
+        const [steps, viewSwitch] = ['.steps', '.switch'].map(selector => document.querySelector(selector).getBoundingClientRect());
         if (steps.bottom > viewSwitch.top) return ['the step controls overlap the view switch'];
-        return marks.map(it => [it.closest('[data-node]').dataset.node, it.getBoundingClientRect()])
+        return marks.map(mark => [mark.closest('[data-node]').dataset.node, mark.getBoundingClientRect()])
             .filter(([, box]) => box.top < caption.bottom)
             .map(([name]) => name);";
-    let covered = lab.0.window.run(script, &[])?;
+    let covered = lab.ctx.window.run(script, &[])?;
     ensure(covered == serde_json::json!([]), format!("the caption covers {covered}"))
 }
 
@@ -263,19 +263,19 @@ pub(super) fn lab_passes_axe_audit(ctx: &mut TestContext<'_>) -> Result<(), Stri
     let lab = lab::open(ctx, RING_SCENARIO)?;
     // Include the scenario language reference (this collapsible section) in the audit.
     lab.expand_section("book")?;
-    let LabPage(ctx) = lab;
+    let LabPage { ctx } = lab;
     audit_both_themes(ctx)
 }
 
 pub(super) fn history_passes_axe_audit(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, super::history::STALE_READ_SCENARIO)?;
-    lab.0.window.click("[data-role='show-history']")?;
+    lab.ctx.window.click("[data-role='show-history']")?;
     // Wait for the "Show all" button, which appears once there is a counterexample.
-    lab.0.window.find("[data-role='history-all']")?;
-    lab.0.window.run("document.querySelector('[data-role=history-import]').open = true", &[])?;
-    lab.0.window.run("document.querySelector('[data-role=operation]').focus()", &[])?;
-    lab.0.window.find(".history-detail h2")?;
-    let LabPage(ctx) = lab;
+    lab.ctx.window.find("[data-role='history-all']")?;
+    lab.ctx.window.run("document.querySelector('[data-role=history-import]').open = true", &[])?;
+    lab.ctx.window.run("document.querySelector('[data-role=operation]').focus()", &[])?;
+    lab.ctx.window.find(".history-detail h2")?;
+    let LabPage { ctx } = lab;
     audit_both_themes(ctx)
 }
 
@@ -286,24 +286,24 @@ pub(super) fn placement_passes_axe_audit(ctx: &mut TestContext<'_>) -> Result<()
     for name in ["where", "keys", "compare"] {
         lab.expand_section(name)?;
     }
-    lab.0.window.click("[data-role='lookup-key']")?;
-    lab.0.window.type_text("k")?;
+    lab.ctx.window.click("[data-role='lookup-key']")?;
+    lab.ctx.window.type_text("k")?;
     // Wait for the key's marker in the diagram.
-    lab.0.window.find("[data-role='key-mark']")?;
-    lab.0.window.click("[data-role='compare-start']")?;
+    lab.ctx.window.find("[data-role='key-mark']")?;
+    lab.ctx.window.click("[data-role='compare-start']")?;
     // The "Export CSV" button appears with the comparison's results.
-    lab.0.window.find("[data-role='compare-csv']")?;
-    let LabPage(ctx) = lab;
+    lab.ctx.window.find("[data-role='compare-csv']")?;
+    let LabPage { ctx } = lab;
     audit_both_themes(ctx)
 }
 
 pub(super) fn raft_passes_axe_audit(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, super::raft::RAFT_SCENARIO)?;
-    lab.0.window.click_center(".lanes")?;
+    lab.ctx.window.click_center(".lanes")?;
     lab.wait_for("the seek to finish", |lab| Ok(lab.time_micros()? > 0))?;
-    lab.0.window.click_center("[data-role='replica'][data-node='n2'] .node-disk")?;
-    lab.0.window.find("[data-role='node-panel'][data-node='n2']")?;
-    let LabPage(ctx) = lab;
+    lab.ctx.window.click_center("[data-role='replica'][data-node='n2'] .node-disk")?;
+    lab.ctx.window.find("[data-role='node-panel'][data-node='n2']")?;
+    let LabPage { ctx } = lab;
     audit_both_themes(ctx)
 }
 

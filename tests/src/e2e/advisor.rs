@@ -49,7 +49,7 @@ pub(super) fn pins_exports_and_opens_an_example(ctx: &mut TestContext<'_>) -> Re
     wait_for_text(ctx, "[aria-label='Contents of design.json']", "unsharded")?;
 
     ctx.window.click("[data-role='advisor-playground']")?;
-    LabPage(ctx).wait_until_open()?;
+    LabPage { ctx }.wait_until_open()?;
     ctx.window.back()?;
     ctx.window.click("[data-role='advisor-unpin']")?;
     ctx.window

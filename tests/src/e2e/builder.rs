@@ -49,7 +49,7 @@ pub(super) fn explains_conflicts_and_saves_work(ctx: &mut TestContext<'_>) -> Re
     ensure(window.find_all("[data-role=saved]")?.len() == 1, "expected one saved scenario")?;
     accessibility::audit_both_themes(ctx)?;
     window.click("[data-role=saved-open]")?;
-    let lab = LabPage(ctx);
+    let lab = LabPage { ctx };
     wait_for_value(&lab, "Nodes", "6")?;
     window.run("Storage.prototype.setItem = () => { throw new Error('full'); }", &[])?;
     increase(&lab, "Nodes", "7")?;
@@ -74,18 +74,18 @@ pub(super) fn adds_and_configures_a_part(ctx: &mut TestContext<'_>) -> Result<()
 fn open_preset<'a, 'b>(ctx: &'a mut TestContext<'b>, id: &str) -> Result<LabPage<'a, 'b>, String> {
     ctx.open_as_new_visitor("#new")?;
     ctx.window.click(&format!("[data-preset={id}]"))?;
-    let lab = LabPage(ctx);
+    let lab = LabPage { ctx };
     lab.wait_until_open()?;
     lab.rewind()?;
     Ok(lab)
 }
 
 fn increase(lab: &LabPage<'_, '_>, control: &str, expected: &str) -> Result<(), String> {
-    lab.0.window.click(&format!("[data-control='{control}'] [data-role=plus]"))?;
+    lab.ctx.window.click(&format!("[data-control='{control}'] [data-role=plus]"))?;
     wait_for_value(lab, control, expected)
 }
 
 fn wait_for_value(lab: &LabPage<'_, '_>, control: &str, value: &str) -> Result<(), String> {
     let select = format!("document.querySelector(`[data-control='{control}'] select`)");
-    lab.0.window.wait_until(&format!("{select}?.value === '{value}'"))
+    lab.ctx.window.wait_until(&format!("{select}?.value === '{value}'"))
 }

@@ -1,6 +1,5 @@
 //! Scenario editing: UI actions, undo, diagnostics and branches.
 //!
-//! `lab` is the page object of the screen that runs a scenario, and `lab.0.window` its window.
 //! The *stage* is the area in which clusters are drawn. A *branch* is a copy of the scenario that
 //! can be compared with the edited one.
 
@@ -10,26 +9,26 @@ use super::{RING_SCENARIO, TestContext, ensure};
 pub(super) fn node_actions_support_undo(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, RING_SCENARIO)?;
     // Clicking the timeline seeks to that time.
-    lab.0.window.click_center(".lanes")?;
+    lab.ctx.window.click_center(".lanes")?;
     lab.wait_for("the seek to finish", |lab| Ok(lab.time_micros()? > 0))?;
     let before = lab.scenario_text()?;
     lab.select_node("n2")?;
-    lab.0.window.click("[data-role='node-panel'] [data-role='crash']")?;
+    lab.ctx.window.click("[data-role='node-panel'] [data-role='crash']")?;
     lab.wait_for_scenario_text("crash n2")?;
     ensure(
         lab.scenario_text()?.lines().count() > before.lines().count(),
         "no statement was added",
     )?;
     lab.wait_for("n2 to be crashed", |lab| Ok(lab.node_state("n2")?.contains("crashed")))?;
-    lab.0.window.click("[data-role='node-panel'] [data-role='partition']")?;
-    lab.0.window.click("[data-role='node-panel'] [data-role='heal']")?;
+    lab.ctx.window.click("[data-role='node-panel'] [data-role='partition']")?;
+    lab.ctx.window.click("[data-role='node-panel'] [data-role='heal']")?;
     lab.wait_for_scenario_text("heal")?;
-    lab.0.window.click("[data-role='undo']")?;
-    lab.0.window.click("[data-role='undo']")?;
-    lab.0.window.click("[data-role='undo']")?;
+    lab.ctx.window.click("[data-role='undo']")?;
+    lab.ctx.window.click("[data-role='undo']")?;
+    lab.ctx.window.click("[data-role='undo']")?;
     lab.wait_for("the original scenario", |lab| Ok(lab.scenario_text()? == before))?;
     lab.wait_for("n2 to be up again", |lab| Ok(!lab.node_state("n2")?.contains("crashed")))?;
-    lab.0.window.click("[data-role='redo']")?;
+    lab.ctx.window.click("[data-role='redo']")?;
     lab.wait_for_scenario_text("crash n2")
 }
 
@@ -37,11 +36,11 @@ pub(super) fn shows_diagnostics(ctx: &mut TestContext<'_>) -> Result<(), String>
     let lab = lab::open(ctx, RING_SCENARIO)?;
     lab.set_text(&format!("{RING_SCENARIO}at 2s crsh n2\n"))?;
     // `problems` lists the editor's diagnostics, and `did-you-mean` applies the suggested fix.
-    lab.0.window.find("[data-role='problems'] li")?;
-    lab.0.window.click("[data-role='did-you-mean']")?;
+    lab.ctx.window.find("[data-role='problems'] li")?;
+    lab.ctx.window.click("[data-role='did-you-mean']")?;
     lab.wait_for_scenario_text("at 2s crash n2")?;
     lab.wait_for("the diagnostics to clear", |lab| {
-        Ok(lab.0.window.find_all("[data-role='problems'] li")?.is_empty())
+        Ok(lab.ctx.window.find_all("[data-role='problems'] li")?.is_empty())
     })?;
     // An oversized paste is cancelled before the editor renders it: `dispatchEvent` returns false.
     let before = lab.scenario_text()?;
@@ -49,9 +48,9 @@ pub(super) fn shows_diagnostics(ctx: &mut TestContext<'_>) -> Result<(), String>
         const data = 'at 1s crash n1\\n'.repeat(1e5), inputType = 'insertFromPaste';
         const init = { data, inputType, bubbles: true, cancelable: true };
         return field.dispatchEvent(new InputEvent('beforeinput', init));";
-    ensure(lab.0.window.run(paste, &[])? == false, "a 1.5 MB paste was accepted")?;
-    let error = lab.0.window.find("[data-role='problems'] [role='alert']")?;
-    let content = lab.0.window.text(&error)?;
+    ensure(lab.ctx.window.run(paste, &[])? == false, "a 1.5 MB paste was accepted")?;
+    let error = lab.ctx.window.find("[data-role='problems'] [role='alert']")?;
+    let content = lab.ctx.window.text(&error)?;
     ensure(
         content.contains("limited to 256 kB"),
         format!("unexpected error for an oversized paste: {content:?}"),
@@ -65,26 +64,26 @@ pub(super) fn searches_reference(ctx: &mut TestContext<'_>) -> Result<(), String
     let before = lab.scenario_text()?;
     // `book` is the name of the keyword reference's section.
     lab.expand_section("book")?;
-    lab.0.window.click("[data-role='reference-search']")?;
+    lab.ctx.window.click("[data-role='reference-search']")?;
     // This phrase occurs only in the description of `crash`.
-    lab.0.window.type_text("names the current leader")?;
+    lab.ctx.window.type_text("names the current leader")?;
     lab.wait_for("one search result", |lab| {
-        Ok(lab.0.window.find_all(".reference-example")?.len() == 1)
+        Ok(lab.ctx.window.find_all(".reference-example")?.len() == 1)
     })?;
-    lab.0.window.click(".reference-example")?;
+    lab.ctx.window.click(".reference-example")?;
     lab.wait_for_scenario_text("at 2s    crash n2")?;
     let is_scrolled_to_end = "return (({ scrollTop, clientHeight, scrollHeight }) =>
         scrollTop + clientHeight >= scrollHeight - 2)(document.querySelector('.editor-scroll'))";
     lab.wait_for("the new line to scroll into view", |lab| {
-        Ok(lab.0.window.run(is_scrolled_to_end, &[])? == true)
+        Ok(lab.ctx.window.run(is_scrolled_to_end, &[])? == true)
     })?;
-    lab.0.window.click("[data-role='undo']")?;
+    lab.ctx.window.click("[data-role='undo']")?;
     lab.wait_for("the original scenario", |lab| Ok(lab.scenario_text()? == before))?;
-    lab.0.window.click("[data-role='reference-search']")?;
-    lab.0.window.type_text(" nonexistent")?;
+    lab.ctx.window.click("[data-role='reference-search']")?;
+    lab.ctx.window.type_text(" nonexistent")?;
     lab.wait_for("no search results", |lab| {
         let output =
-            lab.0.window.run("return document.querySelector('.reference').innerText", &[])?;
+            lab.ctx.window.run("return document.querySelector('.reference').innerText", &[])?;
         Ok(output.as_str().is_some_and(|output| output.contains("No keywords match")))
     })
 }
@@ -108,11 +107,11 @@ pub(super) fn switches_between_labs(ctx: &mut TestContext<'_>) -> Result<(), Str
     let switch_to = |index: usize| -> Result<(), String> {
         let (text, selector) = LAB_SCENARIOS[index];
         lab.set_text(text)?;
-        lab.0.window.find(selector).map(drop).map_err(|error| format!("{text:?}: {error}"))?;
+        lab.ctx.window.find(selector).map(drop).map_err(|error| format!("{text:?}: {error}"))?;
         let rest = LAB_SCENARIOS.iter().enumerate().filter(|(other, _)| *other != index);
         for (_, (_, selector)) in rest {
             lab.wait_for("the previous stage to unmount", |lab| {
-                Ok(lab.0.window.find_all(selector)?.is_empty())
+                Ok(lab.ctx.window.find_all(selector)?.is_empty())
             })?;
         }
         Ok(())
@@ -126,24 +125,24 @@ pub(super) fn switches_between_labs(ctx: &mut TestContext<'_>) -> Result<(), Str
     }
     // A scenario without a cluster offers one starter button per lab; the fourth is Raft's.
     lab.set_text(LAB_SCENARIOS[4].0)?;
-    lab.0.window.click("[data-role='stage-empty'] button:nth-of-type(4)")?;
+    lab.ctx.window.click("[data-role='stage-empty'] button:nth-of-type(4)")?;
     lab.wait_for_scenario_text("raft 5 nodes")?;
-    lab.0.window.find(".lab [data-role='replica']").map(drop)
+    lab.ctx.window.find(".lab [data-role='replica']").map(drop)
 }
 
 pub(super) fn forks_and_compares_branches(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, RING_SCENARIO)?;
     lab.expand_section("branches")?;
-    lab.0.window.click("[data-role='fork']")?;
-    lab.0.window.find(".branch")?;
+    lab.ctx.window.click("[data-role='fork']")?;
+    lab.ctx.window.find(".branch")?;
     lab.set_text(&format!("{RING_SCENARIO}at 2s crash n2\n"))?;
     lab.wait_for_scenario_text("crash n2")?;
-    lab.0.window.click("[data-role='branch-compare']")?;
+    lab.ctx.window.click("[data-role='branch-compare']")?;
     // The branch gets a second stage, on which `storage` marks each node.
-    lab.0.window.find("[data-role='compared-branch'] [data-role='storage']")?;
-    let difference = lab.0.window.find("[data-role='difference'] .events li")?;
-    let content = lab.0.window.text(&difference)?;
+    lab.ctx.window.find("[data-role='compared-branch'] [data-role='storage']")?;
+    let difference = lab.ctx.window.find("[data-role='difference'] .events li")?;
+    let content = lab.ctx.window.text(&difference)?;
     ensure(!content.is_empty(), "the first difference between the branches is not shown")?;
-    lab.0.window.click("[data-role='branch-open']")?;
+    lab.ctx.window.click("[data-role='branch-open']")?;
     lab.wait_for("the text of the branch", |lab| Ok(!lab.scenario_text()?.contains("crash n2")))
 }

@@ -1,6 +1,4 @@
-//! User text must not inject markup or disturb bidirectional text order.
-//!
-//! `lab` is the page that runs a scenario; `lab.0` is its `TestContext`, which drives the browser.
+//! Checks that text from the user can neither inject markup nor disturb bidirectional text order.
 
 use serde_json::{Value, json};
 
@@ -29,17 +27,17 @@ fn hostile_scenario() -> String {
 }
 
 const FIND_INJECTIONS: &str = "const found = [...document.querySelectorAll(
-        'img[src=x], [onerror], [onload], a[href^=\"javascript:\" i]')].map(it => it.outerHTML);
+        'img[src=x], [onerror], [onload], a[href^=\"javascript:\" i]')].map(element => element.outerHTML);
     for (const script of document.scripts) if (script.textContent.includes('injected')) found.push(script.outerHTML);
     if (globalThis.injected) found.push('a script has run');
     return found;";
 
 /// Finds words rendered out of logical order, except within the user strings passed as arguments.
 const FIND_MISORDERED_WORDS: &str = "const lines = new Map();
-    const lineOf = (it) => {
-        if (it.closest('svg')) return it.closest('text');
-        while (getComputedStyle(it).display === 'inline') it = it.parentElement;
-        return it;
+    const lineOf = (element) => {
+        if (element.closest('svg')) return element.closest('text');
+        while (getComputedStyle(element).display === 'inline') element = element.parentElement;
+        return element;
     };
     const walk = document.createTreeWalker(document.body, NodeFilter.SHOW_TEXT);
     for (let node; (node = walk.nextNode());) {
@@ -74,20 +72,21 @@ pub(super) fn escapes_user_text(ctx: &mut TestContext<'_>) -> Result<(), String>
     let lab = lab::open(ctx, &text)?;
     lab.expand_section("log")?;
     // The End key jumps to the end of the run.
-    lab.0.window.key("End")?;
+    lab.ctx.window.key("End")?;
     lab.wait_for("the end", |lab| Ok(lab.time_micros()? == 4_000_000))?;
     let shown = "return [document.querySelector('h1').textContent, document.title,
         document.querySelector('[data-role=caption]')?.textContent ?? '']";
     lab.wait_for("the payloads to render as text", |lab| {
-        let shown = lab.0.window.run(shown, &[])?;
-        let has =
-            |at: usize, content: &str| shown[at].as_str().is_some_and(|it| it.contains(content));
+        let shown = lab.ctx.window.run(shown, &[])?;
+        let has = |at: usize, content: &str| {
+            shown[at].as_str().is_some_and(|text| text.contains(content))
+        };
         let (heading, title, caption) = (0, 1, 2);
         Ok(has(heading, IMAGE) && has(title, IMAGE) && has(caption, SCRIPT) && has(caption, IMAGE))
     })?;
     ensure_no_injection(&lab)?;
     // Open an event in the inspector.
-    lab.0
+    lab.ctx
         .window
         .run("document.querySelector('#panel-log .event button, .event button')?.click()", &[])?;
     ensure_no_injection(&lab)?;
@@ -96,7 +95,7 @@ pub(super) fn escapes_user_text(ctx: &mut TestContext<'_>) -> Result<(), String>
         format!("{SCRIPT} {ARABIC_TEXT}"),
         format!("{SCRIPT}{IMAGE} {ARABIC_TEXT}")
     ]);
-    let found = lab.0.window.run(FIND_MISORDERED_WORDS, &[user_strings])?;
+    let found = lab.ctx.window.run(FIND_MISORDERED_WORDS, &[user_strings])?;
     let (checked_pairs, misordered) = (&found[0], &found[1]);
     ensure(
         checked_pairs.as_u64() > Some(3),
@@ -110,20 +109,20 @@ pub(super) fn escapes_user_text(ctx: &mut TestContext<'_>) -> Result<(), String>
         const left = (at) => { const range = new Range(); range.setStart(words, at); range.setEnd(words, at + 1); return range.getBoundingClientRect().left; };
         return left(0) < left(1)";
     lab.wait_for("a left-to-right diagnostic", |lab| {
-        Ok(lab.0.window.run(is_left_to_right, &[])? == true)
+        Ok(lab.ctx.window.run(is_left_to_right, &[])? == true)
     })?;
     // The URL fragment is untrusted too, including its selection (`sel`) and time (`at`).
     for fragment in
         ["#javascript:globalThis.injected=1", &format!("#{IMAGE}&sel={IMAGE}&at={SCRIPT}")]
     {
-        lab.0.open(fragment)?;
-        lab.0.window.find("h1")?;
+        lab.ctx.open(fragment)?;
+        lab.ctx.window.find("h1")?;
         ensure_no_injection(&lab)?;
     }
     Ok(())
 }
 
 fn ensure_no_injection(lab: &lab::LabPage<'_, '_>) -> Result<(), String> {
-    let injections = lab.0.window.run(FIND_INJECTIONS, &[])?;
+    let injections = lab.ctx.window.run(FIND_INJECTIONS, &[])?;
     ensure(injections == Value::Array(Vec::new()), format!("injected markup: {injections}"))
 }

@@ -1,4 +1,4 @@
-//! Scenario and image export. `lab` is the page that runs a scenario; `lab.0` is its test context.
+//! Browser tests of exporting a scenario, and of exporting the stage as an image.
 
 use super::{RING_SCENARIO, TestContext, ensure, lab};
 
@@ -27,24 +27,24 @@ const CLICK_EXPORT: &str = "const menu = document.querySelector(\"button[aria-la
         }
     };
     const entry = await waitFor(() =>
-        [...document.querySelectorAll('button')].find(it => it.textContent.trim() === arguments[0]));
+        [...document.querySelectorAll('button')].find(button => button.textContent.trim() === arguments[0]));
     if (!entry) return 'no entry ' + arguments[0];
     entry.click();
-    const last = await waitFor(() => window.downloads.findLast(it => it.name === arguments[1]));
+    const last = await waitFor(() => window.downloads.findLast(download => download.name === arguments[1]));
     if (last) return last.type + ' ' + (last.size > arguments[2] ? 'large-enough' : 'too-small');
     return 'no matching download: ' + JSON.stringify(window.downloads);";
 
 pub(super) fn exports_scenario_and_images(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, RING_SCENARIO)?;
     lab.pause()?;
-    lab.0.window.run(CAPTURE_DOWNLOADS, &[])?;
+    lab.ctx.window.run(CAPTURE_DOWNLOADS, &[])?;
     for (entry, name, min_bytes, mime_type) in [
         ("Scenario as text", "scenario.lab", 100, "text/plain"),
         ("Image as SVG", "shardlab.svg", 2_000, "image/svg+xml"),
         ("Image as PNG", "shardlab.png", 5_000, "image/png"),
     ] {
         let args = [entry.into(), name.into(), min_bytes.into()];
-        let result = lab.0.window.run_async(CLICK_EXPORT, &args)?;
+        let result = lab.ctx.window.run_async(CLICK_EXPORT, &args)?;
         let result = result.as_str().unwrap_or_default().to_owned();
         ensure(result == format!("{mime_type} large-enough"), format!("{entry}: {result}"))?;
     }
@@ -54,27 +54,27 @@ pub(super) fn exports_scenario_and_images(ctx: &mut TestContext<'_>) -> Result<(
 pub(super) fn exports_logs(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, super::raft::RAFT_SCENARIO)?;
     // Seek by clicking the middle of the timeline.
-    lab.0.window.click_center(".lanes")?;
+    lab.ctx.window.click_center(".lanes")?;
     lab.wait_for("the seek to finish", |lab| Ok(lab.time_micros()? > 0))?;
-    lab.0.window.run(CAPTURE_DOWNLOADS, &[])?;
+    lab.ctx.window.run(CAPTURE_DOWNLOADS, &[])?;
     let min_bytes = 2_000;
     let args = ["Image as SVG".into(), "shardlab.svg".into(), min_bytes.into()];
-    lab.0.window.run_async(CLICK_EXPORT, &args)?;
+    lab.ctx.window.run_async(CLICK_EXPORT, &args)?;
     // The SVG must parse and contain every visible Raft log cell, the row labels (node and term, as
     // in `n1 t2`), the scenario's title ("Five agree") with the time, and the legend.
     // Log cells are exported as rounded rectangles, `rect[rx]`; "entries" is a legend label.
     let script = "const picture = new DOMParser().parseFromString(await window.lastBlob.text(), 'image/svg+xml');
         const viewport = document.querySelector('.logs-scroll').getBoundingClientRect();
         const names = document.querySelector('.log-row .log-name').getBoundingClientRect();
-        const visible = [...document.querySelectorAll('.log-row .cell')].map(it => it.getBoundingClientRect())
+        const visible = [...document.querySelectorAll('.log-row .cell')].map(cell => cell.getBoundingClientRect())
             .filter(box => box.right <= viewport.right + 1 && box.bottom <= viewport.bottom + 1 && box.left >= names.right - 1);
-        const labels = [...picture.querySelectorAll('svg > text')].map(it => it.textContent);
+        const labels = [...picture.querySelectorAll('svg > text')].map(text => text.textContent);
         return [picture.querySelector('parsererror') === null,
             picture.querySelectorAll('svg > rect[rx]').length >= visible.length && visible.length > 4,
-            ['n1', 'n5'].every(name => labels.some(it => it.startsWith(name + ' t'))),
-            labels.some(it => it.startsWith('Five agree') && it.includes(', at ')),
-            [...picture.querySelectorAll('svg > g > text')].some(it => it.textContent === 'entries')]";
-    let drawn = lab.0.window.run_async(script, &[])?;
+            ['n1', 'n5'].every(name => labels.some(label => label.startsWith(name + ' t'))),
+            labels.some(label => label.startsWith('Five agree') && label.includes(', at ')),
+            [...picture.querySelectorAll('svg > g > text')].some(text => text.textContent === 'entries')]";
+    let drawn = lab.ctx.window.run_async(script, &[])?;
     ensure(
         drawn == serde_json::json!([true, true, true, true, true]),
         format!("logs, title, time or legend are not drawn: {drawn}"),

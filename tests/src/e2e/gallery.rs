@@ -1,7 +1,7 @@
 //! The start page, the gallery, and agreement of wasm and native traces.
 //!
-//! The *hero* is the live demo on the start page. `LabPage` wraps the test context (`lab.0`) for
-//! the page that runs a scenario. The empty route `""` opens the start page, with the gallery.
+//! The *hero* is the live demo on the start page. The empty route `""` opens the start page, with
+//! the gallery.
 
 use super::lab::LabPage;
 use super::{TestContext, ensure};
@@ -19,7 +19,7 @@ pub(super) fn hero_controls_work(ctx: &mut TestContext<'_>) -> Result<(), String
     ctx.window.click("[data-role='hero-crash']")?;
     ctx.window.find(".hero [data-role='storage'][data-state='crashed']")?;
     ctx.window.click("[data-role='hero-open']")?;
-    let lab = LabPage(ctx);
+    let lab = LabPage { ctx };
     lab.wait_until_open()?;
     lab.wait_for_scenario_text("crash")
 }
@@ -35,7 +35,7 @@ pub(super) fn card_opens_its_scenario(ctx: &mut TestContext<'_>) -> Result<(), S
         "getComputedStyle(document.querySelector('.card .node')).transform !== 'none'",
     )?;
     ctx.window.click(".card-link")?;
-    LabPage(ctx).wait_until_open()?;
+    LabPage { ctx }.wait_until_open()?;
     ctx.window.back()?;
     ctx.window.find(".card").map(drop)
 }
@@ -45,7 +45,7 @@ pub(super) fn cards_work_without_previews(ctx: &mut TestContext<'_>) -> Result<(
     ctx.open_with_fault("missing", "json", "")?;
     ctx.window.find(".previews-failed")?;
     ctx.window.click(".card-link")?;
-    LabPage(ctx).wait_until_open()
+    LabPage { ctx }.wait_until_open()
 }
 
 pub(super) fn expands_a_topic_and_opens_a_variant(ctx: &mut TestContext<'_>) -> Result<(), String> {
@@ -59,7 +59,7 @@ pub(super) fn expands_a_topic_and_opens_a_variant(ctx: &mut TestContext<'_>) -> 
     ctx.window.click("[data-role='show-more']")?;
     ctx.window.click(&format!("{card} summary"))?;
     ctx.window.click(&format!("{card} a[href='#gallery=stale-beside-cut']"))?;
-    LabPage(ctx).wait_until_open()?;
+    LabPage { ctx }.wait_until_open()?;
     // The topic is still expanded on return.
     ctx.window.back()?;
     ctx.window.find(card).map(drop)
@@ -81,24 +81,24 @@ pub(super) fn navigates_by_topic(ctx: &mut TestContext<'_>) -> Result<(), String
     )?;
     // Open the form for importing a history file.
     ctx.window.click("[data-role='own-history']")?;
-    let lab = LabPage(ctx);
+    let lab = LabPage { ctx };
     lab.wait_until_open()?;
-    lab.0.window.find("[data-role='history-import'][open]")?;
+    lab.ctx.window.find("[data-role='history-import'][open]")?;
     let history_results =
-        lab.0.window.find_all("[data-role='history-verdict'], [data-role='history-empty']")?;
+        lab.ctx.window.find_all("[data-role='history-verdict'], [data-role='history-empty']")?;
     ensure(history_results.is_empty(), "a history is shown above the import form")?;
     // Collapsing the import form reveals the verdict on the scenario's own history.
-    lab.0.window.click("[data-role='history-import'] summary")?;
-    lab.0.window.find("[data-role='history-verdict']")?;
+    lab.ctx.window.click("[data-role='history-import'] summary")?;
+    lab.ctx.window.find("[data-role='history-verdict']")?;
     // The active view is stored in the URL.
-    lab.0.window.wait_until("location.hash.includes('view=history')")?;
-    lab.0.window.click("[data-role='show-messages']")?;
-    lab.0.window.wait_until("location.hash.includes('view=messages')")?;
-    lab.0.window.reload()?;
+    lab.ctx.window.wait_until("location.hash.includes('view=history')")?;
+    lab.ctx.window.click("[data-role='show-messages']")?;
+    lab.ctx.window.wait_until("location.hash.includes('view=messages')")?;
+    lab.ctx.window.reload()?;
     // The reload must restore the messages view, a space-time diagram.
-    lab.0.window.find(".lab .spacetime svg")?;
-    lab.0.window.click("[data-role='show-history']")?;
-    lab.0.window.find("[data-role='history-import']").map(drop)
+    lab.ctx.window.find(".lab .spacetime svg")?;
+    lab.ctx.window.click("[data-role='show-history']")?;
+    lab.ctx.window.find("[data-role='history-import']").map(drop)
 }
 
 /// Every gallery scenario has the same trace hash in wasm as natively.

@@ -1,7 +1,5 @@
-//! Gallery search and learning paths.
-//!
-//! A learning path is an ordered list of gallery scenarios. The lab is the page that runs a
-//! scenario, and `lab.0` is the `TestContext` that a `LabPage` wraps.
+//! Browser tests of the gallery's search and of learning paths, which are ordered lists of gallery
+//! scenarios.
 
 use super::lab::LabPage;
 use super::{TestContext, ensure};
@@ -27,17 +25,19 @@ pub(super) fn searches_gallery_and_follows_path(ctx: &mut TestContext<'_>) -> Re
     ctx.window.wait_until("document.activeElement.id === 'topic-0'")?;
     ctx.window.click(".path:nth-child(2) summary")?;
     ctx.window.click(".path li a[href='#gallery=raft-election']")?;
-    let lab = LabPage(ctx);
+    let lab = LabPage { ctx };
     lab.wait_until_open()?;
     // The lab replaces the gallery name in the URL with the encoded scenario, which is longer.
-    lab.0.window.wait_until("!location.hash.includes('gallery=') && location.hash.length > 40")?;
+    lab.ctx
+        .window
+        .wait_until("!location.hash.includes('gallery=') && location.hash.length > 40")?;
     // Follow the link to the next scenario on the learning path.
-    lab.0.window.click("[data-role='next-step']")?;
-    lab.0
+    lab.ctx.window.click("[data-role='next-step']")?;
+    lab.ctx
         .window
         .wait_until("document.querySelector('.header h1').textContent == 'The leader crashes'")?;
-    lab.0.window.back()?;
-    lab.0
+    lab.ctx.window.back()?;
+    lab.ctx
         .window
         .wait_until("document.querySelector('.header h1').textContent == 'A first election'")
 }

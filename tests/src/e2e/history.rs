@@ -3,7 +3,7 @@
 //! The view draws client operations and checks them for linearizability. On a violation it shows a
 //! minimal counterexample, whose *culprit* is the operation that first breaks linearizability.
 //!
-//! `lab.0` is the `TestContext` that a `LabPage` wraps. A `role` is a `data-role` attribute.
+//! A `role` is a `data-role` attribute.
 
 use super::lab;
 use super::{TestContext, ensure};
@@ -25,7 +25,7 @@ expect   not linearizable
 
 fn text_of(lab: &lab::LabPage<'_, '_>, role: &str) -> Result<String, String> {
     let script = "return document.querySelector(`[data-role=${arguments[0]}]`)?.textContent ?? ''";
-    let content = lab.0.window.run(script, &[role.into()])?;
+    let content = lab.ctx.window.run(script, &[role.into()])?;
     Ok(content.as_str().unwrap_or_default().to_owned())
 }
 
@@ -38,11 +38,11 @@ fn wait_for_text(lab: &lab::LabPage<'_, '_>, role: &str, content: &str) -> Resul
 
 pub(super) fn shows_violation(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, STALE_READ_SCENARIO)?;
-    lab.0.window.click("[data-role='show-history']")?;
+    lab.ctx.window.click("[data-role='show-history']")?;
     wait_for_text(&lab, "history-verdict", "not linearizable")?;
     wait_for_text(&lab, "history-reason", "after c1's write of 2 had been acknowledged")?;
     let count = |lab: &lab::LabPage<'_, '_>| {
-        Ok::<_, String>(lab.0.window.find_all("[data-role='operation']")?.len())
+        Ok::<_, String>(lab.ctx.window.find_all("[data-role='operation']")?.len())
     };
     let counterexample_len = count(&lab)?;
     ensure(
@@ -50,28 +50,28 @@ pub(super) fn shows_violation(ctx: &mut TestContext<'_>) -> Result<(), String> {
         format!("expected a counterexample of 3 operations, found {counterexample_len}"),
     )?;
     ensure(
-        lab.0.window.find_all(".operation.culprit")?.len() == 1,
+        lab.ctx.window.find_all(".operation.culprit")?.len() == 1,
         "exactly one operation should be marked as the culprit",
     )?;
     ensure(
-        !lab.0.window.find_all(".history-fault")?.is_empty(),
+        !lab.ctx.window.find_all(".history-fault")?.is_empty(),
         "the partition is not marked on the time axis",
     )?;
     // Switch from the counterexample to the key's whole history.
-    lab.0.window.click("[data-role='history-all']")?;
+    lab.ctx.window.click("[data-role='history-all']")?;
     lab.wait_for("all four operations on the key", |lab| Ok(count(lab)? == 4))?;
-    lab.0.window.run("document.querySelector('[data-role=operation]').focus()", &[])?;
-    lab.0.window.key("ArrowRight")?;
+    lab.ctx.window.run("document.querySelector('[data-role=operation]').focus()", &[])?;
+    lab.ctx.window.key("ArrowRight")?;
     wait_for_text(&lab, "history-detail", "Response")?;
     // The selected operation, c2's first read, is second in the linearization order.
     wait_for_text(&lab, "history-detail", "position 2; resulting value: 1")?;
     let choose = "const field = document.querySelector('[data-role=history-key]');
         field.value = 'y'; field.dispatchEvent(new Event('change', { bubbles: true }));";
-    lab.0.window.run(choose, &[])?;
+    lab.ctx.window.run(choose, &[])?;
     lab.wait_for("the other key", |lab| Ok(count(lab)? == 1))?;
     // `show-ring` leaves the history view for the stage, the main diagram of the cluster.
-    lab.0.window.click("[data-role='show-ring']")?;
-    lab.0.window.find("[data-role='stage'], .stages").map(drop)
+    lab.ctx.window.click("[data-role='show-ring']")?;
+    lab.ctx.window.find("[data-role='stage'], .stages").map(drop)
 }
 
 /// Two transactions in Elle's list-append format.
@@ -111,38 +111,38 @@ fn jepsen_log(operations: u32) -> String {
 
 pub(super) fn checks_imported_history(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, super::RING_SCENARIO)?;
-    lab.0.window.run("document.querySelector('[data-role=show-history]').click()", &[])?;
-    lab.0.window.find("[data-role='history-import']")?;
-    lab.0.window.run(UPLOAD_FILE, &[jepsen_log(1_700).into()])?;
+    lab.ctx.window.run("document.querySelector('[data-role=show-history]').click()", &[])?;
+    lab.ctx.window.find("[data-role='history-import']")?;
+    lab.ctx.window.run(UPLOAD_FILE, &[jepsen_log(1_700).into()])?;
     wait_for_text(&lab, "history-verdict", "not linearizable")?;
     // Each operation takes two lines, so the final stale read returns on line 2 * 1701.
     wait_for_text(&lab, "history-reason", "Line 3402: get 1 of client 4")?;
     wait_for_text(&lab, "history-elapsed", "parsed and checked in")?;
     let timing = text_of(&lab, "history-elapsed")?;
-    lab.0.notes.push(format!("1701 operations from a file: {timing}"));
+    lab.ctx.notes.push(format!("1701 operations from a file: {timing}"));
     // A log whose second line is cut off.
-    lab.0.window.run(
+    lab.ctx.window.run(
         UPLOAD_FILE,
         &["INFO  jepsen.util - 0\t:invoke\t:read\tnil\nINFO  jepsen.util - 0\t:o".into()],
     )?;
     wait_for_text(&lab, "history-error", "Line 2")?;
-    lab.0.window.run(UPLOAD_FILE, &["".into()])?;
+    lab.ctx.window.run(UPLOAD_FILE, &["".into()])?;
     wait_for_text(&lab, "history-error", "file is empty")?;
-    lab.0.window.run(UPLOAD_FILE, &[TRANSACTIONS.into()])?;
+    lab.ctx.window.run(UPLOAD_FILE, &[TRANSACTIONS.into()])?;
     wait_for_text(&lab, "history-verdict", "✓ strict-serializable")?;
-    let drawn = lab.0.window.find_all("[data-role='operation']")?.len();
+    let drawn = lab.ctx.window.find_all("[data-role='operation']")?.len();
     ensure(drawn == 2, format!("{drawn} of 2 transactions are drawn"))?;
     // "Back to the run" removes `history-file`, the bar that names the imported file.
-    lab.0.window.click("[data-role='history-back']")?;
+    lab.ctx.window.click("[data-role='history-back']")?;
     lab.wait_for("the imported history to close", |lab| {
-        Ok(lab.0.window.find_all("[data-role='history-file']")?.is_empty())
+        Ok(lab.ctx.window.find_all("[data-role='history-file']")?.is_empty())
     })?;
     // A history can also be typed into a text field.
-    lab.0.window.run("document.querySelector('[data-role=history-import]').open = true", &[])?;
-    lab.0.window.run("document.querySelector('[data-role=history-pasted]').focus()", &[])?;
-    lab.0.window.type_text(
+    lab.ctx.window.run("document.querySelector('[data-role=history-import]').open = true", &[])?;
+    lab.ctx.window.run("document.querySelector('[data-role=history-pasted]').focus()", &[])?;
+    lab.ctx.window.type_text(
         "{:process 0 :type :invoke :f :read :value nil} {:process 0 :type :ok :f :read :value nil}",
     )?;
-    lab.0.window.run("document.querySelector('[data-role=history-check]').click()", &[])?;
+    lab.ctx.window.run("document.querySelector('[data-role=history-check]').click()", &[])?;
     wait_for_text(&lab, "history-verdict", "✓ linearizable")
 }

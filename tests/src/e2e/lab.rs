@@ -1,22 +1,26 @@
-//! Page object for the lab screen, on which a scenario is edited and played.
-//!
-//! `LabPage` wraps the test's context, so `self.0.window` is the WebDriver browser window.
+//! The page object for the lab screen, on which a scenario is edited and played.
 
 use super::{TestContext, ensure};
 
-pub(super) struct LabPage<'a, 'b>(pub(super) &'a mut TestContext<'b>);
+/// A test's context, with helpers that operate the page on which a scenario runs.
+pub(super) struct LabPage<'a, 'b> {
+    pub(super) ctx: &'a mut TestContext<'b>,
+}
 
 impl LabPage<'_, '_> {
     pub(super) fn wait_until_open(&self) -> Result<(), String> {
-        self.0.window.find(".lab [data-role='clock']")?;
+        self.ctx.window.find(".lab [data-role='clock']")?;
         // The page's panels mount from zero-delay timers that are already queued, so they have all
         // mounted once a new timer fires.
-        self.0.window.run_async("await new Promise(resolve => setTimeout(resolve))", &[]).map(drop)
+        self.ctx
+            .window
+            .run_async("await new Promise(resolve => setTimeout(resolve))", &[])
+            .map(drop)
     }
 
     pub(super) fn time_micros(&self) -> Result<u64, String> {
         let script = "return document.querySelector('[data-role=clock]').dataset.at";
-        let at = self.0.window.run(script, &[])?;
+        let at = self.ctx.window.run(script, &[])?;
         at.as_str()
             .and_then(|at| at.parse().ok())
             .ok_or_else(|| format!("invalid clock value: {at}"))
@@ -25,13 +29,13 @@ impl LabPage<'_, '_> {
     /// The text in the editor.
     pub(super) fn scenario_text(&self) -> Result<String, String> {
         let text =
-            self.0.window.run("return document.querySelector('.editor-field').value", &[])?;
+            self.ctx.window.run("return document.querySelector('.editor-field').value", &[])?;
         Ok(text.as_str().unwrap_or_default().to_owned())
     }
 
     pub(super) fn is_playing(&self) -> Result<bool, String> {
         let script = "return document.querySelector('[data-role=play]').ariaLabel === 'Pause'";
-        Ok(self.0.window.run(script, &[])? == true)
+        Ok(self.ctx.window.run(script, &[])? == true)
     }
 
     pub(super) fn pause(&self) -> Result<(), String> {
@@ -39,29 +43,29 @@ impl LabPage<'_, '_> {
             if !lab.is_playing()? {
                 return Ok(true);
             }
-            lab.0.window.click("[data-role='play']")?;
+            lab.ctx.window.click("[data-role='play']")?;
             Ok(!lab.is_playing()?)
         })
     }
 
     pub(super) fn rewind(&self) -> Result<(), String> {
         self.pause()?;
-        self.0.window.click("[data-role='to-start']")?;
+        self.ctx.window.click("[data-role='to-start']")?;
         self.wait_for("the start", |lab| Ok(lab.time_micros()? == 0))
     }
 
     /// Clicks a storage node's circle (`.node-disk`) and waits for the panel with its details.
     pub(super) fn select_node(&self, node: &str) -> Result<(), String> {
-        self.0
+        self.ctx
             .window
             .click_center(&format!(".lab [data-role='storage'][data-node='{node}'] .node-disk"))?;
-        self.0.window.find(&format!("[data-role='node-panel'][data-node='{node}']")).map(drop)
+        self.ctx.window.find(&format!("[data-role='node-panel'][data-node='{node}']")).map(drop)
     }
 
     pub(super) fn node_state(&self, node: &str) -> Result<String, String> {
         let script =
             "return document.querySelector(`.lab [data-node='${arguments[0]}']`)?.dataset.state";
-        let state = self.0.window.run(script, &[node.into()])?;
+        let state = self.ctx.window.run(script, &[node.into()])?;
         Ok(state.as_str().unwrap_or_default().to_owned())
     }
 
@@ -69,12 +73,12 @@ impl LabPage<'_, '_> {
         let script = "const field = document.querySelector('.editor-field');
             field.focus(); field.value = arguments[0];
             field.dispatchEvent(new Event('input', { bubbles: true }));";
-        self.0.window.run(script, &[text.into()]).map(drop)
+        self.ctx.window.run(script, &[text.into()]).map(drop)
     }
 
     pub(super) fn notice_contains(&self, expected: &str) -> Result<bool, String> {
         let script = "return document.querySelector('[data-role=notice]').textContent";
-        let output = self.0.window.run(script, &[])?;
+        let output = self.ctx.window.run(script, &[])?;
         Ok(output.as_str().is_some_and(|output| output.contains(expected)))
     }
 
@@ -83,21 +87,21 @@ impl LabPage<'_, '_> {
         description: &str,
         condition: impl Fn(&Self) -> Result<bool, String>,
     ) -> Result<(), String> {
-        self.0.window.wait(description, || Ok(condition(self)?.then_some(())))
+        self.ctx.window.wait(description, || Ok(condition(self)?.then_some(())))
     }
 
     pub(super) fn wait_for_text(&self, selector: &str, expected: &str) -> Result<(), String> {
         let script = "return [...document.querySelectorAll(arguments[0])].some(it => it.textContent.includes(arguments[1]))";
         self.wait_for(expected, |lab| {
-            Ok(lab.0.window.run(script, &[selector.into(), expected.into()])? == true)
+            Ok(lab.ctx.window.run(script, &[selector.into(), expected.into()])? == true)
         })
     }
 
     /// Moves the focus to a control, and presses a key.
     pub(super) fn focus_and_press(&self, selector: &str, key: &str) -> Result<(), String> {
-        self.0.window.find(selector)?;
-        self.0.window.run("document.querySelector(arguments[0]).focus()", &[selector.into()])?;
-        self.0.window.key(key)
+        self.ctx.window.find(selector)?;
+        self.ctx.window.run("document.querySelector(arguments[0]).focus()", &[selector.into()])?;
+        self.ctx.window.key(key)
     }
 
     pub(super) fn wait_for_scenario_text(&self, expected: &str) -> Result<(), String> {
@@ -111,7 +115,7 @@ impl LabPage<'_, '_> {
         let head = format!("[data-role='section-{name}'] .collapsible-head button");
         let script = "const head = document.querySelector(arguments[0]);
             if (head.getAttribute('aria-expanded') === 'false') head.click();";
-        self.0.window.run(script, &[head.into()]).map(drop)
+        self.ctx.window.run(script, &[head.into()]).map(drop)
     }
 }
 
@@ -131,7 +135,7 @@ pub(super) fn open_with_params<'a, 'b>(
 ) -> Result<LabPage<'a, 'b>, String> {
     let link = shardlab::session::encode_link(text);
     ctx.open(&format!("#{link}&at=0{params}"))?;
-    let lab = LabPage(ctx);
+    let lab = LabPage { ctx };
     lab.wait_until_open()?;
     lab.rewind()?;
     ensure(

@@ -1,6 +1,4 @@
-//! Share links, damaged links and embedding.
-//!
-//! `lab` is a `LabPage`, the page that runs a scenario; `lab.0` is its `TestContext`.
+//! Browser tests of share links, damaged links and embedding.
 
 use shardlab::session::encode_link;
 
@@ -10,7 +8,7 @@ use super::{RING_SCENARIO, TestContext, ensure};
 pub(super) fn opens_at_linked_time(ctx: &mut TestContext<'_>) -> Result<(), String> {
     // `at` is the simulated time in microseconds, and `sel` the selected node.
     ctx.open(&format!("#{}&at=1500000&sel=n2", encode_link(RING_SCENARIO)))?;
-    let lab = LabPage(ctx);
+    let lab = LabPage { ctx };
     lab.wait_until_open()?;
     lab.wait_for("the linked time", |lab| Ok(lab.time_micros()? == 1_500_000))?;
     ensure(!lab.is_playing()?, "a link with a time should open paused")?;
@@ -22,17 +20,17 @@ pub(super) fn opens_at_linked_time(ctx: &mut TestContext<'_>) -> Result<(), Stri
 pub(super) fn shares_and_survives_a_reload(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, RING_SCENARIO)?;
     // `.lanes` holds the timeline's rows of events. A click there seeks to that time.
-    lab.0.window.click_center(".lanes")?;
+    lab.ctx.window.click_center(".lanes")?;
     lab.wait_for("the seek to finish", |lab| Ok(lab.time_micros()? > 0))?;
     lab.select_node("n3")?;
-    lab.0.window.click("[data-role='node-panel'] [data-role='crash']")?;
+    lab.ctx.window.click("[data-role='node-panel'] [data-role='crash']")?;
     lab.wait_for_scenario_text("crash n3")?;
-    lab.0.window.click("[data-role='share']")?;
-    let notice = lab.0.window.find("[data-role='notice']")?;
-    let content = lab.0.window.text(&notice)?;
+    lab.ctx.window.click("[data-role='share']")?;
+    let notice = lab.ctx.window.find("[data-role='notice']")?;
+    let content = lab.ctx.window.text(&notice)?;
     ensure(content.to_lowercase().contains("link"), format!("sharing says {content:?}"))?;
     let (text, time) = (lab.scenario_text()?, lab.time_micros()?);
-    lab.0.window.reload()?;
+    lab.ctx.window.reload()?;
     lab.wait_until_open()?;
     lab.wait_for("the same text after a reload", |lab| Ok(lab.scenario_text()? == text))?;
     lab.wait_for("the same time after a reload", |lab| Ok(lab.time_micros()? == time))
@@ -50,7 +48,7 @@ pub(super) fn reports_damaged_link(ctx: &mut TestContext<'_>) -> Result<(), Stri
     for (damaged_link, expected_notice) in cases {
         ctx.open(&format!("#{damaged_link}"))?;
         ctx.window.find("[data-role='notice'] p")?;
-        let lab = LabPage(ctx);
+        let lab = LabPage { ctx };
         ensure(
             lab.notice_contains(expected_notice)?,
             format!("the notice for {damaged_link:?} does not contain {expected_notice:?}"),
@@ -64,13 +62,13 @@ pub(super) fn embedded_view_hides_header_and_editor(
 ) -> Result<(), String> {
     ctx.open(&format!("?embed=1#{}&at=1500000", encode_link(RING_SCENARIO)))?;
     ctx.window.find(".lab.embed")?;
-    let lab = LabPage(ctx);
+    let lab = LabPage { ctx };
     lab.wait_for("the linked time", |lab| Ok(lab.time_micros()? == 1_500_000))?;
     ensure(!lab.is_playing()?, "an embedded page opens paused")?;
     ensure(
-        lab.0.window.find_all(".header, .editor")?.is_empty(),
+        lab.ctx.window.find_all(".header, .editor")?.is_empty(),
         "an embedded page should have no header or editor",
     )?;
     // The cluster diagram must still show its storage nodes.
-    lab.0.window.find("[data-role='storage']").map(drop)
+    lab.ctx.window.find("[data-role='storage']").map(drop)
 }

@@ -1,7 +1,6 @@
 //! Loading the page: slow, damaged and missing files, updates, offline mode and the CSP.
 //!
-//! `lab.0` is the `TestContext` that a `LabPage` wraps. A storage node in the start page's hero
-//! section shows that the wasm module is running.
+//! A storage node in the start page's hero section shows that the wasm module is running.
 
 use std::time::Duration;
 
@@ -76,11 +75,11 @@ pub(super) fn starts_repeatedly(ctx: &mut TestContext<'_>) -> Result<(), String>
 pub(super) fn every_lab_plays(ctx: &mut TestContext<'_>) -> Result<(), String> {
     for name in SCENARIO_PER_LAB {
         ctx.open(&format!("#gallery={name}"))?;
-        let lab = LabPage(ctx);
+        let lab = LabPage { ctx };
         lab.wait_until_open()?;
         // Some scenarios autoplay.
         if !lab.is_playing()? {
-            lab.0.window.click("[data-role='play']")?;
+            lab.ctx.window.click("[data-role='play']")?;
         }
         lab.wait_for("the clock to advance", |lab| Ok(lab.time_micros()? > 0))?;
     }
@@ -111,7 +110,7 @@ pub(super) fn reports_load_errors(ctx: &mut TestContext<'_>) -> Result<(), Strin
             .map_err(|error| format!("{fault} {file_suffix}: {error}"))?;
         if fault == "delayed" {
             // A delayed download still completes.
-            LabPage(ctx).wait_until_open()?;
+            LabPage { ctx }.wait_until_open()?;
             continue;
         }
         // The error screen offers the linked scenario's text, so that the user does not lose it.
@@ -145,12 +144,12 @@ pub(super) fn works_offline_and_updates(ctx: &mut TestContext<'_>) -> Result<(),
     let link = encode_link(RING_SCENARIO);
     // The dummy query `?x` forces a page load; changing only the fragment would not.
     let offline = ctx.window.navigate(&format!("{}?x#{link}", ctx.address)).and_then(|()| {
-        let lab = LabPage(ctx);
+        let lab = LabPage { ctx };
         lab.wait_until_open()?;
         lab.wait_for_scenario_text("Four nodes")?;
         // The logo leads to the gallery, whose cards must show their measurements offline too.
-        lab.0.window.click(".wordmark")?;
-        lab.0.window.find(".card-measured strong").map(drop)
+        lab.ctx.window.click(".wordmark")?;
+        lab.ctx.window.find(".card-measured strong").map(drop)
     });
     // Redeploying also brings the server back. The next load must use only the new build's files.
     ctx.window.run_async(fetch, &[redeploy.into()])?;
@@ -165,7 +164,7 @@ pub(super) fn works_offline_and_updates(ctx: &mut TestContext<'_>) -> Result<(),
 
 pub(super) fn releases_memory(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = super::lab::open(ctx, RING_SCENARIO)?;
-    let window = &lab.0.window;
+    let window = &lab.ctx.window;
     // Grow the heap by 3,000 wasm pages (about 200 MB), as a run of a million events would.
     // Returning to the start page must then reload the document, which clears `window.isOld`.
     let grow = "(await wasmBindings.default()).memory.grow(3000); window.isOld = true;
@@ -180,7 +179,7 @@ pub(super) fn releases_memory(ctx: &mut TestContext<'_>) -> Result<(), String> {
 pub(super) fn enforces_csp(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ctx.open("")?;
     let violations = "const refused = [];
-        document.addEventListener('securitypolicyviolation', it => refused.push(it.violatedDirective));
+        document.addEventListener('securitypolicyviolation', event => refused.push(event.violatedDirective));
         const script = document.createElement('script');
         script.textContent = 'window.ran = true';
         document.body.append(script);
@@ -204,7 +203,7 @@ pub(super) fn enforces_csp(ctx: &mut TestContext<'_>) -> Result<(), String> {
         super::history::STALE_READ_SCENARIO,
     ] {
         ctx.open(&format!("#{}", encode_link(text)))?;
-        LabPage(ctx).wait_until_open()?;
+        LabPage { ctx }.wait_until_open()?;
         std::thread::sleep(Duration::from_millis(500));
         let output = ctx.window.console();
         let output: Vec<_> =

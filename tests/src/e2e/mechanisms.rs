@@ -14,10 +14,10 @@ pub(super) fn draws_each_mechanism(ctx: &mut TestContext<'_>) -> Result<(), Stri
         ("engine a: btree, 1000 keys", "engine-drawing", "root"),
     ] {
         let lab = lab::open(ctx, &format!("{scenario}\nend 1s\n"))?;
-        lab.0.window.click("[data-role=show-ring]")?;
+        lab.ctx.window.click("[data-role=show-ring]")?;
         lab.focus_and_press("[data-role=to-start]", "End")?;
         lab.wait_for_text(&format!("[data-role={role}]"), text)?;
-        accessibility::audit(lab.0)?;
+        accessibility::audit(lab.ctx)?;
     }
     Ok(())
 }

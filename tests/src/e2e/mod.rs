@@ -195,10 +195,10 @@ expect   lost = 0
 /// animations, so those are finished explicitly.
 const ANIMATIONS_SETTLED: &str = "(async () => {
     await new Promise(resolve => setTimeout(resolve, 60));
-    const isFiniteAndRunning = it => it.playState === 'running' && it.effect?.getComputedTiming().endTime < Infinity;
+    const isFiniteAndRunning = animation => animation.playState === 'running' && animation.effect?.getComputedTiming().endTime < Infinity;
     const moving = document.getAnimations().filter(isFiniteAndRunning);
-    const isVisible = it => it.effect.target?.checkVisibility({ contentVisibilityAuto: true }) ?? true;
-    await Promise.all(moving.map(it => isVisible(it) ? it.finished.catch(() => {}) : it.finish()));
+    const isVisible = animation => animation.effect.target?.checkVisibility({ contentVisibilityAuto: true }) ?? true;
+    await Promise.all(moving.map(animation => isVisible(animation) ? animation.finished.catch(() => {}) : animation.finish()));
 })()";
 
 /// Clears storage, service workers and page caches. Has a timeout because WebKit sometimes hangs.
@@ -206,9 +206,9 @@ const CLEAR_STORAGE: &str = "const clear = async () => {
         localStorage.clear();
         sessionStorage.clear();
         const registrations = await navigator.serviceWorker?.getRegistrations() ?? [];
-        await Promise.all(registrations.map(it => it.unregister()));
-        const cacheNames = (await globalThis.caches?.keys() ?? []).filter(it => it.startsWith('shardlab-page-'));
-        await Promise.all(cacheNames.map(it => caches.delete(it)));
+        await Promise.all(registrations.map(registration => registration.unregister()));
+        const cacheNames = (await globalThis.caches?.keys() ?? []).filter(name => name.startsWith('shardlab-page-'));
+        await Promise.all(cacheNames.map(name => caches.delete(name)));
     };
     await Promise.race([clear(), new Promise(resolve => setTimeout(resolve, 20000))]);";
 

@@ -43,8 +43,9 @@ pub fn run(dist: &Path) -> Result<bool, String> {
 /// Runs the API tests, which also compare every gallery scenario with its native trace hash.
 fn runs_in_node(node: &Path, project: &Path) -> Result<(), String> {
     let scenarios = trace_hashes::gallery()?.iter();
-    let scenarios =
-        scenarios.map(|it| json!({ "name": it.name, "text": it.text, "hash": it.hash }));
+    let scenarios = scenarios.map(
+        |scenario| json!({ "name": scenario.name, "text": scenario.text, "hash": scenario.hash }),
+    );
     paths::write(
         &project.join("scenarios.json"),
         json!(scenarios.collect::<Vec<_>>()).to_string(),

@@ -7,7 +7,7 @@ pub(super) fn adds_shard_and_injects_faults(ctx: &mut TestContext<'_>) -> Result
         ctx,
         "sql 2 shards, 3 replicas\nregion eu: n1 n2 n3\nregion us: n4 n5 n6\nend 20s\n",
     )?;
-    let window = &lab.0.window;
+    let window = &lab.ctx.window;
     lab.wait_for_text("[data-role=cluster-picture]", "region eu")?;
     window.click("[data-role=add-shard]")?;
     window.find("[data-role=cluster-picture][data-shards='3']")?;
@@ -21,6 +21,6 @@ pub(super) fn adds_shard_and_injects_faults(ctx: &mut TestContext<'_>) -> Result
         lab.focus_and_press(&format!("[data-role={button}]"), "Enter")?;
         lab.wait_for(effect, |_| Ok(!window.find_all(effect)?.is_empty()))?;
     }
-    let lab::LabPage(ctx) = lab;
+    let lab::LabPage { ctx } = lab;
     accessibility::audit_both_themes(ctx)
 }

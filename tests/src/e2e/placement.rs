@@ -3,7 +3,7 @@
 //! A `place` statement declares a key placement that is analyzed without simulating a cluster.
 //! The page draws one diagram for each, in the area called the *stage*.
 //!
-//! `lab.0` is the `TestContext` that a `LabPage` wraps. `a.n4` is node `n4` of placement `a`.
+//! `a.n4` is node `n4` of placement `a`.
 //! `window.run` executes JavaScript. UI actions add statements, such as `join n5`, to the scenario.
 
 use super::lab;
@@ -50,22 +50,22 @@ const DRAG: &str = "
 
 pub(super) fn dragging_adds_and_removes_nodes(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, PLACEMENT_SCENARIO)?;
-    lab.0.window.find("[data-role='placement-node'][data-node='a.n4']")?;
-    let drawn = lab.0.window.find_all("[data-role='placement']")?.len();
+    lab.ctx.window.find("[data-role='placement-node'][data-node='a.n4']")?;
+    let drawn = lab.ctx.window.find_all("[data-role='placement']")?.len();
     ensure(drawn == 4, format!("expected 4 placement diagrams, found {drawn}"))?;
     // `data-cluster` is a placement's index, so this is the diagram of `a`.
     let ring = "[data-cluster='0'] [data-role='placement-background']";
-    lab.0.window.run(DRAG, &["[data-role='add-node']".into(), ring.into()])?;
+    lab.ctx.window.run(DRAG, &["[data-role='add-node']".into(), ring.into()])?;
     lab.wait_for_scenario_text("join n5\n")?;
     lab.wait_for("n5 everywhere", |lab| {
-        Ok(lab.0.window.find_all("[data-role='placement-node'][data-node$='.n5']")?.len() == 4)
+        Ok(lab.ctx.window.find_all("[data-role='placement-node'][data-node$='.n5']")?.len() == 4)
     })?;
     let node = "[data-role='placement-node'][data-node='a.n2']";
     // Dragging a node out of its diagram, here to the window's corner, removes it.
-    lab.0.window.run(DRAG, &[node.into(), "".into(), 2.into(), 2.into()])?;
+    lab.ctx.window.run(DRAG, &[node.into(), "".into(), 2.into(), 2.into()])?;
     lab.wait_for_scenario_text("leave n2")?;
     lab.wait_for("n2 to be gone", |lab| {
-        Ok(lab.0.window.find_all("[data-role='placement-node'][data-node$='.n2']")?.is_empty())
+        Ok(lab.ctx.window.find_all("[data-role='placement-node'][data-node$='.n2']")?.is_empty())
     })
 }
 
@@ -77,9 +77,9 @@ const MEASURE_ELEMENT: &str =
 pub(super) fn supports_touch(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, "seed 7\nplace a: ring, 6 nodes, 20 vnodes\nload 500 keys\n")?;
     let ring = "[data-role='placement-background']";
-    lab.0.window.find(ring)?;
+    lab.ctx.window.find(ring)?;
     let measure = |selector: &str| -> Result<[f64; 3], String> {
-        let found = lab.0.window.run(MEASURE_ELEMENT, &[selector.into()])?;
+        let found = lab.ctx.window.run(MEASURE_ELEMENT, &[selector.into()])?;
         let number =
             |at: usize| found[at].as_f64().ok_or_else(|| format!("invalid bounds: {found}"));
         Ok([number(0)?, number(1)?, number(2)?])
@@ -92,32 +92,32 @@ pub(super) fn supports_touch(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let listen = "window.touched = 0; window.cancelled = 0;
         addEventListener('pointerdown', (event) => (touched += event.pointerType === 'touch'), true);
         addEventListener('pointercancel', () => (cancelled += 1), true);";
-    lab.0.window.run(listen, &[])?;
+    lab.ctx.window.run(listen, &[])?;
     // Pinch vertically, where the browser would otherwise scroll.
     let (near, far) = (width * 0.1, width * 0.45);
     let pinch_out =
         [drag_path((x, y - near), (x, y - far)), drag_path((x, y + near), (x, y + far))];
-    let touch_result = lab.0.window.touch(&pinch_out);
-    if touch_result.is_err() || lab.0.window.run("return touched", &[])? == 0 {
-        lab.0.notes.push("skipped: this driver does not support touch input".to_owned());
+    let touch_result = lab.ctx.window.touch(&pinch_out);
+    if touch_result.is_err() || lab.ctx.window.run("return touched", &[])? == 0 {
+        lab.ctx.notes.push("skipped: this driver does not support touch input".to_owned());
         return Ok(());
     }
     let zoom = |lab: &lab::LabPage<'_, '_>| -> Result<f64, String> {
         let script = "return parseFloat(document.querySelector('[data-role=zoom]').textContent)";
-        Ok(lab.0.window.run(script, &[])?.as_f64().unwrap_or(1.0))
+        Ok(lab.ctx.window.run(script, &[])?.as_f64().unwrap_or(1.0))
     };
     lab.wait_for("the ring to zoom in", |lab| Ok(zoom(lab)? >= 3.0))?;
     let pinch_in = [drag_path((x - far, y), (x - near, y)), drag_path((x + far, y), (x + near, y))];
     for _ in 0..3 {
-        lab.0.window.touch(&pinch_in)?;
+        lab.ctx.window.touch(&pinch_in)?;
     }
     lab.wait_for("the ring to zoom out", |lab| Ok(zoom(lab)? < 1.5))?;
     // `.node-disk` is the circle that represents the node.
     let [node_x, node_y, _] = measure("[data-role='placement-node'][data-node='a.n2'] .node-disk")?;
     // Drag the node to the window's left edge, out of its diagram, which removes it.
-    lab.0.window.touch(&[drag_path((node_x, node_y), (4.0, node_y))])?;
+    lab.ctx.window.touch(&[drag_path((node_x, node_y), (4.0, node_y))])?;
     lab.wait_for_scenario_text("leave n2")?;
-    let cancelled = lab.0.window.run("return cancelled", &[])?;
+    let cancelled = lab.ctx.window.run("return cancelled", &[])?;
     ensure(cancelled == 0, format!("the browser cancelled {cancelled} touch pointers"))
 }
 
@@ -125,16 +125,16 @@ pub(super) fn rewind_cancels_pending_seek(ctx: &mut TestContext<'_>) -> Result<(
     let lab = lab::open(ctx, SLOW_SCENARIO)?;
     // `preparing` is the progress indicator shown while a placement is being computed.
     let is_preparing = |lab: &lab::LabPage<'_, '_>| {
-        Ok(!lab.0.window.find_all("[data-role='preparing']")?.is_empty())
+        Ok(!lab.ctx.window.find_all("[data-role='preparing']")?.is_empty())
     };
     lab.wait_for("the initial placement to finish", |lab| {
         is_preparing(lab).map(|is_preparing| !is_preparing)
     })?;
     // Seeking to the end is slow; rewinding must not wait for it.
-    lab.0.window.run("document.querySelector('[data-role=playhead]').focus()", &[])?;
-    lab.0.window.key("End")?;
+    lab.ctx.window.run("document.querySelector('[data-role=playhead]').focus()", &[])?;
+    lab.ctx.window.key("End")?;
     lab.wait_for("the progress indicator", is_preparing)?;
-    lab.0.window.click("[data-role='to-start']")?;
+    lab.ctx.window.click("[data-role='to-start']")?;
     lab.wait_for("the progress indicator to disappear", |lab| {
         is_preparing(lab).map(|is_preparing| !is_preparing)
     })
@@ -142,26 +142,26 @@ pub(super) fn rewind_cancels_pending_seek(ctx: &mut TestContext<'_>) -> Result<(
 
 pub(super) fn compares_strategies(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, PLACEMENT_SCENARIO)?;
-    lab.0.window.click("[data-role='compare-start']")?;
+    lab.ctx.window.click("[data-role='compare-start']")?;
     lab.wait_for("a row for each strategy", |lab| {
-        Ok(lab.0.window.find_all(".compare-table tbody tr")?.len() == 4)
+        Ok(lab.ctx.window.find_all(".compare-table tbody tr")?.len() == 4)
     })?;
     let filled = "return [...document.querySelectorAll('.compare-table td')].every((cell) => cell.textContent)";
-    ensure(lab.0.window.run(filled, &[])? == true, "a cell is empty")?;
+    ensure(lab.ctx.window.run(filled, &[])? == true, "a cell is empty")?;
     let first_row_name = "document.querySelector('.compare-table tbody tr').dataset.placement";
     // Column 6 is memory use, where `d` wins because jump hashing needs no lookup table.
-    lab.0.window.run("document.querySelectorAll('[data-role=compare-sort]')[6].click()", &[])?;
+    lab.ctx.window.run("document.querySelectorAll('[data-role=compare-sort]')[6].click()", &[])?;
     lab.wait_for("the rows to sort by memory", |lab| {
-        Ok(lab.0.window.run(&format!("return {first_row_name}"), &[])? == "d")
+        Ok(lab.ctx.window.run(&format!("return {first_row_name}"), &[])? == "d")
     })?;
     let export_markdown = "
         const create = URL.createObjectURL;
         URL.createObjectURL = (blob) => { blob.text().then((text) => (window.exported = text)); return create.call(URL, blob); };
         document.querySelector('[data-role=compare-markdown]').click();";
-    lab.0.window.run(export_markdown, &[])?;
-    lab.0.window.wait_until("(window.exported || '').startsWith('| name | strategy |')")?;
+    lab.ctx.window.run(export_markdown, &[])?;
+    lab.ctx.window.wait_until("(window.exported || '').startsWith('| name | strategy |')")?;
     // `compare-all` adds `place` statements for the other strategies.
-    lab.0.window.click("[data-role='compare-all']")?;
+    lab.ctx.window.click("[data-role='compare-all']")?;
     lab.wait_for_scenario_text("place    maglev: maglev")
 }
 
@@ -169,17 +169,17 @@ pub(super) fn looks_up_key_owner(ctx: &mut TestContext<'_>) -> Result<(), String
     let lab = lab::open(ctx, PLACEMENT_SCENARIO)?;
     // The `where` section holds the key lookup form.
     lab.expand_section("where")?;
-    lab.0.window.click("[data-role='lookup-key']")?;
-    lab.0.window.type_text("user:42")?;
+    lab.ctx.window.click("[data-role='lookup-key']")?;
+    lab.ctx.window.type_text("user:42")?;
     // One result per placement, plus five for the routing rules of real systems such as Cassandra.
     lab.wait_for("the key's owners", |lab| {
-        Ok(lab.0.window.find_all("[data-role='lookup-result']")?.len() == 9)
+        Ok(lab.ctx.window.find_all("[data-role='lookup-result']")?.len() == 9)
     })?;
     // `key-mark` highlights the key in a diagram, and cluster 0 is placement `a`.
     let owners_match = "const owner = document.querySelector(`[data-role=lookup-result][data-strategy=a]`).dataset.owner;
         return !!owner && document.querySelector('[data-cluster=\"0\"] [data-role=key-mark]')?.dataset.owner === owner";
     lab.wait_for("the same owner on the stage", |lab| {
-        Ok(lab.0.window.run(owners_match, &[])? == true)
+        Ok(lab.ctx.window.run(owners_match, &[])? == true)
     })
 }
 
@@ -192,29 +192,29 @@ const UPLOAD_FILE: &str = "
 
 pub(super) fn imports_and_caches_key_file(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, KEY_FILE_SCENARIO)?;
-    lab.0.window.run("caches.delete('shardlab-files')", &[])?;
-    lab.0.window.find("[data-role='missing-file']")?;
-    lab.0.window.run(UPLOAD_FILE, &["".into()])?;
+    lab.ctx.window.run("caches.delete('shardlab-files')", &[])?;
+    lab.ctx.window.find("[data-role='missing-file']")?;
+    lab.ctx.window.run(UPLOAD_FILE, &["".into()])?;
     lab.wait_for("the empty-file notice", |lab| notice_contains(lab, "is empty"))?;
-    lab.0
+    lab.ctx
         .window
         .run(UPLOAD_FILE, &["id,user id\n1,ann\n2,\"bob, \"\"the\n2nd\"\"\"\n3,carol\n".into()])?;
     lab.wait_for("the import notice", |lab| notice_contains(lab, "3 keys"))?;
     lab.wait_for("the missing-file prompt to close", |lab| {
-        Ok(lab.0.window.find_all("[data-role='missing-file']")?.is_empty())
+        Ok(lab.ctx.window.find_all("[data-role='missing-file']")?.is_empty())
     })?;
-    lab.0.window.reload()?;
+    lab.ctx.window.reload()?;
     lab.wait_until_open()?;
     // Some drivers lose Cache Storage on reload.
-    let cached = lab.0.window.run_async(HAS_CACHED_FILE, &[])? == true;
+    let cached = lab.ctx.window.run_async(HAS_CACHED_FILE, &[])? == true;
     let shows_keys =
         "return document.querySelector('[data-role=placement]')?.textContent.includes('3 keys')";
     if cached {
         return lab
-            .wait_for("the cached file", |lab| Ok(lab.0.window.run(shows_keys, &[])? == true));
+            .wait_for("the cached file", |lab| Ok(lab.ctx.window.run(shows_keys, &[])? == true));
     }
-    lab.0.notes.push("this driver loses Cache Storage on reload".to_owned());
-    lab.0.window.find("[data-role='missing-file']").map(drop)
+    lab.ctx.notes.push("this driver loses Cache Storage on reload".to_owned());
+    lab.ctx.window.find("[data-role='missing-file']").map(drop)
 }
 
 pub(super) fn switches_key_column(ctx: &mut TestContext<'_>) -> Result<(), String> {
@@ -223,7 +223,7 @@ pub(super) fn switches_key_column(ctx: &mut TestContext<'_>) -> Result<(), Strin
         "place jump, 4 nodes\nat 1s join n5\nvary nodes 2 3\n",
         "&view=results",
     )?;
-    let window = lab.0.window;
+    let window = lab.ctx.window;
     lab.expand_section("keys")?;
     window.find("[data-role='keys'] [data-role='file']")?;
     let rows: Vec<String> = (0..99).map(|row| format!("{row},t\n")).collect();
@@ -278,51 +278,51 @@ const HAS_CACHED_FILE: &str =
 fn notice_contains(lab: &lab::LabPage<'_, '_>, content: &str) -> Result<bool, String> {
     let script =
         "return document.querySelector('[data-role=notice]').textContent.includes(arguments[0])";
-    Ok(lab.0.window.run(script, &[content.into()])? == true)
+    Ok(lab.ctx.window.run(script, &[content.into()])? == true)
 }
 
 pub(super) fn supports_keyboard(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, PLACEMENT_SCENARIO)?;
-    lab.0.window.run("document.querySelector('[data-role=add-node]').focus()", &[])?;
-    lab.0.window.key("Enter")?;
+    lab.ctx.window.run("document.querySelector('[data-role=add-node]').focus()", &[])?;
+    lab.ctx.window.key("Enter")?;
     lab.wait_for_scenario_text("join n5\n")?;
     let node = "document.querySelector(\"[data-role=placement-node][data-node='a.n3']\").focus()";
-    lab.0.window.run(node, &[])?;
-    lab.0.window.key("Enter")?;
-    lab.0.window.find("[data-role='placement-node-panel'][data-node='a.n3']")?;
-    lab.0.window.run("document.querySelector('[data-role=weight]').focus()", &[])?;
-    lab.0.window.key("ArrowRight")?;
+    lab.ctx.window.run(node, &[])?;
+    lab.ctx.window.key("Enter")?;
+    lab.ctx.window.find("[data-role='placement-node-panel'][data-node='a.n3']")?;
+    lab.ctx.window.run("document.querySelector('[data-role=weight]').focus()", &[])?;
+    lab.ctx.window.key("ArrowRight")?;
     lab.wait_for_scenario_text("weight n3 1.25")?;
     // This control steps through the keys; its ARIA value describes the current one.
-    lab.0
+    lab.ctx
         .window
         .run("document.querySelector('[data-role=placement-key-navigation]').focus()", &[])?;
     let script = "return document.querySelector('[data-role=placement-key-navigation]').getAttribute('aria-valuetext')";
     let value_text = |lab: &lab::LabPage<'_, '_>| {
-        lab.0.window.run(script, &[]).map(|content| content.to_string())
+        lab.ctx.window.run(script, &[]).map(|content| content.to_string())
     };
     lab.wait_for("a key's owner and replicas", |lab| {
         let content = value_text(lab)?;
         Ok(content.contains(" of the ring, on n") && content.contains("replicas on n"))
     })?;
     let first = value_text(&lab)?;
-    lab.0.window.key("ArrowRight")?;
+    lab.ctx.window.key("ArrowRight")?;
     lab.wait_for("the next key", |lab| Ok(value_text(lab)? != first))?;
     // The current key is also marked in the first placement's diagram.
-    lab.0.window.find("[data-cluster='0'] [data-role='key-mark']")?;
+    lab.ctx.window.find("[data-cluster='0'] [data-role='key-mark']")?;
     // The vnodes slider's next stop after 20 is 50.
-    lab.0.window.run("document.querySelector('[data-role=vnodes]').focus()", &[])?;
-    lab.0.window.key("ArrowRight")?;
+    lab.ctx.window.run("document.querySelector('[data-role=vnodes]').focus()", &[])?;
+    lab.ctx.window.key("ArrowRight")?;
     lab.wait_for_scenario_text("50 vnodes")
 }
 
 pub(super) fn decodes_id(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, "ids a: snowflake, 3 nodes, 1000/s each, 100 ids")?;
     lab.expand_section("ids")?;
-    lab.0.window.click("[data-role='id']")?;
+    lab.ctx.window.click("[data-role='id']")?;
     // A Twitter Snowflake ID, whose high bits hold its creation time.
-    lab.0.window.type_text("1541815603606036480")?;
+    lab.ctx.window.type_text("1541815603606036480")?;
     let shows_date = "return document.querySelector('[data-role=id-decoded]')?.textContent.includes('2022-06-28')";
-    lab.wait_for("the decoded timestamp", |lab| Ok(lab.0.window.run(shows_date, &[])? == true))?;
+    lab.wait_for("the decoded timestamp", |lab| Ok(lab.ctx.window.run(shows_date, &[])? == true))?;
     super::accessibility::audit_both_themes(ctx)
 }

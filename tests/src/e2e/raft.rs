@@ -1,8 +1,7 @@
 //! The Raft lab: elections, logs, client requests and narration.
 //!
-//! `lab.0` is the `TestContext` that a `LabPage` wraps. `window.run` executes JavaScript. UI
-//! actions add statements, such as `crash n1`, to the scenario text. *Narration* is the text that
-//! the page announces to screen readers.
+//! `window.run` executes JavaScript. UI actions add statements, such as `crash n1`, to the scenario
+//! text. *Narration* is the text that the page announces to screen readers.
 
 use super::lab::{self, LabPage};
 use super::{TestContext, ensure};
@@ -25,14 +24,14 @@ expect   elections < 9
 
 fn leader(lab: &LabPage<'_, '_>) -> Result<String, String> {
     let script = "return document.querySelector('.lab [data-role=replica][data-state=leader]')?.dataset.node";
-    let name = lab.0.window.run(script, &[])?;
+    let name = lab.ctx.window.run(script, &[])?;
     Ok(name.as_str().unwrap_or_default().to_owned())
 }
 
 fn select_replica(lab: &LabPage<'_, '_>, node: &str) -> Result<(), String> {
     let node_circle = format!(".lab [data-role='replica'][data-node='{node}'] .node-disk");
-    lab.0.window.click_center(&node_circle)?;
-    lab.0.window.find(&format!("[data-role='node-panel'][data-node='{node}']")).map(drop)
+    lab.ctx.window.click_center(&node_circle)?;
+    lab.ctx.window.find(&format!("[data-role='node-panel'][data-node='{node}']")).map(drop)
 }
 
 /// Plays until an event's description contains the given text.
@@ -43,7 +42,7 @@ fn run_until(lab: &LabPage<'_, '_>, event_text: &str) -> Result<(), String> {
         field.dispatchEvent(new Event('input', { bubbles: true }));
         await new Promise(resolve => setTimeout(resolve, 100));
         field.form.requestSubmit();";
-    lab.0.window.run_async(script, &[event_text.into()])?;
+    lab.ctx.window.run_async(script, &[event_text.into()])?;
     lab.wait_for("the run to stop", |lab| Ok(lab.time_micros()? > before && !lab.is_playing()?))
 }
 
@@ -55,51 +54,53 @@ pub(super) fn reelects_after_leader_crash(ctx: &mut TestContext<'_>) -> Result<(
     ensure(!first.is_empty(), "no leader after the election")?;
     let before = lab.scenario_text()?;
     select_replica(&lab, &first)?;
-    lab.0.window.click("[data-role='node-panel'] [data-role='crash']")?;
+    lab.ctx.window.click("[data-role='node-panel'] [data-role='crash']")?;
     lab.wait_for_scenario_text(&format!("crash {first}"))?;
     lab.wait_for("the leader to be down", |lab| Ok(lab.node_state(&first)? == "crashed"))?;
     run_until(&lab, "leader")?;
     let second = leader(&lab)?;
     ensure(!second.is_empty() && second != first, format!("{second:?} leads after {first}"))?;
     // The timeline marks the Raft terms.
-    lab.0.window.find("[data-mark='term']")?;
-    lab.0.window.click("[data-role='undo']")?;
+    lab.ctx.window.find("[data-mark='term']")?;
+    lab.ctx.window.click("[data-role='undo']")?;
     lab.wait_for("the original scenario", |lab| Ok(lab.scenario_text()? == before))?;
     lab.wait_for("the original leader", |lab| Ok(leader(lab)? == first))?;
     select_replica(&lab, &first)?;
-    lab.0.window.click("[data-role='node-panel'] [data-role='snapshot']")?;
+    lab.ctx.window.click("[data-role='node-panel'] [data-role='snapshot']")?;
     lab.wait_for_scenario_text(&format!("snapshot {first}"))
 }
 
 pub(super) fn supports_keyboard(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, RAFT_SCENARIO)?;
-    lab.0.window.run("document.activeElement.blur()", &[])?;
+    lab.ctx.window.run("document.activeElement.blur()", &[])?;
     // The run is simulated incrementally, so the last step may appear late.
     lab.wait_for("three steps", |lab| {
         let position = "return document.querySelector('[data-role=steps-position]')?.textContent";
-        Ok(lab.0.window.run(position, &[])? == "3 steps")
+        Ok(lab.ctx.window.run(position, &[])? == "3 steps")
     })?;
-    lab.0.window.key(">")?;
+    lab.ctx.window.key(">")?;
     lab.wait_for("the first step", |lab| Ok(lab.time_micros()? == 1_000_000))?;
-    lab.0.window.key(">")?;
+    lab.ctx.window.key(">")?;
     lab.wait_for("the second step", |lab| Ok(lab.time_micros()? == 2_000_000))?;
-    let caption = lab.0.window.find("[data-role='caption']")?;
+    let caption = lab.ctx.window.find("[data-role='caption']")?;
     ensure(
-        lab.0.window.text(&caption)?.contains("two may crash"),
+        lab.ctx.window.text(&caption)?.contains("two may crash"),
         "wrong caption at the second step",
     )?;
-    lab.0.window.key("<")?;
+    lab.ctx.window.key("<")?;
     lab.wait_for("the first step again", |lab| Ok(lab.time_micros()? == 1_000_000))?;
     // A digit selects the node with that number.
-    lab.0.window.key("2")?;
-    lab.0.window.find("[data-role='node-panel'][data-node='n2']")?;
+    lab.ctx.window.key("2")?;
+    lab.ctx.window.find("[data-role='node-panel'][data-node='n2']")?;
     // The log grid has a row per node and a column per index. Only its current cell is tabbable.
-    lab.0.window.run("document.querySelector('[data-role=logs] [tabindex=\"0\"]').focus()", &[])?;
+    lab.ctx
+        .window
+        .run("document.querySelector('[data-role=logs] [tabindex=\"0\"]').focus()", &[])?;
     let focused_cell = "const cell = document.activeElement; return [cell.closest('[data-log]')?.dataset.log, cell.dataset.index]";
-    let start = lab.0.window.run(focused_cell, &[])?;
-    lab.0.window.key("ArrowDown")?;
-    lab.0.window.key("ArrowLeft")?;
-    let end = lab.0.window.run(focused_cell, &[])?;
+    let start = lab.ctx.window.run(focused_cell, &[])?;
+    lab.ctx.window.key("ArrowDown")?;
+    lab.ctx.window.key("ArrowLeft")?;
+    let end = lab.ctx.window.run(focused_cell, &[])?;
     let index = |position: &serde_json::Value| {
         position[1].as_str().and_then(|index| index.parse::<u64>().ok())
     };
@@ -107,66 +108,69 @@ pub(super) fn supports_keyboard(ctx: &mut TestContext<'_>) -> Result<(), String>
         start[0] != end[0] && index(&end).map(|index| index + 1) == index(&start),
         format!("the arrows lead from {start} to {end}"),
     )?;
-    let cell_detail = lab.0.window.find("[data-role='cell-detail']")?;
-    ensure(lab.0.window.text(&cell_detail)?.contains("term"), "the cell description has no term")?;
-    lab.0.window.key("Enter")?;
-    lab.0.window.find("[data-role='entry-panel']")?;
+    let cell_detail = lab.ctx.window.find("[data-role='cell-detail']")?;
+    ensure(
+        lab.ctx.window.text(&cell_detail)?.contains("term"),
+        "the cell description has no term",
+    )?;
+    lab.ctx.window.key("Enter")?;
+    lab.ctx.window.find("[data-role='entry-panel']")?;
     lab.wait_for("the entry's commit history", |lab| {
-        Ok(lab.0.window.find_all("[data-role='entry-causes'] .events li")?.len() > 5)
+        Ok(lab.ctx.window.find_all("[data-role='entry-causes'] .events li")?.len() > 5)
     })?;
     let before = lab.time_micros()?;
-    lab.0.window.click("[data-role='entry-causes'] .events li button")?;
+    lab.ctx.window.click("[data-role='entry-causes'] .events li button")?;
     lab.wait_for("the seek to the proposal", |lab| Ok(lab.time_micros()? < before))?;
     // Clicking a child element (`b`, the entry's term) also selects the cell.
-    lab.0.window.key("2")?;
-    lab.0.window.find("[data-role='node-panel'][data-node='n2']")?;
-    lab.0.window.click_center("[data-role=logs] [data-index] b")?;
-    lab.0.window.find("[data-role='entry-panel']").map(drop)
+    lab.ctx.window.key("2")?;
+    lab.ctx.window.find("[data-role='node-panel'][data-node='n2']")?;
+    lab.ctx.window.click_center("[data-role=logs] [data-index] b")?;
+    lab.ctx.window.find("[data-role='entry-panel']").map(drop)
 }
 
 pub(super) fn sends_requests(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, RAFT_SCENARIO)?;
     // Clicking the timeline seeks. The `ask` section holds the form for client requests.
-    lab.0.window.click_center(".lanes")?;
+    lab.ctx.window.click_center(".lanes")?;
     lab.wait_for("the seek to finish", |lab| Ok(lab.time_micros()? > 0))?;
     lab.expand_section("ask")?;
     let pick = "const verb = document.querySelector('[data-role=request-operation]');
         verb.value = 'cas'; verb.dispatchEvent(new Event('change', { bubbles: true }));";
-    lab.0.window.run(pick, &[])?;
+    lab.ctx.window.run(pick, &[])?;
     // The "Expected value" field appears only for compare-and-set.
-    lab.0.window.find("[data-role='request-expected']")?;
-    lab.0.window.click("[data-role='request-send']")?;
+    lab.ctx.window.find("[data-role='request-expected']")?;
+    lab.ctx.window.click("[data-role='request-send']")?;
     // The form's defaults: client `c1` sets key `x` to 1 if it is absent.
     lab.wait_for_scenario_text("c1: cas x null 1")?;
     // The request stays pending while playback is paused.
     let responses_text = |lab: &LabPage<'_, '_>| {
         let script =
             "return document.querySelector('[data-role=request-responses]')?.innerText ?? ''";
-        let output = lab.0.window.run(script, &[])?;
+        let output = lab.ctx.window.run(script, &[])?;
         Ok::<_, String>(output.as_str().unwrap_or_default().to_owned())
     };
-    lab.0.window.find("[data-role='request-pending']")?;
+    lab.ctx.window.find("[data-role='request-pending']")?;
     lab.wait_for("the request", |lab| Ok(responses_text(lab)?.contains("cas x null 1")))?;
     let before = responses_text(&lab)?;
-    lab.0.window.click("[data-role='play']")?;
+    lab.ctx.window.click("[data-role='play']")?;
     lab.wait_for("the response", |lab| Ok(responses_text(lab)? != before))?;
     lab.pause()?;
     // Add a node to the Raft group.
-    lab.0.window.click("[data-role='group-add']")?;
+    lab.ctx.window.click("[data-role='group-add']")?;
     lab.wait_for_scenario_text("join n6")?;
-    lab.0.window.find("[data-role='replica'][data-node='n6']")?;
+    lab.ctx.window.find("[data-role='replica'][data-node='n6']")?;
     // Seek to before the last caption.
-    lab.0.window.click_center(".lanes")?;
+    lab.ctx.window.click_center(".lanes")?;
     lab.wait_for("the middle of the run", |lab| {
         Ok((2_000_000..4_000_000).contains(&lab.time_micros()?))
     })?;
     // "Edit from here" removes the statements after the playhead; undo restores them.
-    lab.0.window.click("[data-role='edit-from-here']")?;
+    lab.ctx.window.click("[data-role='edit-from-here']")?;
     lab.wait_for("future statements to be removed", |lab| {
         Ok(!lab.scenario_text()?.contains("And come back"))
     })?;
     ensure(lab.scenario_text()?.contains("So two may crash"), "a past caption was removed")?;
-    lab.0.window.click("[data-role='undo']")?;
+    lab.ctx.window.click("[data-role='undo']")?;
     lab.wait_for_scenario_text("And come back")
 }
 
@@ -185,7 +189,7 @@ expect   messages per read(index) > 3
 fn ranking_cell(lab: &LabPage<'_, '_>, cluster: &str, metric: &str) -> Result<String, String> {
     let script = "return document.querySelector(`[data-role=metrics-ranking]
         tr[data-cluster=${arguments[0]}] td[data-metric=${arguments[1]}]`)?.textContent ?? ''";
-    let output = lab.0.window.run(script, &[cluster.into(), metric.into()])?;
+    let output = lab.ctx.window.run(script, &[cluster.into(), metric.into()])?;
     Ok(output.as_str().unwrap_or_default().to_owned())
 }
 
@@ -194,12 +198,14 @@ pub(super) fn ranks_clusters_by_metric(ctx: &mut TestContext<'_>) -> Result<(), 
     let initial = ranking_cell(&lab, "local", "throughput")?;
     run_until(&lab, "leader")?;
     // Show whole-run metrics. Click by script, because the button is deep in a scrolling panel.
-    lab.0.window.run("document.querySelector('[data-role=metrics-whole-run]').click()", &[])?;
-    lab.0.window.find("[data-role='metrics-seed-variance']")?;
-    let marked = lab.0.window.find_all("[data-role='metrics-ranking'] :is(.best, .worst)")?.len();
+    lab.ctx.window.run("document.querySelector('[data-role=metrics-whole-run]').click()", &[])?;
+    lab.ctx.window.find("[data-role='metrics-seed-variance']")?;
+    let marked = lab.ctx.window.find_all("[data-role='metrics-ranking'] :is(.best, .worst)")?.len();
     ensure(marked == 0, format!("{marked} cells were ranked after only one seed"))?;
     // Rerun with more seeds. Cells are ranked only where all seeds agree.
-    lab.0.window.run("document.querySelector('[data-role=metrics-seed-variance]').click()", &[])?;
+    lab.ctx
+        .window
+        .run("document.querySelector('[data-role=metrics-seed-variance]').click()", &[])?;
     lab.wait_for("the best to be marked", |lab| {
         Ok(ranking_cell(lab, "local", "messages-per-read")?.contains("(best)"))
     })?;
@@ -234,37 +240,37 @@ expect   elections = 0
 
 pub(super) fn announces_events(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, UNCAPTIONED_SCENARIO)?;
-    lab.0.window.run(RECORD_ANNOUNCEMENTS, &[])?;
-    lab.0.window.click("[data-role='play']")?;
+    lab.ctx.window.run(RECORD_ANNOUNCEMENTS, &[])?;
+    lab.ctx.window.click("[data-role='play']")?;
     let announced = |content: &'static str| {
         move |lab: &LabPage<'_, '_>| {
             let script = "return window.announcements.some(text => text.includes(arguments[0]))";
-            Ok(lab.0.window.run(script, &[content.into()])? == true)
+            Ok(lab.ctx.window.run(script, &[content.into()])? == true)
         }
     };
     lab.wait_for("the leader announcement", announced(" becomes leader in term 1"))?;
     lab.wait_for("the crash announcement", announced("1 s: n1 crashes"))?;
-    lab.0.window.key("End")?;
+    lab.ctx.window.key("End")?;
     lab.wait_for("the verdict announcement", announced("1 of 2 expectations hold"))?;
     // After its timestamp, each announcement must name a node or report on the expectations.
     let without_subject =
         "return window.announcements.filter(text => text && !/: (n|.*expect)/.test(text))";
-    let without_subject = lab.0.window.run(without_subject, &[])?;
+    let without_subject = lab.ctx.window.run(without_subject, &[])?;
     ensure(
         without_subject == serde_json::json!([]),
         format!("announcements without a subject: {without_subject}"),
     )?;
 
     // With captions, the "next" button visits each of the three and then the end of the run.
-    let lab = lab::open(lab.0, RAFT_SCENARIO)?;
+    let lab = lab::open(lab.ctx, RAFT_SCENARIO)?;
     lab.wait_for("three steps", |lab| {
         let position = "return document.querySelector('[data-role=steps-position]')?.textContent";
-        Ok(lab.0.window.run(position, &[])? == "3 steps")
+        Ok(lab.ctx.window.run(position, &[])? == "3 steps")
     })?;
     for time_micros in [1_000_000, 2_000_000, 4_000_000, 6_000_000] {
-        lab.0.window.click("[data-role='step-next']")?;
+        lab.ctx.window.click("[data-role='step-next']")?;
         lab.wait_for("the next step", |lab| Ok(lab.time_micros()? == time_micros))?;
     }
-    let position = lab.0.window.find("[data-role='steps-position']")?;
-    ensure(lab.0.window.text(&position)? == "The end", "wrong step label at the end")
+    let position = lab.ctx.window.find("[data-role='steps-position']")?;
+    ensure(lab.ctx.window.text(&position)? == "The end", "wrong step label at the end")
 }

@@ -1,9 +1,8 @@
 //! The results view: summary, charts and parameter sweeps.
 //!
-//! `lab` is the page that runs a scenario, and `lab.0` is its `TestContext`, which holds the
-//! browser window. The page's main area, the *stage*, shows either the nodes or the results. A
-//! *fork* or branch is a saved variant of the scenario. A *verdict* is the outcome of an `expect`
-//! statement. Share links have a URL fragment that starts with `#1.`.
+//! The page's main area, the *stage*, shows either the nodes or the results. A *fork* or branch is
+//! a saved variant of the scenario. A *verdict* is the outcome of an `expect` statement. Share
+//! links have a URL fragment that starts with `#1.`.
 //!
 //! The last argument of `open_with_params` holds extra URL parameters. Without any, a scenario that
 //! compares clusters or sweeps a parameter opens on its results. In a scenario,
@@ -50,7 +49,7 @@ expect   not durable
 const CAPTURE_DOWNLOAD: &str = "URL.createObjectURL = blob => { blob.text().then(it => (window.downloaded = it)); throw blob; }";
 
 fn eval_string(lab: &lab::LabPage<'_, '_>, script: &str) -> Result<String, String> {
-    let content = lab.0.window.run(&format!("return {script} ?? ''"), &[])?;
+    let content = lab.ctx.window.run(&format!("return {script} ?? ''"), &[])?;
     Ok(content.as_str().unwrap_or_default().to_owned())
 }
 
@@ -63,9 +62,9 @@ pub(super) fn shows_summary_and_charts(ctx: &mut TestContext<'_>) -> Result<(), 
     })?;
     // Arrow keys move the chart's cursor, which announces the value of each cluster.
     let chart_js = "document.querySelector('.chart-hit-area')";
-    lab.0.window.run(&format!("{chart_js}.focus()"), &[])?;
+    lab.ctx.window.run(&format!("{chart_js}.focus()"), &[])?;
     for _ in 0..3 {
-        lab.0.window.key("ArrowRight")?;
+        lab.ctx.window.key("ArrowRight")?;
     }
     let value_text = eval_string(&lab, &format!("{chart_js}.getAttribute('aria-valuetext')"))?;
     ensure(
@@ -73,27 +72,27 @@ pub(super) fn shows_summary_and_charts(ctx: &mut TestContext<'_>) -> Result<(), 
         format!("a chart reads {value_text:?}"),
     )?;
     // `r` toggles between results and nodes. A `.small` stage is a thumbnail.
-    lab.0.window.run(&format!("{chart_js}.blur()"), &[])?;
-    lab.0.window.key("r")?;
-    lab.0.window.find(".stage:not(.small) [data-role='storage']")?;
-    lab.0.window.key("r")?;
+    lab.ctx.window.run(&format!("{chart_js}.blur()"), &[])?;
+    lab.ctx.window.key("r")?;
+    lab.ctx.window.find(".stage:not(.small) [data-role='storage']")?;
+    lab.ctx.window.key("r")?;
     // The results compare the clusters with one bar per metric and cluster.
-    lab.0.window.find("[data-role='bars'] [data-metric] [data-cluster='near']")?;
+    lab.ctx.window.find("[data-role='bars'] [data-metric] [data-cluster='near']")?;
     // Each export must contain the given fragment of the comparison table, and the share link.
-    lab.0.window.run(CAPTURE_DOWNLOAD, &[])?;
+    lab.ctx.window.run(CAPTURE_DOWNLOAD, &[])?;
     for (kind, expected) in [
         ("csv", "\n\"p99\",\"near\",\"0."),
         ("csv", ",\"Cluster comparison ("),
         ("svg", ">near</text>"),
     ] {
         // Open the export menu and choose the format.
-        lab.0.window.click(".results [data-role='tables-head'] button")?;
-        lab.0
+        lab.ctx.window.click(".results [data-role='tables-head'] button")?;
+        lab.ctx
             .window
             .click(&format!(".results [data-role='tables-head'] [data-role='chart-{kind}']"))?;
         lab.wait_for(kind, |lab| {
             Ok(eval_string(lab, "window.downloaded")
-                .is_ok_and(|it| it.contains(expected) && it.contains("#1.")))
+                .is_ok_and(|file| file.contains(expected) && file.contains("#1.")))
         })?;
     }
     Ok(())
@@ -103,7 +102,7 @@ pub(super) fn marks_best_after_more_seeds(ctx: &mut TestContext<'_>) -> Result<(
     // Two clusters run bank transfers. `near` is faster, because `far` replicates its writes.
     let text = "end 300ms\ntransfers near: 2 clients, shard-coordinated\ntransfers far: 2 clients, 3 replicas\n";
     let lab = lab::open_with_params(ctx, text, "&view=results")?;
-    let window = lab.0.window;
+    let window = lab.ctx.window;
     window.find("[data-role='bars'] [data-metric='p50'] [data-cluster='near']")?;
     let marked = window.run("return document.querySelectorAll('.bar.best').length", &[])?;
     ensure(marked == 0, format!("{marked} bars were marked best after only one seed"))?;
@@ -114,10 +113,10 @@ pub(super) fn marks_best_after_more_seeds(ctx: &mut TestContext<'_>) -> Result<(
 
 pub(super) fn overlays_branch(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open_with_params(ctx, super::RING_SCENARIO, "&view=results")?;
-    lab.0.window.find("[data-role='results-summary']")?;
+    lab.ctx.window.find("[data-role='results-summary']")?;
     // Create a fork, and overlay it on the charts.
-    lab.0.window.key("b")?;
-    lab.0.window.click("[data-role='overlay-branch']")?;
+    lab.ctx.window.key("b")?;
+    lab.ctx.window.click("[data-role='overlay-branch']")?;
     let names = "[...document.querySelectorAll('.chart-name')].map(it => it.textContent).join(' ')";
     lab.wait_for("two lines in the charts", |lab| {
         let names = eval_string(lab, names)?;
@@ -129,7 +128,7 @@ pub(super) fn overlays_branch(ctx: &mut TestContext<'_>) -> Result<(), String> {
             eval_string(lab, "document.querySelector('[data-role=results-summary]')?.textContent")?;
         Ok(content.split_once(" In the fork: ").is_some_and(|(current, fork)| current == fork))
     })?;
-    lab.0.window.click("[data-role='overlay-branch']")?;
+    lab.ctx.window.click("[data-role='overlay-branch']")?;
     lab.wait_for("one run", |lab| Ok(!eval_string(lab, names)?.contains("fork")))
 }
 
@@ -140,50 +139,50 @@ pub(super) fn overlays_seed(ctx: &mut TestContext<'_>) -> Result<(), String> {
         "",
     )?;
     // The band shades the expected range. The click overlays a run with the next seed.
-    lab.0.window.find(".chart .series-band")?;
-    lab.0.window.click("[data-role='overlay-seed']")?;
+    lab.ctx.window.find(".chart .series-band")?;
+    lab.ctx.window.click("[data-role='overlay-seed']")?;
     lab.wait_for_text("[data-role=results-summary]", "With seed 4: ")?;
     // An exported line chart includes its title, its legend, the band's description ("expected
     // over the whole run") and the share link.
-    lab.0.window.run(CAPTURE_DOWNLOAD, &[])?;
-    lab.0.window.click("figure.chart .chart-head button")?;
-    lab.0.window.click("figure.chart [data-role='chart-svg']")?;
-    lab.0.window.wait_until(
+    lab.ctx.window.run(CAPTURE_DOWNLOAD, &[])?;
+    lab.ctx.window.click("figure.chart .chart-head button")?;
+    lab.ctx.window.click("figure.chart [data-role='chart-svg']")?;
+    lab.ctx.window.wait_until(
         "['Latency, p99', '>near<', 'expected over the', '#1.'].every(it => window.downloaded?.includes(it))",
     )?;
-    lab.0.window.key("Escape")?;
-    accessibility::audit_both_themes(lab.0)
+    lab.ctx.window.key("Escape")?;
+    accessibility::audit_both_themes(lab.ctx)
 }
 
 pub(super) fn hides_verdicts_until_run_ends(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, VERDICTS_SCENARIO)?;
     // Wait for the "Show verdicts now" button and a node's load gauge.
-    lab.0.window.find("[data-role='reveal']")?;
-    lab.0.window.find("[data-role='gauge']")?;
+    lab.ctx.window.find("[data-role='reveal']")?;
+    lab.ctx.window.find("[data-role='gauge']")?;
     ensure(
-        lab.0.window.find_all("[data-verdict]")?.is_empty(),
+        lab.ctx.window.find_all("[data-verdict]")?.is_empty(),
         "verdicts were shown before the end of the run",
     )?;
     // Sharing shows a notice, which must not move the stage.
     let top = "String(document.querySelector('.stage-side').getBoundingClientRect().top)";
     let before = eval_string(&lab, top)?;
-    lab.0.window.click("[data-role='share']")?;
-    lab.0.window.find(".notice")?;
+    lab.ctx.window.click("[data-role='share']")?;
+    lab.ctx.window.find(".notice")?;
     ensure(eval_string(&lab, top)? == before, "the notice shifted the layout")?;
     // The End key seeks to the end of the run; the rewind button only serves to hold the focus.
     lab.focus_and_press("[data-role=to-start]", "End")?;
     // `good` marks an expectation that holds, and `caught` an expected violation.
-    lab.0.window.find("[data-verdict='good']")?;
+    lab.ctx.window.find("[data-verdict='good']")?;
     lab.wait_for_text("[data-verdict='caught']", "violated, as expected")
 }
 
 pub(super) fn answers_in_sentences(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, VERDICTS_SCENARIO)?;
     lab.wait_for_text("[data-role=answer]", "The run is in progress.")?;
-    lab.0.window.click("[data-role=answer-reveal]")?;
+    lab.ctx.window.click("[data-role=answer-reveal]")?;
     lab.wait_for_text("[data-role=answer]", "Acknowledged writes did not all survive")?;
-    lab.0.window.click("[data-role=answer-details]")?;
-    lab.0.window.click("[data-verdict=caught] summary")?;
+    lab.ctx.window.click("[data-role=answer-details]")?;
+    lab.ctx.window.click("[data-verdict=caught] summary")?;
     lab.wait_for_text("[data-role=assertion][open]", "expect not durable")
 }
 
@@ -191,7 +190,7 @@ pub(super) fn plots_parameter_sweep(ctx: &mut TestContext<'_>) -> Result<(), Str
     let lab = lab::open_with_params(ctx, CLIENT_SWEEP_SCENARIO, "")?;
     // `curves` shows the sweep's results; a row's `data-value` is its number of clients.
     lab.wait_for("a table row for each value", |lab| {
-        Ok(lab.0.window.find_all("[data-role='curves'] tr[data-value]")?.len() == 3)
+        Ok(lab.ctx.window.find_all("[data-role='curves'] tr[data-value]")?.len() == 3)
     })?;
     lab.wait_for("the scalability law fit", |lab| {
         let content =

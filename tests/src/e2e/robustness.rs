@@ -1,6 +1,5 @@
 //! Printing, panic recovery, reduced motion and the scripting API.
 //!
-//! `lab` is a `LabPage`, the page that runs a scenario; `lab.0` is its `TestContext`.
 //! `RING_SCENARIO` is titled "Four nodes" and ends after 5 s of simulated time.
 
 use std::io::Read;
@@ -23,7 +22,7 @@ const VISIBLE_IN_PRINT: &str = "const rules = [];
     style.replaceSync(rules.join('\\n'));
     document.adoptedStyleSheets = [style];
     await SETTLED;
-    const isVisible = (query) => [...document.querySelectorAll(query)].some(it => it.checkVisibility({ visibilityProperty: true }));
+    const isVisible = (query) => [...document.querySelectorAll(query)].some(element => element.checkVisibility({ visibilityProperty: true }));
     const parts = arguments[0].filter(isVisible);
     document.adoptedStyleSheets = [];
     return parts;";
@@ -31,12 +30,12 @@ const VISIBLE_IN_PRINT: &str = "const rules = [];
 pub(super) fn prints_on_one_page(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, RING_SCENARIO)?;
     // The End key seeks to the end of the run.
-    lab.0.window.key("End")?;
+    lab.ctx.window.key("End")?;
     lab.wait_for("the end", |lab| Ok(lab.time_micros()? == 5_000_000))?;
     // Wait for the verdicts, the results of the scenario's `expect` lines.
-    lab.0.window.find("[data-role='verdicts'] li")?;
+    lab.ctx.window.find("[data-role='verdicts'] li")?;
     // A narrow screen shows one tab at a time. Select another to check that print ignores tabs.
-    lab.0.window.run("document.querySelector('.lab').dataset.tab = 'inspect'", &[])?;
+    lab.ctx.window.run("document.querySelector('.lab').dataset.tab = 'inspect'", &[])?;
     let printed = [".stage-drawing", ".verdict-text", ".header-title h1"];
     let hidden = [
         ".playback",
@@ -49,20 +48,20 @@ pub(super) fn prints_on_one_page(ctx: &mut TestContext<'_>) -> Result<(), String
     ];
     let parts: Vec<Value> = printed.iter().chain(&hidden).map(|part| (*part).into()).collect();
     let visible = lab
-        .0
+        .ctx
         .window
         .run_async(&VISIBLE_IN_PRINT.replace("SETTLED", ANIMATIONS_SETTLED), &[parts.into()])?;
     let visible: Vec<&str> =
         visible.as_array().into_iter().flatten().filter_map(Value::as_str).collect();
     ensure(visible == printed, format!("expected {printed:?} in print, found {visible:?}"))?;
     // Not every driver supports printing.
-    match lab.0.window.print() {
+    match lab.ctx.window.print() {
         Ok(pdf) => {
             let pages = count_pdf_pages(&pdf);
             ensure(pages == 1, format!("expected 1 printed page, found {pages}"))
         }
         Err(error) => {
-            lab.0.notes.push(format!("nothing was printed: {error}"));
+            lab.ctx.notes.push(format!("nothing was printed: {error}"));
             Ok(())
         }
     }
@@ -100,7 +99,7 @@ pub(super) fn panic_preserves_scenario(ctx: &mut TestContext<'_>) -> Result<(), 
     lab.set_text(&text)?;
     lab.wait_for("a shorter run", |lab| {
         let end = "return document.querySelector('[data-role=playhead]').ariaValueMax";
-        Ok(lab.0.window.run(end, &[])?.as_str().is_some_and(|end| end.starts_with('4')))
+        Ok(lab.ctx.window.run(end, &[])?.as_str().is_some_and(|end| end.starts_with('4')))
     })?;
     let script = "try { window.wasmBindings.trigger_panic('deliberate test panic'); } catch {}
         const box = document.getElementById('crash-screen');
@@ -110,7 +109,7 @@ pub(super) fn panic_preserves_scenario(ctx: &mut TestContext<'_>) -> Result<(), 
         return [box.getAttribute('role'), box.querySelector('pre').textContent,
                 area.value.slice(area.selectionStart, area.selectionEnd),
                 box.checkVisibility() && area.checkVisibility() && !area.disabled ? 'visible' : 'hidden'];";
-    let output = lab.0.window.run(script, &[])?;
+    let output = lab.ctx.window.run(script, &[])?;
     let (role, message, selected_text, visibility) =
         (&output[0], &output[1], &output[2], &output[3]);
     ensure(*role == "alert", format!("the crash dialog is not an alert: {output}"))?;
@@ -122,7 +121,7 @@ pub(super) fn panic_preserves_scenario(ctx: &mut TestContext<'_>) -> Result<(), 
     let recovered = selected_text.as_str().unwrap_or_default();
     ensure(recovered.trim() == text.trim(), format!("the text to copy is {recovered:?}"))?;
     ensure(*visibility == "visible", "the recovered scenario is hidden")?;
-    lab.0.window.click("#crash-screen button")?;
+    lab.ctx.window.click("#crash-screen button")?;
     lab.wait_until_open()
 }
 
@@ -142,9 +141,9 @@ const COUNT_CLOCK_UPDATES: &str =
 pub(super) fn respects_reduced_motion(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let long = RING_SCENARIO.replace("end      5s", "end      60s");
     let lab = lab::open(ctx, &long)?;
-    lab.0.window.click("[data-role='play']")?;
+    lab.ctx.window.click("[data-role='play']")?;
     let count_updates = || -> Result<(u64, u64), String> {
-        let counts = lab.0.window.run_async(COUNT_CLOCK_UPDATES, &[])?;
+        let counts = lab.ctx.window.run_async(COUNT_CLOCK_UPDATES, &[])?;
         Ok((counts[0].as_u64().unwrap_or_default(), counts[1].as_u64().unwrap_or_default()))
     };
     // Reduced motion updates the clock every 0.5 s, so at most 7 times per measurement. Smooth
@@ -163,10 +162,10 @@ pub(super) fn respects_reduced_motion(ctx: &mut TestContext<'_>) -> Result<(), S
         location.hash = arguments[0];";
     let other = long.replace("Four nodes", "Reduced motion");
     let link = format!("{}&at=0", shardlab::session::encode_link(&other));
-    lab.0.window.run(script, &[link.into()])?;
+    lab.ctx.window.run(script, &[link.into()])?;
     lab.wait_for_scenario_text("Reduced motion")?;
     lab.pause()?;
-    lab.0.window.click("[data-role='play']")?;
+    lab.ctx.window.click("[data-role='play']")?;
     let (reduced_updates, _) = count_updates()?;
     ensure(
         (2..=7).contains(&reduced_updates),

@@ -103,6 +103,7 @@ impl Runner<'_> {
         }
     }
 
+    /// Starts a browser, and a server for the built page.
     fn open(&self, engine: Engine) -> Result<(Window, StaticServer), String> {
         let window = Window::open(engine)?;
         window.resize(1400, 900).ok();

@@ -2,8 +2,7 @@
 //!
 //! Most tests first click the center of the timeline, which seeks past the statements that create
 //! and fill the table. `ann` and `bob` are scripted clients; the console runs statements as `you`.
-//! `.lanes` is the timeline, and `sql-lanes` the per-shard latency bars. `lab` is the opened page,
-//! and `lab.0` its `TestContext`.
+//! `.lanes` is the timeline, and `sql-lanes` the per-shard latency bars.
 //! `window.run` takes a JavaScript function body and its arguments.
 
 use super::{TestContext, accessibility, ensure, lab};
@@ -19,52 +18,52 @@ expect   correct-results
 
 pub(super) fn runs_queries(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, SQL_SCENARIO)?;
-    lab.0.window.click_center(".lanes")?;
+    lab.ctx.window.click_center(".lanes")?;
     // `sql-tables` has one figure per table.
     lab.wait_for("the rows", |lab| {
-        Ok(lab.0.window.find_all("[data-role='sql-tables'] figure")?.len() == 1)
+        Ok(lab.ctx.window.find_all("[data-role='sql-tables'] figure")?.len() == 1)
     })?;
     let field = "document.querySelector('[data-role=sql-text]')";
-    lab.0.window.run(&format!("{field}.focus()"), &[])?;
-    lab.0.window.type_text("slect 1")?;
-    lab.0.window.key("Control+Enter")?;
+    lab.ctx.window.run(&format!("{field}.focus()"), &[])?;
+    lab.ctx.window.type_text("slect 1")?;
+    lab.ctx.window.key("Control+Enter")?;
     lab.wait_for("the syntax error", |lab| {
         let output =
-            lab.0.window.run("return document.querySelector('.sql-error')?.textContent", &[])?;
+            lab.ctx.window.run("return document.querySelector('.sql-error')?.textContent", &[])?;
         Ok(output.as_str().is_some_and(|output| output.contains("did you mean \"SELECT\"")))
     })?;
     ensure(!lab.scenario_text()?.contains("slect"), "invalid SQL was added to the scenario")?;
-    lab.0.window.run(&format!("{field}.value = ''"), &[])?;
-    lab.0.window.type_text("select count(*) from t where id > 30")?;
-    lab.0.window.key("Control+Enter")?;
+    lab.ctx.window.run(&format!("{field}.value = ''"), &[])?;
+    lab.ctx.window.type_text("select count(*) from t where id > 30")?;
+    lab.ctx.window.key("Control+Enter")?;
     lab.wait_for_scenario_text("you: run \"select count(*) from t where id > 30\"")?;
     lab.wait_for("the result", |lab| {
         let script = "return document.querySelector('[data-role=sql-result] td')?.textContent";
-        Ok(lab.0.window.run(script, &[])? == "60")
+        Ok(lab.ctx.window.run(script, &[])? == "60")
     })?;
     // The size of table `t`, summed over all shards.
     lab.wait_for_text("[data-role=sql-bytes]", "1.44 kB total")?;
-    let lanes = lab.0.window.find_all("[data-role='sql-lanes'] li")?.len();
+    let lanes = lab.ctx.window.find_all("[data-role='sql-lanes'] li")?.len();
     ensure(lanes == 3, format!("{lanes} lanes for three shards"))?;
     // A rejected statement takes no simulated time but must still appear last.
     type_and_press(&lab, "select m from t", "Control+Enter")?;
     lab.wait_for_text("[data-role=sql-statement]", "column \"m\" does not exist")?;
-    let lab::LabPage(ctx) = lab;
+    let lab::LabPage { ctx } = lab;
     accessibility::audit_both_themes(ctx)
 }
 
 fn type_and_press(lab: &lab::LabPage<'_, '_>, text: &str, key: &str) -> Result<(), String> {
-    lab.0.window.run(
+    lab.ctx.window.run(
         "const it = document.querySelector('[data-role=sql-text]'); it.value = ''; it.focus()",
         &[],
     )?;
-    lab.0.window.type_text(text)?;
-    lab.0.window.key(key)
+    lab.ctx.window.type_text(text)?;
+    lab.ctx.window.key(key)
 }
 
 pub(super) fn compares_shard_keys_and_plans(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, SQL_SCENARIO)?;
-    let window = &lab.0.window;
+    let window = &lab.ctx.window;
     window.click_center(".lanes")?;
     lab.wait_for_text("[data-role=sql-tables]", "90 rows")?;
     // Tab completes the keyword `select`.
@@ -87,7 +86,7 @@ pub(super) fn compares_shard_keys_and_plans(ctx: &mut TestContext<'_>) -> Result
     // Focus should fall back to the SQL panel, which has `data-sheet="sql"`.
     let focus = window.run("return document.activeElement.dataset.sheet", &[])?;
     ensure(focus == "sql", "focus was lost when the button disappeared")?;
-    let lab::LabPage(ctx) = lab;
+    let lab::LabPage { ctx } = lab;
     accessibility::audit(ctx)
 }
 
@@ -95,10 +94,10 @@ pub(super) fn pages_large_result_and_imports_schema(
     ctx: &mut TestContext<'_>,
 ) -> Result<(), String> {
     let lab = lab::open(ctx, SQL_SCENARIO)?;
-    lab.0.window.click_center(".lanes")?;
+    lab.ctx.window.click_center(".lanes")?;
     type_and_press(&lab, "select i from generate_series(1, 1000000) as i", "Control+Enter")?;
     lab.wait_for_text("[data-role=sql-row-range]", "Rows 1 to 8 of 1,000,000")?;
-    lab.0.window.click("[data-page=Last]")?;
+    lab.ctx.window.click("[data-page=Last]")?;
     lab.wait_for_text("[data-role=sql-result] td", "1000000")?;
     type_and_press(
         &lab,
@@ -108,14 +107,14 @@ pub(super) fn pages_large_result_and_imports_schema(
     lab.wait_for_text("[data-role=sql-tables]", "owner, using citus")?;
     // Change the shard key to the first column, `id`. This keeps Citus's hash function, so the
     // table can stay colocated with others.
-    lab.0.window.click("[data-role=sql-rekey] summary")?;
-    lab.0.window.click("[data-role=sql-rekey] button")?;
+    lab.ctx.window.click("[data-role=sql-rekey] summary")?;
+    lab.ctx.window.click("[data-role=sql-rekey] button")?;
     lab.wait_for_text("[data-role=sql-tables]", "of id, using citus")
 }
 
 pub(super) fn fills_tables_and_follows_a_write(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, SQL_SCENARIO)?;
-    let window = &lab.0.window;
+    let window = &lab.ctx.window;
     window.click_center(".lanes")?;
     lab.wait_for_text("[data-role=sql-tables]", "90 rows")?;
     for rows in ["190 rows", "290 rows"] {
@@ -128,13 +127,13 @@ pub(super) fn fills_tables_and_follows_a_write(ctx: &mut TestContext<'_>) -> Res
     window.find("[data-span=fsync][aria-current]")?;
     lab.wait_for_text("[data-role=sql-tables]", "190 rows")?;
     lab.wait_for_text("[data-role=sql-statement]", "generate_series(191, 290)")?;
-    let lab::LabPage(ctx) = lab;
+    let lab::LabPage { ctx } = lab;
     accessibility::audit_both_themes(ctx)
 }
 
 pub(super) fn cancels_long_statement(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, SQL_SCENARIO)?;
-    let window = &lab.0.window;
+    let window = &lab.ctx.window;
     window.click_center(".lanes")?;
     lab.wait_for_text("[data-role=sql-tables]", "90 rows")?;
     // A script of several statements is imported all or nothing. This one fails as `t` exists.
@@ -148,7 +147,7 @@ pub(super) fn cancels_long_statement(ctx: &mut TestContext<'_>) -> Result<(), St
     lab.wait_for_text("[data-role=sql-rows-processed]", "The limit is 200")?;
     window.key("Escape")?;
     lab.wait_for("the cancellation", |lab| {
-        Ok(lab.0.window.find_all("[data-role=sql-long-running]")?.is_empty())
+        Ok(lab.ctx.window.find_all("[data-role=sql-long-running]")?.is_empty())
     })?;
     ensure(
         !lab.scenario_text()?.contains("exists"),
@@ -171,13 +170,13 @@ pub(super) fn defers_long_statement_in_link(ctx: &mut TestContext<'_>) -> Result
     // The statement takes a few milliseconds to reach the gateway and obtain a snapshot.
     lab.wait_for_text("[data-role=halted]", "halted before a slow statement at 1.00")?;
     lab.wait_for_text("[data-role=halted] [data-role=sql-rows-processed]", "The limit is 200")?;
-    lab.0.window.click("[data-role=halted] [data-role=sql-cancel]")?;
+    lab.ctx.window.click("[data-role=halted] [data-role=sql-cancel]")?;
     // With the dry run cancelled, the notice can only warn that the statement blocks the page.
     lab.wait_for_text("[data-role=halted]", "until it finishes")?;
     // The run up to the slow statement can still be inspected.
-    lab.0.window.click_center(".lanes")?;
+    lab.ctx.window.click_center(".lanes")?;
     lab.wait_for_text("[data-role=sql-tables]", "90 rows")?;
-    let lab::LabPage(ctx) = lab;
+    let lab::LabPage { ctx } = lab;
     accessibility::audit_both_themes(ctx)?;
     let long =
         "at 1s bob: run \"select count(*) from generate_series(1, 40000000) i where i % 8 = 0\"\n";
@@ -188,9 +187,9 @@ pub(super) fn defers_long_statement_in_link(ctx: &mut TestContext<'_>) -> Result
     lab.wait_for_text("[data-role=halted]", "”: 5000000")?;
     // The count includes an invariant that is checked without an `expect`.
     lab.wait_for_text("[data-role=halted]", "2 of 2 expectations passed")?;
-    lab.0.window.click("[data-role=halted] [data-role=sql-run-anyway]")?;
+    lab.ctx.window.click("[data-role=halted] [data-role=sql-run-anyway]")?;
     lab.wait_for("the statement to finish", |lab| {
-        Ok(lab.0.window.find_all("[data-role=halted]")?.is_empty())
+        Ok(lab.ctx.window.find_all("[data-role=halted]")?.is_empty())
     })?;
     lab.wait_for_text("[data-role=sql-result] td", "5000000")
 }
@@ -199,7 +198,7 @@ pub(super) fn workload_survives_join_and_leader_crash(
     ctx: &mut TestContext<'_>,
 ) -> Result<(), String> {
     let lab = lab::open(ctx, "sql 2 shards, 3 replicas\nend 20s\n")?;
-    let window = &lab.0.window;
+    let window = &lab.ctx.window;
     window.click("[data-role=sql-workload-start]")?;
     lab.wait_for_scenario_text("workload bank")?;
     wait_for_more_commits(&lab, 20)?;
@@ -218,13 +217,13 @@ pub(super) fn workload_survives_join_and_leader_crash(
     window.click("[data-role=sql-workload-stop]")?;
     lab.wait_for_text("[data-role=sql-workload]", "stopped")?;
     lab.pause()?;
-    let lab::LabPage(ctx) = lab;
+    let lab::LabPage { ctx } = lab;
     accessibility::audit_both_themes(ctx)
 }
 
 fn wait_for_more_commits(lab: &lab::LabPage<'_, '_>, count: u64) -> Result<(), String> {
     let script = "return Number(document.querySelector('[data-commits]')?.dataset.commits ?? 0)";
-    let commits = || lab.0.window.run(script, &[]).map(|it| it.as_u64().unwrap_or(0));
+    let commits = || lab.ctx.window.run(script, &[]).map(|value| value.as_u64().unwrap_or(0));
     let goal = commits()? + count;
     lab.wait_for(&format!("{goal} commits"), |_| Ok(commits()? >= goal))
 }

@@ -16,9 +16,9 @@ pub(super) fn leads_from_hot_cell_to_cure(ctx: &mut TestContext<'_>) -> Result<(
     lab.focus_and_press("[data-role=sql-heat-frame]", "ArrowRight")?;
     lab.wait_for_text("[data-role=sql-heat-status]", "posts.id = 1 is hot")?;
     lab.wait_for_text("[data-role=sql-heat-keys]", "likes + 1 where id = 1")?;
-    lab.0.window.click("[data-role=sql-cure-buffer]")?;
+    lab.ctx.window.click("[data-role=sql-cure-buffer]")?;
     lab.wait_for_scenario_text("4 shards, 1 worker")?;
     lab.wait_for_scenario_text("buffer posts")?;
-    let lab::LabPage(ctx) = lab;
+    let lab::LabPage { ctx } = lab;
     accessibility::audit_both_themes(ctx)
 }

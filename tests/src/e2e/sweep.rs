@@ -1,7 +1,6 @@
 //! Browser tests of the sweep panel. A sweep runs a scenario under many seeds and shows a grid with
 //! one cell per seed. Shrinking minimizes a failing scenario, and a nemesis injects random faults.
 //!
-//! `lab` is a `LabPage`, the page that runs a scenario, and `lab.0` is its `TestContext`.
 //! `window.run` takes JavaScript and its arguments. A `role` is an element's `data-role` attribute.
 
 use super::lab;
@@ -22,7 +21,7 @@ expect   always unavailable-now = 0
 ";
 
 fn eval_string(lab: &lab::LabPage<'_, '_>, script: &str) -> Result<String, String> {
-    let content = lab.0.window.run(&format!("return {script} ?? ''"), &[])?;
+    let content = lab.ctx.window.run(&format!("return {script} ?? ''"), &[])?;
     Ok(content.as_str().unwrap_or_default().to_owned())
 }
 
@@ -37,16 +36,16 @@ pub(super) fn sweeps_seeds_and_shrinks_failures(ctx: &mut TestContext<'_>) -> Re
         "const field = document.querySelector('[data-role=sweep] input[type=number]');
         field.value = '12'; field.dispatchEvent(new Event('input', { bubbles: true }));
         document.querySelector('[data-role=sweep-start]').click();";
-    lab.0.window.find("[data-role='sweep-start']")?;
+    lab.ctx.window.find("[data-role='sweep-start']")?;
     let enter_invalid_count = "const field = document.querySelector('[data-role=sweep] input[type=number]');
         field.value = '-5';
         for (const kind of ['input', 'change']) field.dispatchEvent(new Event(kind, { bubbles: true }));
         return field.value;";
     ensure(
-        lab.0.window.run(enter_invalid_count, &[])? == "100",
+        lab.ctx.window.run(enter_invalid_count, &[])? == "100",
         "an invalid seed count was not reset to the previous value, 100",
     )?;
-    lab.0.window.run(start_sweep, &[])?;
+    lab.ctx.window.run(start_sweep, &[])?;
     lab.wait_for("all seeds", |lab| {
         Ok(text_of(lab, "sweep-summary")?.starts_with("12 of 12 seeds, 12 failed"))
     })?;
@@ -56,11 +55,11 @@ pub(super) fn sweeps_seeds_and_shrinks_failures(ctx: &mut TestContext<'_>) -> Re
         format!("unexpected failure tally: {tally}"),
     )?;
     ensure(
-        lab.0.window.find_all("[data-role='seeds'] [data-seed]")?.len() == 12,
+        lab.ctx.window.find_all("[data-role='seeds'] [data-seed]")?.len() == 12,
         "a cell is missing",
     )?;
     ensure(
-        lab.0.window.find_all("[data-role='seeds'] [tabindex='0']")?.len() == 1,
+        lab.ctx.window.find_all("[data-role='seeds'] [tabindex='0']")?.len() == 1,
         "more than one cell is reached by Tab",
     )?;
     // The first failure is shrunk automatically.
@@ -73,24 +72,24 @@ pub(super) fn sweeps_seeds_and_shrinks_failures(ctx: &mut TestContext<'_>) -> Re
         "the number of shrink attempts is not shown",
     )?;
     let shrink_third = "document.querySelectorAll('[data-role=shrink-start]')[2].click()";
-    lab.0.window.run(shrink_third, &[])?;
+    lab.ctx.window.run(shrink_third, &[])?;
     lab.wait_for("the third seed", |lab| {
         Ok(text_of(lab, "shrink")?.starts_with("Minimal failing scenario for seed 3")
             && !text_of(lab, "shrunk")?.is_empty())
     })?;
     // Arrow keys move between cells, and Enter opens the focused seed.
-    lab.0.window.run("document.querySelector('[data-seed=\"1\"]').focus()", &[])?;
-    lab.0.window.key("ArrowRight")?;
-    lab.0.window.key("ArrowRight")?;
+    lab.ctx.window.run("document.querySelector('[data-seed=\"1\"]').focus()", &[])?;
+    lab.ctx.window.key("ArrowRight")?;
+    lab.ctx.window.key("ArrowRight")?;
     let focused_seed = eval_string(&lab, "document.activeElement.dataset.seed")?;
     ensure(focused_seed == "3", format!("two steps lead to seed {focused_seed}"))?;
-    lab.0.window.key("Enter")?;
+    lab.ctx.window.key("Enter")?;
     lab.wait_for_scenario_text("seed     3")?;
     ensure(
-        lab.0.window.find_all("[data-role='seeds'] [data-seed]")?.len() == 12,
+        lab.ctx.window.find_all("[data-role='seeds'] [data-seed]")?.len() == 12,
         "opening a seed cleared the seed grid",
     )?;
-    lab.0.window.run("document.querySelector('[data-role=shrink-open]').click()", &[])?;
+    lab.ctx.window.run("document.querySelector('[data-role=shrink-open]').click()", &[])?;
     lab.wait_for("the shrunk scenario in the editor", |lab| Ok(is_minimal(&lab.scenario_text()?)))
 }
 
@@ -109,21 +108,21 @@ const SELECT_PRESET: &str = "const field = document.querySelector('[data-role=ne
 pub(super) fn selects_nemesis(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, FAILING_SCENARIO)?;
     lab.expand_section("sweep")?;
-    lab.0.window.find("[data-role='nemesis']")?;
-    lab.0.window.run(SELECT_PRESET, &["0".into()])?;
+    lab.ctx.window.find("[data-role='nemesis']")?;
+    lab.ctx.window.run(SELECT_PRESET, &["0".into()])?;
     lab.wait_for_scenario_text("nemesis  crash pause, every")?;
     lab.wait_for("the preset description", |lab| {
         Ok(text_of(lab, "nemesis-description")?.starts_with("Nodes crash"))
     })?;
-    lab.0.window.run(SELECT_PRESET, &["1".into()])?;
+    lab.ctx.window.run(SELECT_PRESET, &["1".into()])?;
     lab.wait_for_scenario_text("nemesis  partition one-way, every")?;
     ensure(
         lab.scenario_text()?.matches("nemesis").count() == 1,
         "the first preset was not replaced",
     )?;
-    lab.0.window.run(SELECT_PRESET, &["".into()])?;
+    lab.ctx.window.run(SELECT_PRESET, &["".into()])?;
     lab.wait_for("no nemesis", |lab| Ok(!lab.scenario_text()?.contains("nemesis")))?;
-    lab.0.window.click("[data-role='undo']")?;
+    lab.ctx.window.click("[data-role='undo']")?;
     lab.wait_for_scenario_text("nemesis  partition one-way, every")?;
     let disabled_presets = eval_string(
         &lab,
@@ -147,13 +146,13 @@ pub(super) fn selects_nemesis(ctx: &mut TestContext<'_>) -> Result<(), String> {
 pub(super) fn passes_axe_audit(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, FAILING_SCENARIO)?;
     lab.expand_section("sweep")?;
-    lab.0.window.click("[data-role='sweep-start']")?;
+    lab.ctx.window.click("[data-role='sweep-start']")?;
     lab.wait_for("the shrunk scenario", |lab| Ok(!text_of(lab, "shrunk")?.is_empty()))?;
     lab.wait_for("the sweep to finish", |lab| {
         // The selector matches the cells of seeds that are still pending.
-        Ok(lab.0.window.find_all(".seeds .upcoming")?.is_empty())
+        Ok(lab.ctx.window.find_all(".seeds .upcoming")?.is_empty())
     })?;
-    let lab::LabPage(ctx) = lab;
+    let lab::LabPage { ctx } = lab;
     super::accessibility::audit(ctx)?;
     ctx.window.run("document.documentElement.dataset.theme = 'dark'", &[])?;
     super::accessibility::audit(ctx)

@@ -1,6 +1,4 @@
 //! The transaction and storage labs: keyboard use, phone layout and axe-core audits.
-//!
-//! `lab.0` is the `TestContext` that a `LabPage` wraps.
 
 use super::{TestContext, accessibility, ensure, lab};
 
@@ -36,7 +34,7 @@ pub(super) fn explains_reads_and_anomalies(ctx: &mut TestContext<'_>) -> Result<
     // Explore all interleavings of the two transactions: 10 for each of the two databases.
     // The map of outcomes has one link per interleaving.
     lab.focus_and_press("[data-role=interleavings-start]", "Enter")?;
-    lab.0
+    lab.ctx
         .window
         .wait_until("document.querySelectorAll('[data-role=interleaving-map] a').length === 20")?;
     // Compare the isolation levels, then run the Hermitage anomaly tests on models of real
@@ -48,7 +46,7 @@ pub(super) fn explains_reads_and_anomalies(ctx: &mut TestContext<'_>) -> Result<
     lab.focus_and_press("[data-role=hermitage-start]", "Enter")?;
     lab.wait_for_text("[data-role=levels] thead", "G2-item")?;
     lab.wait_for_text("[data-role=levels] tbody th", "memgraph")?;
-    accessibility::audit_both_themes(lab.0)
+    accessibility::audit_both_themes(lab.ctx)
 }
 
 pub(super) fn fits_a_narrow_screen(ctx: &mut TestContext<'_>) -> Result<(), String> {
@@ -68,13 +66,13 @@ fn check_narrow_layout(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ] {
         let lab = lab::open(ctx, text)?;
         lab.focus_and_press("[data-role=to-start]", "End")?;
-        lab.0.window.find(&format!("[data-role={data_role}]"))?;
+        lab.ctx.window.find(&format!("[data-role={data_role}]"))?;
         let fits =
-            lab.0.window.run("return document.documentElement.scrollWidth <= innerWidth", &[])?;
+            lab.ctx.window.run("return document.documentElement.scrollWidth <= innerWidth", &[])?;
         ensure(fits == true, format!("with {data_role} the lab scrolls horizontally"))?;
-        accessibility::audit(lab.0)?;
+        accessibility::audit(lab.ctx)?;
     }
-    let lab = lab::LabPage(ctx);
+    let lab = lab::LabPage { ctx };
     // The contended scenario is still open. Stepping its row count control edits the scenario.
     lab.focus_and_press("[data-role=rows]", "ArrowRight")?;
     lab.wait_for_scenario_text("2 rows")

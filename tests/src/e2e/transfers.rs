@@ -1,10 +1,9 @@
 //! Browser tests of the commit and sharding labs: coordinator crashes, migrations and alerts.
 //!
-//! `lab::open` returns the opened page, whose field `.0` is the `TestContext`. A button acts by
-//! adding a statement to the scenario text. Names such as `n1`, `g1` and `s0` denote nodes, Raft
-//! groups and shards; `a.n7` is a node of cluster `a`. `.lanes` is the playback timeline, and
-//! `spacetime` the message diagram. `BANK` crashes the two-phase commit coordinator after a
-//! prepare.
+//! A button acts by adding a statement to the scenario text. Names such as `n1`, `g1` and `s0`
+//! denote nodes, Raft groups and shards; `a.n7` is a node of cluster `a`. `.lanes` is the playback
+//! timeline, and `spacetime` the message diagram. `BANK` crashes the two-phase commit coordinator
+//! after a prepare.
 
 use super::{TestContext, accessibility, ensure, lab};
 
@@ -20,8 +19,8 @@ expect   bank-total
 
 /// Focuses the timeline and seeks to the end of the run.
 pub(super) fn seek_to_end(page: &lab::LabPage<'_, '_>) -> Result<(), String> {
-    page.0.window.click_center(".lanes")?;
-    page.0.window.key("End")?;
+    page.ctx.window.click_center(".lanes")?;
+    page.ctx.window.key("End")?;
     Ok(())
 }
 
@@ -29,12 +28,12 @@ pub(super) fn shows_in_doubt_participants(ctx: &mut TestContext<'_>) -> Result<(
     let lab = lab::open(ctx, BANK)?;
     seek_to_end(&lab)?;
     lab.wait_for("the accounts in doubt", |lab| {
-        Ok(lab.0.window.find_all("[data-sheet='transfers'] .picture-replica.fault")?.len() == 2)
+        Ok(lab.ctx.window.find_all("[data-sheet='transfers'] .picture-replica.fault")?.len() == 2)
     })?;
     // The details of a bank transfer have one lane per participating shard.
-    let lanes = lab.0.window.find_all("[data-role='transfer-lanes'] li")?.len();
+    let lanes = lab.ctx.window.find_all("[data-role='transfer-lanes'] li")?.len();
     ensure(lanes == 2, format!("{lanes} lanes for two shards"))?;
-    accessibility::audit_both_themes(lab.0)?;
+    accessibility::audit_both_themes(lab.ctx)?;
     // The button forces a heuristic commit on the in-doubt shard `n1`.
     lab.focus_and_press("[data-role=resolve]", "Enter")?;
     lab.wait_for_scenario_text("resolve n1 commit")
@@ -55,7 +54,7 @@ pub(super) fn moves_shards_and_drains_machines(ctx: &mut TestContext<'_>) -> Res
     lab.focus_and_press("[data-role=drain]", "Enter")?;
     lab.wait_for_scenario_text("drain n3")?;
     let lab =
-        lab::open(lab.0, "shards 3 machines, 2 groups, 4 shards\nat 1s move s0 to g2\nend 2s\n")?;
+        lab::open(lab.ctx, "shards 3 machines, 2 groups, 4 shards\nat 1s move s0 to g2\nend 2s\n")?;
     seek_to_end(&lab)?;
     lab.focus_and_press("[aria-label='Revert migration of s0']", "Enter")?;
     lab.wait_for_scenario_text("move s0 to g1")?;
@@ -65,7 +64,7 @@ pub(super) fn moves_shards_and_drains_machines(ctx: &mut TestContext<'_>) -> Res
     lab.focus_and_press("[data-role=move-shard]", "Enter")?;
     lab.wait_for_scenario_text("move s3 to g1")?;
     let lab = lab::open(
-        lab.0,
+        lab.ctx,
         "shards a: 3 machines, 2 groups, 6 shards\nshards b: 3 machines\nend 4s\n",
     )?;
     seek_to_end(&lab)?;
@@ -91,14 +90,14 @@ pub(super) fn moves_shards_and_drains_machines(ctx: &mut TestContext<'_>) -> Res
 pub(super) fn crashes_node_at_message(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, &BANK.replace("when n2 prepared crash coordinator\n", ""))?;
     seek_to_end(&lab)?;
-    lab.0.window.click("[data-role=show-messages]")?;
+    lab.ctx.window.click("[data-role=show-messages]")?;
     // Each `.arrow` is one message in the diagram.
     let prepare_message =
         "[...document.querySelectorAll('.arrow')].find(it => /prepare /.test(it.textContent))";
     lab.wait_for("the messages", |lab| {
-        Ok(lab.0.window.run(&format!("return !!{prepare_message}"), &[])? == true)
+        Ok(lab.ctx.window.run(&format!("return !!{prepare_message}"), &[])? == true)
     })?;
-    lab.0.window.run(
+    lab.ctx.window.run(
         &format!("{prepare_message}.dispatchEvent(new MouseEvent('click', {{ bubbles: true }}))"),
         &[],
     )?;
@@ -108,14 +107,14 @@ pub(super) fn crashes_node_at_message(ctx: &mut TestContext<'_>) -> Result<(), S
     lab.focus_and_press("[data-role=spacetime]", "ArrowDown")?;
     lab.wait_for_text("[data-role=event-panel]", "Crash coordinator before this")?;
     let is_selected = format!("return {prepare_message}.classList.contains('selected')");
-    lab.wait_for("the next message", |lab| Ok(lab.0.window.run(&is_selected, &[])? == false))?;
-    lab.0.window.key("ArrowUp")?;
-    lab.wait_for("the prepare request", |lab| Ok(lab.0.window.run(&is_selected, &[])? == true))?;
+    lab.wait_for("the next message", |lab| Ok(lab.ctx.window.run(&is_selected, &[])? == false))?;
+    lab.ctx.window.key("ArrowUp")?;
+    lab.wait_for("the prepare request", |lab| Ok(lab.ctx.window.run(&is_selected, &[])? == true))?;
     // This button crashes the receiver just after the selected delivery.
-    lab.0.window.click("[data-role=kill-after]")?;
+    lab.ctx.window.click("[data-role=kill-after]")?;
     // The prepare request arrives at 104 ms, after two 2 ms hops; the crash follows 1 µs later.
     lab.wait_for_scenario_text("at 104.001ms crash n")?;
-    lab.wait_for("a lost message", |lab| Ok(!lab.0.window.find_all(".arrow.lost")?.is_empty()))
+    lab.wait_for("a lost message", |lab| Ok(!lab.ctx.window.find_all(".arrow.lost")?.is_empty()))
 }
 
 /// An alert appears when the scatter ratio, the share of requests that fan out, is too high.
@@ -133,17 +132,17 @@ pub(super) fn shows_scatter_alert_and_heat_map(ctx: &mut TestContext<'_>) -> Res
     for key in
         ["ArrowDown", "Shift+ArrowDown", "Shift+ArrowRight", "Shift+ArrowRight", "Shift+ArrowRight"]
     {
-        lab.0.window.key(key)?;
+        lab.ctx.window.key(key)?;
     }
     // The selection's label gives its shards and then its time interval, which starts at 0. Each
     // listed operation reads "<request>: <outcome> after <latency>".
     lab.wait_for_text("[data-role=heat-selection]", "s1 to s2, 0")?;
     lab.wait_for_text("[data-role=heat-operations] li", " after ")?;
-    lab.0.window.key("Enter")?;
-    lab.wait_for("two rows", |lab| Ok(lab.0.window.find_all("[data-role=heat] li")?.len() == 2))?;
-    lab.0.window.click_center("[data-role=heat-frame]")?;
+    lab.ctx.window.key("Enter")?;
+    lab.wait_for("two rows", |lab| Ok(lab.ctx.window.find_all("[data-role=heat] li")?.len() == 2))?;
+    lab.ctx.window.click_center("[data-role=heat-frame]")?;
     // A click selects a cell, whose summary counts the operations in flight.
     lab.wait_for_text("[data-role=heat-selection]", " in flight")?;
-    let lab::LabPage(ctx) = lab;
+    let lab::LabPage { ctx } = lab;
     accessibility::audit(ctx)
 }

@@ -7,6 +7,7 @@ use shardlab_cli::scenario::report::run_scenario;
 
 use crate::paths;
 
+/// A gallery scenario with the hash of its native run.
 #[derive(Debug)]
 pub struct TracedScenario {
     pub name: String,

@@ -8,6 +8,8 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 const TOTAL_TIMEOUT: Duration = Duration::from_secs(240);
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
+/// Decides when to give up a wait. A *fingerprint* summarizes the page's state, so a change of it
+/// shows progress.
 pub(super) struct ProgressDeadline {
     started: Instant,
     last_poll: Instant,

@@ -38,8 +38,8 @@ const IS_STABLE: &str =
     "document.querySelector(arguments[0])?.scrollIntoView({ block: 'nearest', inline: 'nearest' });
     const frame = () => new Promise(resolve => { requestAnimationFrame(resolve); setTimeout(resolve, 100); });
     const bounds = () => {
-        const it = document.querySelector(arguments[0])?.getBoundingClientRect();
-        return it && [it.x, it.y, it.width, it.height].join(' ');
+        const box = document.querySelector(arguments[0])?.getBoundingClientRect();
+        return box && [box.x, box.y, box.width, box.height].join(' ');
     };
     const before = bounds();
     await frame();

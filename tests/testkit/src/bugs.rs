@@ -72,8 +72,10 @@ fn assert_holds_without_bug(labs: Registry, ScenarioFile { name, text }: &Scenar
 fn first_violation(labs: Registry, scenario: &str) -> Option<String> {
     let mut verdicts = run_headless(labs, scenario).verdicts().into_iter();
     verdicts
-        .find(|it| it.holds == Some(false) && !it.is_untested() && !it.is_undecided())
-        .map(|it| it.text)
+        .find(|verdict| {
+            verdict.holds == Some(false) && !verdict.is_untested() && !verdict.is_undecided()
+        })
+        .map(|verdict| verdict.text)
 }
 
 /// Asserts that a failing scenario shrinks to at most `max_statements` and still fails.

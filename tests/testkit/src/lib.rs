@@ -25,7 +25,10 @@ pub fn open(labs: Registry, scenario: &str) -> Session {
     }
     let session = Session::open(labs, scenario);
     let diagnostics = session.diagnostics();
-    assert!(diagnostics.iter().all(|it| it.is_warning), "{diagnostics:?}\n{scenario}");
+    assert!(
+        diagnostics.iter().all(|diagnostic| diagnostic.is_warning),
+        "{diagnostics:?}\n{scenario}"
+    );
     session
 }
 
@@ -94,8 +97,8 @@ pub fn counters<const N: usize>(session: &Session, names: [&str; N]) -> [u64; N]
 /// the run never exercised.
 pub fn violations(session: &Session) -> Vec<String> {
     let verdicts = session.verdicts().into_iter();
-    let failed = verdicts.filter(|it| it.holds != Some(true) && !it.is_untested());
-    failed.map(|it| format!("{}: {}", it.text, it.reason)).collect()
+    let failed = verdicts.filter(|verdict| verdict.holds != Some(true) && !verdict.is_untested());
+    failed.map(|verdict| format!("{}: {}", verdict.text, verdict.reason)).collect()
 }
 
 /// Asserts that the scenario has expectations, and that each was exercised and holds.
@@ -121,7 +124,9 @@ pub fn sweep<const N: usize>(
     let results = scale::par_map(seeds, |seed| check(*seed));
     for (seed, (counts, violations)) in seeds.iter().zip(results) {
         totals = std::array::from_fn(|index| totals[index] + counts[index]);
-        failures.extend(violations.iter().map(|it| format!("SHARDLAB_TEST_SEED={seed}: {it}")));
+        failures.extend(
+            violations.iter().map(|violation| format!("SHARDLAB_TEST_SEED={seed}: {violation}")),
+        );
     }
     println!("totals over {} seeds: {totals:?}", seeds.len());
     assert!(failures.is_empty(), "{} violations:\n{}", failures.len(), failures.join("\n"));

@@ -21,6 +21,7 @@ const CACHE_BYTES: u64 = 8 << 20;
 const MEMTABLE_BYTES: u64 = 2 << 20;
 const BLOCK_BYTES: u32 = 4096;
 
+/// A key-value engine under measurement.
 pub(crate) trait Store {
     /// Writes a value that encodes sequence number `seq`, with the configured durability.
     fn put(&mut self, key: u32, seq: u32);

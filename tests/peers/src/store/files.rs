@@ -104,6 +104,7 @@ impl Disk {
         self.buffer = bytes;
     }
 
+    /// Writes `bytes` to the file and offset in `buffer_start`, and empties both.
     fn flush(&self, buffer_start: &mut Option<(u32, u64)>, bytes: &mut Vec<u8>) {
         if let Some((file, offset)) = buffer_start.take() {
             let file = &self.files[&file].file;

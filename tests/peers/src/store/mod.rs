@@ -59,19 +59,19 @@ pub(crate) fn compare_storage_engines() -> bool {
         for (engine, (name, _)) in ENGINES.iter().enumerate() {
             println!(
                 "{name:>12} {:>7.2} µs {:>7.2} µs {:>8.1}x {:>8.1}x {:>8.1}x",
-                median(engine, |it| it.write_micros),
-                median(engine, |it| it.read_micros),
-                median(engine, |it| it.write_amplification),
-                median(engine, |it| it.read_amplification),
-                median(engine, |it| it.space_amplification),
+                median(engine, |stats| stats.write_micros),
+                median(engine, |stats| stats.read_micros),
+                median(engine, |stats| stats.write_amplification),
+                median(engine, |stats| stats.read_amplification),
+                median(engine, |stats| stats.space_amplification),
             );
         }
         // Indexes into `ENGINES`.
         let (our_lsm, our_btree, fjall, redb) = (0, 1, 2, 3);
         for our_engine in [our_lsm, our_btree] {
             for (name, field) in [
-                ("writes", (|it| it.write_micros) as fn(&EngineStats) -> f64),
-                ("reads", |it| it.read_micros),
+                ("writes", (|stats| stats.write_micros) as fn(&EngineStats) -> f64),
+                ("reads", |stats| stats.read_micros),
             ] {
                 let ratio =
                     median(our_engine, field) / median(fjall, field).min(median(redb, field));
@@ -143,8 +143,8 @@ fn io_bytes() -> (u64, u64) {
 fn size(dir: &Path) -> u64 {
     let entries = std::fs::read_dir(dir).into_iter().flatten().flatten();
     let size = |entry: std::fs::DirEntry| match entry.metadata() {
-        Ok(it) if it.is_dir() => size(&entry.path()),
-        Ok(it) => it.blocks() * 512, // `st_blocks` counts 512-byte units.
+        Ok(metadata) if metadata.is_dir() => size(&entry.path()),
+        Ok(metadata) => metadata.blocks() * 512, // `st_blocks` counts 512-byte units.
         Err(_) => 0,
     };
     entries.map(size).sum()

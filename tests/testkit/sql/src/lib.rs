@@ -31,7 +31,8 @@ pub fn start(cluster: &mut Cluster, session: u32, sql: &str) -> Progress {
 
 /// The rows of [`reply`] in psql's unaligned format.
 pub fn rows(cluster: &mut Cluster, sql: &str) -> Vec<String> {
-    let cells =
-        |row: &[Value]| row.iter().map(|it| it.to_text(Dialect::Postgres)).collect::<Vec<_>>();
+    let cells = |row: &[Value]| {
+        row.iter().map(|value| value.to_text(Dialect::Postgres)).collect::<Vec<_>>()
+    };
     reply(cluster, sql).rows.iter().map(|row| cells(row).join("|")).collect()
 }

@@ -8,6 +8,7 @@
 
 use shardlab_base::Rng;
 
+/// A random query, and how to compare its results.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GeneratedQuery {
     pub sql: String,
@@ -22,6 +23,7 @@ struct Column {
     is_text: bool,
 }
 
+/// A source of random queries, which depend only on its seed.
 #[derive(Debug)]
 pub struct QueryGenerator {
     rng: Rng,
@@ -189,7 +191,10 @@ impl QueryGenerator {
             }
             let join_type = self.choose(&join_types);
             let numeric_columns = |list: &[Column]| -> Vec<String> {
-                list.iter().filter(|it| !it.is_text).map(|it| it.name.clone()).collect()
+                list.iter()
+                    .filter(|column| !column.is_text)
+                    .map(|column| column.name.clone())
+                    .collect()
             };
             let (left, right) = (numeric_columns(&columns), numeric_columns(&source_columns));
             columns.append(&mut source_columns);
@@ -254,7 +259,7 @@ impl QueryGenerator {
         }
         let mut sql = format!("SELECT {} FROM {from}{filter}", items.join(", "));
         if !keys.is_empty() {
-            let keys: Vec<String> = keys.into_iter().map(|it| it.name).collect();
+            let keys: Vec<String> = keys.into_iter().map(|column| column.name).collect();
             sql += &format!(" GROUP BY {}", keys.join(", "));
             if self.percent_chance(30) {
                 sql += &format!(
@@ -285,7 +290,8 @@ impl QueryGenerator {
     }
 
     fn choose_column(&mut self, columns: &[Column], is_text: bool) -> Option<String> {
-        let candidates: Vec<&Column> = columns.iter().filter(|it| it.is_text == is_text).collect();
+        let candidates: Vec<&Column> =
+            columns.iter().filter(|column| column.is_text == is_text).collect();
         if candidates.is_empty() { None } else { Some(self.choose(&candidates).name.clone()) }
     }
 

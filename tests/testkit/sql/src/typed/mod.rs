@@ -57,12 +57,14 @@ pub const SHARDINGS: [&str; 16] = [
 const PARTIAL_INDEX_PREDICATES: [&str; 4] =
     ["@a = 1", "@b > 1", "@b IS NOT NULL", "(@s = 'a' OR @a = 2)"];
 
+/// A source of random, well-typed statements, which depend only on its seed.
 #[derive(Debug)]
 pub struct StatementGenerator {
     rng: Rng,
     alias_count: u32,
 }
 
+/// The qualified name and the type of each column of a table that is known as `alias`.
 fn columns(alias: &str) -> Vec<(String, ExprType)> {
     COLUMNS.iter().map(|(name, ty)| (format!("{alias}.{name}"), *ty)).collect()
 }

@@ -59,7 +59,7 @@ impl StatementGenerator {
         let types = [ExprType::Integer, ExprType::Integer, self.random_type()];
         let query = self.query(&types, lateral_scope, depth - 1).sql;
         let local_scope =
-            ["a", "b", "c"].iter().map(|it| format!("{alias}.{it}")).zip(types).collect();
+            ["a", "b", "c"].iter().map(|name| format!("{alias}.{name}")).zip(types).collect();
         let lateral = if lateral_scope.is_empty() { "" } else { "LATERAL " };
         (format!("{lateral}({query}) AS {alias} (a, b, c)"), local_scope)
     }
