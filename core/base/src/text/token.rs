@@ -66,25 +66,56 @@ pub struct Line<'t> {
     pub comment: Option<String>,
 }
 
-impl Line<'_> {
-    /// Appends an indented line, given as both its scanned form and its text. This line must
-    /// already have a token.
-    fn append_continuation(&mut self, mut continuation: Self, source_line: &str) {
-        if VERBATIM_KEYWORDS.contains(&self.tokens[0].raw) {
-            if !self.verbatim_text.is_empty() {
-                self.verbatim_text.push(' ');
+impl<'t> Line<'t> {
+    /// Adds the tokens and the comment of a physical line, which begins at offset `line_start`.
+    fn scan(&mut self, source_line: &'t str, line_start: u32) {
+        let mut offset = 0;
+        while let Some(next) = source_line[offset..].chars().next() {
+            let start = line_start + offset as u32;
+            let is_byte_order_mark = next == '\u{feff}' && start == 0;
+            if next.is_whitespace() || is_byte_order_mark {
+                offset += next.len_utf8();
+                continue;
             }
-            self.verbatim_text.push_str(source_line.trim());
-            self.verbatim_end = continuation.start + source_line.trim_end().len() as u32;
+            if next == '#' {
+                self.append_comment(source_line[offset + 1..].trim());
+                return;
+            }
+            let token = leading_token(&source_line[offset..], start);
+            self.tokens.push(token);
+            offset += token.raw.len();
+            if self.is_verbatim() {
+                self.verbatim_text = String::from(source_line[offset..].trim());
+                self.verbatim_end = line_start + source_line.trim_end().len() as u32;
+                return;
+            }
+        }
+    }
+
+    /// Whether the statement is one of `VERBATIM_KEYWORDS`, followed by text instead of tokens.
+    fn is_verbatim(&self) -> bool {
+        matches!(self.tokens[..], [keyword] if VERBATIM_KEYWORDS.contains(&keyword.raw))
+    }
+
+    /// Appends an indented line, which begins at offset `line_start`.
+    fn append_continuation(&mut self, source_line: &'t str, line_start: u32) {
+        if !self.is_verbatim() {
+            self.scan(source_line, line_start);
             return;
         }
-        self.tokens.append(&mut continuation.tokens);
-        let Some(more) = continuation.comment else { return };
+        if !self.verbatim_text.is_empty() {
+            self.verbatim_text.push(' ');
+        }
+        self.verbatim_text.push_str(source_line.trim());
+        self.verbatim_end = line_start + source_line.trim_end().len() as u32;
+    }
+
+    fn append_comment(&mut self, text: &str) {
         if let Some(comment) = &mut self.comment {
             comment.push(' ');
-            comment.push_str(&more);
+            comment.push_str(text);
         } else {
-            self.comment = Some(more);
+            self.comment = Some(String::from(text));
         }
     }
 }
@@ -110,56 +141,36 @@ pub fn tokenize(text: &str) -> Vec<Line<'_>> {
     for (number, source_line) in text.split('\n').enumerate() {
         let line_start = start as u32;
         start += source_line.len() + 1;
-        let is_continuation =
-            source_line.starts_with([' ', '\t']) && !source_line.trim().is_empty();
-        let mut scanned = scan_physical_line(source_line, line_start);
-        scanned.number = number as u32 + 1;
+        let is_indented = source_line.starts_with([' ', '\t']) && !source_line.trim().is_empty();
         match lines.last_mut() {
-            Some(previous) if is_continuation && !previous.tokens.is_empty() => {
-                previous.append_continuation(scanned, source_line);
+            Some(previous) if is_indented && !previous.tokens.is_empty() => {
+                previous.append_continuation(source_line, line_start);
             }
-            _ => lines.push(scanned),
+            _ => {
+                let mut line =
+                    Line { number: number as u32 + 1, start: line_start, ..Line::default() };
+                line.scan(source_line, line_start);
+                lines.push(line);
+            }
         }
     }
     lines
 }
 
-fn scan_physical_line(source_line: &str, line_start: u32) -> Line<'_> {
-    let mut line = Line { start: line_start, ..Line::default() };
-    let mut offset = 0;
-    while let Some(next) = source_line[offset..].chars().next() {
-        // Skip whitespace, and a byte order mark (BOM) at the very start of the source.
-        if next.is_whitespace() || next == '\u{feff}' && line_start == 0 && offset == 0 {
-            offset += next.len_utf8();
-            continue;
-        }
-        let remaining = &source_line[offset..];
-        if next == '#' {
-            line.comment = Some(String::from(remaining[1..].trim()));
-            break;
-        }
-        let start = line_start + offset as u32;
-        let (kind, raw) = if next == '"' {
-            // The length includes both quotes.
-            let len = remaining[1..].find('"').map_or(remaining.len(), |end| end + 2);
-            (TokenKind::Quoted, remaining[..len].trim_end())
-        } else if let Some(punct) = leading_punct(remaining) {
-            (TokenKind::Punct, &remaining[..punct.len()])
-        } else if next == ':' {
-            (TokenKind::Punct, &remaining[..1])
-        } else {
-            (TokenKind::Word, &remaining[..word_len(remaining)])
-        };
-        if line.tokens.is_empty() && VERBATIM_KEYWORDS.contains(&raw) && kind == TokenKind::Word {
-            line.verbatim_text = String::from(remaining[raw.len()..].trim());
-            line.verbatim_end = line_start + source_line.trim_end().len() as u32;
-            line.tokens.push(Token { kind, raw, start });
-            return line;
-        }
-        line.tokens.push(Token { kind, raw, start });
-        offset += raw.len().max(1);
-    }
-    line
+/// The token at the start of `text`, which must not be empty. `start` is its offset in the source.
+fn leading_token(text: &str, start: u32) -> Token<'_> {
+    let (kind, raw) = if let Some(after_quote) = text.strip_prefix('"') {
+        // The length includes both quotes.
+        let len = after_quote.find('"').map_or(text.len(), |end| end + 2);
+        (TokenKind::Quoted, text[..len].trim_end())
+    } else if let Some(punct) = leading_punct(text) {
+        (TokenKind::Punct, &text[..punct.len()])
+    } else if text.starts_with(':') {
+        (TokenKind::Punct, &text[..1])
+    } else {
+        (TokenKind::Word, &text[..word_len(text)])
+    };
+    Token { kind, raw, start }
 }
 
 /// Quotes a string; `None` if it contains a quote or newline, as the language has no escapes.
@@ -265,6 +276,13 @@ mod tests {
             let raw = if text.contains("One") { "seed" } else { "\u{feff}seed" };
             assert_eq!(seed.map(|token| token.raw), Some(raw));
         }
+    }
+
+    #[test]
+    fn verbatim_keyword_is_a_plain_word_on_a_continuation_line() {
+        let lines = tokenize("table posts: id 8B,\n  title 40B, body 4kB");
+        let raw: Vec<&str> = lines[0].tokens.iter().map(|token| token.raw).collect();
+        assert_eq!(raw.join(" "), "table posts : id 8B , title 40B , body 4kB");
     }
 
     #[test]
