@@ -124,9 +124,10 @@ impl<'t> Line<'t> {
 const PUNCTUATION: [&str; 9] = ["->", "<=", ">=", "!=", ",", "|", "=", "<", ">"];
 
 fn leading_punct(text: &str) -> Option<&'static str> {
-    // Fast rejection on the first byte.
-    let can_start_punct = |first: &u8| matches!(first, b'-' | b'<'..=b'>' | b'!' | b',' | b'|');
-    text.as_bytes().first().filter(|first| can_start_punct(first))?;
+    // Most text is letters and digits, which this test rejects without a search.
+    if !text.as_bytes().first().is_some_and(u8::is_ascii_punctuation) {
+        return None;
+    }
     PUNCTUATION.into_iter().find(|punct| text.starts_with(punct))
 }
 
@@ -202,20 +203,19 @@ fn colon_ends_word(rest: &str) -> bool {
 
 /// Length of the leading word, up to whitespace, a quote, punctuation or a trailing colon.
 fn word_len(text: &str) -> usize {
-    let mut len = 0;
-    for (offset, ch) in text.char_indices() {
+    // The first character belongs to the word in any case.
+    for (offset, ch) in text.char_indices().skip(1) {
         let rest = &text[offset..];
-        let ends = offset > 0
-            && (ch.is_whitespace()
-                || ch == '"'
-                || leading_punct(rest).is_some()
-                || ch == ':' && colon_ends_word(&rest[1..]));
-        if ends {
+        let ends_word = match ch {
+            '"' => true,
+            ':' => colon_ends_word(&rest[1..]),
+            _ => ch.is_whitespace() || leading_punct(rest).is_some(),
+        };
+        if ends_word {
             return offset;
         }
-        len = offset + ch.len_utf8();
     }
-    len
+    text.len()
 }
 
 #[cfg(test)]
@@ -268,14 +268,13 @@ mod tests {
 
     #[test]
     fn skips_leading_bom() {
-        for text in ["\u{feff}title  One\nseed 7", "\u{feff}# none\n\u{feff}seed 7"] {
-            let lines = tokenize(text);
-            let seed = lines.last().map(|line| line.tokens[0]);
-            assert!(lines[0].verbatim_text == "One" || lines[0].comment.is_some());
-            // Elsewhere a BOM is an ordinary character.
-            let raw = if text.contains("One") { "seed" } else { "\u{feff}seed" };
-            assert_eq!(seed.map(|token| token.raw), Some(raw));
-        }
+        assert_eq!(tokenize("\u{feff}title  One")[0].verbatim_text, "One");
+        assert_eq!(tokenize("\u{feff}# none")[0].comment.as_deref(), Some("none"));
+    }
+
+    #[test]
+    fn later_bom_is_an_ordinary_character() {
+        assert_eq!(tokenize("# none\n\u{feff}seed 7")[1].tokens[0].raw, "\u{feff}seed");
     }
 
     #[test]
