@@ -11,19 +11,29 @@ use alloc::{boxed::Box, format, vec, vec::Vec};
 use shardlab_sql_value::SqlResult;
 
 impl Parser<'_> {
+    /// Parses CREATE. Its modifiers precede the kind of object, and each suits only some kinds:
+    ///
+    /// ```text
+    /// CREATE [UNIQUE] INDEX    CREATE [OR REPLACE] [TEMP] VIEW    CREATE [TEMP] TABLE | SEQUENCE
+    /// ```
     pub(crate) fn parse_create(&mut self) -> SqlResult<Statement> {
         self.expect_keyword("create")?;
+        let unique = self.eat_keyword("unique");
+        if unique || self.at_keyword("index") {
+            self.expect_keyword("index")?;
+            return self.parse_create_index(unique);
+        }
         let or_replace = self.eat_keywords(&["or", "replace"]);
         let is_temporary = self.parse_persistence();
         if self.eat_keyword("view") {
             return self.parse_create_view(or_replace, is_temporary);
         }
+        if or_replace {
+            self.refuse_other_objects("CREATE")?;
+            return Err(self.unexpected("VIEW"));
+        }
         if self.eat_keyword("table") {
             return self.parse_create_table(is_temporary);
-        }
-        let unique = self.eat_keyword("unique");
-        if self.eat_keyword("index") {
-            return self.parse_create_index(unique);
         }
         if self.eat_keyword("sequence") {
             let (if_not_exists, name) = (self.parse_if_not_exists()?, self.parse_table_name()?);
@@ -32,6 +42,10 @@ impl Parser<'_> {
             return Ok(Statement::DefineSequence(DefineSequence { is_temporary, ..define }));
         }
         self.refuse_other_objects("CREATE")?;
+        if self.at_keyword("index") {
+            // Only a modifier such as TEMP can have kept the index from being parsed above.
+            return Err(self.unexpected("TABLE, VIEW or SEQUENCE"));
+        }
         Err(self.unexpected("TABLE, VIEW, INDEX or SEQUENCE"))
     }
 
@@ -225,7 +239,9 @@ impl Parser<'_> {
         let kind = self.eat_any_keyword(&["table", "view", "index", "sequence", "changefeed"]);
         let kind =
             kind.ok_or_else(|| self.unexpected("TABLE, VIEW, INDEX, SEQUENCE or CHANGEFEED"))?;
-        self.eat_keyword("concurrently");
+        if kind == "index" {
+            self.eat_keyword("concurrently");
+        }
         let if_exists = self.eat_keywords(&["if", "exists"]);
         let names = self.parse_comma_separated(Self::parse_table_name)?;
         Ok(Statement::Drop(DropStatement {
@@ -233,5 +249,37 @@ impl Parser<'_> {
             names,
             options: DropOptions { if_exists, cascade: self.parse_cascade() },
         }))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::parse;
+    use shardlab_sql_value::{Dialect, SqlState};
+
+    #[test]
+    fn modifiers_must_suit_the_object() {
+        let error_state = |sql| parse(sql, Dialect::Postgres).err().map(|error| error.state);
+        for sql in [
+            "CREATE OR REPLACE TEMP VIEW v AS SELECT 1",
+            "CREATE UNIQUE INDEX i ON t (a)",
+            "CREATE TEMP SEQUENCE s",
+            "DROP INDEX CONCURRENTLY i",
+        ] {
+            assert_eq!(error_state(sql), None, "{sql}");
+        }
+        for sql in [
+            "CREATE OR REPLACE TABLE t (a int)",
+            "CREATE OR REPLACE INDEX i ON t (a)",
+            "CREATE TEMP INDEX i ON t (a)",
+            "CREATE UNIQUE SEQUENCE s",
+            "DROP TABLE CONCURRENTLY t",
+        ] {
+            assert_eq!(error_state(sql), Some(SqlState::SyntaxError), "{sql}");
+        }
+        assert_eq!(
+            error_state("CREATE OR REPLACE FUNCTION f"),
+            Some(SqlState::FeatureNotSupported)
+        );
     }
 }
