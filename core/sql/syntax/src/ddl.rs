@@ -6,6 +6,7 @@ use crate::ast::{Expr, Ident};
 use crate::schema::{DefineSequence, DropOptions};
 use crate::statement::{
     CreateIndex, CreateView, DropStatement, IndexScope, ShardBy, ShardMethod, Statement,
+    SubpartitionBy,
 };
 use alloc::{boxed::Box, format, vec, vec::Vec};
 use shardlab_sql_value::SqlResult;
@@ -81,7 +82,9 @@ impl Parser<'_> {
     fn parse_index_key(&mut self) -> SqlResult<Expr> {
         let key = self.parse_expr()?;
         self.skip_schema("public");
-        if !self.at_keyword("nulls") && self.eat_ident().is_some() && self.at_symbol("(") {
+        // NULLS is not reserved, so it could be mistaken for the name of an operator class.
+        let operator_class = if self.at_keyword("nulls") { None } else { self.eat_ident() };
+        if operator_class.is_some() && self.at_symbol("(") {
             self.skip_options()?;
         }
         self.eat_any_phrase(&["asc", "desc"]);
@@ -161,10 +164,10 @@ impl Parser<'_> {
     pub(crate) fn parse_shard_by(&mut self) -> SqlResult<ShardBy> {
         let mut clause = self.parse_shard_level()?;
         if self.at_keyword("subpartition") {
-            let inner = self.parse_shard_level()?;
+            let level = self.parse_shard_level()?;
             self.expect_keyword("subpartitions")?;
-            // The expression is the number of subpartitions.
-            clause.subpartition = Some(Box::new((inner, self.parse_primary()?)));
+            let count = self.parse_primary()?;
+            clause.subpartition = Some(Box::new(SubpartitionBy { level, count }));
         }
         Ok(clause)
     }
@@ -203,8 +206,9 @@ impl Parser<'_> {
             Some("range") => ShardMethod::Range(self.parse_value_lists("at")?),
             Some("list") => ShardMethod::List(self.parse_value_lists("in")?),
             Some("none") => ShardMethod::Unsharded,
-            Some(_) => ShardMethod::Reference,
-            None => {
+            Some("reference") => ShardMethod::Reference,
+            // Without a method, the table must adopt that of another.
+            _ => {
                 if !self.eat_keyword("colocate") {
                     return Err(self
                         .unexpected("COLOCATE WITH, or a method such as HASH before the columns"));

@@ -337,8 +337,16 @@ pub struct ShardBy {
     /// The shard key.
     pub columns: Vec<Ident>,
     pub method: ShardMethod,
-    /// The SUBPARTITION BY clause and the SUBPARTITIONS count.
-    pub subpartition: Option<Box<(Self, Expr)>>,
+    pub subpartition: Option<Box<SubpartitionBy>>,
+}
+
+/// `SUBPARTITION BY … SUBPARTITIONS count`, which spreads each partition over several shards.
+#[derive(Clone, Debug, PartialEq)]
+pub struct SubpartitionBy {
+    /// The key and method that choose a shard within a partition.
+    pub level: ShardBy,
+    /// The number of shards per partition.
+    pub count: Expr,
 }
 
 /// The rule that maps a shard key to a shard.

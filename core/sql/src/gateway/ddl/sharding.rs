@@ -16,7 +16,7 @@ use shardlab_sql_query::DefaultSharding;
 use shardlab_sql_query::catalog::Table;
 use shardlab_sql_query::storage::{Sharding, ShardingRule, Subpartitioning, VendorHash};
 use shardlab_sql_syntax::ast::{Expr, Ident};
-use shardlab_sql_syntax::statement::{ShardBy, ShardMethod};
+use shardlab_sql_syntax::statement::{ShardBy, ShardMethod, SubpartitionBy};
 use shardlab_sql_value::{SqlError, SqlResult, SqlState, Type, Value, limits};
 
 const MAX_SUBPARTITIONS: i64 = 4_096;
@@ -59,7 +59,9 @@ impl SessionContext<'_> {
 
     fn bind_shard_by(&self, table: &Table, clause: &ShardBy) -> SqlResult<Sharding> {
         let outer = self.bind_shard_level(table, clause)?;
-        let Some((sub_clause, count_expr)) = clause.subpartition.as_deref() else {
+        let Some(SubpartitionBy { level: sub_clause, count: count_expr }) =
+            clause.subpartition.as_deref()
+        else {
             return Ok(outer);
         };
         let inner = self.bind_shard_level(table, sub_clause)?;
