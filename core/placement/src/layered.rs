@@ -127,11 +127,10 @@ impl Layered {
     }
 
     /// Counts the nodes that the key range `from..to` can touch. If a level's column is among the
-    /// leading parts that both bounds share, only one partition of that level can match.
+    /// leading parts that all those keys share, only one partition of that level can match.
     #[must_use]
     pub fn nodes_in_range(&self, from: &[u8], to: &[u8]) -> usize {
-        let part_pairs = key_parts(from).zip(key_parts(to));
-        let shared_parts = part_pairs.take_while(|(lower, upper)| lower == upper).count();
+        let shared_parts = shared_part_count(from, to);
         // The only partition of a level that can match, or `None` if all can.
         let fixed_partition = |level: &PartitionLevel| {
             let part_index = level.key_part_index? as usize;
@@ -162,6 +161,18 @@ impl Layered {
     pub(crate) fn set_weights(&mut self, specs: &[NodeSpec<'_>]) {
         self.table.set_weights(specs);
     }
+}
+
+/// The number of leading parts that are equal in all keys from `from` to `to`, in byte order.
+///
+/// Unless the bounds are equal, a part counts only if a colon ends it in both. For example, `a` and
+/// `a:9` have the same first part, but `a1:x` lies between them.
+fn shared_part_count(from: &[u8], to: &[u8]) -> usize {
+    if from == to {
+        return key_parts(from).count();
+    }
+    let common_prefix = from.iter().zip(to).take_while(|(lower, upper)| lower == upper);
+    common_prefix.filter(|(byte, _)| **byte == b':').count()
 }
 
 impl Placement for Layered {
@@ -197,5 +208,17 @@ impl Placement for Layered {
 
     fn leave(&mut self, node: NodeId) {
         self.table.leave(node);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::shared_part_count;
+
+    #[test]
+    fn part_is_shared_only_if_it_ends_in_both_bounds() {
+        assert_eq!(shared_part_count(b"a", b"a:9"), 0);
+        assert_eq!(shared_part_count(b"eu:1:x", b"eu:12:x"), 1);
+        assert_eq!(shared_part_count(b"eu:1", b"eu:1"), 2);
     }
 }
