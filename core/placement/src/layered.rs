@@ -24,7 +24,7 @@ use shardlab_base::hash::tagged;
 pub enum PartitionMethod {
     /// One partition per value, plus a default partition.
     List(Rc<[Rc<str>]>),
-    /// Range partitions with these lower bounds, plus one below the first.
+    /// Range partitions with these ascending lower bounds, plus one below the first.
     Range(Rc<[Rc<str>]>),
     /// Number of hash partitions.
     Hash(u32),
@@ -59,6 +59,7 @@ impl PartitionLevel {
         }
     }
 
+    /// Always false. It exists only as the conventional companion of `len`.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len() == 0
@@ -86,7 +87,8 @@ impl PartitionLevel {
     }
 }
 
-/// A composite partitioning and the owner of each of its final partitions.
+/// A composite partitioning and the owner of each of its final partitions. It is named after its
+/// strategy, `layered`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Layered {
     levels: Rc<[PartitionLevel]>,
@@ -97,6 +99,8 @@ pub struct Layered {
 pub const MAX_PARTITIONS: u32 = 65_536;
 
 impl Layered {
+    /// The levels must have at most `MAX_PARTITIONS` combinations, which the scenario parser
+    /// checks. Beyond that, partitions would share table entries and pruning would be wrong.
     #[must_use]
     pub fn new(levels: &Rc<[PartitionLevel]>) -> Self {
         let count = levels.iter().fold(1_u32, |count, level| count.saturating_mul(level.len()));
@@ -114,8 +118,7 @@ impl Layered {
         self.table.partition_owners()
     }
 
-    /// The key's partition index: a mixed-radix number with one digit per level, wrapped around if
-    /// there are more than `MAX_PARTITIONS` combinations.
+    /// The key's partition index: a mixed-radix number with one digit per level.
     #[must_use]
     pub fn partition(&self, key: &[u8]) -> usize {
         let mut number = 0_usize;
@@ -123,6 +126,7 @@ impl Layered {
             number = number * level.len() as usize
                 + level.partition_of(level.column_value(key)) as usize;
         }
+        // The remainder only keeps the index within the table if `new` was given too many levels.
         number % self.table.partition_owners().len()
     }
 
