@@ -45,10 +45,15 @@ pub fn describe_message<P: Payload>(message: &Message<P>) -> String {
             let reason = if *forced { " (leadership transfer)" } else { "" };
             format!("vote request for term {term}{reason}, last entry {last}")
         }
-        Body::Vote { granted: true, pre_vote } => {
-            format!("{} granted for term {term}", if *pre_vote { "pre-vote" } else { "vote" })
+        Body::Vote { granted, pre_vote } => {
+            let ballot = if *pre_vote { "pre-vote" } else { "vote" };
+            // A denial carries the voter's own term, which need not be that of the election.
+            if *granted {
+                format!("{ballot} granted for term {term}")
+            } else {
+                format!("{ballot} denied, term {term}")
+            }
         }
-        Body::Vote { .. } => format!("vote denied, term {term}"),
         Body::Append { prev, entries, commit, .. } => match entries.len() {
             0 => format!("probe for entry {prev}, term {term}, commit index {}", commit.0),
             count => {
