@@ -113,23 +113,27 @@ pub fn describe_timer(kind: Timer) -> &'static str {
 #[must_use]
 pub fn describe_event<P: Payload>(event: &RaftEvent<P>, nodes: &NodeTable) -> EventDescription {
     let name = |node: NodeId| nodes.name(node);
-    let (lane, kind, text) = match event {
+    let notable = |kind: &'static str, text: String| {
+        EventDescription::new(TimelineLane::Protocol, kind, text)
+    };
+    let routine =
+        |kind: &'static str, text: String| EventDescription::new(TimelineLane::Network, kind, text);
+    match event {
         RaftEvent::RoleChanged { role, term, last } => {
-            let lane = if *role == Role::Follower {
-                TimelineLane::Network
-            } else {
-                TimelineLane::Protocol
-            };
             let text = match role {
                 Role::Leader => format!("becomes leader in term {}, last entry {last}", term.0),
                 Role::Candidate => format!("starts an election for term {}", term.0),
                 Role::PreCandidate => format!("starts a pre-vote for term {}", term.0 + 1),
                 Role::Follower => format!("becomes follower in term {}", term.0),
             };
-            (lane, role.name(), text)
+            if *role == Role::Follower {
+                routine(role.name(), text)
+            } else {
+                notable(role.name(), text)
+            }
         }
         RaftEvent::Voted { to, term, .. } => {
-            (TimelineLane::Network, "voted", format!("votes for {} in term {}", name(*to), term.0))
+            routine("voted", format!("votes for {} in term {}", name(*to), term.0))
         }
         RaftEvent::Appended { after, entries } => {
             let text = match entries.len() {
@@ -138,60 +142,47 @@ pub fn describe_event<P: Payload>(event: &RaftEvent<P>, nodes: &NodeTable) -> Ev
                     format!("appends entries {} to {}", after.0 + 1, after.0 + count as u64)
                 }
             };
-            (TimelineLane::Network, "appended", text)
+            routine("appended", text)
         }
-        RaftEvent::Truncated { after } => (
-            TimelineLane::Protocol,
-            "truncated",
-            format!("truncates its log after entry {}", after.0),
-        ),
+        RaftEvent::Truncated { after } => {
+            notable("truncated", format!("truncates its log after entry {}", after.0))
+        }
         RaftEvent::Committed { upto, .. } => {
-            (TimelineLane::Network, "committed", format!("advances its commit index to {}", upto.0))
+            routine("committed", format!("advances its commit index to {}", upto.0))
         }
-        RaftEvent::Compacted { last_included, bytes } => (
-            TimelineLane::Protocol,
+        RaftEvent::Compacted { last_included, bytes } => notable(
             "compacted",
             format!("compacts its log up to {last_included} into a {bytes} B snapshot"),
         ),
-        RaftEvent::SnapshotInstalled { last_included, .. } => (
-            TimelineLane::Protocol,
-            "installed",
-            format!("installs the leader's snapshot at {last_included}"),
-        ),
-        RaftEvent::MembershipChanged { members, index } => (
-            TimelineLane::Protocol,
+        RaftEvent::SnapshotInstalled { last_included, .. } => {
+            notable("installed", format!("installs the leader's snapshot at {last_included}"))
+        }
+        RaftEvent::MembershipChanged { members, index } => notable(
             "members",
             format!("membership as of entry {}: {}", index.0, format_membership(members, nodes)),
         ),
-        RaftEvent::Transferring { to } => (
-            TimelineLane::Protocol,
-            "transferring",
-            format!("transfers leadership to {}", name(*to)),
-        ),
+        RaftEvent::Transferring { to } => {
+            notable("transferring", format!("transfers leadership to {}", name(*to)))
+        }
         RaftEvent::TransferAborted => {
             let text = "aborts the leadership transfer and remains leader";
-            (TimelineLane::Protocol, "transfer-aborted", String::from(text))
+            notable("transfer-aborted", String::from(text))
         }
-        RaftEvent::QuorumLost { term } => (
-            TimelineLane::Protocol,
+        RaftEvent::QuorumLost { term } => notable(
             "stepped-down",
             format!("steps down in term {}: no contact with a quorum", term.0),
         ),
-        RaftEvent::DiskLost { last, .. } => (
-            TimelineLane::Protocol,
+        RaftEvent::DiskLost { last, .. } => notable(
             "disk-lost",
             format!(
                 "lost acknowledged data (last entry {last}); excluded from quorums until readmitted"
             ),
         ),
         // `upto` is the follower's match index, or 0 if it acknowledged nothing to this leader.
-        RaftEvent::FollowerLostData { node, upto: Index(0) } => (
-            TimelineLane::Protocol,
-            "data-loss-detected",
-            format!("detects that {} lost its disk", name(*node)),
-        ),
-        RaftEvent::FollowerLostData { node, upto } => (
-            TimelineLane::Protocol,
+        RaftEvent::FollowerLostData { node, upto: Index(0) } => {
+            notable("data-loss-detected", format!("detects that {} lost its disk", name(*node)))
+        }
+        RaftEvent::FollowerLostData { node, upto } => notable(
             "data-loss-detected",
             format!(
                 "detects that {} lost acknowledged entries up to index {}",
@@ -199,18 +190,15 @@ pub fn describe_event<P: Payload>(event: &RaftEvent<P>, nodes: &NodeTable) -> Ev
                 upto.0
             ),
         ),
-        RaftEvent::CommitConflict { after } => (
-            TimelineLane::Protocol,
+        RaftEvent::CommitConflict { after } => notable(
             "commit-conflict",
             format!("halts: committed entry {} conflicts with the leader's log", after.0 + 1),
         ),
-        RaftEvent::SnapshotSent { to, last_included, bytes } => (
-            TimelineLane::Protocol,
+        RaftEvent::SnapshotSent { to, last_included, bytes } => notable(
             "sends-snapshot",
             format!("sends {} its snapshot at {last_included} ({bytes} B)", name(*to)),
         ),
-    };
-    EventDescription::new(lane, kind, text)
+    }
 }
 
 /// The keyword by which a scenario's `when` statement can react to this event, if any.
