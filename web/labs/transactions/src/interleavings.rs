@@ -1,9 +1,10 @@
-//! Runs every order in which a scenario's sessions could take turns, and tallies the outcomes.
+//! Runs every order in which a scenario's database sessions could take turns, and tallies the
+//! outcomes.
 //!
 //! One schedule shows that an anomaly is possible, but not how often it happens. An *interleaving*
 //! keeps each session's steps in order and mixes the sessions; two sessions of three steps have 20.
-//! Each interleaving is a scenario of its own, which is simulated in a new `Session` and can be
-//! opened through a link. The work is spread over animation frames to keep the page responsive.
+//! Each interleaving is a scenario of its own, which is simulated from the start and can be opened
+//! through a link. The work is spread over animation frames to keep the page responsive.
 
 use leptos::prelude::*;
 use shardlab_lab_transactions::outcome::{InterleavingOutcome, OutcomeTally, TallyEntry};
@@ -17,6 +18,7 @@ use shardlab_ui::views::chart::Tables;
 const MAX_INTERLEAVINGS: u64 = 1_000;
 /// No further interleaving starts once a frame has spent this long on them.
 const FRAME_BUDGET_MS: f64 = 8.0;
+/// The events that one call of `Session::compute` may simulate. A run takes as many calls as needed.
 const EVENTS_PER_STEP: u32 = 10_000;
 
 /// The three ways in which an interleaving can end.
@@ -65,31 +67,41 @@ struct FinishedRun {
 struct Exploration {
     /// The scenario being explored.
     text: String,
-    completed: u64,
-    /// Number of interleavings to run. If less than `total`, they are a random sample.
     planned_runs: u64,
-    total: u64,
+    /// Whether the runs are a random sample, because there are too many interleavings.
+    is_sampled: bool,
+    /// Whether a run exceeded `EXECUTION_BUDGET`, which ends the exploration early.
+    is_halted: bool,
     /// One for each database that the scenario declares.
     databases: Vec<DatabaseTally>,
+    /// The tallies refer to a run by its position here.
     runs: Vec<FinishedRun>,
 }
 
 impl Exploration {
+    fn completed_runs(&self) -> u64 {
+        self.runs.len() as u64
+    }
+
+    fn is_running(&self) -> bool {
+        !self.is_halted && self.completed_runs() < self.planned_runs
+    }
+
     fn run_next(&mut self, labs: Registry, interleavings: &Interleavings) {
-        let is_sampled = self.planned_runs < self.total;
-        let text = interleavings.text(self.completed, is_sampled);
-        let mut session = Session::open_with_budget(labs, &text, &EXECUTION_BUDGET);
+        let run_number = self.completed_runs();
+        let text = interleavings.text(run_number, self.is_sampled);
+        let mut simulation = Session::open_with_budget(labs, &text, &EXECUTION_BUDGET);
         // `seek` only sets the target time; `compute` simulates, and returns true when finished.
-        session.seek(session.end());
-        while !session.compute(EVENTS_PER_STEP) {}
-        // A session halts if one event takes longer than the wall-clock limit `EXECUTION_BUDGET`.
+        simulation.seek(simulation.end());
+        while !simulation.compute(EVENTS_PER_STEP) {}
+        // A simulation halts if one event exceeds the wall-clock limit `EXECUTION_BUDGET`.
         // Stop exploring; the page's main view reports the halt.
-        if session.halted_at().is_some() {
-            self.planned_runs = self.completed;
+        if simulation.halted_at().is_some() {
+            self.is_halted = true;
             return;
         }
         let mut outcomes = Vec::new();
-        for (index, db) in view_model::databases(&session).iter().enumerate() {
+        for (index, db) in view_model::databases(&simulation).iter().enumerate() {
             // The first run creates the tallies.
             if self.databases.len() == index {
                 let title = super::labels::title(db);
@@ -97,10 +109,9 @@ impl Exploration {
             }
             let outcome = InterleavingOutcome::new(db);
             outcomes.push(OutcomeKind::new(&outcome));
-            self.databases[index].tally.add(outcome, self.completed);
+            self.databases[index].tally.add(outcome, run_number);
         }
         self.runs.push(FinishedRun { href: format!("#{}", encode_link(&text)), outcomes });
-        self.completed += 1;
     }
 }
 
@@ -117,9 +128,8 @@ fn explore(
     results: RwSignal<Exploration>,
 ) {
     let deadline = now_ms() + FRAME_BUDGET_MS;
-    let is_pending = |exploration: &Exploration| {
-        exploration.completed < exploration.planned_runs && exploration.text == text
-    };
+    let is_pending =
+        |exploration: &Exploration| exploration.is_running() && exploration.text == text;
     let has_more = results.try_update(|exploration| {
         while is_pending(exploration) && now_ms() < deadline {
             exploration.run_next(labs, &interleavings);
@@ -139,12 +149,16 @@ pub(crate) fn InterleavingExplorer(player: Player) -> impl IntoView {
     let text = player.watch_text(|session| session.text().to_owned());
     let start = move |_| {
         let text = text.get_untracked();
+        // A second frame loop for the same scenario would double the work per frame.
+        if results.with_untracked(|current| current.is_running() && current.text == text) {
+            return;
+        }
         let Some(interleavings) = Interleavings::from_source(labs, &text) else { return };
         let total = interleavings.total();
         results.set(Exploration {
             text: text.clone(),
             planned_runs: total.min(MAX_INTERLEAVINGS),
-            total,
+            is_sampled: total > MAX_INTERLEAVINGS,
             ..Exploration::default()
         });
         explore(labs, text, interleavings, results);
@@ -172,11 +186,11 @@ pub(crate) fn InterleavingExplorer(player: Player) -> impl IntoView {
                 <progress
                     aria-label="Interleavings run"
                     max=move || results.with(|exploration| exploration.planned_runs.to_string())
-                    value=move || results.with(|exploration| exploration.completed.to_string())
+                    value=move || results.with(|exploration| exploration.completed_runs().to_string())
                 ></progress>
                 <Tables title="Interleavings">
                     <table class="metrics" data-role="interleavings">
-                        <tbody>{move || outcome_rows(labs, &results.read())}</tbody>
+                        <tbody>{move || outcome_rows(&results.read())}</tbody>
                     </table>
                 </Tables>
             </Show>
@@ -184,26 +198,34 @@ pub(crate) fn InterleavingExplorer(player: Player) -> impl IntoView {
     }
 }
 
-/// One row per outcome, linked to the first interleaving that produced it.
-fn outcome_rows(labs: Registry, exploration: &Exploration) -> impl IntoView + use<> {
-    let interleavings = Interleavings::from_source(labs, &exploration.text);
-    let is_sampled = exploration.planned_runs < exploration.total;
-    let sections = exploration.databases.iter().enumerate().map(|(index, DatabaseTally { title, tally })| {
-        let outcome_row = |TallyEntry { outcome, count, first_interleaving }: &TallyEntry| {
-            let text = interleavings.as_ref().map(|interleavings| interleavings.text(*first_interleaving, is_sampled));
-            let href = format!("#{}", encode_link(&text.unwrap_or_default()));
-            let class = OutcomeKind::new(outcome).css_class();
-            let (label, count) = (outcome.text(), count.to_string());
-            view! { <tr><td class=class><a href=href target="_blank">{label}</a></td><td>{count}</td></tr> }
-        };
-        let title = title.clone();
+/// For each database, a heading, one row per outcome and, once all runs have ended, their grid.
+fn outcome_rows(exploration: &Exploration) -> impl IntoView + use<> {
+    let sections = exploration.databases.iter().enumerate().map(|(index, database)| {
+        let title = database.title.clone();
+        let entries = database.tally.entries.iter();
+        let rows = entries.map(|entry| outcome_row(entry, &exploration.runs)).collect_view();
+        let grid = (!exploration.is_running()).then(|| outcome_grid(exploration, index));
         view! {
             <tr><th scope="rowgroup" colspan="2">{title}</th></tr>
-            {tally.entries.iter().map(outcome_row).collect_view()}
-            {(exploration.completed == exploration.planned_runs).then(|| outcome_grid(exploration, index))}
+            {rows}
+            {grid}
         }
     });
     sections.collect_view()
+}
+
+/// An outcome and its count, linked to the first interleaving that produced it.
+fn outcome_row(entry: &TallyEntry, runs: &[FinishedRun]) -> impl IntoView + use<> {
+    let href = runs[entry.first_interleaving as usize].href.clone();
+    let class = OutcomeKind::new(&entry.outcome).css_class();
+    let label = entry.outcome.text();
+    let count = entry.count.to_string();
+    view! {
+        <tr>
+            <td class=class><a href=href target="_blank">{label}</a></td>
+            <td>{count}</td>
+        </tr>
+    }
 }
 
 /// One cell per interleaving. Collapsed, so that keyboard users can skip the links.
