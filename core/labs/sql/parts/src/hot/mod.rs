@@ -9,8 +9,9 @@
 //! the *base table* `posts`. A key's rows there are its *side rows*. To *switch* a key is to start
 //! using the side table for it under traffic.
 //!
-//! - `router` intercepts the statements on a node, and `statement` classifies them. `unrecognized`
-//!   handles those that the node's catalog does not connect with the table.
+//! - `router` intercepts the statements on a node, and `statement` classifies them. `request`
+//!   answers those on the base table, and `unrecognized` those that the node's catalog does not
+//!   connect with it.
 //! - `detector` finds the hot keys, and `switch` moves them to the side table.
 //! - `salt` and `copy` generate the SQL of the two cures, and a `job` runs it.
 //! - `observer` passes each `event` and commit to the checkers in the `check_` modules.
@@ -26,6 +27,7 @@ mod event;
 mod job;
 mod keywords;
 mod observer;
+mod request;
 mod router;
 mod salt;
 mod statement;

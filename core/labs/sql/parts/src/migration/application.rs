@@ -9,9 +9,10 @@
 //! The parent module defines *release* and *backfill*, and the crate root defines *call* and
 //! *tick*.
 
+use super::event::{Event, Released};
 use super::refusal::refusal;
 use super::rewrite::{UnsupportedWrite, rewrite};
-use super::{Event, Migration, Release, Released};
+use super::{Migration, Release};
 use crate::{Call, ClientId, Part, PartContext, PartResult, Payload, Sql};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;

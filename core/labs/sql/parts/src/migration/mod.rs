@@ -9,17 +9,21 @@
 //! A *release* is a version of the application's statements, and a *wave* is a group of shards that
 //! take a step at the same time. A worker runs the steps (`runner`) and tells `clients` when to
 //! change its release (`application`). `rewrite` derives the statements of each release, and
-//! `observer` checks that the two columns agree.
+//! `refusal` finds those for which it cannot. `observer` follows each `event`, and checks that the
+//! two columns agree.
 //!
 //! The crate root defines *worker* and `clients`.
 
 mod application;
+mod event;
 mod observer;
 mod refusal;
 mod rewrite;
 mod runner;
 
-use super::{Deployment, Observer, Part, PartContext, PartKind, PartSpec, Payload};
+pub(crate) use event::Released;
+
+use super::{Deployment, Observer, Part, PartContext, PartKind, PartSpec};
 use crate::ClusterOptions;
 use alloc::boxed::Box;
 use alloc::format;
@@ -32,7 +36,7 @@ use shardlab_base::text::{InvariantDoc, MetricDoc, ParseResult, Reader};
 use shardlab_sql::Dialect;
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::parse::{find_identifier, parse as parse_sql};
-use shardlab_workload::{Diversion, substitute};
+use shardlab_workload::substitute;
 
 pub(super) const KIND: PartKind = PartKind {
     command: command_doc!(
@@ -331,86 +335,5 @@ impl PartSpec for Migration {
 
     fn observer(self: Rc<Self>) -> Box<dyn Observer> {
         Box::new(observer::MigrationObserver::new(self))
-    }
-}
-
-/// Asks the clients to run a release. They echo it once no earlier release has a transaction open.
-impl Payload for Release {
-    fn kind(&self) -> &'static str {
-        "deploy"
-    }
-
-    fn describe(&self) -> String {
-        format!("the release that {}", self.behavior())
-    }
-}
-
-/// The trace event with which the clients begin to run a release.
-#[derive(Debug)]
-pub(crate) struct Released {
-    spec: Rc<Migration>,
-    release: Release,
-}
-
-impl Released {
-    /// The old column, once the workload no longer writes it.
-    pub(super) fn diversion(&self) -> Option<Diversion> {
-        (self.release == Release::StopOld).then(|| Diversion {
-            table: self.spec.table.clone(),
-            column: Some(self.spec.old.clone()),
-            side_table: None,
-            reason: "the audit reads a column that a migration has replaced",
-        })
-    }
-}
-
-impl Payload for Released {
-    fn kind(&self) -> &'static str {
-        "migration"
-    }
-
-    fn describe(&self) -> String {
-        format!("now {}", self.release.behavior())
-    }
-}
-
-/// A trace event from which the observer follows the migration's progress.
-#[derive(Clone, Copy, Debug)]
-enum Event {
-    Started(Step),
-    /// A restarted worker continues this step from its checkpoint, beginning at this shard.
-    Resumed(Step, u64),
-    Backfilled {
-        shard: u64,
-        rows: u64,
-    },
-    /// A statement of the migration has failed, and will be sent again.
-    Retried,
-    /// A shard has rejected a statement of the application, because it lacked a column.
-    MissingColumn,
-}
-
-impl Payload for Event {
-    fn kind(&self) -> &'static str {
-        match self {
-            Self::Started(Step::Expand) => "expand-started",
-            Self::Started(Step::Backfill) => "backfill-started",
-            Self::Started(Step::Contract) => "contract-started",
-            Self::Started(Step::Done) => "column-migrated",
-            _ => "migration",
-        }
-    }
-
-    fn describe(&self) -> String {
-        match *self {
-            Self::Started(Step::Done) => "completes the migration".into(),
-            Self::Started(step) => format!("begins the {} step", step.name()),
-            Self::Resumed(step, shard) => format!("resumes the {} step at s{shard}", step.name()),
-            Self::Backfilled { shard, rows } => {
-                format!("backfills {} on s{shard}", shardlab_base::number::pluralize(rows, "row"))
-            }
-            Self::Retried => "will retry a statement of the migration".into(),
-            Self::MissingColumn => "used a column that the shard does not have".into(),
-        }
     }
 }

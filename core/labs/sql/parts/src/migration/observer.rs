@@ -17,7 +17,8 @@
 //! The parent module defines *release* and explains dual writes. The *oracle* is the service that
 //! issues timestamps.
 
-use super::{Event, INVARIANT, Migration, Release, Released, Step};
+use super::event::{Event, Released};
+use super::{INVARIANT, Migration, Release, Step};
 use crate::shape::literal;
 use crate::{AppliedRequest, Observation, Observer, Status, TableSnapshot, Tables, Verdict};
 use alloc::collections::{BTreeMap, BTreeSet};

@@ -10,8 +10,9 @@
 //! The parent module explains the steps, and defines *release* and *wave*. The crate root defines
 //! *token* and *tick*.
 
+use super::event::Event;
 use super::rewrite::needs_cast;
-use super::{Event, Migration, Release, Step};
+use super::{Migration, Release, Step};
 use crate::bugs::PartBug;
 use crate::shape::literal;
 use crate::{Part, PartContext, PartResult, Payload};

@@ -1,0 +1,92 @@
+//! The message and the trace events of a migration.
+//!
+//! The worker and `clients` exchange only a `Release`. Both record their progress in the trace,
+//! from which the observer derives its metrics. The parent module defines *release*.
+
+use super::{Migration, Release, Step};
+use crate::Payload;
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::string::String;
+use shardlab_workload::Diversion;
+
+/// Asks the clients to run a release. They echo it once no earlier release has a transaction open.
+impl Payload for Release {
+    fn kind(&self) -> &'static str {
+        "deploy"
+    }
+
+    fn describe(&self) -> String {
+        format!("the release that {}", self.behavior())
+    }
+}
+
+/// The trace event with which the clients begin to run a release.
+#[derive(Debug)]
+pub(crate) struct Released {
+    pub(super) spec: Rc<Migration>,
+    pub(super) release: Release,
+}
+
+impl Released {
+    /// The old column, once the workload no longer writes it.
+    pub(crate) fn diversion(&self) -> Option<Diversion> {
+        (self.release == Release::StopOld).then(|| Diversion {
+            table: self.spec.table.clone(),
+            column: Some(self.spec.old.clone()),
+            side_table: None,
+            reason: "the audit reads a column that a migration has replaced",
+        })
+    }
+}
+
+impl Payload for Released {
+    fn kind(&self) -> &'static str {
+        "migration"
+    }
+
+    fn describe(&self) -> String {
+        format!("now {}", self.release.behavior())
+    }
+}
+
+/// A trace event from which the observer follows the migration's progress.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Event {
+    Started(Step),
+    /// A restarted worker continues this step from its checkpoint, beginning at this shard.
+    Resumed(Step, u64),
+    Backfilled {
+        shard: u64,
+        rows: u64,
+    },
+    /// A statement of the migration has failed, and will be sent again.
+    Retried,
+    /// A shard has rejected a statement of the application, because it lacked a column.
+    MissingColumn,
+}
+
+impl Payload for Event {
+    fn kind(&self) -> &'static str {
+        match self {
+            Self::Started(Step::Expand) => "expand-started",
+            Self::Started(Step::Backfill) => "backfill-started",
+            Self::Started(Step::Contract) => "contract-started",
+            Self::Started(Step::Done) => "column-migrated",
+            _ => "migration",
+        }
+    }
+
+    fn describe(&self) -> String {
+        match *self {
+            Self::Started(Step::Done) => "completes the migration".into(),
+            Self::Started(step) => format!("begins the {} step", step.name()),
+            Self::Resumed(step, shard) => format!("resumes the {} step at s{shard}", step.name()),
+            Self::Backfilled { shard, rows } => {
+                format!("backfills {} on s{shard}", shardlab_base::number::pluralize(rows, "row"))
+            }
+            Self::Retried => "will retry a statement of the migration".into(),
+            Self::MissingColumn => "used a column that the shard does not have".into(),
+        }
+    }
+}
