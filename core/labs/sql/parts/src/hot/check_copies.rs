@@ -64,11 +64,11 @@ fn are_equal(checked: &CheckedTables, original: &Row, copy: &Row) -> bool {
     let position =
         if is_served { FollowedTable::position } else { FollowedTable::original_position };
     side.column_names().all(|name| {
-        let positions = position(base, name).zip(position(side, name));
-        positions.is_none_or(|(in_base, in_side)| {
-            original.get(in_base) == copy.get(in_side)
-                || !has_same_type(&base_table.columns[in_base], &side_table.columns[in_side])
-        })
+        let (Some(in_base), Some(in_side)) = (position(base, name), position(side, name)) else {
+            return true;
+        };
+        original.get(in_base) == copy.get(in_side)
+            || !has_same_type(&base_table.columns[in_base], &side_table.columns[in_side])
     })
 }
 
@@ -133,7 +133,10 @@ impl CopyChecker {
         seq: u32,
     ) {
         let Some(version) = self.copies.get(key) else { return };
-        // The row's new shard has a copy too, and compares the two when it applies this commit.
+        // A row that moves under the same key is compared when its new shard, which has a copy too,
+        // applies this commit. That may have happened already, so only this shard's original is
+        // forgotten. If the table is sharded by the key, a move means that the key has changed, and
+        // the old key is treated like a deleted one below.
         if matches!(change.after, RowWrite::MoveTo(_)) && !is_sharded_by_key(checked) {
             if self.originals.get(key).is_some_and(|original| original.shard == shard) {
                 self.originals.remove(key);
@@ -150,6 +153,7 @@ impl CopyChecker {
         let is_comparable = version.committed_at <= change.timestamp;
         let Some(copy) = version.row.as_ref().filter(|_| is_comparable) else { return };
         self.commits += 1;
+        // A copy is also stale if its original is gone.
         if !row.is_some_and(|row| are_equal(checked, row, copy)) {
             let text = format!("a write to key {} left its copies stale", literal(key));
             self.violation.get_or_insert(Verdict::Violated(text, Some(seq)));

@@ -132,16 +132,21 @@ pub(super) struct CounterChecker {
     pub repeats: RepeatChecker,
     /// A violation that was found before a schema change.
     violation: Option<Verdict>,
-    /// The name of the counter column. It is empty until the first request.
-    column: String,
+    /// The name of the counter column in the first request, or `None` before that.
+    column: Option<String>,
     counters: Rc<BTreeMap<Value, Counter>>,
     /// Keyed by the node that runs the request, and its ID there.
     pending: BTreeMap<(NodeId, u64), Pending>,
     /// The successful statements that used the counter and were not checked.
-    pub unchecked: u64,
+    unchecked: u64,
 }
 
 impl CounterChecker {
+    /// Counts a statement that used the counter in a way that the checker cannot follow.
+    pub(super) fn on_unchecked_statement(&mut self) {
+        self.unchecked += 1;
+    }
+
     /// Begins to follow a request, unless it concerns another column or one cold key too many.
     pub(super) fn on_request(
         &mut self,
@@ -152,14 +157,15 @@ impl CounterChecker {
         is_hot: bool,
     ) {
         let id = (meta.node, id);
-        if self.column.is_empty() {
-            self.column.clone_from(&request.column);
-        }
+        let column = self.column.get_or_insert_with(|| request.column.clone());
+        // Positions are compared, because the column may have been renamed since.
+        let is_same_column = base.position(column) == base.position(&request.column);
         let has_room = is_hot
             || self.counters.len() < MAX_COLD_KEYS
             || self.counters.contains_key(&request.key);
+        // A restarted node reuses its IDs, so a request from before the crash may have this one.
         self.pending.remove(&id);
-        if has_room && base.position(&self.column) == base.position(&request.column) {
+        if has_room && is_same_column {
             let counter = Rc::make_mut(&mut self.counters).entry(request.key.clone()).or_default();
             if let Some((session, amount)) = request.session.clone().zip(request.increment) {
                 let increment = Increment { seq: meta.seq, key: request.key.clone(), amount };
@@ -171,14 +177,14 @@ impl CounterChecker {
     }
 
     /// Records the end of a request. `answer` is the value that was read or the number of rows that
-    /// were incremented, and `None` if there is no such result. `is_salting` tells whether any
-    /// increment has gone to a sub-key yet.
+    /// were incremented, and `None` if there is no such result. `has_used_sub_key` tells whether
+    /// any increment has gone to a sub-key yet.
     pub(super) fn on_answer(
         &mut self,
         meta: EventMeta,
         id: u64,
         answer: Option<i64>,
-        is_salting: bool,
+        has_used_sub_key: bool,
     ) {
         let pending = self.pending.remove(&(meta.node, id));
         if let Some(session) = pending.as_ref().and_then(|pending| pending.request.session.as_ref())
@@ -192,18 +198,20 @@ impl CounterChecker {
         };
         let counter = Rc::make_mut(&mut self.counters).entry(request.key).or_default();
         let answer = i128::from(answer);
-        counter.salted_requests += u64::from(is_hot && is_salting);
+        counter.salted_requests += u64::from(is_hot && has_used_sub_key);
         if let Some(amount) = request.increment {
             counter.increments += 1;
+            // The answer is the number of rows that were incremented, so a miss adds nothing.
             return counter.acknowledged.record(i128::from(amount) * answer);
         }
         counter.reads += 1;
-        // The read may have seen any subset of the changes that committed while it ran. The initial
-        // value is lowest if it saw all increases and no decrease, and highest in the opposite
-        // case.
-        let seq = meta.seq;
-        let low = Bound { value: answer - counter.committed.added + start.subtracted, seq };
-        let high = Bound { value: answer - start.added + counter.committed.subtracted, seq };
+        // The read has seen all changes from before its start, and any subset of those that
+        // committed while it ran. The more it has seen added, the lower the initial value was.
+        let end = counter.committed;
+        let most_seen = end.added - start.subtracted;
+        let least_seen = start.added - end.subtracted;
+        let low = Bound { value: answer - most_seen, seq: meta.seq };
+        let high = Bound { value: answer - least_seen, seq: meta.seq };
         counter.at_least = Some(counter.at_least.map_or(low, |known| known.max(low)));
         counter.at_most = Some(counter.at_most.map_or(high, |known| known.min(high)));
     }
@@ -236,13 +244,15 @@ impl CounterChecker {
 
     /// Whether the counter column, once it is known, still exists in both tables.
     pub(super) fn has_column(&self, checked: &CheckedTables) -> bool {
-        let has_column = |table: &FollowedTable| table.position(&self.column).is_some();
-        self.column.is_empty() || (has_column(&checked.base) && has_column(&checked.side))
+        self.column.as_ref().is_none_or(|column| {
+            checked.base.position(column).is_some() && checked.side.position(column).is_some()
+        })
     }
 
-    /// The count in an original row or a sub-key, unless it is NULL or no whole number.
+    /// The count in an original row or a sub-key. `None` if it is NULL or no whole number, or if
+    /// the counter column is not known yet.
     fn count(&self, table: &FollowedTable, row: &Row) -> Option<i128> {
-        whole_number(table.field(row, &self.column)?).map(i128::from)
+        whole_number(table.field(row, self.column.as_deref()?)?).map(i128::from)
     }
 
     /// Records a change that `txn` has committed to `table`, in the trace event `seq`.
@@ -254,6 +264,8 @@ impl CounterChecker {
         txn: TxnId,
         seq: u32,
     ) {
+        // The change removes the old row's count and adds the new one's. If it also changes the
+        // key, those belong to two different counters.
         let mut deltas = BTreeMap::<&Value, i128>::new();
         for (row, sign) in [(change.before.as_ref(), -1), (change.after.row(), 1)] {
             let Some(row) = row else { continue };

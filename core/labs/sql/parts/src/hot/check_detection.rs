@@ -30,13 +30,18 @@ pub(super) struct DetectionChecker {
     inexact_windows: u64,
     /// The statements on the table that name no single key, or that its sharding hid from the
     /// detector.
-    pub uncounted: u64,
+    uncounted: u64,
     violation: Option<Verdict>,
 }
 
 impl DetectionChecker {
     pub(super) fn count(&mut self, shard: usize, key: String) {
         *self.counts.entry((shard, key)).or_default() += 1;
+    }
+
+    /// Counts a statement that the detector could not attribute to one key.
+    pub(super) fn on_uncounted_statement(&mut self) {
+        self.uncounted += 1;
     }
 
     /// Forgets the current window, as the detector does when its node crashes.
@@ -64,9 +69,12 @@ impl DetectionChecker {
             self.violation.get_or_insert(Verdict::Violated(text, Some(seq)));
         }
 
-        // The detector's rule, `count / mean of the other keys >= threshold`, without a division.
+        // The detector's rule is `count >= threshold * other_requests / other_keys`. Both terms
+        // of that mean count as at least 1, so that a window with a single key has one too.
         let is_hot = |count: u64, keys: u64| {
-            count >= MIN_REQUESTS && count * (keys.max(2) - 1) >= threshold * (total - count).max(1)
+            let other_keys = keys.max(2) - 1;
+            let other_requests = (total - count).max(1);
+            count >= MIN_REQUESTS && count * other_keys >= threshold * other_requests
         };
         let is_exact = key_totals.iter().all(|(key, count)| {
             is_hot(*count, keys) == reported.iter().any(|hot| hot.key == **key)

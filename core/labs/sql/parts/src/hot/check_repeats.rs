@@ -63,9 +63,11 @@ impl RepeatChecker {
                 if !matches!(request, ShardRequest::Write { .. } | ShardRequest::Modify(_)) {
                     return;
                 }
-                // The increments on the sessions of parts are not in `running`.
+                // The increments on the sessions of parts are not in `running`, so their absence
+                // does not show that a write is unrelated.
                 let is_part =
                     ClientId::is_shared(&txn.client) || PartId::of_session(&txn.client).is_some();
+                // A write from another gateway belongs to a statement that the session abandoned.
                 let is_current = self.gateways.get(&txn.client) == Some(&transmission.sent.node);
                 match self.running.get(&*txn.client) {
                     Some(increment) if is_current => {

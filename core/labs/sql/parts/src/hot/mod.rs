@@ -122,6 +122,11 @@ struct HotSpec {
 }
 
 impl HotSpec {
+    /// Whether the detector chooses the hot keys, because the scenario has named none.
+    fn detects_keys(&self) -> bool {
+        self.keys.is_empty()
+    }
+
     fn parse(
         mode: Mode,
         table: Rc<str>,
@@ -143,6 +148,7 @@ impl HotSpec {
                 "counter" => spec.counter = Some(reader.text("a column")?.into()),
                 "threshold" => spec.threshold = parse_threshold(reader)?,
                 "window" => spec.window = reader.duration("a detection window")?,
+                // The only other option is `key`.
                 _ => spec.keys.push(parse_key(reader)?),
             }
             if !(Duration::millis(10)..=Duration::seconds(60)).contains(&spec.window) {
@@ -180,6 +186,7 @@ impl PartSpec for HotSpec {
     }
 
     fn start(self: Rc<Self>, cx: &mut PartContext<'_>) -> Option<Box<dyn Part>> {
+        // Only `clients` detects keys, but every node must allow for sub-keys and copies.
         let has_role = cx.is_client() || self.mode != Mode::Detect;
         has_role.then(|| Box::new(router::Router::start(self, cx)) as _)
     }

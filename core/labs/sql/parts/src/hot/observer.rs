@@ -40,10 +40,64 @@ const LOST_TABLES: Verdict = Verdict::Untested("a checked table or column was dr
 pub(super) struct CheckedTables {
     /// The table that the part was deployed on.
     pub base: FollowedTable,
-    /// Holds the sub-keys or the copies.
+    /// Holds the sub-keys or the copies. `detect` has no side table, and never finds one here.
     pub side: FollowedTable,
     /// The name that the shard key had when the side table was created.
     pub key_column: String,
+}
+
+impl CheckedTables {
+    fn both_exist(&self) -> bool {
+        self.base.table.is_some() && self.side.table.is_some()
+    }
+
+    fn both_have_key_column(&self) -> bool {
+        [&self.base, &self.side].iter().all(|table| table.position(&self.key_column).is_some())
+    }
+
+    /// Follows both tables into the current catalog. Returns false if one has been dropped.
+    fn follow(&mut self, mode: Mode, tables: Tables<'_>) -> bool {
+        let had_side_table = self.side.table.is_some();
+        let base_survived = self.base.follow_columns(tables);
+        let side_survived = self.side.follow_columns(tables);
+        if !had_side_table {
+            self.adopt_present_names(mode);
+        }
+        base_survived && side_survived
+    }
+
+    /// The side table is created from the names that the base table has at that time. Until it
+    /// exists, the present names are therefore the ones to follow.
+    fn adopt_present_names(&mut self, mode: Mode) {
+        // Copies are matched with their originals by column name, which an earlier rename would
+        // confuse. Salting needs those renames, because its checker knows the counter by the name
+        // in the first request, which may precede them.
+        if mode == Mode::Copy {
+            self.base.forget_renames();
+        }
+        if let Some(table) = &self.base.table
+            && !table.sharding.columns.is_empty()
+        {
+            self.key_column.clone_from(&key_column(table).name);
+        }
+    }
+}
+
+/// The state of the latest switch of a key.
+#[derive(Clone, Copy, Debug)]
+enum Switch {
+    Running { since: Time },
+    Finished,
+}
+
+impl Switch {
+    /// For how long the switch has been running, or `None` if it has finished.
+    fn age(self, now: Time) -> Option<Duration> {
+        match self {
+            Self::Running { since } => Some(now.since(since)),
+            Self::Finished => None,
+        }
+    }
 }
 
 /// Observes one `detect`, `salt` or `copy` part.
@@ -53,7 +107,7 @@ pub(super) struct HotObserver {
     checked: CheckedTables,
     /// The node that runs the detector.
     detector: Option<NodeId>,
-    /// Whether a table or a checked column has been dropped since the switch began.
+    /// Whether a table or a checked column has been dropped since the side table was created.
     has_lost_tables: bool,
     stats: Stats,
     detection: DetectionChecker,
@@ -68,8 +122,9 @@ struct Stats {
     hottest: Option<HotKey>,
     /// Every key that has ever been reported as hot.
     detected: BTreeSet<String>,
-    /// The chosen keys, each with the start of its switch unless that has ended.
-    keys: BTreeMap<Value, Option<Time>>,
+    /// The keys that have moved to the side table or are moving there.
+    switches: BTreeMap<Value, Switch>,
+    /// The duration of the longest finished switch.
     longest_switch: Option<Duration>,
     /// The increments that went to a sub-key, or the reads that a copy served.
     redirected: u64,
@@ -103,26 +158,29 @@ impl HotObserver {
                 self.detector = Some(meta.node);
                 self.detection.count(*shard, key_text(key));
             }
-            HotEvent::Uncounted => self.detection.uncounted += 1,
-            HotEvent::Unchecked => self.counters.unchecked += 1,
+            HotEvent::Uncounted => self.detection.on_uncounted_statement(),
+            HotEvent::Unchecked => self.counters.on_unchecked_statement(),
             HotEvent::WindowClosed(hot) => {
                 self.detection.close_window(hot, self.spec.threshold, meta.seq);
                 stats.hottest = hot.first().cloned();
             }
             HotEvent::Detected(hot) => _ = stats.detected.insert(hot.key.clone()),
-            HotEvent::Switching(key) => _ = stats.keys.insert(key.clone(), Some(meta.at)),
+            HotEvent::Switching(key) => {
+                stats.switches.insert(key.clone(), Switch::Running { since: meta.at });
+            }
             HotEvent::Switched(key) => {
-                let start = stats.keys.insert(key.clone(), None).flatten();
-                stats.longest_switch =
-                    stats.longest_switch.max(start.map(|start| meta.at.since(start)));
+                let switch = stats.switches.insert(key.clone(), Switch::Finished);
+                let duration = switch.and_then(|switch| switch.age(meta.at));
+                stats.longest_switch = stats.longest_switch.max(duration);
             }
             HotEvent::Requested(id, request) => {
-                let is_hot = stats.keys.contains_key(&request.key);
+                let is_hot = stats.switches.contains_key(&request.key);
                 self.counters.on_request(meta, *id, request, &self.checked.base, is_hot);
             }
             HotEvent::Answered(id, answer) => {
-                let is_salting = stats.redirected > 0;
-                self.counters.on_answer(meta, *id, *answer, is_salting);
+                // Only `salt` has counter requests, so each redirection was a salted increment.
+                let has_used_sub_key = stats.redirected > 0;
+                self.counters.on_answer(meta, *id, *answer, has_used_sub_key);
             }
             HotEvent::Redirected => stats.redirected += 1,
             HotEvent::Merged => stats.merged += 1,
@@ -133,35 +191,21 @@ impl HotObserver {
     /// gone.
     fn follow_schema(&mut self, tables: Tables<'_>) {
         let before = self.checked.clone();
-        let CheckedTables { base, side, key_column: key } = &mut self.checked;
-        let had_both_tables = base.table.is_some() && side.table.is_some();
-        let had_side_table = side.table.is_some();
-        let has_same_base = base.follow_columns(tables);
-        let has_same_side = side.follow_columns(tables);
-        // The side table is created from the names that the base table has at that time, so those
-        // are the ones to follow from then on.
-        if !had_side_table {
-            if self.spec.mode == Mode::Copy {
-                base.forget_renames();
-            }
-            if let Some(table) = &base.table
-                && !table.sharding.columns.is_empty()
-            {
-                key.clone_from(&key_column(table).name);
-            }
+        let tables_survived = self.checked.follow(self.spec.mode, tables);
+        if self.has_lost_tables {
+            return;
         }
-        let has_key = base.position(key).is_some() && side.position(key).is_some();
-        let has_columns = has_key && self.counters.has_column(&self.checked);
-        if !self.has_lost_tables {
-            self.counters.on_schema_change(&before, &self.checked, tables);
-        }
-        let is_intact = has_same_base && has_same_side && has_columns;
-        self.has_lost_tables |= had_both_tables && !is_intact;
+        // Even a change that loses a table lets the checker judge the rows from before it.
+        self.counters.on_schema_change(&before, &self.checked, tables);
+        let has_columns =
+            self.checked.both_have_key_column() && self.counters.has_column(&self.checked);
+        let is_intact = tables_survived && has_columns;
+        // Until both tables exist, there is nothing to lose.
+        self.has_lost_tables = before.both_exist() && !is_intact;
     }
 
     fn can_compare_copies(&self) -> bool {
-        let CheckedTables { base, side, .. } = &self.checked;
-        self.spec.mode == Mode::Copy && base.table.is_some() && side.table.is_some()
+        self.spec.mode == Mode::Copy && self.checked.both_exist()
     }
 
     fn on_commit(&mut self, shard: usize, txn: TxnId, changes: &[Rc<Change>], seq: u32) {
@@ -181,10 +225,11 @@ impl HotObserver {
     }
 
     fn describe_keys(&self) -> String {
-        let describe = |(key, start): (&Value, &Option<Time>)| {
-            literal(key) + if start.is_some() { " (switching)" } else { "" }
+        let describe = |(key, switch): (&Value, &Switch)| match switch {
+            Switch::Running { .. } => literal(key) + " (switching)",
+            Switch::Finished => literal(key),
         };
-        let keys = Vec::from_iter(self.stats.keys.iter().map(describe));
+        let keys = Vec::from_iter(self.stats.switches.iter().map(describe));
         if keys.is_empty() { "none".into() } else { keys.join(", ") }
     }
 }
@@ -221,7 +266,7 @@ impl Observer for HotObserver {
     fn metric(&self, keyword: &str, now: Time) -> Option<Number> {
         let stats = &self.stats;
         Some(match (keyword, self.spec.mode) {
-            ("hot-keys", _) if self.spec.keys.is_empty() => {
+            ("hot-keys", _) if self.spec.detects_keys() => {
                 Number::count(stats.detected.len() as u64)
             }
             ("salted-writes", Mode::Salt) | ("copy-reads", Mode::Copy) => {
@@ -230,7 +275,7 @@ impl Observer for HotObserver {
             ("merged-reads", Mode::Salt) => Number::count(stats.merged),
             ("copy-writes", Mode::Copy) => Number::count(self.copies.copy_writes),
             ("switch-time", _) => {
-                let unfinished = stats.keys.values().flatten().map(|start| now.since(*start));
+                let unfinished = stats.switches.values().filter_map(|switch| switch.age(now));
                 Number::time(unfinished.chain(stats.longest_switch).max()?.0)
             }
             _ => return None,
@@ -240,7 +285,7 @@ impl Observer for HotObserver {
     fn verdict(&self, keyword: &str, tables: Tables<'_>) -> Option<Verdict> {
         let earlier = self.counters.earlier_violation().or(self.copies.violation.as_ref());
         Some(match (keyword, self.spec.mode) {
-            ("accurate-detection", _) if self.spec.keys.is_empty() => self.detection.verdict(),
+            ("accurate-detection", _) if self.spec.detects_keys() => self.detection.verdict(),
             ("exact-counters", Mode::Salt) | ("identical-copies", Mode::Copy) => match earlier {
                 Some(violation) => violation.clone(),
                 None if self.has_lost_tables => LOST_TABLES,
@@ -266,7 +311,7 @@ impl Observer for HotObserver {
                 ("Writes to copies", self.copies.copy_writes.to_string()),
             ],
         };
-        if self.spec.keys.is_empty() {
+        if self.spec.detects_keys() {
             status.push(("Hottest now", hottest.as_ref().map_or("none".into(), HotKey::describe)));
         }
         status

@@ -47,7 +47,8 @@ pub(super) struct Request {
 enum Path {
     /// The statement runs as written, possibly followed by a write to the side table.
     Original,
-    /// A write that would leave a copy stale, or sub-keys without their row.
+    /// A write that ignores the side table. If the key were switched meanwhile, the write would
+    /// leave a copy stale, or sub-keys without their row.
     DirectWrite,
     /// The statement was replaced by one on the side table.
     Redirected,
@@ -72,6 +73,7 @@ impl Router {
     /// Decides how to run a statement, given the phase of its key.
     fn route(&self, access: &Access<'_>, cx: &mut PartContext<'_>) -> Route {
         // Without the side table, a read would miss sub-keys, and a write would leave copies stale.
+        // A plain INSERT is harmless, because a new row has no side rows.
         let needs_side_table = self.spec.mode == Mode::Salt || access.is_write();
         if let Some(problem) = self.key_mismatch()
             && needs_side_table
@@ -80,9 +82,11 @@ impl Router {
             return Route::Refuse(problem);
         }
         let phase = access.key.as_ref().and_then(|key| self.keys.get(key));
-        // A statement without a single key may touch any of the hot ones.
-        let may_be_hot =
-            !cx.is_client() || phase.is_some() || (access.key.is_none() && !self.keys.is_empty());
+        // Only `clients` knows the hot keys, so another node must assume that any key is hot. A
+        // statement without a single key may touch any of the hot ones.
+        let may_touch_hot_key =
+            if access.key.is_some() { phase.is_some() } else { !self.keys.is_empty() };
+        let may_be_hot = !cx.is_client() || may_touch_hot_key;
         let Some(tables) = self.tables.as_ref().filter(|_| may_be_hot) else {
             return Route::Direct;
         };
@@ -110,6 +114,8 @@ impl Router {
     /// Starts the job that answers a call on the base table, or refuses the call.
     pub(super) fn intercept(&mut self, call: Call, access: &Access<'_>, cx: &mut PartContext<'_>) {
         let original = access.sql.clone();
+        // Sub-keys must go with a deleted row, and a copy must follow every change of its original.
+        // A switch has to wait for such a write if that ignores the side table.
         let affects_side_rows = match self.spec.mode {
             Mode::Salt => access.usage.deletes,
             _ => access.is_write() && !access.only_inserts(),
@@ -127,11 +133,15 @@ impl Router {
         };
 
         let counter = self.counter_used_by(access);
-        // The checker cannot judge statements that may roll back or read an old snapshot.
+        // The checker cannot judge a statement in a block, which may yet roll back, or a read that
+        // may use an old snapshot.
         let reads_are_current = cx.config.options.max_staleness.is_none();
+        let is_checkable = |request: &CounterRequest| {
+            !call.in_block && (request.increment.is_some() || reads_are_current)
+        };
         let traced = counter
             .and_then(|counter| CounterRequest::of(access, counter, &call))
-            .filter(|request| !call.in_block && (request.increment.is_some() || reads_are_current));
+            .filter(is_checkable);
 
         // A dual write must be atomic, which inside a transaction block it already is.
         let needs_transaction = steps.len() > 1 && !call.in_block;
@@ -140,6 +150,7 @@ impl Router {
             Owner::Request(Request { call, key, path, uses_counter, traced: traced.clone() });
         let mut job =
             if needs_transaction { Job::transaction(owner, steps) } else { Job::new(owner, steps) };
+        // If the statement reports that it changed no row, the side table needs no write either.
         job.stops_without_rows = access.reports_all_effects();
         let id = self.start_job(job, cx);
         if let Some(request) = traced {
@@ -171,6 +182,7 @@ impl Router {
     ) {
         match (request.path, &mut result) {
             (Path::Redirected, Ok(reply)) if row_count(reply) > 0 => cx.trace(HotEvent::Redirected),
+            // The planted bug acknowledges an increment that has found no sub-key.
             (Path::Redirected, Ok(reply)) if cx.config.has_bug(PartBug::SaltBeforeSubKeys) => {
                 reply.command_tag = "UPDATE 1".into();
             }
@@ -184,6 +196,8 @@ impl Router {
             }
             _ => {}
         }
+
+        // Tell the checker the answer, or else that the counter was used without being checked.
         let reply = result.as_ref().ok();
         let answer =
             request.traced.as_ref().zip(reply).and_then(|(traced, reply)| traced.answer(reply));

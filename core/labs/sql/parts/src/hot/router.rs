@@ -86,7 +86,7 @@ pub(super) enum Owner {
 
 impl Router {
     pub(super) fn start(spec: Rc<HotSpec>, cx: &mut PartContext<'_>) -> Self {
-        if cx.is_client() && spec.keys.is_empty() {
+        if cx.is_client() && spec.detects_keys() {
             cx.set_timer(WINDOW_TIMER, spec.window);
         }
         let mut router = Self {
@@ -127,18 +127,21 @@ impl Router {
             }),
             Mode::Copy => access.is_point_read(),
         };
-        let is_detecting = cx.is_client() && self.spec.keys.is_empty();
+        if !cx.is_client() || !self.spec.detects_keys() {
+            return;
+        }
+        // The detector needs the one shard that the request reaches, which follows from the key
+        // only if the part supports the table's sharding.
         let is_supported = || self.spec.mode.obstacle(table, /* counter */ None).is_none();
         let key = access.key.as_ref().filter(|_| is_supported());
-        match key.zip(self.catalog.as_ref()) {
-            Some((key, catalog)) if is_detecting && is_relevant => {
-                let shards = catalog.layout.shard_count();
-                let shard = table.sharding.rule.shard(core::slice::from_ref(key), shards);
-                self.detector.add(shard, key);
-                cx.trace(HotEvent::Counted { shard, key: key.clone() });
-            }
-            None if is_detecting => cx.trace(HotEvent::Uncounted),
-            _ => {}
+        let (Some(key), Some(catalog)) = (key, &self.catalog) else {
+            return cx.trace(HotEvent::Uncounted);
+        };
+        if is_relevant {
+            let shards = catalog.layout.shard_count();
+            let shard = table.sharding.rule.shard(core::slice::from_ref(key), shards);
+            self.detector.add(shard, key);
+            cx.trace(HotEvent::Counted { shard, key: key.clone() });
         }
     }
 
@@ -188,14 +191,15 @@ impl Router {
     }
 
     /// Routes the calls that waited for the first catalog, or fails them if fetching it failed.
-    fn release_held(&mut self, probe: &PartResult, cx: &mut PartContext<'_>) {
+    fn release_held(&mut self, fetch: &PartResult, cx: &mut PartContext<'_>) {
         for call in core::mem::take(&mut self.held) {
-            if probe.is_err() {
+            if fetch.is_err() {
                 cx.respond(
                     &call,
                     Err(SqlError::new(SqlState::QueryCanceled, "could not read the schema")),
                 );
             } else if let Some(call) = self.on_call(call, cx) {
+                // It is too late to hand the call back to the host, so a job forwards it.
                 let steps = vec![call.sql.clone()];
                 let request = Request::unchanged(call);
                 self.start_job(Job::new(Owner::Request(request), steps), cx);
@@ -221,6 +225,8 @@ impl Part for Router {
     }
 
     fn on_call(&mut self, call: Call, cx: &mut PartContext<'_>) -> Option<Call> {
+        // Without a catalog, the router cannot tell whether a side table exists, so the call waits
+        // for one. Only a call outside a transaction block is held.
         if self.catalog.is_none() && self.spec.mode != Mode::Detect && !call.in_block {
             self.held.push(call);
             return None;
@@ -231,6 +237,7 @@ impl Part for Router {
             if self.spec.mode != Mode::Detect {
                 return self.on_unrecognized(call, &catalog, cx);
             }
+            // The text of an EXECUTE does not show which table or key it uses.
             if matches!(sql.statement(), Some(Statement::Execute(_))) {
                 cx.trace(HotEvent::Uncounted);
             }
@@ -255,6 +262,8 @@ impl Part for Router {
     fn on_message(&mut self, from: NodeId, message: &dyn Payload, cx: &mut PartContext<'_>) {
         match message.get() {
             Some(Handshake::Ask) if self.tables.is_none() => self.refresh_catalog(cx),
+            // The node is ready once no write that ignored the side table can still commit. Until
+            // then it stays silent, and `clients` asks again.
             Some(Handshake::Ask)
                 if !self.has_direct_write(/* key */ None) && self.in_doubt_until <= cx.now() =>
             {

@@ -47,6 +47,7 @@ impl Router {
     /// The reason why the side rows can no longer be matched with their originals.
     pub(super) fn key_mismatch(&self) -> Option<String> {
         let (base, key) = (self.base.table.as_ref()?, self.side_key()?);
+        // The types may differ, as after a change from INT to BIGINT, unless only one is a string.
         let is_alike = |position: usize| {
             base.columns[position].data_type.is_string() == key.data_type.is_string()
         };
@@ -109,8 +110,11 @@ impl Router {
         }
         let Some(side) = self.spec.mode.side_table(&self.spec.table) else { return };
         self.choose_keys(&base, cx);
+        if self.is_busy() {
+            return;
+        }
+        // The side table must exist, and every node must use it, before a key gets side rows.
         match self.tables.clone() {
-            _ if self.is_busy() => {}
             None => self.create_side_table(&base, &side, cx),
             Some(tables) if self.unready.is_empty() => self.prepare_next_key(&tables, cx),
             Some(_) => self.unready.iter().for_each(|node| cx.send(*node, Handshake::Ask)),

@@ -97,7 +97,7 @@ impl Router {
             let uses_counter = self.counter_used_by(&access).is_some();
             let is_query =
                 matches!(sql.statement(), Some(Statement::Query(query)) if query.is_read_only());
-            // An error has aborted the transaction block.
+            // Only a query is safe to repeat, and not if its error has aborted a transaction block.
             let can_repeat = is_query && (result.is_ok() || !call.in_block);
             if uses_counter && can_repeat {
                 return self.intercept(call, &access, cx);
