@@ -126,6 +126,7 @@ impl Execution {
         let progress = Progress::from_values(&row["step"], &row["state"])
             .filter(|found| *found == Progress::CANCELLED_EARLY || spec.next(*found).is_some());
         let progress = progress.ok_or("a row has an invalid step; declare `step int default 0`")?;
+        // With the shard key in the condition, each claim goes to a single shard.
         row.retain(|name, _| name == "id" || Some(name) == spec.shard_key.as_ref());
         Ok(Self {
             spec: Rc::clone(spec),
@@ -184,6 +185,7 @@ impl Execution {
     pub(super) fn on_result(&mut self, result: PartResult, cx: &mut PartContext<'_>) {
         match (self.phase, result) {
             (Phase::Beginning, Ok(_)) => {
+                // The planted bug only locks the row here, and records the progress after COMMIT.
                 let new = if cx.config.has_bug(PartBug::SagaProgressApart) {
                     self.progress
                 } else {
@@ -192,6 +194,7 @@ impl Execution {
                 self.send(Phase::Claiming, &self.compare_and_set(new), cx);
             }
             (Phase::Claiming, Ok(reply)) => self.on_claimed(&reply, cx),
+            // A COMMIT that could not commit succeeds with the tag ROLLBACK.
             (Phase::Executing, Ok(reply)) if reply.command_tag != "ROLLBACK" => {
                 self.execute_next(cx);
             }
@@ -204,6 +207,7 @@ impl Execution {
             (Phase::Beginning | Phase::Claiming | Phase::Executing, Err(error)) => {
                 self.on_error(&error, cx);
             }
+            // The transaction has rolled back, so a later poll must resume the saga.
             _ => self.phase = Phase::Ended,
         }
     }
@@ -249,6 +253,7 @@ impl Execution {
     /// Rolls back. A rejected step then starts the compensations, whereas any other error leaves
     /// the saga to a later poll.
     fn on_error(&mut self, error: &SqlError, cx: &mut PartContext<'_>) {
+        // Only a step can be rejected. A compensation has no alternative, and must be retried.
         let is_forward = self.phase == Phase::Executing && self.target.step > self.progress.step;
         if is_forward && is_rejection(error) {
             cx.trace(SagaEvent {

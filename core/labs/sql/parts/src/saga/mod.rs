@@ -8,10 +8,11 @@
 //!
 //! Each row of a table is one saga, and its columns `step` and `state` hold the saga's progress.
 //! `worker` polls for unfinished rows, and `execution` advances one of them. `observer` checks the
-//! committed progress, with the help of `failover` if a standby has been promoted.
+//! committed progress, with the help of `commits`, and of `failover` if a standby has been promoted.
 //!
 //! The crate root defines *worker*, *observer* and *standby*.
 
+mod commits;
 mod execution;
 mod failover;
 mod observer;
@@ -110,8 +111,8 @@ struct SagaSpec {
     steps: Vec<Step>,
     /// The column by which the table is sharded, unless that is `id`.
     shard_key: Option<String>,
-    /// Empty, or further terms of the WHERE clause of a poll.
-    filter: String,
+    /// A further condition for the WHERE clause of a poll.
+    filter: Option<String>,
     poll: Duration,
     /// The most sagas that a worker advances at a time.
     concurrency: u32,
@@ -177,8 +178,8 @@ impl Progress {
         self.is_open() && self.step > 0
     }
 
-    /// Whether a change to `to` skips or repeats no step, because the worker then undoes exactly
-    /// the steps that are in effect.
+    /// Whether a change to `to` cancels the saga: it starts undoing, or is undone at once if no
+    /// step is in effect. The step must stay, so that exactly the steps in effect are undone.
     fn is_cancelled_by(self, to: Self) -> bool {
         let has_nothing_to_undo = to.state == State::Undone && to.step == 0;
         to.step == self.step && (to.state == State::Undoing || has_nothing_to_undo)
@@ -200,7 +201,7 @@ fn parse(table: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<dyn Part
         table,
         steps: Vec::new(),
         shard_key: None,
-        filter: String::new(),
+        filter: None,
         poll: Duration::millis(50),
         concurrency: 32,
     };
@@ -259,7 +260,7 @@ impl SagaSpec {
             ("undo", Some(step)) if step.undo.is_empty() => step.undo = parse_statements(reader)?,
             ("wait", Some(step)) => step.wait = reader.duration("a delay")?,
             ("saga-key", _) => self.shard_key = Some(reader.word("a column")?.into()),
-            ("saga-filter", _) => self.filter = format!(" and ({})", read_sql(reader)?),
+            ("saga-filter", _) => self.filter = Some(read_sql(reader)?),
             ("poll", _) => self.poll = reader.interval("a poll interval")?,
             ("concurrency", _) => {
                 self.concurrency = reader.count("a number of sagas", 1, 256)? as u32;
@@ -269,10 +270,14 @@ impl SagaSpec {
         Ok(())
     }
 
-    /// Whether one transaction of the worker may make this change. Its SQL may also cancel a saga.
+    /// Whether one transaction of the worker may change a saga's progress in this way.
     fn is_legal(&self, from: Progress, to: Progress) -> bool {
-        let next = self.next(from).map(|next| next.target);
-        from.is_cancelled_by(to) || next.is_some_and(|next| next == to || next.is_cancelled_by(to))
+        let records_rejection = from.is_cancelled_by(to);
+        // The SQL of a step may go on to cancel its own saga, in the same transaction.
+        let runs_next_step = self
+            .next(from)
+            .is_some_and(|next| next.target == to || next.target.is_cancelled_by(to));
+        records_rejection || runs_next_step
     }
 
     /// `None` if the saga has ended, has no step to undo, or names a step that does not exist.

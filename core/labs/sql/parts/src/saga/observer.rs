@@ -1,8 +1,8 @@
 //! Follows the sagas through the rows that the shards commit.
 //!
 //! A saga's row records its progress, so `atomic-sagas` needs two checks. Every transaction of the
-//! worker must change that progress, or a crash could repeat its step. Every such change must move
-//! by one step, forward while the saga runs and backward while it is undone.
+//! worker must change that progress, or a crash could repeat its step (see `commits`). Every such
+//! change must move by one step, forward while the saga runs and backward while it is undone.
 //!
 //! These checks say nothing about a step that never commits. The invariant is therefore untested if
 //! a saga is stuck, for example on a compensation that always fails, even while other sagas finish.
@@ -14,6 +14,7 @@
 //! The parent module explains a saga's progress. The crate root defines *untested*, *standby*, *row
 //! ID* and a shard's *share* of a commit.
 
+use super::commits::{Share, WorkerCommits};
 use super::execution::StepFailed;
 use super::failover::Failover;
 use super::{Progress, ProgressColumns, SagaSpec, State};
@@ -24,7 +25,6 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
-use shardlab_base::cow_log::CowLog;
 use shardlab_base::number::{Number, pluralize};
 use shardlab_base::{Duration, Time};
 use shardlab_runtime::lab::EventMeta;
@@ -34,27 +34,12 @@ use shardlab_sql::shard::{Change, RowWrite};
 use shardlab_sql::txn::{Timestamp, TxnId};
 use shardlab_sql::value::Row;
 
-/// One shard's share of a worker's commit.
-#[derive(Clone, Debug)]
-struct Commit {
-    txn: TxnId,
-    timestamp: Timestamp,
-    /// The trace event at which the shard applied its share.
-    seq: u32,
-    /// Whether the commit changed the progress of a saga.
-    has_progress: bool,
-    /// Whether the commit wrote to another table, as only a step or a compensation does.
-    has_effects: bool,
-    /// The number of sagas whose step the commit changed.
-    advances: usize,
-}
-
 /// The effect of a change by the worker on the progress of a saga.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Transition {
     Unchanged,
     /// The progress changed, but no step is known to have been run or undone.
-    Restated,
+    StateOnly,
     /// A step was run or undone.
     Advanced,
 }
@@ -90,7 +75,7 @@ pub(super) struct SagaObserver {
     inherited: Rc<BTreeMap<i64, Time>>,
     /// The row IDs of the finished sagas in `table`.
     finished: Rc<BTreeSet<i64>>,
-    commits: CowLog<Commit>,
+    commits: WorkerCommits,
     completed: u64,
     compensated: u64,
     /// Whether a half-done saga was deleted or given an unknown state.
@@ -114,7 +99,7 @@ impl SagaObserver {
             spec,
             columns: None,
             open: Rc::default(),
-            commits: CowLog::default(),
+            commits: WorkerCommits::default(),
             catalog: Rc::default(),
             handed_over: None,
             inherited: Rc::default(),
@@ -180,11 +165,14 @@ impl SagaObserver {
 
     /// Records the progress of an open saga, which may be new.
     fn track_open(&mut self, row_id: i64, progress: Progress, now: Time) {
+        // After a failover, every saga reappears under a new row ID, so none counts as new.
         let is_new = self.failover.is_none() && !self.open.contains_key(&row_id);
-        let has_finished = self.finished.contains(&row_id);
-        self.begun_midway += u64::from(is_new && !has_finished && progress.step > 0);
-        // A finished saga that runs again repeats its steps.
-        self.has_foreign_progress |= is_new && has_finished && progress.state == State::Running;
+        if is_new && self.finished.contains(&row_id) {
+            // A finished saga may still be undone, but one that runs again repeats its steps.
+            self.has_foreign_progress |= progress.state == State::Running;
+        } else if is_new && progress.step > 0 {
+            self.begun_midway += 1;
+        }
         let table_created_at = self.table.as_ref().map(|table| table.created_at);
         let new = OpenSaga { first_seen: now, progress, advanced_at: now, table_created_at };
         let saga = Rc::make_mut(&mut self.open).entry(row_id).or_insert(new);
@@ -253,28 +241,31 @@ impl SagaObserver {
     /// illegal.
     fn check_transition(&mut self, change: &Change, seq: u32) -> Transition {
         let (from, to) = (self.progress_before(change), self.progress(change.after.row()));
-        let Some(to) = to else {
-            let next = from.and_then(|from| self.spec.next(from));
-            let Some(next) = next.map(|next| next.target) else {
-                return Transition::Unchanged;
-            };
-            // A step that removes its own saga cannot be repeated, but later steps never run.
-            self.has_abandoned_saga |= next.is_open();
-            self.count_outcome(next);
-            return Transition::Advanced;
-        };
-        // A new saga records no step. After a failover, though, the row may be an unseen one that
-        // moved.
-        if from == Some(to) || (from.is_none() && self.failover.is_none()) {
+        let Some(to) = to else { return self.on_removed_by_worker(from) };
+        // A row without earlier progress is a new saga, which records no step. After a failover,
+        // though, it may be an inherited saga whose step has moved it to another shard.
+        let is_new_saga = from.is_none() && self.failover.is_none();
+        if from == Some(to) || is_new_saga {
             return Transition::Unchanged;
         }
         self.count_outcome(to);
-        let Some(from) = from else { return Transition::Restated };
+        let Some(from) = from else { return Transition::StateOnly };
         if !self.spec.is_legal(from, to) {
             let text = format!("a saga went from {} to {}", from.to_sql(", "), to.to_sql(", "));
             self.violation.get_or_insert(Verdict::Violated(text, Some(seq)));
         }
-        if from.step == to.step { Transition::Restated } else { Transition::Advanced }
+        if from.step == to.step { Transition::StateOnly } else { Transition::Advanced }
+    }
+
+    /// Classifies a change by which the worker has deleted a saga, or given it an unknown state.
+    /// The step that was due at `from` has then run, and no poll can find the saga to repeat it.
+    fn on_removed_by_worker(&mut self, from: Option<Progress>) -> Transition {
+        let next = from.and_then(|from| self.spec.next(from));
+        let Some(target) = next.map(|next| next.target) else { return Transition::Unchanged };
+        // If that was not the last step, the later ones never run.
+        self.has_abandoned_saga |= target.is_open();
+        self.count_outcome(target);
+        Transition::Advanced
     }
 
     /// Whether a half-done saga has vanished with its table, which no row event shows. A table that
@@ -286,17 +277,9 @@ impl SagaObserver {
             && self.open.values().any(|saga| saga.progress.is_half_done() && is_dropped(saga))
     }
 
-    /// Whether a step advanced another saga besides its own.
-    fn has_advanced_two_sagas(&self) -> bool {
-        let mut advances = BTreeMap::<TxnId, usize>::new();
-        for commit in self.commits.iter_from(0) {
-            *advances.entry(commit.txn).or_default() += commit.advances;
-        }
-        advances.values().any(|count| *count > 1)
-    }
-
     /// Whether a failover lost progress, or left a half-done saga that has not moved since.
     fn is_broken_by_failover(&self, tables: Tables<'_>) -> bool {
+        // A saga of the copy enters `open` with its first step there. A row's last value is its ID.
         let is_forgotten = |row: &Row| {
             self.progress(Some(row)).is_some_and(Progress::is_half_done)
                 && matches!(row.last(), Some(Value::Integer(id)) if !self.open.contains_key(id))
@@ -308,32 +291,19 @@ impl SagaObserver {
     }
 
     /// Requires every transaction of the worker to have recorded its progress, and then looks for
-    /// reasons why the run proves nothing. A transaction's shares on all shards are judged
-    /// together.
+    /// reasons why the run proves nothing.
     fn check_commits(&self, tables: Tables<'_>) -> Verdict {
-        let settled_before = tables.settled_before();
-        let settled =
-            || self.commits.iter_from(0).filter(move |commit| commit.timestamp < settled_before);
-        let recorded: BTreeSet<TxnId> =
-            settled().filter(|commit| commit.has_progress).map(|commit| commit.txn).collect();
-        let advanced: BTreeSet<TxnId> =
-            settled().filter(|commit| commit.advances > 0).map(|commit| commit.txn).collect();
-        for Commit { txn, seq, has_effects, .. } in settled() {
-            // A transaction with effects has run a step, so a change of the state alone is not
-            // enough.
-            let is_recorded =
-                if *has_effects { advanced.contains(txn) } else { recorded.contains(txn) };
-            if !is_recorded {
+        let transitions = match self.commits.count_transitions(tables.settled_before()) {
+            Ok(0) => return Verdict::Untested("no saga step committed"),
+            Ok(count) => count,
+            Err(Share { txn, seq, .. }) => {
                 let text = format!("transaction {txn} ran a step without recording it");
                 return Verdict::Violated(text, Some(*seq));
             }
-        }
-        if recorded.is_empty() {
-            return Verdict::Untested("no saga step committed");
-        }
+        };
         match self.untested_reason(tables) {
             Some(reason) => Verdict::Untested(reason),
-            None => Verdict::Holds(self.describe_checked(recorded.len())),
+            None => Verdict::Holds(self.describe_checked(transitions)),
         }
     }
 
@@ -351,7 +321,7 @@ impl SagaObserver {
             "the table of a half-done saga was dropped or renamed"
         } else if self.is_broken_by_failover(tables) {
             "the promoted standby lacked the progress of a saga, or never resumed one"
-        } else if self.has_foreign_progress || self.has_advanced_two_sagas() {
+        } else if self.has_foreign_progress || self.commits.has_advanced_two_sagas() {
             "the progress of a saga was changed from outside"
         } else {
             return None;
@@ -378,12 +348,16 @@ impl SagaObserver {
 
     /// Whether the worker has stopped advancing all sagas.
     fn is_stalled(&self, now: Time) -> bool {
-        let mut sagas = self.open.values();
-        sagas.any(|saga| now.since(self.advanced_at.max(saga.first_seen)) > self.patience(saga))
+        self.open.values().any(|saga| {
+            // A saga may wait while the worker advances others, so any commit restarts its clock.
+            let waiting_since = self.advanced_at.max(saga.first_seen);
+            now.since(waiting_since) > self.patience(saga)
+        })
     }
 
     /// Whether a saga remains half done. One that has not begun may merely be waiting for its turn.
     fn is_stuck(&self, saga: &OpenSaga, now: Time) -> bool {
+        // `StepFailed` does not name its saga, so any saga that has not moved since is suspect.
         let may_have_failed = self.failed_at.is_some_and(|failure| failure >= saga.advanced_at);
         saga.progress.step > 0
             && (may_have_failed || now.since(saga.advanced_at) > self.patience(saga))
@@ -407,7 +381,7 @@ impl Observer for SagaObserver {
                 if self.table.as_ref().is_some_and(|table| is_repeated_report(table, shard)) => {}
             Observation::Committed { changes, .. } => {
                 // The worker's own commit has just been passed to `on_own_commit`.
-                let is_own = self.commits.last().is_some_and(|commit| commit.seq == meta.seq);
+                let is_own = self.commits.last_seq() == Some(meta.seq);
                 for change in changes {
                     self.last_commit = self.last_commit.max(change.timestamp);
                     if !self.is_saga_row(change) {
@@ -440,17 +414,17 @@ impl Observer for SagaObserver {
         // After a failover, a saga's earlier progress may be unknown, and so may its advance.
         let has_effects =
             self.failover.is_none() && changes.iter().any(|change| is_other_table(&change.table));
-        let mut commit =
-            Commit { txn, timestamp, seq: meta.seq, has_progress: false, has_effects, advances: 0 };
+        let mut share =
+            Share { txn, timestamp, seq: meta.seq, has_progress: false, has_effects, advances: 0 };
         for change in changes {
             if self.is_saga_row(change) {
                 let transition = self.check_transition(change, meta.seq);
-                commit.has_progress |= transition != Transition::Unchanged;
-                commit.advances += usize::from(transition == Transition::Advanced);
+                share.has_progress |= transition != Transition::Unchanged;
+                share.advances += usize::from(transition == Transition::Advanced);
             }
         }
         self.advanced_at = meta.at;
-        self.commits.push(commit);
+        self.commits.push(share);
     }
 
     /// Finds the sagas that were started before the deployment, and the progress that a schema
@@ -458,14 +432,16 @@ impl Observer for SagaObserver {
     fn reload_rows(&mut self, tables: Tables<'_>) {
         self.load_inherited(tables);
         let Some(table) = self.table.clone().filter(|_| self.failover.is_none()) else { return };
-        let has_begun = self.commits.last().is_some();
+        let has_worker_begun = self.commits.last_seq().is_some();
         let mut vanished = BTreeMap::clone(&self.open);
         for StoredRow { row, .. } in tables.rows(&table.name) {
             let Some(Value::Integer(row_id)) = row.last() else { continue };
             vanished.remove(row_id);
             let progress = self.progress(Some(row)).filter(|progress| progress.is_open());
             let known = self.open.get(row_id).map(|saga| saga.progress);
-            self.has_foreign_progress |= has_begun && progress != known;
+            // Before the worker's first commit, an unknown saga merely predates the deployment.
+            // Later, a difference means that the schema change has edited the row.
+            self.has_foreign_progress |= has_worker_begun && progress != known;
             if let Some(progress) = progress {
                 self.track_open(*row_id, progress, tables.now());
             }
