@@ -127,6 +127,7 @@ impl MigrationObserver {
         } else {
             (&self.spec.old, &mut self.contracted)
         };
+        // The change has taken effect only if the request also ended its transaction.
         if name.table == self.spec.table
             && name.column == *column
             && applied.effects.ended.is_some()
@@ -135,8 +136,8 @@ impl MigrationObserver {
         }
     }
 
-    /// Compares the two columns in the rows as they were at `switch`. Returns `None` if no row has
-    /// a value to compare.
+    /// Compares the two columns in the rows as they were at `switch`. Returns `None` if they agree
+    /// only because the old column is NULL in every row.
     fn compare(&self, tables: Tables<'_>, switch: &Switch) -> Option<Verdict> {
         let Migration { table, old, new, .. } = &*self.spec;
         let missing = Verdict::Untested("the table or a column was renamed or dropped meanwhile");

@@ -147,15 +147,18 @@ struct Editor<'a> {
 
 impl Editor<'_> {
     /// Whether the original token at `position` is `word`, in any case.
-    fn is(&self, position: usize, word: &str) -> bool {
+    fn has_token(&self, position: usize, word: &str) -> bool {
         self.tokens.get(position).is_some_and(|token| token.eq_ignore_ascii_case(word))
     }
 
     /// Whether the token at `position` is the migrated table, as the target that follows `keyword`.
     fn is_target(&self, position: usize, keyword: &str) -> bool {
-        let has_schema = position >= 2 && self.is(position - 1, ".");
+        // In `update public . posts`, the name starts two tokens before the table.
+        let has_schema = position >= 2 && self.has_token(position - 1, ".");
         let name_start = if has_schema { position - 2 } else { position };
-        self.is(position, &self.spec.table) && name_start > 0 && self.is(name_start - 1, keyword)
+        self.has_token(position, &self.spec.table)
+            && name_start > 0
+            && self.has_token(name_start - 1, keyword)
     }
 
     /// The assignments of the write whose target is at `target`. A write in a WITH clause ends at
@@ -167,7 +170,9 @@ impl Editor<'_> {
                 "(" => depth += 1,
                 ")" | ";" if depth == 0 => break,
                 ")" => depth -= 1,
-                _ if depth == 0 && self.is(position, "set") => return self.list(position + 1),
+                _ if depth == 0 && self.has_token(position, "set") => {
+                    return self.list(position + 1);
+                }
                 _ => {}
             }
         }
@@ -180,8 +185,8 @@ impl Editor<'_> {
         let (mut items, mut depth, mut end) = (Vec::new(), 0, start);
         while let Some(token) = self.tokens.get(end) {
             // The FROM in IS DISTINCT FROM does not end the list.
-            let is_terminator =
-                TERMINATORS.iter().any(|word| self.is(end, word)) && !self.is(end - 1, "distinct");
+            let is_terminator = TERMINATORS.iter().any(|word| self.has_token(end, word))
+                && !self.has_token(end - 1, "distinct");
             match *token {
                 _ if depth == 0 && is_terminator => break,
                 "," if depth == 0 => {
@@ -199,24 +204,29 @@ impl Editor<'_> {
         items
     }
 
-    /// Adds a list item after `item`: `prefix` followed by a copy of `item`.
-    fn repeat(&mut self, item: Range<usize>, prefix: &str) -> Result<(), UnsupportedWrite> {
+    /// Adds `text` to a comma-separated list, after the item that ends before the position `end`.
+    fn add_item(&mut self, end: usize, text: &str) {
+        self.output[end - 1] += &format!(", {text}");
+    }
+
+    /// The expression that gives the other column the same value as the tokens in `value`.
+    fn copy_of(&self, value: Range<usize>) -> Result<String, UnsupportedWrite> {
         let is_volatile_call = |position: usize| {
-            self.is(position + 1, "(")
-                && VOLATILE_FUNCTIONS.iter().any(|name| self.is(position, name))
+            self.has_token(position + 1, "(")
+                && VOLATILE_FUNCTIONS.iter().any(|name| self.has_token(position, name))
         };
-        if item.clone().any(is_volatile_call) {
+        if value.clone().any(is_volatile_call) {
             return Err(UnsupportedWrite::VolatileValue);
         }
-        let mut copy = self.output[item.clone()].join(" ");
-        let is_expression = !item.is_empty() && !self.is(item.start, "default");
-        if is_expression {
+        // DEFAULT is no expression, and cannot be cast.
+        let is_default = self.has_token(value.start, "default");
+        let mut copy = self.output[value].join(" ");
+        if !is_default {
             for copy_type in &self.copy_types {
                 copy = format!("cast({copy} as {copy_type})");
             }
         }
-        self.output[item.end - 1] += &format!(", {prefix}{copy}");
-        Ok(())
+        Ok(copy)
     }
 
     /// Makes each write of the migrated column also write `other`.
@@ -224,7 +234,7 @@ impl Editor<'_> {
         for target in 0..self.tokens.len() {
             if self.is_target(target, "into") {
                 // The column list follows the table, or its `as alias`.
-                let open = if self.is(target + 1, "as") { target + 3 } else { target + 1 };
+                let open = if self.has_token(target + 1, "as") { target + 3 } else { target + 1 };
                 self.insert_both(open, other)?;
                 // An INSERT has assignments in ON CONFLICT DO UPDATE.
                 self.assign_both(target, other)?;
@@ -239,12 +249,16 @@ impl Editor<'_> {
     fn assign_both(&mut self, target: usize, other: &str) -> Result<(), UnsupportedWrite> {
         let spec = self.spec;
         for item in self.assignments(target) {
-            if self.is(item.start, &spec.old) && item.len() > 2 {
+            if self.has_token(item.start, &spec.old) && item.len() > 2 {
                 // The column is followed by `=`, or by the bracket of an array subscript.
-                let prefix = format!("{other} {} ", self.tokens[item.start + 1]);
-                self.repeat(item.start + 2..item.end, &prefix)?;
-            } else if self.is(item.start, "(")
-                && self.list(item.start + 1).iter().any(|column| self.is(column.start, &spec.old))
+                let operator = self.tokens[item.start + 1];
+                let copy = self.copy_of(item.start + 2..item.end)?;
+                self.add_item(item.end, &format!("{other} {operator} {copy}"));
+            } else if self.has_token(item.start, "(")
+                && self
+                    .list(item.start + 1)
+                    .iter()
+                    .any(|column| self.has_token(column.start, &spec.old))
             {
                 return Err(UnsupportedWrite::RowAssignment);
             }
@@ -256,22 +270,24 @@ impl Editor<'_> {
     fn insert_both(&mut self, open: usize, other: &str) -> Result<(), UnsupportedWrite> {
         let columns = self.list(open + 1);
         let close = match columns.last() {
-            Some(last) if self.is(open, "(") => last.end,
+            Some(last) if self.has_token(open, "(") => last.end,
             _ => return Err(UnsupportedWrite::Insert),
         };
-        let Some(index) = columns.iter().position(|column| self.is(column.start, &self.spec.old))
+        let Some(column_number) =
+            columns.iter().position(|column| self.has_token(column.start, &self.spec.old))
         else {
             return Ok(());
         };
-        if !self.is(close + 1, "values") {
+        if !self.has_token(close + 1, "values") {
             return Err(UnsupportedWrite::Insert);
         }
-        // Repeating an empty item adds only the prefix, which here is the other column's name.
-        let column_end = columns[index].end;
-        self.repeat(column_end..column_end, other)?;
+        self.add_item(columns[column_number].end, other);
+        // Each row is a list in parentheses, with the values in the order of the columns.
         for row in self.list(close + 2) {
-            let value = self.list(row.start + 1).into_iter().nth(index);
-            self.repeat(value.ok_or(UnsupportedWrite::Insert)?, /* prefix */ "")?;
+            let value = self.list(row.start + 1).into_iter().nth(column_number);
+            let value = value.ok_or(UnsupportedWrite::Insert)?;
+            let copy = self.copy_of(value.clone())?;
+            self.add_item(value.end, &copy);
         }
         Ok(())
     }

@@ -45,8 +45,14 @@ enum Purpose {
     SaveCheckpoint,
     /// Retried until the table and its old column exist.
     AwaitTable,
-    /// The first or only statement of the current step.
-    Step,
+    /// The ALTER TABLE of `Reserve` or `Reclaim`.
+    AlterCatalog,
+    /// The ALTER TABLE of `Expand` or `Contract` on one shard.
+    AlterShard,
+    /// Searches all shards for rows that the backfill has missed.
+    Verify,
+    /// Finds the rows of one shard's next backfill batch.
+    SelectBatch,
     /// The UPDATE of one backfill batch. A batch that is not full is the shard's last.
     WriteBatch {
         is_last: bool,
@@ -117,32 +123,39 @@ impl Runner {
         }
     }
 
-    /// The DDL of the current step, or else the query for rows that have yet to be copied.
-    fn step_statement(&self, cx: &PartContext<'_>) -> String {
-        let Migration { table, old, new, new_type, batch, .. } = &*self.spec;
-        match self.step() {
-            Step::Reserve => self.spec.reserve_statement(),
-            Step::Expand => format!("alter table {table} add column {new} {new_type}"),
-            Step::Contract | Step::Reclaim => format!("alter table {table} drop column {old}"),
-            _ => {
-                let condition = self.needs_copy(cx);
-                format!("select rowid, {old} from {table} where {condition} limit {batch}")
-            }
+    /// The query for one batch of the rows that have yet to be copied.
+    fn batch_query(&self, cx: &PartContext<'_>) -> String {
+        let Migration { table, old, batch, .. } = &*self.spec;
+        let condition = self.needs_copy(cx);
+        format!("select rowid, {old} from {table} where {condition} limit {batch}")
+    }
+
+    /// Sends a statement to each shard of the current wave.
+    fn run_on_wave(&mut self, purpose: Purpose, sql: &str, cx: &mut PartContext<'_>) {
+        for shard in self.next_shard..self.next_shard + self.spec.wave {
+            self.run(shard, purpose, sql.into(), cx);
         }
     }
 
     /// Runs the current step on the shards of the current wave, or once if it is not a per-shard
     /// step.
     fn start_wave(&mut self, cx: &mut PartContext<'_>) {
+        let spec = Rc::clone(&self.spec);
+        let Migration { table, old, new, new_type, .. } = &*spec;
+        let add_new = || format!("alter table {table} add column {new} {new_type}");
+        let drop_old = || format!("alter table {table} drop column {old}");
         match self.step() {
-            Step::Expand | Step::Backfill | Step::Contract => {
-                for shard in self.next_shard..self.next_shard + self.spec.wave {
-                    self.run(shard, Purpose::Step, self.step_statement(cx), cx);
-                }
+            Step::Reserve => {
+                self.run(CLUSTER_TOKEN, Purpose::AlterCatalog, spec.reserve_statement(), cx);
             }
-            Step::Reserve | Step::Verify | Step::Reclaim => {
-                self.run(CLUSTER_TOKEN, Purpose::Step, self.step_statement(cx), cx);
+            Step::Expand => self.run_on_wave(Purpose::AlterShard, &add_new(), cx),
+            Step::Backfill => {
+                let query = self.batch_query(cx);
+                self.run_on_wave(Purpose::SelectBatch, &query, cx);
             }
+            Step::Verify => self.run(CLUSTER_TOKEN, Purpose::Verify, self.batch_query(cx), cx),
+            Step::Contract => self.run_on_wave(Purpose::AlterShard, &drop_old(), cx),
+            Step::Reclaim => self.run(CLUSTER_TOKEN, Purpose::AlterCatalog, drop_old(), cx),
             Step::Deploy(release) => {
                 cx.send(cx.config.clients, release);
                 cx.set_timer(DEPLOY_TIMER, cx.config.tick.scaled(DEPLOY_INTERVAL_PERCENT));
@@ -234,6 +247,7 @@ impl Runner {
         let Migration { table, old, new, batch, .. } = &*self.spec;
         let ids = Vec::from_iter(rows.iter().map(|row| literal(&row[0]))).join(", ");
         let sql = if cx.config.has_bug(PartBug::BackfillStaleValues) {
+            // The planted bug writes the values that the SELECT saw, which may be outdated.
             let arm = |row: &Row| format!("when {} then {}", literal(&row[0]), literal(&row[1]));
             let arms = Vec::from_iter(rows.iter().map(arm)).join(" ");
             let value = self.convert(&format!("case rowid {arms} end"), cx);
@@ -252,20 +266,20 @@ impl Runner {
             Purpose::LoadCheckpoint => self.resume(reply.rows.first(), cx),
             Purpose::AwaitTable => self.begin(cx),
             Purpose::SaveCheckpoint => self.start_wave(cx),
-            Purpose::Step => match (token, &reply.rows[..]) {
-                (CLUSTER_TOKEN, []) => self.enter_step(self.step_index + 1, cx),
-                // Verification found rows, so the backfill runs again.
-                (CLUSTER_TOKEN, _) => self.enter_step(self.step_index - 1, cx),
-                (_, []) => self.finish_shard(cx),
-                (shard, rows) => self.write_batch(shard, rows, cx),
-            },
+            Purpose::AlterCatalog => self.enter_step(self.step_index + 1, cx),
+            Purpose::AlterShard => self.finish_shard(cx),
+            Purpose::Verify if reply.rows.is_empty() => self.enter_step(self.step_index + 1, cx),
+            // Some rows were missed, so the backfill, which always precedes `Verify`, runs again.
+            Purpose::Verify => self.enter_step(self.step_index - 1, cx),
+            Purpose::SelectBatch if reply.rows.is_empty() => self.finish_shard(cx),
+            Purpose::SelectBatch => self.write_batch(token, &reply.rows, cx),
             Purpose::WriteBatch { is_last } => {
                 let rows = reply.command_tag.trim_start_matches("UPDATE ").parse().unwrap_or(0);
                 cx.trace(Event::Backfilled { shard: token, rows });
                 if is_last {
                     self.finish_shard(cx);
                 } else {
-                    self.run(token, Purpose::Step, self.step_statement(cx), cx);
+                    self.run(token, Purpose::SelectBatch, self.batch_query(cx), cx);
                 }
             }
         }
@@ -275,8 +289,8 @@ impl Runner {
     fn on_error(&mut self, token: u64, mut task: Task, error: &SqlError, cx: &mut PartContext<'_>) {
         match (task.purpose, self.step(), error.state) {
             // An earlier attempt succeeded.
-            (Purpose::Step, Step::Reserve, SqlState::DuplicateColumn)
-            | (Purpose::Step, Step::Reclaim, SqlState::UndefinedColumn) => {
+            (Purpose::AlterCatalog, Step::Reserve, SqlState::DuplicateColumn)
+            | (Purpose::AlterCatalog, Step::Reclaim, SqlState::UndefinedColumn) => {
                 return self.enter_step(self.step_index + 1, cx);
             }
             // The shard does not exist, so this wave has passed the last one.
@@ -307,6 +321,8 @@ impl Part for Runner {
     }
 
     fn on_message(&mut self, _: NodeId, message: &dyn Payload, cx: &mut PartContext<'_>) {
+        // `clients` echoes a release once it is deployed. While a task is still saving the
+        // checkpoint, the step has not begun, and cannot end.
         let deployed = message.get::<Release>().copied().map(Step::Deploy);
         if deployed == Some(self.step()) && self.tasks.is_empty() {
             cx.cancel_timer(DEPLOY_TIMER);
