@@ -18,10 +18,10 @@
 use super::Rule;
 use super::contents::{catalog_in, visit_message};
 use super::operands::text_operands;
+use super::schema::{Schema, Source};
 use super::sightings::{Medium, Sighting, Sightings};
 use super::texts::visit_value;
 use crate::geography::Geography;
-use crate::renames::FollowedTable;
 use crate::{
     AppliedRequest, Disks, LogPositions, Observation, Observer, Redirected, SentMessage, Status,
     Tables, Verdict,
@@ -35,31 +35,12 @@ use shardlab_base::number::{Number, pluralize};
 use shardlab_base::{NodeId, NodeTable, Role, Time};
 use shardlab_runtime::lab::EventMeta;
 use shardlab_runtime::lab::hooks::Transmission;
-use shardlab_sql::catalog::{Catalog, Table};
+use shardlab_sql::catalog::Catalog;
 use shardlab_sql::parse::scanner::{Token, scan};
 use shardlab_sql::shard::{ShardRequest, ShardResponse};
 use shardlab_sql::txn::Timestamp;
-use shardlab_sql::value::{Row, Type};
+use shardlab_sql::value::Row;
 use shardlab_sql::{Dialect, Value};
-
-/// The table with the personal data, and the positions of the rule's columns in it.
-#[derive(Clone, Debug)]
-struct Source {
-    table: Rc<Table>,
-    home: usize,
-    personal: Vec<usize>,
-}
-
-impl Source {
-    fn find(followed: &FollowedTable, rule: &Rule) -> Option<Self> {
-        let personal = rule.personal_columns.iter().map(|name| followed.original_position(name));
-        Some(Self {
-            table: followed.table.clone()?,
-            home: followed.original_position(&rule.home_column)?,
-            personal: personal.collect::<Option<_>>()?,
-        })
-    }
-}
 
 /// The text of a value, without the padding of CHAR(n).
 fn unpadded_text(value: &Value) -> Option<Rc<str>> {
@@ -87,21 +68,11 @@ pub(super) struct Checker {
     rule: Rc<Rule>,
     geography: Rc<Geography>,
     nodes: NodeTable,
-    followed: FollowedTable,
-    /// The version of the catalog since which the table has had its present columns.
-    columns_version: Timestamp,
+    schema: Schema,
     /// The rows after the latest deployment or schema change, until `inspect` knows the regions.
     reloaded_rows: Vec<Row>,
-    /// `None` until the table exists with all the columns of the rule.
-    source: Option<Source>,
-    /// Whether the table has lost one of those columns, so that new values may go unnoticed.
-    has_lost_column: bool,
-    /// Whether a name in the rule has passed to a table or column that the checker does not follow.
-    has_reused_name: bool,
     /// Whether a standby has replaced the table, so that new rows go where they are not learned.
     is_replaced: bool,
-    /// Whether a personal column has had a type whose values are not text.
-    has_other_type: bool,
     /// The personal values of rows that name no region.
     homeless: Rc<BTreeSet<Rc<str>>>,
     /// Whether a statement has computed new text from a personal column, as `upper(email)` does.
@@ -122,7 +93,7 @@ pub(super) struct Checker {
 
 impl Checker {
     pub(super) fn new(rule: Rc<Rule>) -> Self {
-        Self { followed: FollowedTable::new(&rule.table), rule, ..Self::default() }
+        Self { schema: Schema::new(&rule), rule, ..Self::default() }
     }
 
     /// Finds the rule's columns after a schema change, and notes anything that leaves it untested.
@@ -134,47 +105,14 @@ impl Checker {
         let relations = catalog.tables.keys().chain(catalog.views.keys());
         self.relations = Some(Rc::new(relations.cloned().collect()));
 
-        let old = self.followed.table.clone();
-        let is_same_table = self.followed.follow_columns(tables);
-        if let (Some(old), Some(new)) = (&old, &self.followed.table)
-            && old.columns != new.columns
-        {
-            self.columns_version = tables.catalog().version;
-        }
-
-        let source = Source::find(&self.followed, &self.rule);
-        let lacks_column = self.followed.table.is_some() && source.is_none();
-        let was_watching = is_same_table && self.source.is_some();
-        self.has_lost_column |=
-            lacks_column && (was_watching || self.sightings.personal_count() > 0);
-        self.has_reused_name |= self.is_name_reused(tables);
-        self.source = source;
-        if let Some(Source { table, personal, .. }) = &self.source {
-            let mut types = personal.iter().map(|position| table.columns[*position].data_type);
-            self.has_other_type |= types.any(|other| !other.is_string() && other != Type::Uuid);
-        }
-    }
-
-    /// Whether a name in the rule has become ambiguous. After `rename name to old, add name`, the
-    /// rule may mean either column, and the same can happen to the table.
-    fn is_name_reused(&self, tables: Tables<'_>) -> bool {
-        let Self { followed, rule, .. } = self;
-        let is_reused = |name: &String| {
-            let position = followed.position(name);
-            let is_watched = |other: &String| followed.original_position(other) == position;
-            position.is_some() && !rule.personal_columns.iter().any(is_watched)
-        };
-        let is_table_name_reused =
-            *followed.name() != *rule.table && tables.catalog().tables.contains_key(&*rule.table);
-        let is_home_name_reused =
-            followed.position(&rule.home_column) != followed.original_position(&rule.home_column);
-        is_table_name_reused || is_home_name_reused || rule.personal_columns.iter().any(is_reused)
+        let knows_values = self.sightings.personal_count() > 0;
+        self.schema.follow(&self.rule, tables, knows_values);
     }
 
     /// Records the personal values of a row, if it belongs to the rule's table.
     fn learn(&mut self, table: Option<&str>, row: &[Value]) {
         let is_source = |source: &&Source| table == Some(&*source.table.name);
-        let Some(source) = self.source.as_ref().filter(is_source) else { return };
+        let Some(source) = self.schema.source.as_ref().filter(is_source) else { return };
         let home_name = row.get(source.home).map(|home| home.to_text(Dialect::Postgres));
         let home = home_name.and_then(|name| self.geography.find(name.trim_end_matches(' ')));
         // The row ID follows the declared columns, if the row has one.
@@ -193,7 +131,7 @@ impl Checker {
     /// read them, and may yet roll them back.
     fn learn_uncommitted(&mut self, applied: AppliedRequest<'_>) {
         if let ShardRequest::Modify(modification) = applied.request
-            && applied.context.schema_version >= self.columns_version
+            && applied.context.schema_version >= self.schema.columns_version
         {
             for row in &applied.effects.uncommitted_rows {
                 self.learn(Some(modification.table.name.as_str()), row);
@@ -220,7 +158,7 @@ impl Checker {
             position.is_some_and(|position| source.personal.contains(&position))
         };
         self.rule.personal_columns.iter().any(|column| column == name)
-            || self.source.as_ref().is_some_and(has_name)
+            || self.schema.source.as_ref().is_some_and(has_name)
     }
 
     /// Whether a statement names a table or view other than as the target of an INSERT.
@@ -235,7 +173,7 @@ impl Checker {
         match message {
             SentMessage::ShardRequest { context, request } => {
                 matches!(request, ShardRequest::Write { .. })
-                    && context.schema_version >= self.columns_version
+                    && context.schema_version >= self.schema.columns_version
             }
             SentMessage::MetadataRequests(_) => true,
             _ => false,
@@ -273,18 +211,18 @@ impl Checker {
 
     /// The reason why the absence of leaks would prove nothing, if there is one.
     fn untested_reason(&self) -> Option<&'static str> {
-        Some(if self.has_other_type {
+        Some(if self.schema.has_other_type {
             "a personal column is not text, and only text can be recognized in other places"
         } else if self.has_derived_values {
             "a statement computes new text from a personal column, which cannot be recognized in \
              other places"
-        } else if self.has_lost_column {
+        } else if self.schema.has_lost_column {
             "one of the columns was dropped"
         } else if self.is_replaced {
             "a standby has replaced the table"
-        } else if self.has_reused_name {
+        } else if self.schema.has_reused_name {
             "another table or column has taken over a name in the rule"
-        } else if self.sightings.personal_count() == 0 && self.source.is_none() {
+        } else if self.sightings.personal_count() == 0 && self.schema.source.is_none() {
             "the table or one of the columns does not exist"
         } else if self.sightings.personal_count() == 0 {
             "no row has personal text and names a region"
@@ -319,6 +257,7 @@ impl Observer for Checker {
 
     fn on_sent(&mut self, message: &SentMessage<'_>, Transmission { sent, to, .. }: Transmission) {
         self.last_seq = sent.seq;
+        // A new row may later excuse a text in a request, but not one in another message.
         let medium = match message {
             SentMessage::Statement { .. } | SentMessage::ShardRequest { .. } => Medium::Request,
             SentMessage::ShardResponse(ShardResponse::Receipt(_)) => Medium::Request,
@@ -345,13 +284,13 @@ impl Observer for Checker {
     /// ADD COLUMN and ALTER COLUMN can give a row a personal value without a row event.
     fn reload_rows(&mut self, tables: Tables<'_>) {
         self.follow_schema(tables);
-        self.reloaded_rows = self.followed.rows(tables).cloned().collect();
+        self.reloaded_rows = self.schema.followed.rows(tables).cloned().collect();
     }
 
     fn inspect(&mut self, nodes: &NodeTable, disks: &dyn Disks, geography: &Rc<Geography>) {
         (self.geography, self.nodes) = (Rc::clone(geography), nodes.clone());
         // The rule may come after the data. A value must be known before its copies are visited.
-        if let Some(table) = self.followed.table.clone() {
+        if let Some(table) = self.schema.followed.table.clone() {
             for row in core::mem::take(&mut self.reloaded_rows) {
                 self.learn(Some(table.name.as_str()), &row);
             }

@@ -7,13 +7,15 @@
 //! The part enforces nothing. Its observer (`checker`) learns the personal values from the table,
 //! and searches for them. `contents` lists the values in messages, `texts` extracts their pieces of
 //! text, and `sightings` remembers where each piece has been. `operands` notices the statements
-//! that turn a value into text which the search would not recognize.
+//! that turn a value into text which the search would not recognize, and `schema` follows the
+//! rule's columns through schema changes.
 //!
 //! The crate root defines *part* and *observer*.
 
 mod checker;
 mod contents;
 mod operands;
+mod schema;
 mod sightings;
 mod texts;
 
@@ -80,6 +82,7 @@ fn parse(table: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<dyn Part
         match reader.one_of(&["personal", "home-column", "report-only"])? {
             "personal" => rule.personal_columns = reader.names("a column")?,
             "home-column" => rule.home_column = reader.word("a column")?.into(),
+            // The only other option is `report-only`.
             _ => rule.is_report_only = true,
         }
     }

@@ -105,7 +105,8 @@ impl Sightings {
     pub(super) fn add_home(&mut self, value: &Rc<str>, home: RegionId, row_id: Option<&Value>) {
         let known = self.owners.get(value);
         let is_new_row = row_id.is_some_and(|id| known.is_none_or(|old| !old.row_ids.contains(id)));
-        if !is_new_row && known.is_some_and(|old| old.homes.contains(&home)) {
+        let is_known_home = known.is_some_and(|old| old.homes.contains(&home));
+        if !is_new_row && is_known_home {
             return;
         }
         let owners = Rc::make_mut(&mut self.owners).entry(Rc::clone(value)).or_default();
