@@ -107,7 +107,8 @@ impl FollowSpec {
     fn recognize(&self, sql: &Sql) -> Option<UserStatement> {
         let shape = sql.shape_on(&self.table)?;
         let user = shape.equalities.get(&self.user_column)?;
-        // An aggregate returns a row even from the wrong region.
+        // An empty result must prove that the home was wrong. It would not with a second condition,
+        // and an aggregate (`Operation::Query`) returns a row even from the wrong region.
         let is_routable =
             shape.is_point && shape.equalities.len() == 1 && shape.operation != Operation::Query;
         is_routable
@@ -290,14 +291,15 @@ impl Part for Directory {
                 cx.forward(&call, call.sql.clone(), token);
             }
             Purpose::AtHome(call) => {
+                // Only the planted bug answers with a miss here.
                 if is_miss {
-                    cx.trace(NotFound { request: token, user: id, is_own_view: false });
+                    cx.trace(NotFound { request: token, user: id, may_be_invisible: false });
                 }
                 cx.respond(&call, result);
             }
             Purpose::Everywhere { call, request } => {
                 if is_miss {
-                    cx.trace(NotFound { request, user: id, is_own_view: call.in_block });
+                    cx.trace(NotFound { request, user: id, may_be_invisible: call.in_block });
                 }
                 cx.respond(&call, result);
             }

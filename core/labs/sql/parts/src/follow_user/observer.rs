@@ -62,9 +62,10 @@ impl Payload for Routed {
 pub(super) struct NotFound {
     pub(super) request: u64,
     pub(super) user: Value,
-    /// The statement searched all regions inside a transaction block, which may have an older
-    /// snapshot or may have deleted the row itself.
-    pub(super) is_own_view: bool,
+    /// Whether a committed row may rightly be invisible to the statement. That is so if it searched
+    /// all regions inside a transaction block, which may have an older snapshot or may have deleted
+    /// the row itself.
+    pub(super) may_be_invisible: bool,
 }
 
 impl Payload for NotFound {
@@ -188,7 +189,7 @@ impl HomeObserver {
         let Some(start) = self.started_at.get(&miss.request).copied() else { return };
         let rows = self.existing_since(&miss.user).unwrap_or_default();
         let had_row = rows.iter().any(|since| *since < start);
-        if miss.is_own_view || !had_row {
+        if miss.may_be_invisible || !had_row {
             return;
         }
         if self.has_async_index {

@@ -74,6 +74,13 @@ const DEFAULT_COLD_PRICE: u32 = 250_000;
 const POLL_TIMER: u64 = 0;
 const FIRST_RULE: u64 = 0;
 
+/// One half of a policy: dropping or archiving the partitions that have reached an age.
+struct Rule {
+    /// The keyword in `alter table .. partitions before ..`.
+    verb: &'static str,
+    age: Duration,
+}
+
 /// The settings of a `retention` command. At least one of the two ages is set.
 #[derive(Debug)]
 pub(super) struct RetentionSpec {
@@ -107,6 +114,16 @@ fn parse(table: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<dyn Part
             reader.fail("`cold-after` must be shorter than `drop-after`".into())
         }
         _ => Ok(Rc::new(spec)),
+    }
+}
+
+impl RetentionSpec {
+    /// The rules in the order in which a poll runs them. Dropping comes first, so that no partition
+    /// is archived only to be dropped.
+    fn rules(&self) -> impl Iterator<Item = Rule> {
+        let dropping = self.drop_after.map(|age| Rule { verb: "drop", age });
+        let archiving = self.cold_after.map(|age| Rule { verb: "archive", age });
+        dropping.into_iter().chain(archiving)
     }
 }
 
@@ -150,12 +167,11 @@ struct Retention {
 }
 
 impl Retention {
-    /// Runs the configured rule at `index`, or waits for the next poll after the last rule. Both
-    /// statements are idempotent, so the worker needs no state.
+    /// Runs the rule at `index`. Waits for the next poll after the last rule, or if another worker
+    /// is on duty. Both statements are idempotent, so a failed one is left to that poll.
     fn apply_rule(&self, index: u64, cx: &mut PartContext<'_>) {
-        let rules = [("drop", self.spec.drop_after), ("archive", self.spec.cold_after)];
-        let mut configured = rules.into_iter().filter_map(|(verb, age)| Some((verb, age?)));
-        let Some((verb, age)) = configured.nth(index as usize).filter(|_| cx.is_on_duty()) else {
+        let rule = self.spec.rules().nth(index as usize);
+        let Some(Rule { verb, age }) = rule.filter(|_| cx.is_on_duty()) else {
             return cx.set_timer(POLL_TIMER, self.spec.poll);
         };
         let (table, cutoff) = (identifier(&self.spec.table), self.cutoff.literal(age, cx.now()));

@@ -58,7 +58,9 @@ impl Pools {
     ) -> bool {
         let mut waiter = Waiter { task, session, missing_shards, since: ctx.now() };
         let is_ready = self.check_out(&mut waiter, ctx);
-        self.queue.extend((!is_ready).then_some(waiter));
+        if !is_ready {
+            self.queue.push(waiter);
+        }
         is_ready
     }
 
@@ -69,10 +71,12 @@ impl Pools {
             if (pool.holders.len() as u64) < self.size {
                 pool.holders.insert(waiter.session);
             }
+            // An idle connection is reused. A new one opens only if all the others have holders.
             if pool.holders.len() as u64 > pool.open {
                 pool.open += 1;
                 LimitEvent::Connected { shard, count: pool.open }.trace(self.part, ctx);
             }
+            // Even a full pool serves a session that holds a connection from an earlier statement.
             !pool.holders.contains(&waiter.session)
         });
         waiter.missing_shards.is_empty()
@@ -91,7 +95,8 @@ impl Pools {
         is_alive: impl Fn(u64) -> bool,
         ctx: &mut dyn Node,
     ) -> Option<u64> {
-        // The queue is moved out so that `check_out` can borrow the pools.
+        // The search hands out the free connections as it goes, oldest waiter first. The queue is
+        // moved out so that `check_out` can borrow the pools.
         let mut queue = core::mem::take(&mut self.queue);
         let ready = queue
             .iter_mut()

@@ -56,7 +56,7 @@ struct Rate {
 }
 
 impl Throttle {
-    /// The buckets that an access pays into: the hard limit, and any provisioned capacity.
+    /// The buckets that an access draws on: the hard limit, and any provisioned capacity.
     fn rates(&self, access: Access, shards: u64) -> impl Iterator<Item = Rate> {
         let (spec, price) = (self.spec, self.gateways * MILLION);
         let hard = Rate {
@@ -107,6 +107,8 @@ impl Buckets {
         shards: u64,
         now: Time,
     ) -> Result<(), OverLimit> {
+        // Resharding creates shards whose buckets are unused. Those must start empty now, rather
+        // than with the capacity of all the time before they existed.
         if self.shards.replace(shards).is_some_and(|old| old != shards) {
             self.empty_at = now;
         }

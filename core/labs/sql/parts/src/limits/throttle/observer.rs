@@ -50,14 +50,15 @@ impl BusyPeriod {
     /// Counts a request, and describes the period if it now exceeds the allowance.
     fn add(&mut self, request: Served, allowance: Allowance) -> Option<String> {
         let earned = |time: Duration| allowance.per_second.saturating_mul(time.0) / MILLION;
+        // Once the rate has caught up with the period, a new one is at least as far ahead.
         if self.requests <= earned(request.sent_at.since(self.start)) {
             *self = Self { start: request.sent_at, requests: 0 };
         }
         self.requests += 1;
         let length = request.sent_at.since(self.start);
         let noun = if request.access.is_write { "write" } else { "read" };
-        (self.requests > earned(length + allowance.burst) + allowance.buckets)
-            .then(|| format!("{} in {length}", pluralize(self.requests, noun)))
+        let allowed = earned(length + allowance.burst) + allowance.buckets;
+        (self.requests > allowed).then(|| format!("{} in {length}", pluralize(self.requests, noun)))
     }
 }
 
