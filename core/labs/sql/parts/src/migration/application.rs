@@ -95,8 +95,8 @@ impl Part for Application {
 
     fn on_result(&mut self, token: u64, result: PartResult, cx: &mut PartContext<'_>) {
         let Some(call) = self.calls.remove(&token) else { return };
-        // The session keeps its release only while a block is open. An error aborts the block, so
-        // that none of its writes can commit.
+        // The session keeps its release only while a block is open. An error counts as the end of
+        // the block.
         let stays_open = result.as_ref().is_ok_and(|reply| match reply.command_tag.as_str() {
             "BEGIN" => true,
             "COMMIT" | "ROLLBACK" | "PREPARE TRANSACTION" => false,

@@ -8,7 +8,8 @@
 //!
 //! Each row of a table is one saga, and its columns `step` and `state` hold the saga's progress.
 //! `worker` polls for unfinished rows, and `execution` advances one of them. `observer` checks the
-//! committed progress, with the help of `commits`, and of `failover` if a standby has been promoted.
+//! committed progress, with the help of `commits`, and of `failover` if a standby has been
+//! promoted.
 //!
 //! The crate root defines *worker*, *observer* and *standby*.
 
