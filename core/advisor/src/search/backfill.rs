@@ -116,7 +116,8 @@ impl Space<'_> {
             && self.ancestors_obey_pins(source)
     }
 
-    /// Whether the pins allow the offer, but no key of the same name that the table already has.
+    /// Whether the offer is the first way for the table to get a key of this name within the pins.
+    /// The table may already have such a key, but through an ancestor that is pinned to another.
     fn is_first_allowed(&self, table: usize, offer: Backfill) -> bool {
         let offered = &self.source(offer).names;
         let mut namesakes = self.keys[table].iter().filter(|key| key.names == *offered);
@@ -156,17 +157,18 @@ impl Space<'_> {
             && roles::is_required(&self.profile, &self.domains, table, &links[link])
     }
 
-    /// Whether a key that refers to no table still looks like a tenant ID. That is so if it occurs
-    /// in half of the tables, or if it is an identifier that most calls on its table filter by, or
-    /// one that is both indexed and shared.
+    /// Whether a key that refers to no table still looks like a tenant ID.
     fn resembles_tenant(&self, key: &Key) -> bool {
         let profile = &self.profile;
         let ColumnId { table, column } = key.origin;
         let members = self.domains.of(key.origin).members.len();
         let is_shared = members > 1;
+        // A tenant ID is in most tables, so occurring in half of them is enough, whatever the name.
         if is_shared && members * 2 >= profile.tables.len() {
             return true;
         }
+        // Otherwise it must be named like an identifier and be used to find rows. The workload can
+        // show that directly. An index shows it only if other tables have the identifier too.
         let usage = &profile.usage[table];
         let is_mostly_filtered = usage.columns[column].filters > usage.calls / 2.0;
         let is_indexed =
@@ -174,7 +176,8 @@ impl Space<'_> {
         names::is_identifier(&key.names[0]) && (is_mostly_filtered || (is_indexed && is_shared))
     }
 
-    /// Whether the table has no key of this name, and few backfills of at least the same reach.
+    /// Whether the table can take another backfill. It must have no key of the same name, and fewer
+    /// than `MAX_BACKFILLS` backfills whose groups have at least the reach of the offered one.
     fn has_room(&self, table: usize, source: &Key) -> bool {
         let keys = &self.keys[table];
         let reach = |key: &Key| self.groups[key.group].reach;

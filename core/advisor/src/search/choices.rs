@@ -155,6 +155,8 @@ pub(super) fn enforce_pins(space: &Space<'_>, choices: &mut [Vec<Choice>]) -> Re
         let Some(cheapest) = cheapest else {
             return Err(pins::unsatisfiable(pin, &space.profile.tables[table]));
         };
+        // If the pin leaves only backfills, one of them is fixed now, together with the keys of its
+        // ancestors. Otherwise the search could move an ancestor and leave no valid choice here.
         let needs_backfill = allowed().all(|choice| choice.placement == Placement::Backfill);
         if needs_backfill && let Some(key) = cheapest.key {
             require_key(space, choices, pin, table, key)?;

@@ -11,12 +11,12 @@
 
 use super::choices::{self, Choice};
 use super::ranking::CostPart;
-use super::roles;
 use super::space::{Key, Space};
 use super::statements::{self, Statement};
 use super::table_cost::{Pricer, TableCost};
 use super::transactions::{self, Pattern};
 use super::weights::INFEASIBLE;
+use super::{repair, roles};
 use crate::model::Placement;
 use alloc::string::String;
 use alloc::{vec, vec::Vec};
@@ -72,7 +72,7 @@ impl<'a> CostModel<'a> {
             space,
             statements: Vec::new(),
             patterns: Vec::new(),
-            repair_discounts: statements::repair_discounts(space, &statements),
+            repair_discounts: repair::discounts(space, &statements),
             choices: Vec::new(),
             terms: Vec::new(),
             terms_by_table: vec![Vec::new(); table_count],
@@ -130,6 +130,7 @@ impl<'a> CostModel<'a> {
                 } else {
                     JOIN_RATE_OF_REQUIRED_LINK
                 };
+                // A join uses both tables, so it is no more frequent than the quieter one's calls.
                 let calls = profile.assumed_weight(child).min(profile.assumed_weight(link.parent));
                 let weight = rate * calls * profile.scatter_cost() / links.len() as f64;
                 let kind = TermKind::Join { child, link: position };
@@ -217,7 +218,8 @@ impl<'a> CostModel<'a> {
             || child_key.backfill.is_some_and(|backfill| backfill.link == link_position)
     }
 
-    /// The part of the objective that depends on one table. Stops adding once it reaches `limit`.
+    /// The part of the objective that depends on one table. Once the sum reaches `limit`, the
+    /// choice has lost, so the remaining terms are skipped and the result is only a lower bound.
     pub(super) fn local_cost(&self, state: &[usize], table: usize, limit: f64) -> f64 {
         let mut cost = self.choice(state, table).cost.total();
         for term in self.terms_on(table) {

@@ -62,6 +62,8 @@ impl Distribution {
         Self {
             distinct: product(self.distinct, other.distinct).map(|pairs: f64| pairs.min(rows)),
             largest_row_share: largest_row_share.map(|share: f64| share.max(1.0 / rows)),
+            // A pair of values is no more frequent than either value, so the smaller excess is
+            // used.
             excess_rows: self.excess_rows.min(other.excess_rows),
             excess_calls: self.excess_calls.min(other.excess_calls),
         }
@@ -74,6 +76,11 @@ impl Distribution {
 ///
 /// This is the normal approximation for balls in bins: the maximum of `k` normal variables lies
 /// about `sqrt(2 ln k)` standard deviations above their mean. At worst, one shard has everything.
+///
+/// A value with the share `s` lands on a given shard with probability `1 / k`, and so adds
+/// `s² (1 / k) (1 - 1 / k)` to the variance of that shard's share. Relative to the square of the
+/// mean share, `1 / k`, this is `s² (k - 1)`. For example, 100 equal values on 4 shards give a
+/// relative variance of 0.03, and the fullest shard is expected to be 21 % above the mean.
 pub(super) fn hash_imbalance(squared_shares: f64, shards: f64) -> f64 {
     let relative_variance = squared_shares * (shards - 1.0);
     libm::sqrt(relative_variance * MAXIMUM_FACTOR * libm::log(shards)).min(shards - 1.0)

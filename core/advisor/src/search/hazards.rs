@@ -28,7 +28,8 @@ pub(super) struct Hazard {
 /// The positions of a key's columns in the table of its origin. A backfill has no columns of its
 /// own, and inherits the risks of the column that it copies.
 fn source_columns(key: &Key) -> impl Iterator<Item = usize> {
-    key.columns.iter().skip(1).copied().chain([key.origin.column])
+    let further_columns = key.columns.iter().skip(1).copied();
+    core::iter::once(key.origin.column).chain(further_columns)
 }
 
 impl Space<'_> {
@@ -49,7 +50,9 @@ impl Space<'_> {
             hazards.push(Hazard { kind: "mutable", cost: self.update_cost(key) });
         }
         if risks.iter().all(|risk| risk.is_monotonic) {
-            // Hashing spreads rising identifiers, but not the rows of the current day.
+            // Hashing cannot spread a repeated value, such as the current day, but it does spread
+            // an entity's rising IDs. Any other rising key, such as a timestamp, is merely
+            // doubtful.
             let cost = if risks.iter().all(|risk| risk.repeats) {
                 weights::MOVING_HOT_SPOT
             } else if self.is_entity(key) {

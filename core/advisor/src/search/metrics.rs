@@ -14,7 +14,7 @@ use super::profile::hash_literal;
 use super::ranking::Route;
 use super::routing::PlannedStatement;
 use super::space::{GroupValue, Key};
-use super::transactions::sampled_accesses;
+use super::transactions::{KeyValues, sampled_accesses};
 use crate::model::{Call, Metrics, Placement};
 use alloc::collections::{BTreeMap, BTreeSet};
 
@@ -76,7 +76,9 @@ impl Load {
         let squared_shares: f64 =
             loads.map(|load| load / self.total).map(|share| share * share).sum();
         let by_chance = hash_imbalance(squared_shares, shards);
-        // The shard with the heaviest indivisible load also gets its even share of the rest.
+        // The shard with the heaviest indivisible load also gets its even share of the rest. If
+        // that load is a share s of the total on k shards, the shard has s + (1 - s) / k, which
+        // exceeds the mean of 1 / k by (k - 1) * s times the mean.
         let indivisible = self.largest_value().max(self.first_shard);
         let by_indivisible = (shards - 1.0) * indivisible / self.total;
         1.0 + by_chance.max(by_indivisible)
@@ -156,7 +158,8 @@ impl CostModel<'_> {
         }
         let (unlisted_rows, unlisted_values) = (unlisted_rows.max(0.0), unlisted_values.max(1.0));
         // For n equal values with r rows in all, the root of the sum of squares is r / sqrt(n). The
-        // tables of a group have the same values, so their roots add up.
+        // tables of a group have the same values, so a second table makes each value heavier
+        // instead of adding values. That is why the roots are added, and not their squares.
         *load.unlisted.entry(key.group).or_default() += unlisted_rows / libm::sqrt(unlisted_values);
         load.largest_unlisted = load.largest_unlisted.max(unlisted_rows / unlisted_values);
     }
@@ -184,8 +187,10 @@ impl CostModel<'_> {
         for sampled in sampled_accesses(self.space, call) {
             let table = sampled.access.table;
             uses_first_shard |= self.choice(state, table).placement == Placement::Unsharded;
-            if let Some(key) = self.key(state, table) {
-                for hash in sampled.key_values(key).unwrap_or_default() {
+            if let Some(key) = self.key(state, table)
+                && let KeyValues::Shown(hashes) = sampled.key_values(key)
+            {
+                for hash in hashes {
                     values.insert(GroupValue { group: key.group, hash });
                 }
             }

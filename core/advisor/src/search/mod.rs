@@ -8,9 +8,9 @@
 //!   classifies the tables. They use the naming hints of `names`.
 //! - `space` gathers each table's keys from `candidate_keys` and `backfill`, and `choices` lists
 //!   its ways to be placed.
-//! - `cost` defines the objective. `statements`, `routing` and `fanout` price the statements,
-//!   `transactions` the transactions, and `table_cost` each table, with `distribution`, `hazards`
-//!   and `weights`.
+//! - `cost` defines the objective. `statements`, `routing`, `repair` and `fanout` price the
+//!   statements, `transactions` the transactions, and `table_cost` each table, with
+//!   `distribution`, `hazards` and `weights`.
 //! - `optimize` searches, and `describe` and `metrics` turn its results into a `ranking`.
 //!
 //! Tables, columns, keys and groups are identified by their positions. In addition to the terms in
@@ -49,6 +49,7 @@ mod optimize;
 mod pins;
 mod profile;
 mod ranking;
+mod repair;
 mod roles;
 mod routing;
 mod space;
@@ -122,6 +123,7 @@ pub fn rerank(ranking: &mut Ranking) {
             && let Some(leader) = corrected_cost(&candidates[0])
             && challenger * RERANK_MARGIN < leader
         {
+            // The challenger moves to the front, and those that it passes keep their order.
             candidates[..=position].rotate_right(1);
             evaluations[..=position].rotate_right(1);
         }
@@ -130,6 +132,9 @@ pub fn rerank(ranking: &mut Ranking) {
 
 /// The model's cost plus that of the shards and cross-shard commits which only the simulation
 /// found. Returns `None` if the simulation is missing or unreliable.
+///
+/// The unit of cost is a call to one shard, so each missed shard per call adds 1. For example, a
+/// design of cost 1.3 that was estimated at 1.2 shards per call and measured at 2.0 costs 2.1.
 fn corrected_cost(candidate: &Candidate) -> Option<f64> {
     let run = candidate.measured.as_ref()?;
     if run.failed_calls * CALLS_PER_TOLERATED_FAILURE >= run.calls {

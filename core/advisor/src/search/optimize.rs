@@ -17,8 +17,9 @@ use crate::model::Placement;
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
-/// The number of groups that are forced, and the number of times that each is tried.
+/// Only this many of the most important groups are forced.
 const MAX_FORCED_GROUPS: usize = 24;
+/// The most times that each of those groups is forced.
 const MAX_ROUNDS: usize = 2;
 /// A descent stops after this many passes over the affected tables, even if it could still improve.
 const MAX_SWEEPS: usize = 8;
@@ -39,9 +40,10 @@ impl CostModel<'_> {
     pub(super) fn baseline(&self) -> State {
         let tables = self.space.profile.tables.iter().zip(&self.choices);
         let positions = tables.map(|(table, choices)| {
-            // That column is the table's first candidate key. Among the choices with the right key,
-            // the first has no global indexes, and among those without a key, it is unsharded.
+            // `candidate_keys` lists that column first, so it is the key at position 0.
             let key = if table.primary_key().is_empty() { None } else { Some(0) };
+            // `choices` lists each key first without global indexes, and the unsharded placement
+            // before all others. The first match is thus the plainest, as is the fallback.
             let fits =
                 |choice: &Choice| choice.key == key && choice.placement != Placement::Backfill;
             choices.iter().position(fits).unwrap_or(0)
@@ -105,6 +107,7 @@ impl CostModel<'_> {
     /// far as the pins allow.
     fn starting_states(&self) -> [State; 2] {
         let tables = 0..self.choices.len();
+        // Every table has a choice that obeys the pins, or else `CostModel::new` would have failed.
         let greedy: State =
             tables.map(|table| self.cheapest(table, |_| true).unwrap_or(0)).collect();
         let mut baseline = self.baseline();
@@ -202,8 +205,8 @@ impl CostModel<'_> {
     /// Gives one table its cheapest allowed choice, given the others. Returns whether it changed.
     fn improve(&self, state: &mut State, table: usize, held_group: Option<usize>) -> bool {
         let current = state[table];
-        let is_held =
-            held_group.is_some() && held_group == self.group_of(table, self.choice(state, table));
+        let current_group = self.group_of(table, self.choice(state, table));
+        let is_held = held_group.is_some_and(|group| current_group == Some(group));
         let mut best = current;
         let mut lowest_cost = self.local_cost(state, table, f64::INFINITY);
         for (position, choice) in self.choices[table].iter().enumerate() {

@@ -8,7 +8,7 @@
 //! indexes, and backfills the key from a parent if `orders` has no such column.
 
 use crate::model::{Options, Pin, Placement, Table};
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::{format, vec, vec::Vec};
 use shardlab_base::text::nearest;
@@ -16,7 +16,8 @@ use shardlab_base::text::nearest;
 const MAX_SHARDS: usize = 256;
 const MAX_GROWTH: f64 = 1e9;
 
-/// Returns one pin for each table, which is empty if the table is free.
+/// Returns one pin for each table, in the order of `tables`. A table that the user has not pinned
+/// gets the default pin, which fixes nothing.
 pub(super) fn validate(tables: &[Table], options: &Options) -> Result<Vec<Pin>, String> {
     if tables.is_empty() {
         return Err("the input has no tables; add a schema dump".into());
@@ -29,12 +30,13 @@ pub(super) fn validate(tables: &[Table], options: &Options) -> Result<Vec<Pin>, 
     }
     let by_name: BTreeMap<&str, usize> = tables.iter().map(|table| &*table.name).zip(0..).collect();
     let mut pins = vec![Pin::default(); tables.len()];
+    let mut pinned_tables = BTreeSet::new();
     for pin in &options.pins {
         let Some(&position) = by_name.get(&*pin.table) else {
             let hint = suggestion(&pin.table, by_name.keys().copied());
             return Err(error(pin, &format!("the schema has no such table{hint}")));
         };
-        if !pins[position].table.is_empty() {
+        if !pinned_tables.insert(position) {
             return Err(error(pin, "it is pinned twice"));
         }
         check(pin, &tables[position]).map_err(|reason| error(pin, &reason))?;
@@ -92,6 +94,7 @@ pub(super) fn unsatisfiable(pin: &Pin, table: &Table) -> String {
         Some([name]) if table.column(name).is_none() => {
             missing_column(table, name, ", and a backfill needs a parent that is sharded by it")
         }
+        // A key of the table's own columns is always a choice, so the placement must be the cause.
         Some(_) => "it already has the key and needs no backfill".into(),
         None => "found no key for that placement; name one".into(),
     };

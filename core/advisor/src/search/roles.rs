@@ -130,13 +130,15 @@ pub(super) fn is_optional(profile: &Profile<'_>, domains: &Domains, id: ColumnId
     if column.not_null || profile.tables[id.table].primary_key().contains(&column.name) {
         return false;
     }
-    // The column that this one refers to, if it does so under a different name.
+    // The column that this one refers to, if its name is that of a role. `approved_by` is such a
+    // name for `users.id`, whereas `user_id` is not.
     let renamed_owner = domains.of(id).owner.filter(|&owner| {
         column.name != profile.column(owner).name
             && !names::is_named_after(&column.name, &profile.tables[owner.table].name)
     });
     let Some(stats) = &column.stats else { return renamed_owner.is_some() };
-    // An assignee by which nobody searches is optional even if every row has one today.
+    // Statistics show whether rows lack a value today. A person in a role, such as an assignee, is
+    // optional even if none does, unless statements search by it and so treat it as an owner.
     let is_assignee =
         renamed_owner.is_some_and(|owner| names::is_actor(&profile.tables[owner.table].name));
     let is_searched = profile.column_usage(id).filters > 0.0;

@@ -14,7 +14,7 @@
 use super::cost::CostModel;
 use super::fanout::Fanout;
 use super::ranking::{Plan, Route};
-use super::statements::{Implied, Statement, gives_column, writes_index};
+use super::statements::{Implied, KeyJoin, Statement, gives_column, writes_index};
 use super::weights::{
     DISTRIBUTED_JOIN, INDEX_LOOKUP, INDEX_WRITE, REPAIR_DISCOUNT, REPLICATED_WRITE,
 };
@@ -30,14 +30,17 @@ const NEARLY_CERTAIN: f64 = 0.999;
 enum Site {
     /// The table is unsharded.
     FirstShard,
-    /// The statement gives the key. Separate parameters for the keys of one group are assumed to be
-    /// equal.
+    /// The statement gives the key. Two keys of one group that have the same fan-out are assumed to
+    /// get the same values, even from separate parameters, and so share the site.
     Keyed { group: usize, fanout: Fanout },
     /// A global index finds the shard.
     Indexed { access: usize },
-    /// The key has no value but is in an equality class. Every shard is asked, but tables of one
-    /// group and class are joined locally.
-    Joined { group: usize, class: usize },
+    /// The key has no value but is equated with other columns. Every shard is asked, but the tables
+    /// of one group that are joined on their keys share the site.
+    Joined { group: usize, join: KeyJoin },
+    /// A repair has joined the key with the other implied keys of its group, but has no value for
+    /// it. Every shard is still asked.
+    JoinedByRepair { group: usize },
     /// Every shard is asked, and no other access shares the site.
     Scattered { access: usize },
 }
@@ -72,7 +75,7 @@ pub(super) struct PlannedStatement {
 
 impl Site {
     fn is_scatter(self) -> bool {
-        matches!(self, Self::Joined { .. } | Self::Scattered { .. })
+        matches!(self, Self::Joined { .. } | Self::JoinedByRepair { .. } | Self::Scattered { .. })
     }
 
     fn fanout(self, shards: f64) -> Fanout {
@@ -81,7 +84,9 @@ impl Site {
             Self::Keyed { fanout, .. } => fanout,
             // The index entry and the row are hashed independently.
             Self::Indexed { .. } => Fanout::of(2, shards),
-            Self::Joined { .. } | Self::Scattered { .. } => Fanout::ALL,
+            Self::Joined { .. } | Self::JoinedByRepair { .. } | Self::Scattered { .. } => {
+                Fanout::ALL
+            }
         }
     }
 }
@@ -148,8 +153,8 @@ impl CostModel<'_> {
             Site::Keyed { group, fanout }
         } else if choice.indexes.iter().any(is_given) {
             Site::Indexed { access }
-        } else if let Some(class) = routing.class {
-            Site::Joined { group, class }
+        } else if let Some(join) = routing.join {
+            Site::Joined { group, join }
         } else {
             Site::Scattered { access }
         })
@@ -168,8 +173,11 @@ impl CostModel<'_> {
             Site::FirstShard => 0.0,
             Site::Keyed { fanout, .. } => fanout.expected_shards(profile.shards()) - 1.0,
             Site::Indexed { .. } => INDEX_LOOKUP,
-            Site::Joined { .. } | Site::Scattered { .. } => profile.scatter_cost(),
+            Site::Joined { .. } | Site::JoinedByRepair { .. } | Site::Scattered { .. } => {
+                profile.scatter_cost()
+            }
         });
+        // The rows of one site stay in place, and those of the others are sent there.
         let moved_inputs = sites.len().saturating_sub(1);
         1.0 + extra_costs.fold(0.0, f64::max) + DISTRIBUTED_JOIN * moved_inputs as f64
     }
@@ -192,8 +200,7 @@ impl CostModel<'_> {
                 site = if groups_with_value.contains(&group) {
                     Site::Keyed { group, fanout: one_value }
                 } else {
-                    // The class is arbitrary, but must be the same for all repaired accesses.
-                    Site::Joined { group, class: 0 }
+                    Site::JoinedByRepair { group }
                 };
                 let discount = if self.joins_routed_parent(statement, access, state) {
                     REPAIR_DISCOUNT
@@ -210,6 +217,7 @@ impl CostModel<'_> {
         repair
     }
 
+    /// The access's shard key, if its table is sharded and the statement implies that key.
     fn implied_key(
         &self,
         statement: &Statement<'_>,

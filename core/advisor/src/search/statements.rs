@@ -6,29 +6,25 @@
 //!
 //! For example, `WHERE project_id = $1` on `tasks` *gives* the key `project_id`. It does not give
 //! `tenant_id`, but it *implies* it if each project belongs to one tenant. The application could
-//! then repair the statement by adding that key.
+//! then repair the statement by adding that key; `repair` estimates how likely that is.
 //!
-//! The parent module defines domains, owners, actors and the reach of a group. The crate's
+//! A statement that lacks the key may still be routed by a global index. `gives_column` and
+//! `writes_index` tell whether an access could read such an index, and whether it must update it.
+//!
+//! The parent module defines domains, owners, actors, groups and repairs. The crate's
 //! documentation defines shapes, accesses and classes.
 
 use super::fanout::Fanout;
 use super::profile::{UnderstoodTemplate, is_unique, value_hashes};
 use super::space::{Key, Space};
-use super::weights::REPAIR_DISCOUNT;
 use crate::access::{Access, Binding, ColumnId, Operation, Shape};
 use crate::model::{Call, Kind, Workload};
-use alloc::{vec, vec::Vec};
+use alloc::{collections::BTreeMap, vec, vec::Vec};
 
 /// The number of a template's sampled calls from which the length of its lists is estimated.
 const MAX_EXAMPLES: usize = 64;
 /// The length of an array parameter if no call shows it.
 const ASSUMED_ARRAY_LENGTH: usize = 4;
-
-/// A key of so few tables is not a context that requests carry, so a repair earns no discount.
-const REACH_WITHOUT_DISCOUNT: f64 = 2.0;
-/// The full discount needs a group of this reach, whose key this share of the accesses give.
-const REACH_FOR_FULL_DISCOUNT: f64 = 4.0;
-const GIVEN_SHARE_FOR_FULL_DISCOUNT: f64 = 0.5;
 
 /// An understood template, prepared for pricing.
 pub(super) struct Statement<'a> {
@@ -44,12 +40,29 @@ pub(super) struct Statement<'a> {
 /// The facts that a statement reveals about one candidate key of one access.
 #[derive(Clone, Copy)]
 pub(super) struct Routing {
-    /// A number that is equal for accesses that are joined on their keys; `None` if a column of the
-    /// key is equated with nothing.
-    pub class: Option<usize>,
+    /// `None` if the key is a backfill, or if one of its columns is equated with nothing.
+    pub join: Option<KeyJoin>,
     /// The spread of the given key values; `None` if the statement does not give the key.
     pub fanout: Option<Fanout>,
     pub implied: Implied,
+}
+
+/// Stands for the classes of a key's columns. Two accesses of one statement have the same `KeyJoin`
+/// exactly if the statement equates their keys, column by column.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) struct KeyJoin(usize);
+
+/// Numbers the lists of classes in one statement, so that pricing compares numbers and not lists.
+#[derive(Default)]
+struct KeyJoins {
+    by_classes: BTreeMap<Vec<usize>, KeyJoin>,
+}
+
+impl KeyJoins {
+    fn get_or_add(&mut self, classes: Vec<usize>) -> KeyJoin {
+        let next = KeyJoin(self.by_classes.len());
+        *self.by_classes.entry(classes).or_insert(next)
+    }
 }
 
 /// Whether other columns determine the key, so that the application could add it. Later variants
@@ -75,9 +88,11 @@ pub(super) fn compile<'a>(space: &Space<'a>) -> Vec<Statement<'a>> {
     let mut statements = Vec::new();
     for UnderstoodTemplate { position, shape, calls } in space.profile.templates() {
         let mut routings: Vec<Vec<Routing>> = Vec::new();
+        let mut joins = KeyJoins::default();
         for access in &shape.accesses {
             let router = Router { space, shape, access, examples: &examples[position] };
-            routings.push(space.keys[access.table].iter().map(|key| router.route(key)).collect());
+            let keys = space.keys[access.table].iter();
+            routings.push(keys.map(|key| router.route(key, &mut joins)).collect());
         }
         let share = space.profile.share(calls);
         statements.push(Statement { template: position, shape, share, routings });
@@ -108,26 +123,29 @@ struct Router<'a> {
 }
 
 impl Router<'_> {
-    fn route(&self, key: &Key) -> Routing {
-        // The class of each key column. The list is empty if a column is equated with nothing, or
-        // if the key is a backfill and so has no columns yet.
-        let classes = key.columns.iter().map(|&column| self.access.class_of(column));
-        let classes = classes.collect::<Option<Vec<usize>>>().unwrap_or_default();
+    fn route(&self, key: &Key, joins: &mut KeyJoins) -> Routing {
+        let implied = self.implied(key);
+        if key.backfill.is_some() {
+            // The column does not exist yet, so no statement mentions it. After the backfill,
+            // however, the application has to supply it in each INSERT.
+            let is_insert = self.access.operation == Operation::Insert;
+            let fanout = is_insert.then(|| Fanout::of(1, self.space.profile.shards()));
+            return Routing { join: None, fanout, implied };
+        }
+        let classes: Option<Vec<usize>> =
+            key.columns.iter().map(|&column| self.access.class_of(column)).collect();
+        let Some(classes) = classes else {
+            // A key column is equated with nothing. This access is no INSERT, which would equate
+            // every column with its value or its default.
+            return Routing { join: None, fanout: None, implied };
+        };
         let bindings: Vec<&Binding> =
             classes.iter().map(|&class| &self.shape.classes[class]).collect();
-        let is_given = if bindings.is_empty() {
-            // After a backfill, the application has to supply the key in each INSERT.
-            self.access.operation == Operation::Insert
-        } else {
-            !bindings.contains(&&Binding::Free)
-        };
-        // The classes of a composite key are packed into one number, as its digits.
-        let radix = self.shape.classes.len();
-        let append = |packed: usize, class: usize| packed.wrapping_mul(radix).wrapping_add(class);
+        let is_given = !bindings.contains(&&Binding::Free);
         Routing {
-            class: classes.into_iter().reduce(append),
+            join: Some(joins.get_or_add(classes)),
             fanout: is_given.then(|| self.fanout(key, &bindings)),
-            implied: self.implied(key),
+            implied,
         }
     }
 
@@ -147,7 +165,8 @@ impl Router<'_> {
                 lengths.fold(1, usize::max)
             };
             let lengths: Vec<usize> = self.examples.iter().copied().map(sampled_length).collect();
-            // Averaging could round, and the result must equal that of other single values exactly.
+            // `routing` joins two accesses locally only if their fan-outs are exactly equal. A list
+            // that always has one value must match `key = $1`, and a mean could be off by rounding.
             if lengths.iter().all(|&length| length == 1) {
                 return Fanout::of(1, shards);
             }
@@ -179,53 +198,35 @@ impl Router<'_> {
         if key.columns == [column] || is_backfill_source {
             return true;
         }
-        // Otherwise the column must identify a row that itself has the key, as `project_id`
-        // identifies a project, which has a tenant. An actor does not pass from table to table,
-        // since a reply's author need not be the thread's.
-        let group = &space.groups[key.group];
-        let has_key = |identified: usize| {
-            group.owner != Some(identified)
-                && (identified == table || !group.is_actor)
-                && space.key_in(identified, key.group).is_some()
-        };
+        // Otherwise the column must identify a row that has the key, as `project_id` identifies a
+        // project, which has a tenant. That row is in the table that owns the column's domain.
         let id = ColumnId { table, column };
-        if space.domains.of(id).owner.is_some_and(|owner| has_key(owner.table)) {
+        let domain_owner = space.domains.of(id).owner;
+        if domain_owner.is_some_and(|owner| self.row_reveals_key(owner.table, key)) {
             return true;
         }
         // A unique UUID identifies a row of this table, even if no other column refers to it.
         is_unique(&profile.tables[table], column)
             && profile.column(id).kind == Kind::Uuid
-            && has_key(table)
+            && self.row_reveals_key(table, key)
     }
-}
 
-/// For each group, the part of a scatter's extra cost that a repair is expected to save. The more
-/// tables have the key and the more statements already give it, the likelier the application has it
-/// at hand.
-pub(super) fn repair_discounts(space: &Space<'_>, statements: &[Statement<'_>]) -> Vec<f64> {
-    // By group, the share of the workload that could give its key and the share that does. The
-    // former starts just above zero, because it is a divisor.
-    let mut could_give = vec![f64::MIN_POSITIVE; space.groups.len()];
-    let mut does_give = vec![0.0_f64; space.groups.len()];
-    for statement in statements {
-        for (access, routings) in statement.shape.accesses.iter().zip(&statement.routings) {
-            for (key, routing) in space.keys[access.table].iter().zip(routings) {
-                if key.backfill.is_none() && access.operation != Operation::Insert {
-                    could_give[key.group] += statement.share;
-                    if routing.gives_key() {
-                        does_give[key.group] += statement.share;
-                    }
-                }
-            }
+    /// Whether an application that knows a row of the table `identified` is expected to know the
+    /// `key` of the accessed rows that belong to it.
+    fn row_reveals_key(&self, identified: usize, key: &Key) -> bool {
+        let group = &self.space.groups[key.group];
+        // A column that identifies the group's owner without being the key is no help. In a table
+        // that is sharded by `follower_id`, `followee_id` names a different user. In `users`
+        // itself, a statement that searches by another column does so because it lacks the ID.
+        if group.owner == Some(identified) {
+            return false;
         }
+        // An actor does not pass from table to table: a reply's author need not be the thread's.
+        if group.is_actor && identified != self.access.table {
+            return false;
+        }
+        self.space.key_in(identified, key.group).is_some()
     }
-    let discounts = space.groups.iter().enumerate().map(|(position, group)| {
-        let breadth = (group.reach - REACH_WITHOUT_DISCOUNT)
-            / (REACH_FOR_FULL_DISCOUNT - REACH_WITHOUT_DISCOUNT);
-        let habit = does_give[position] / could_give[position] / GIVEN_SHARE_FOR_FULL_DISCOUNT;
-        REPAIR_DISCOUNT * breadth.clamp(0.0, 1.0) * habit.min(1.0)
-    });
-    discounts.collect()
 }
 
 /// Whether the access filters `column` by a single value, so that a global index could serve it.

@@ -96,7 +96,8 @@ struct ReferenceCharges {
 /// Computes the `TableCost` of each choice.
 pub(super) struct Pricer<'a> {
     pub space: &'a Space<'a>,
-    /// By table, the reach of the widest group of the table or of one of its children.
+    /// By table, the reach of the widest group of the table or of one of its children. It is at
+    /// least 1, and exactly 1 if none of them has a required key that another table shares.
     nearby_reach: Vec<f64>,
 }
 
@@ -134,6 +135,7 @@ impl<'a> Pricer<'a> {
     /// entity that most tables belong to, and to use the indexes. Each sign ranges from 0 to 1.
     fn affinity(&self, table: usize, key: &Key) -> f64 {
         let definition = &self.space.profile.tables[table];
+        // The key's group is compared with the widest one that this table or a child could join.
         let relative_reach = if key.is_optional {
             0.0
         } else {
@@ -146,14 +148,19 @@ impl<'a> Pricer<'a> {
         };
         let leads_index =
             definition.indexes.iter().any(|index| index.columns.starts_with(&key.names));
-        // A reference to the entity itself beats one that is part of a reference to another table.
-        let links = self.space.profile.links[table].iter();
-        let links = links.filter(|link| matches!(key.columns[..], [column] if link.uses(column)));
-        let directness = links.map(|link| 1.0 / link.columns.len() as f64).fold(0.0, f64::max);
         AFFINITY_OF_REACH * relative_reach
             + AFFINITY_OF_PRIMARY_KEY * leads_primary_key
             + AFFINITY_OF_INDEX * f64::from(leads_index)
-            + AFFINITY_OF_DIRECT_REFERENCE * directness
+            + AFFINITY_OF_DIRECT_REFERENCE * self.directness(table, key)
+    }
+
+    /// How directly a key of one column refers to a parent. The result is 1 if the column is a
+    /// whole reference, 1/2 if it is half of one such as `(tenant_id, order_id)`, and 0 if it
+    /// refers to nothing. The direct reference is likelier to name the entity that owns the row.
+    fn directness(&self, table: usize, key: &Key) -> f64 {
+        let [column] = key.columns[..] else { return 0.0 };
+        let references = self.space.profile.links[table].iter().filter(|link| link.uses(column));
+        references.map(|link| 1.0 / link.columns.len() as f64).fold(0.0, f64::max)
     }
 
     /// Charges for a hot value and for having too few values, once by the table's share of the
@@ -162,6 +169,8 @@ impl<'a> Pricer<'a> {
     fn skew(&self, table: usize, key: &Key) -> f64 {
         let profile = &self.space.profile;
         let harmless = HARMLESS_EXCESS / profile.shards();
+        // A value with a share x of the load raises its shard by about x * (shards - 1) times the
+        // mean. That factor is also the extra cost of a scatter.
         let hot_value = |excess: f64| profile.scatter_cost() * (excess - harmless).max(0.0);
         let few_values = self.imbalance_of_few_values(key);
         let (excess_rows, excess_calls) =
@@ -237,14 +246,16 @@ impl<'a> Pricer<'a> {
 
     fn reference_charges(&self, table: usize) -> ReferenceCharges {
         let reach = self.space.widest_reach(table);
+        let leads_widest_group = reach >= self.nearby_reach[table];
         match self.space.roles[table] {
             Role::Lookup => ReferenceCharges { writes: 0.0, growth: 0.0 },
             // A table that is often written will soon be large, whatever its role.
             _ if !is_read_mostly(&self.space.profile, table) => {
                 ReferenceCharges { writes: 1.0, growth: 3.0 }
             }
-            // The root of the widest group, such as `tenants`, grows with the whole database.
-            Role::Root if reach >= self.nearby_reach[table] && !self.is_only_a_label(table) => {
+            // The root of the widest group, such as `tenants`, grows with the whole database. The
+            // more tables depend on it, the more writes it is assumed to get.
+            Role::Root if leads_widest_group && !self.is_only_a_label(table) => {
                 ReferenceCharges { writes: 0.25 * reach, growth: 0.6 }
             }
             // Any other root, such as a catalog of products, changes slowly.
@@ -253,9 +264,12 @@ impl<'a> Pricer<'a> {
         }
     }
 
-    /// Whether the tables that refer to this one are read, but never by that reference.
+    /// Whether the tables that refer to this one are read, but never filtered or joined by that
+    /// reference. Many tables may record a `source_id`, for example, but if no statement selects
+    /// rows by it, then `sources` only labels them and is not their tenant.
     fn is_only_a_label(&self, table: usize) -> bool {
         let Space { profile, domains, keys, .. } = self.space;
+        // The first candidate key is the first column of the primary key, if the table has one.
         let Some(identifier) = keys[table].first() else { return false };
         let members = domains.of(identifier.origin).members.iter().copied();
         let mut references = members.filter(|member| member.table != table);
@@ -273,6 +287,7 @@ impl<'a> Pricer<'a> {
         let profile = &self.space.profile;
         let data_share = self.space.data_shares[table];
         let call_share = profile.share(profile.usage[table].calls);
+        // A small, quiet table that shares no key with others does no harm on the first shard.
         let is_standalone = self.nearby_reach[table] <= 1.0;
         let has_known_size = profile.tables[table].rows.is_some();
         if is_standalone && has_known_size && call_share.max(data_share) < NEGLIGIBLE_SHARE {

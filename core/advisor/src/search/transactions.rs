@@ -68,6 +68,17 @@ pub(super) struct SampledAccess<'a> {
     call: &'a Call,
 }
 
+/// The values that a sampled call has for a shard key. `T` represents them, as hashes or as bits.
+#[derive(Clone, Copy)]
+pub(super) enum KeyValues<T> {
+    /// The call does not give the key.
+    NotGiven,
+    /// The call gives the key, but the log does not show the value, as with a default.
+    NotShown,
+    /// The log shows at least one value.
+    Shown(T),
+}
+
 impl Pattern {
     /// The probability that a transaction of this pattern spans shards under a design.
     pub(super) fn cross_shard_probability(&self, state: &[usize], shards: f64) -> f64 {
@@ -103,7 +114,8 @@ pub(super) fn compile(space: &Space<'_>, choices: &[Vec<Choice>]) -> Vec<Pattern
         let rate = if is_read_only { CROSS_SHARD_READ } else { TWO_PHASE_COMMIT };
         let totals = patterns.entry(footprints(space, choices, &accesses)).or_default();
         totals.count += 1.0;
-        // The first call is free, because the cost of a lone statement includes its fan-out.
+        // The first call is free, because the cost of a lone statement includes its fan-out. The
+        // objective is a mean per call, hence the division by all calls of the sample.
         totals.penalty += rate * (calls.len() - 1) as f64 / sampled_calls as f64;
     }
     patterns
@@ -119,12 +131,15 @@ pub(super) fn sampled_accesses<'a>(space: &Space<'a>, call: &'a Call) -> Vec<Sam
 }
 
 impl SampledAccess<'_> {
-    /// The hashes of the key's values in this call. Returns `None` if the call does not give the
-    /// key, and an empty list if the log does not show its value.
-    pub(super) fn key_values(&self, key: &Key) -> Option<Vec<u64>> {
-        // An INSERT always supplies the key, even a backfilled one that the log cannot show.
-        let is_insert = self.access.operation == Operation::Insert;
-        self.bound_values(&key.columns).or_else(|| is_insert.then(Vec::new))
+    /// The hashes of the key's values in this call.
+    pub(super) fn key_values(&self, key: &Key) -> KeyValues<Vec<u64>> {
+        match self.bound_values(&key.columns) {
+            Some(hashes) if hashes.is_empty() => KeyValues::NotShown,
+            Some(hashes) => KeyValues::Shown(hashes),
+            // An INSERT always supplies the key, even a backfilled one that the log cannot show.
+            None if self.access.operation == Operation::Insert => KeyValues::NotShown,
+            None => KeyValues::NotGiven,
+        }
     }
 
     /// One hash for each row of values that the call gives to `columns`. Returns `None` if there
@@ -164,14 +179,19 @@ impl Numbering {
         *self.bits.entry(value).or_insert(1 << next)
     }
 
-    /// The bits of the values that an access gives to a key. Returns `None` if it does not give the
-    /// key, and no bits if the log does not show the value.
-    fn given_bits(&mut self, sampled: &SampledAccess<'_>, key: &Key) -> Option<Footprint> {
-        let mut footprint: Footprint = 0;
-        for hash in sampled.key_values(key)? {
-            footprint |= self.bit(GroupValue { group: key.group, hash });
+    /// The bits of the values that an access gives to a key.
+    fn given_bits(&mut self, sampled: &SampledAccess<'_>, key: &Key) -> KeyValues<Footprint> {
+        match sampled.key_values(key) {
+            KeyValues::NotGiven => KeyValues::NotGiven,
+            KeyValues::NotShown => KeyValues::NotShown,
+            KeyValues::Shown(hashes) => {
+                let mut footprint: Footprint = 0;
+                for hash in hashes {
+                    footprint |= self.bit(GroupValue { group: key.group, hash });
+                }
+                KeyValues::Shown(footprint)
+            }
         }
-        Some(footprint)
     }
 
     /// The bit for a generated or looked-up key, whose value the log does not show. It is assumed
@@ -180,6 +200,7 @@ impl Numbering {
         let lowest = GroupValue { group, hash: 0 };
         let highest = GroupValue { group, hash: u64::MAX };
         let known = self.bits.range(lowest..=highest).next().map(|(_, &bit)| bit);
+        // Otherwise the hash 0 stands in for the value, and later unknown values find it.
         known.unwrap_or_else(|| self.bit(lowest))
     }
 }
@@ -192,7 +213,7 @@ fn footprints(
 ) -> Vec<TableFootprints> {
     // All shown values are numbered first, so that an unknown one can be matched with a later one.
     let mut numbering = Numbering::default();
-    let mut given_by_access: Vec<Vec<Option<Footprint>>> = Vec::new();
+    let mut given_by_access: Vec<Vec<KeyValues<Footprint>>> = Vec::new();
     for sampled in accesses {
         let keys = space.keys[sampled.access.table].iter();
         given_by_access.push(keys.map(|key| numbering.given_bits(sampled, key)).collect());
@@ -225,15 +246,15 @@ fn sharded_footprint(
     sampled: &SampledAccess<'_>,
     choice: &Choice,
     group: usize,
-    given: Option<Footprint>,
+    given: KeyValues<Footprint>,
 ) -> Footprint {
     let (shape, access) = (sampled.shape, sampled.access);
     let can_read_index = choice.indexes.iter().any(|&column| gives_column(shape, access, column));
     let rows = match given {
-        Some(0) => numbering.unknown_bit(group),
-        Some(bits) => bits,
-        None if can_read_index => INDEX_SHARD | numbering.unknown_bit(group),
-        None => EVERY_SHARD,
+        KeyValues::Shown(bits) => bits,
+        KeyValues::NotShown => numbering.unknown_bit(group),
+        KeyValues::NotGiven if can_read_index => INDEX_SHARD | numbering.unknown_bit(group),
+        KeyValues::NotGiven => EVERY_SHARD,
     };
     let changes_index = choice.indexes.iter().any(|&column| writes_index(access, column));
     if changes_index { rows | INDEX_SHARD } else { rows }
