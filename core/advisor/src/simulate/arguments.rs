@@ -6,11 +6,11 @@
 //!
 //! For example, for `orders JOIN customers ON customer_id = customers.id WHERE orders.id = $1`, the
 //! binder picks an order, uses its ID as `$1`, and then picks the customer of that order. A
-//! parameter that belongs to no column, such as a LIMIT, gets a fallback that suits its context.
+//! parameter that belongs to no column, such as a LIMIT, gets a fallback from `parameters`.
 //!
 //! The crate's documentation defines templates, shapes, accesses and classes.
 
-use super::SESSION;
+use super::parameters::{ARRAY_LENGTH, Parameter, array, parameters};
 use super::sample::{RowId, SampledCall};
 use super::scope::Scope;
 use crate::access::{Access, Binding, ColumnId, Equality, Operation, Shape};
@@ -18,85 +18,13 @@ use crate::model::Call;
 use alloc::collections::BTreeMap;
 use alloc::{string::String, vec, vec::Vec};
 use shardlab_lab_sql::parts::shape::literal;
-use shardlab_sql::value::{Array, Type};
-use shardlab_sql::{Dialect, Value, parse::lexemes};
+use shardlab_sql::Value;
+use shardlab_sql_datagen::Population;
 use shardlab_sql_datagen::population::{PartialRow, State};
-use shardlab_sql_datagen::{Population, Values};
 
-/// The assumed length of array arguments.
-pub(super) const ARRAY_LENGTH: usize = 3;
 /// The mean number of calls per template, unless the total would exceed `MAX_CALLS`.
 const CALLS_PER_TEMPLATE: usize = 120;
 const MAX_CALLS: usize = 2_000;
-
-/// What a template's text and types reveal about one of its parameters.
-pub(super) struct Parameter {
-    pub(super) is_array: bool,
-    /// A literal that suits the parameter's type and context.
-    pub(super) fallback: String,
-}
-
-/// Describes the parameters of a template, starting with `$1`.
-pub(super) fn parameters(sql: &str, values: &mut Values) -> Vec<Parameter> {
-    let described = values.cluster.describe(SESSION, sql, &[]);
-    let types = described.map(|statement| statement.parameter_types).unwrap_or_default();
-    let lowercase = sql.to_ascii_lowercase();
-    let tokens = lexemes(&lowercase, Dialect::Postgres).unwrap_or_default();
-    // By parameter, the tokens before its last use.
-    let mut contexts = BTreeMap::new();
-    for (index, token) in tokens.iter().enumerate() {
-        if let Some(parameter) = parameter_position(token) {
-            contexts.insert(parameter, &tokens[..index]);
-        }
-    }
-    let describe = |parameter: usize| {
-        let data_type = types.get(parameter).copied().flatten();
-        let by_context = contexts.get(&parameter).and_then(|tokens| literal_after(tokens));
-        let fallback = match (by_context, data_type) {
-            (Some(text), _) => text.into(),
-            (None, Some(data_type)) => literal(&value_of_type(data_type, values)),
-            // The engine could not describe the statement. A quoted literal fits the most types.
-            (None, None) if types.is_empty() => "'1'".into(),
-            (None, None) => "1".into(),
-        };
-        Parameter { is_array: data_type.is_some_and(Type::is_array), fallback }
-    };
-    let count = contexts.keys().next_back().map_or(0, |last| last + 1);
-    (0..count).map(describe).collect()
-}
-
-/// 0 for the token `$1`, and so on.
-fn parameter_position(token: &str) -> Option<usize> {
-    token.strip_prefix('$')?.parse::<u16>().ok()?.checked_sub(1).map(usize::from)
-}
-
-/// A literal to follow `tokens`, in the places where not every value of the type makes sense.
-fn literal_after(tokens: &[&str]) -> Option<&'static str> {
-    match tokens {
-        [.., "limit"] => Some("10"),
-        [.., "offset"] => Some("0"),
-        [.., "zone"] => Some("'UTC'"),
-        [.., "interval"] => Some("'1 day'"),
-        [.., "date" | "timestamp"] => Some("'2025-01-01'"),
-        [.., "date_trunc" | "date_part" | "extract", "("] => Some("'day'"),
-        _ => None,
-    }
-}
-
-fn value_of_type(data_type: Type, values: &mut Values) -> Value {
-    let scalar = data_type.element().unwrap_or(data_type);
-    let name = values.cluster.gateway().catalog().declared_type(scalar).sql_name();
-    if data_type.is_array() {
-        array((1..=ARRAY_LENGTH as u64).map(|number| values.nth(&name, number)).collect())
-    } else {
-        values.nth(&name, 1)
-    }
-}
-
-/// The array is only printed as a literal, so its element type does not matter.
-fn array(elements: Vec<Value>) -> Value {
-    Value::Array(Array::new(Type::Text, elements).into())
-}
 
 /// A call with the values that decide its place in the workload.
 struct DrawnCall {
@@ -105,8 +33,11 @@ struct DrawnCall {
     call: SampledCall,
 }
 
-/// Draws at most `limit` calls in random order, each as a transaction of its own. Systematic
-/// sampling gives each template its share of the calls, to within one call.
+/// Draws at most `limit` calls in random order, each as a transaction of its own.
+///
+/// Each template gets its share of the calls to within one call, because the running total is
+/// rounded and not each share. Templates that deserve 1.4, 1.4 and 1.2 calls reach totals of 1.4,
+/// 2.8 and 4, which round to 1, 3 and 4. They get 1, 2 and 1 calls.
 pub(super) fn draw(
     scope: &Scope<'_>,
     population: &mut Population<'_>,
@@ -165,8 +96,14 @@ impl<'b, 'a> Binder<'b, 'a> {
         parameters: &[Parameter],
     ) -> SampledCall {
         population.recent.clear();
-        let (arguments, classes, rows, sampled) = Default::default();
-        let mut binder = Self { population, shape, arguments, classes, rows, sampled };
+        let mut binder = Self {
+            population,
+            shape,
+            arguments: BTreeMap::new(),
+            classes: BTreeMap::new(),
+            rows: BTreeMap::new(),
+            sampled: SampledCall::default(),
+        };
         for access in &shape.accesses {
             binder.bind_access(access);
         }
@@ -177,6 +114,7 @@ impl<'b, 'a> Binder<'b, 'a> {
 
     /// The literal for a parameter, once all accesses have their rows.
     fn argument(&mut self, position: usize, parameter: &Parameter) -> String {
+        // A NULL would match no row, and an array parameter cannot take a column's single value.
         let fits =
             |value: &Value| !value.is_null() && (!parameter.is_array || value.as_array().is_some());
         match self.arguments.remove(&position).or_else(|| self.column_value(position)) {
@@ -226,7 +164,8 @@ impl<'b, 'a> Binder<'b, 'a> {
         let mut new_row = None;
         if is_insert {
             new_row = population.add(table, &known, State::Inserted);
-            // With a second access, the values may come from a query and not from the new row.
+            // The INSERT may hit an existing key if no new row could be generated, or if a second
+            // access suggests that its values come from a query and not from the new row.
             self.sampled.may_conflict |= new_row.is_none() || self.shape.accesses.len() > 1;
         }
         let (draw, rows) = (population.rng.next_u64(), &mut population.tables[table].rows);
@@ -240,6 +179,8 @@ impl<'b, 'a> Binder<'b, 'a> {
         }
         self.rows.entry(table).or_insert(row);
         for &Equality { column, class } in &access.equalities {
+            // Each row of a list needs a different value, and a constant's value is not ours to
+            // choose, so only the other classes are fixed.
             if matches!(self.shape.classes[class], Binding::Free | Binding::Parameter(_)) {
                 self.classes.entry(class).or_insert_with(|| rows.values[row][column].clone());
             }

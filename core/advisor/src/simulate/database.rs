@@ -64,6 +64,7 @@ impl Database {
                 work_limit: WORK_LIMIT,
                 ..Settings::default()
             }),
+            // Filled in at the end, because the schema is borrowed while the database changes.
             schema: Schema::default(),
             script: Vec::new(),
             tables_with_own_hash: 0,
@@ -71,21 +72,20 @@ impl Database {
         };
         let (mut used, target) = (UsedNames::new(scope), scope.advisor.options.target);
         // Views are created last but selected first, because they may use further types.
-        let views = used.filter(&schema.views);
-        for sql in used.filter(&schema.prerequisites) {
+        let views = used.select_definitions(&schema.views);
+        for sql in used.select_definitions(&schema.prerequisites) {
             database.define(sql);
         }
         for &position in &scope.tables {
             let (table, design) = (&schema.tables[position], &design.tables[position]);
             let indexes = Indexes::new(table, design, target, &used);
-            // If the engine refuses the table, it is tried again without defaults.
-            let is_created = [Defaults::Kept, Defaults::Omitted].into_iter().any(|defaults| {
-                let columns = table.columns.iter().enumerate().map(|(index, column)| {
-                    database.column_definition(column, defaults, || last_id(position, index))
-                });
-                let body = comma_separated(columns.chain(indexes.constraints.clone()));
+            let last_id = |column: usize| last_id(position, column);
+            let mut create = |defaults: Defaults| {
+                let body = database.table_body(table, &indexes, defaults, &last_id);
                 database.create_table(&body, design, target)
-            });
+            };
+            // If the engine refuses the table, it is tried again without defaults.
+            let is_created = create(Defaults::Kept) || create(Defaults::Omitted);
             database.refused_definitions += usize::from(!is_created);
             indexes.statements.iter().for_each(|sql| database.define(sql));
         }
@@ -130,6 +130,23 @@ impl Database {
 
     fn supports(&mut self, expression: &str) -> bool {
         self.cluster.describe(SESSION, &format!("select {expression}"), &[]).is_ok()
+    }
+
+    /// The columns and constraints of a CREATE TABLE. `last_id` gives the value after which the
+    /// sequence of a column starts.
+    fn table_body(
+        &mut self,
+        table: &Table,
+        indexes: &Indexes,
+        defaults: Defaults,
+        last_id: &dyn Fn(usize) -> i64,
+    ) -> String {
+        let mut parts = Vec::new();
+        for (position, column) in table.columns.iter().enumerate() {
+            parts.push(self.column_definition(column, defaults, || last_id(position)));
+        }
+        parts.extend_from_slice(&indexes.constraints);
+        comma_separated(parts)
     }
 
     /// Text stands in for a type that the engine lacks.
@@ -179,7 +196,8 @@ impl Database {
             let Some(resolved) = scope.resolve(key) else { continue };
             let (child, parent) =
                 (&design.tables[resolved.table], &design.tables[resolved.link.parent]);
-            // A row shares a shard with its parent if the foreign key equates their shard keys.
+            // A row shares a shard with its parent if the foreign key equates their shard keys,
+            // column by column. Two unsharded tables pass this test too, since both keys are empty.
             let is_equated =
                 |pair| key.columns.iter().zip(&key.parent_columns).any(|equated| equated == pair);
             let is_local = child.placement == parent.placement

@@ -85,11 +85,12 @@ impl Migrated<'_> {
             .map(|(_, column)| column)
             .collect();
         for row in 0..self.rows[table].len() {
-            let source = link.as_ref().and_then(|link| {
+            let parent_row = link.as_ref().and_then(|link| {
                 let key = project(&self.rows[table][row], &link.columns, &link.parent_columns);
                 sample.population.tables[parent].rows.find(&key).first().copied()
             });
-            let source = source.unwrap_or(row % self.rows[parent].len().max(1));
+            // Giving all orphans one key would create a large tenant that the real data lacks.
+            let source = parent_row.unwrap_or(row % self.rows[parent].len().max(1));
             for column in &copied {
                 let value = self.value(parent, source, column).unwrap_or(Value::Null);
                 self.rows[table][row].push(value);

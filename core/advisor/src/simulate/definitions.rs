@@ -63,10 +63,14 @@ impl Indexes {
 
     fn add(&mut self, index: &Index, design: &TableDesign, target: Target, used: &UsedNames) {
         let is_unique = index.is_unique || index.is_primary;
-        // A unique index that lacks a part of the shard key either gains it or becomes global.
-        let is_missing = |column: &&String| is_unique && !index.columns.contains(column);
-        let added: Vec<_> = required_in_unique(design, target).iter().filter(is_missing).collect();
-        let is_global = added.is_empty() && design.key.iter().any(|column| is_missing(&column));
+        // A unique index that lacks a part of the shard key cannot be checked on one shard. Most
+        // targets widen it by the missing columns, and one that does not needs a global index.
+        let is_missing = |column: &String| !index.columns.contains(column);
+        let spans_shards = is_unique && design.key.iter().any(is_missing);
+        let required = required_in_unique(design, target).iter();
+        let added: Vec<&String> =
+            required.filter(|&column| spans_shards && is_missing(column)).collect();
+        let is_global = spans_shards && added.is_empty();
         let columns = match &index.expression {
             // An index on an expression matters only if it is unique. On a sharded table, it is
             // left out even then, because the engine would check it on every shard.
@@ -74,6 +78,7 @@ impl Indexes {
             Some(expression) => expression.clone(),
             None => identifiers(index.columns.iter().chain(added.iter().copied())),
         };
+        // A table constraint has no syntax for a global, partial or expression index.
         let can_be_constraint =
             is_unique && !is_global && index.predicate.is_none() && index.expression.is_none();
         if can_be_constraint {
@@ -97,7 +102,10 @@ impl Indexes {
 }
 
 /// The words of a scope's types, defaults and templates, which include every name they refer to.
-pub(super) struct UsedNames(BTreeSet<String>);
+pub(super) struct UsedNames {
+    /// In lowercase.
+    words: BTreeSet<String>,
+}
 
 fn words(text: &str) -> impl Iterator<Item = String> {
     let words = text.split(|symbol: char| !symbol.is_alphanumeric() && symbol != '_');
@@ -109,20 +117,21 @@ impl UsedNames {
         let columns = scope.tables.iter().flat_map(|table| &scope.table(*table).columns);
         let texts = columns.flat_map(|column| column.default.iter().chain([&column.sql_type]));
         let templates = scope.templates.keys().map(|template| scope.sql(*template));
-        Self(texts.map(String::as_str).chain(templates).flat_map(words).collect())
+        Self { words: texts.map(String::as_str).chain(templates).flat_map(words).collect() }
     }
 
     fn contains(&self, name: &str) -> bool {
-        !name.is_empty() && words(name).all(|word| self.0.contains(&word))
+        !name.is_empty() && words(name).all(|word| self.words.contains(&word))
     }
 
     /// The CREATE statements whose objects are used, directly or by a later statement. The
     /// names in those statements count as used from then on.
-    pub(super) fn filter<'s>(&mut self, statements: &'s [String]) -> Vec<&'s str> {
+    pub(super) fn select_definitions<'s>(&mut self, statements: &'s [String]) -> Vec<&'s str> {
         let mut kept = Vec::new();
+        // A definition refers only to earlier ones, so one pass backwards finds all that it needs.
         for sql in statements.iter().rev() {
             if created_name(sql).is_some_and(|name| self.contains(name)) {
-                self.0.extend(words(sql));
+                self.words.extend(words(sql));
                 kept.push(sql.as_str());
             }
         }

@@ -52,6 +52,7 @@ pub(super) fn measure(advisor: &Advisor, design: &Design) -> Result<Latency, Str
         return Err(format!("it needs {MIN_CALLS} calls, and {count} ran"));
     }
     latencies.sort_unstable();
+    // The nearest rank: the smallest latency that at least 99 % of the calls do not exceed.
     let p99_micros = latencies[(count * 99).div_ceil(100) - 1];
     let mut conditions = format!(
         "p99 comes from a separate run of {count} autocommit statements at {} per second, on small \
@@ -105,7 +106,11 @@ fn run(script: &Script) -> Result<Vec<u64>, String> {
         // The diagnostic would quote the scenario, which has the user's rows and arguments.
         return Err("the statements cannot be written as a scenario".into());
     }
-    let (mut latencies, mut remaining, mut last_seq) = (Vec::new(), script.calls, 0);
+    let mut latencies = Vec::new();
+    let mut remaining = script.calls;
+    // Successive polls overlap, so the sequence number of the last statement seen marks the new
+    // ones.
+    let mut last_seq = 0;
     while remaining > 0 {
         if session.is_complete() {
             return Err("the run ended before its last call".into());
@@ -118,15 +123,18 @@ fn run(script: &Script) -> Result<Vec<u64>, String> {
             last_seq = completed.seq;
             let outcome = &completed.outcome;
             let has_succeeded = outcome.result.reply().is_some();
-            let is_call = *outcome.client != *fill::CLIENT;
-            if is_call {
+            let is_setup = *outcome.client == *fill::CLIENT;
+            if is_setup {
+                // A call that was timed before the setup ended may have run on incomplete tables.
+                let is_late = !latencies.is_empty();
+                if !has_succeeded || is_late {
+                    return Err("the tables were not loaded in time".into());
+                }
+            } else {
                 remaining = remaining.saturating_sub(1);
                 if has_succeeded || outcome.is_timed_out() {
                     latencies.push(outcome.latency.0);
                 }
-            } else if !has_succeeded || !latencies.is_empty() {
-                // A statement of the setup has failed, or has ended after a call.
-                return Err("the tables were not loaded in time".into());
             }
         }
     }

@@ -5,7 +5,8 @@
 //!
 //! - `scope` selects the tables and templates that fit the limits.
 //! - `sample` builds the rows and calls. The calls come from the log (`trace`) or are drawn by
-//!   their counts (`arguments`). `population` describes the tables to the row generator.
+//!   their counts (`arguments` and `parameters`). `population` describes the tables to the row
+//!   generator.
 //! - `dataset` and `rewrite` adapt the sample to a design, and `database` and `definitions` load
 //!   it.
 //! - `replay`, `skew` and `latency` measure the result, and `failure` describes errors.
@@ -24,6 +25,7 @@ mod dataset;
 mod definitions;
 mod failure;
 mod latency;
+mod parameters;
 mod population;
 mod replay;
 mod rewrite;
@@ -80,7 +82,8 @@ fn try_measure(advisor: &Advisor, design: &Design) -> Result<Measurement, String
     let mut sample = Sample::new(advisor, LIMITS);
     let dataset = Dataset::new(&mut sample, design);
     let mut database = Database::load(&sample.scope, design, &dataset)?;
-    // The other targets keep only foreign keys that one shard can check.
+    // Only CockroachDB checks foreign keys across shards. The keys that other targets keep are
+    // local, so they would add work to the run without changing the shards of any call.
     if advisor.options.target == Target::CockroachDb {
         database.add_foreign_keys(&sample.scope, design);
     }

@@ -32,9 +32,10 @@ impl WorkGuard {
         template: usize,
         sql: &str,
     ) -> Result<Vec<Reply>, String> {
-        if self.exhausted_templates.contains(&template)
-            || cluster.rows_processed > MAX_ROWS_PROCESSED
-        {
+        if self.exhausted_templates.contains(&template) {
+            return Err("an earlier call of the statement exceeded a resource limit".into());
+        }
+        if cluster.rows_processed > MAX_ROWS_PROCESSED {
             return Err("the run reached its limit of processed rows".into());
         }
         cluster.run(sql).map_err(|error| {
@@ -47,8 +48,7 @@ impl WorkGuard {
     }
 }
 
-/// The failed calls of one template. The count comes first, because it decides the order.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
+/// The failed calls of one template.
 struct Failures {
     count: u64,
     first_error: String,
@@ -66,8 +66,7 @@ pub(super) struct Replay {
     scatters: u64,
     /// Calls by shard.
     load: Vec<f64>,
-    /// The number of transactions, except those that had a failed call and touched at most one
-    /// shard, since the failed call might have touched another.
+    /// The transactions that are known either to span shards or not to.
     transactions: u64,
     /// Transactions that touched several shards.
     cross_shard: u64,
@@ -83,8 +82,11 @@ impl Replay {
             let earlier_failures = replay.failed;
             let shards: BTreeSet<_> =
                 transaction.iter().flat_map(|statement| replay.call(cluster, statement)).collect();
-            let (is_cross_shard, has_failed) = (shards.len() > 1, replay.failed > earlier_failures);
-            replay.transactions += u64::from(is_cross_shard || !has_failed);
+            let is_cross_shard = shards.len() > 1;
+            let has_failed_call = replay.failed > earlier_failures;
+            // A failed call might have touched a further shard. Its transaction therefore counts
+            // only if the other calls already span shards.
+            replay.transactions += u64::from(is_cross_shard || !has_failed_call);
             replay.cross_shard += u64::from(is_cross_shard);
         }
         replay
@@ -135,24 +137,26 @@ impl Replay {
     /// key frequencies, which the cross-shard share and the load skew need.
     pub(super) fn metrics(&self, is_traced: bool) -> Metrics {
         let per_call = |count: f64| self.is_conclusive().then(|| count / self.succeeded as f64);
-        let has_transactions =
-            |count| is_traced && self.is_conclusive() && self.transactions >= count;
+        let transactions_are_real = is_traced && self.is_conclusive();
+        let shows_cross_shard_share = transactions_are_real && self.transactions > 0;
+        let shows_load_skew = transactions_are_real
+            && self.transactions >= MIN_TRANSACTIONS_PER_SHARD * self.load.len() as u64;
         Metrics {
             single_shard_share: per_call(self.single_shard as f64),
             scatter_share: per_call(self.scatters as f64),
             shards_per_call: per_call(self.load.iter().sum()),
-            cross_shard_share: has_transactions(1)
+            cross_shard_share: shows_cross_shard_share
                 .then(|| self.cross_shard as f64 / self.transactions as f64),
-            load_skew: peak_to_mean(&self.load)
-                .filter(|_| has_transactions(MIN_TRANSACTIONS_PER_SHARD * self.load.len() as u64)),
+            load_skew: peak_to_mean(&self.load).filter(|_| shows_load_skew),
             ..Metrics::default()
         }
     }
 
     /// A note that counts the failures and quotes the template that failed most often.
     pub(super) fn failure_note(&self, templates: &[Template]) -> Option<String> {
+        let by_template = self.failures_by_template.iter();
         let (template, failures) =
-            self.failures_by_template.iter().max_by_key(|(_, failures)| *failures)?;
+            by_template.max_by_key(|&(_, failures)| (failures.count, &failures.first_error))?;
         let error = &failures.first_error;
         let sql = &templates[*template].sql;
         let ellipsis = if sql.chars().count() > MAX_QUOTED_CHARS { " …" } else { "" };

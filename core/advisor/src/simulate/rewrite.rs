@@ -72,29 +72,34 @@ impl Rewrite<'_> {
     /// Adds the missing key columns to an INSERT's column list and to each of its rows. `start` is
     /// the token after the table and its alias.
     fn add_key(&mut self, editor: &mut Editor<'_>, table: usize, start: usize) {
-        let (columns, has_list) = (&self.scope.table(table).columns, editor.is(start, "("));
+        let columns = &self.scope.table(table).columns;
+        let has_list = editor.is(start, "(");
         let needs_value = |name: &&String| {
             let column = columns.iter().find(|column| column.name == **name);
+            // Without a column list, the INSERT gives the table's own columns, but no backfill.
             let is_given = if has_list { editor.lists(start, name) } else { column.is_some() };
             let is_generated = column.is_some_and(|column| column.generated.is_some());
             !is_given && !is_generated
         };
         let missing: Vec<_> = self.design.tables[table].key.iter().filter(needs_value).collect();
-        let rows = editor.row_starts(start);
-        if missing.is_empty() || rows.is_empty() {
+        let row_starts = editor.row_starts(start);
+        if missing.is_empty() || row_starts.is_empty() {
             return;
         }
-        for (row, &token) in rows.iter().enumerate() {
+
+        // The new values go first in each row, so the new names must go first in the column list.
+        for (row, &token) in row_starts.iter().enumerate() {
             let values = comma_separated(missing.iter().map(|name| (self.key)(table, row, name)));
             editor.append(token, format!(" {values}, "));
         }
         if has_list {
             editor.append(start, identifiers(missing) + ", ");
         } else {
-            // The key now comes first, so the statement needs a list. A VALUES row may be shorter
-            // than the table, whereas a SELECT is assumed to give every column.
-            let commas = editor.level(rows[0] + 1).filter(|token| editor.is(*token, ",")).count();
-            let width = if editor.is(rows[0], "(") { commas + 1 } else { columns.len() };
+            // The values no longer follow the table's order, so the statement needs a list. A
+            // VALUES row may be shorter than the table, whereas a SELECT is assumed to be complete.
+            let first_row = row_starts[0];
+            let is_values_row = editor.is(first_row, "(");
+            let width = if is_values_row { editor.list_length(first_row) } else { columns.len() };
             let given = columns.iter().take(width).map(|column| &column.name);
             let names = identifiers(missing.into_iter().chain(given));
             editor.append(start - 1, format!(" ({names})"));
@@ -107,11 +112,13 @@ impl Rewrite<'_> {
             .level(start)
             .find(|token| editor.is(*token, "on") && editor.is(token + 1, "conflict"));
         match clause {
+            // ON CONFLICT is followed by a list of columns, which must match a unique index.
             Some(on) if editor.is(on + 2, "(") => {
+                let parenthesis = on + 2;
                 let target = self.scope.advisor.options.target;
                 for column in required_in_unique(&self.design.tables[table], target) {
-                    if !editor.lists(on + 2, column) {
-                        editor.append(on + 2, identifiers([column]) + ", ");
+                    if !editor.lists(parenthesis, column) {
+                        editor.append(parenthesis, identifiers([column]) + ", ");
                     }
                 }
             }
@@ -167,6 +174,11 @@ impl<'s> Editor<'s> {
     /// Whether the list that opens at `parenthesis` contains the identifier `name`.
     fn lists(&self, parenthesis: usize, name: &str) -> bool {
         self.level(parenthesis + 1).any(|token| self.names(token, name))
+    }
+
+    /// The number of items in the list that opens at `parenthesis`.
+    fn list_length(&self, parenthesis: usize) -> usize {
+        self.level(parenthesis + 1).filter(|token| self.is(*token, ",")).count() + 1
     }
 
     /// The target of the INSERT that begins at `start`, if one does.

@@ -51,23 +51,30 @@ impl<'a> Scope<'a> {
     pub(super) fn new(advisor: &'a Advisor, max_tables: usize, max_templates: usize) -> Self {
         let mut scope = Self::empty(advisor);
         let required = scope.required_parents();
-        let mut selected = BTreeSet::new();
-        let mut select = |tables| select(&mut selected, tables, &required, max_tables);
+        let mut selection = Selection { tables: BTreeSet::new(), required, max_tables };
+
+        // A template is taken only if all of its tables fit.
         let mut templates: Vec<_> = scope.understood().collect();
         templates.sort_by_key(|(template, _)| Reverse(scope.calls(*template)));
         for (template, shape) in templates {
             let tables = shape.accesses.iter().map(|access| access.table).collect();
-            if scope.templates.len() < max_templates && select(tables) {
+            if scope.templates.len() < max_templates && selection.try_add(tables) {
                 scope.templates.insert(template, shape);
             }
         }
-        let mut by_size: Vec<usize> = (0..scope.links.len()).collect();
-        by_size.sort_by_key(|table| Reverse((scope.table(*table).rows, required[*table].len())));
+
+        // Among tables of equal or unknown size, one with more parents is likely to be larger.
+        let mut by_size: Vec<usize> = (0..advisor.input.schema.tables.len()).collect();
+        by_size.sort_by_key(|&table| {
+            Reverse((scope.table(table).rows, selection.required[table].len()))
+        });
         for table in by_size {
-            select(vec![table]);
+            selection.try_add(vec![table]);
         }
-        while let Some(&table) = selected.first() {
-            scope.push_after_parents(table, &mut selected);
+
+        let mut unvisited = selection.tables;
+        while let Some(&table) = unvisited.first() {
+            scope.push_after_parents(table, &mut unvisited);
         }
         scope
     }
@@ -173,23 +180,28 @@ impl<'a> Scope<'a> {
     }
 }
 
-/// Adds `pending` and their required ancestors, unless that would exceed `limit`. Returns
-/// whether they were added.
-fn select(
-    selected: &mut BTreeSet<usize>,
-    mut pending: Vec<usize>,
-    required: &[BTreeSet<usize>],
-    limit: usize,
-) -> bool {
-    let mut added = BTreeSet::new();
-    while let Some(table) = pending.pop() {
-        if !selected.contains(&table) && added.insert(table) {
-            pending.extend(&required[table]);
+/// A bounded set of tables that includes the required parents of each of its members.
+struct Selection {
+    tables: BTreeSet<usize>,
+    /// By table, the parents without which its rows cannot be loaded.
+    required: Vec<BTreeSet<usize>>,
+    max_tables: usize,
+}
+
+impl Selection {
+    /// Adds the `pending` tables and their required ancestors, or nothing if they do not all fit.
+    /// Returns whether they were added.
+    fn try_add(&mut self, mut pending: Vec<usize>) -> bool {
+        let mut added = BTreeSet::new();
+        while let Some(table) = pending.pop() {
+            if !self.tables.contains(&table) && added.insert(table) {
+                pending.extend(&self.required[table]);
+            }
+            if self.tables.len() + added.len() > self.max_tables {
+                return false;
+            }
         }
-        if selected.len() + added.len() > limit {
-            return false;
-        }
+        self.tables.extend(added);
+        true
     }
-    selected.extend(added);
-    true
 }

@@ -52,7 +52,20 @@ pub(super) fn measure(
     dataset: &Dataset,
     database: &Database,
 ) -> Skew {
-    let (scope, shards) = (&sample.scope, database.cluster.shards());
+    let mut skew = skew_of_rows(&sample.scope, design, dataset, database);
+    let shares = skew.largest_tenant.into_iter().chain(busiest_tenant(sample, design));
+    skew.largest_tenant = shares.reduce(f64::max);
+    skew
+}
+
+/// The imbalance that the rows show, regardless of the calls.
+fn skew_of_rows(
+    scope: &Scope<'_>,
+    design: &Design,
+    dataset: &Dataset,
+    database: &Database,
+) -> Skew {
+    let shards = database.cluster.shards();
     let distinct = distinct_keys(scope, design);
     let size = |table: usize| real_rows(scope.table(table)).unwrap_or(0) as f64;
     let mut rows_by_shard = vec![0.0; shards.len()];
@@ -64,11 +77,15 @@ pub(super) fn measure(
         if rows.is_empty() || placed.placement == Placement::Reference {
             continue;
         }
+        // The number of real rows for which one sampled row stands.
         let weight = size(table) / rows.len() as f64;
         for (load, shard) in rows_by_shard.iter_mut().zip(shards) {
             *load +=
                 shard.partition(&placed.table).map_or(0.0, |stored| stored.len() as f64 * weight);
         }
+
+        // Only a sharded table has tenants. Without statistics, its keys were generated evenly and
+        // say nothing about the real ones.
         let Some(real_keys) = distinct[table].filter(|_| placed.placement.has_key()) else {
             continue;
         };
@@ -87,12 +104,13 @@ pub(super) fn measure(
         (0..design.tables.len()).filter(|table| design.tables[*table].placement.has_key());
     let sharded_rows: f64 = sharded.map(size).sum();
     let is_representative = sharded_rows > 0.0 && covered_rows >= sharded_rows * MIN_COVERAGE;
-    let most_rows = rows_by_tenant.into_values().reduce(f64::max).filter(|_| is_representative);
-    let share_of_rows = most_rows.map(|rows| rows / sharded_rows);
-    let share_of_calls = busiest_tenant(sample, design);
+    if !is_representative {
+        return Skew { data: None, largest_tenant: None };
+    }
+    let most_rows = rows_by_tenant.into_values().reduce(f64::max);
     Skew {
-        data: peak_to_mean(&rows_by_shard).filter(|_| is_representative),
-        largest_tenant: share_of_rows.into_iter().chain(share_of_calls).reduce(f64::max),
+        data: peak_to_mean(&rows_by_shard),
+        largest_tenant: most_rows.map(|rows: f64| rows / sharded_rows),
     }
 }
 

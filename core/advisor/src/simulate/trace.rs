@@ -35,6 +35,7 @@ pub(super) fn draw(scope: &Scope<'_>, limits: Limits) -> Vec<Vec<SampledCall>> {
     // The population's generator is stream 0 of the same fixed seed.
     let mut rng = Rng::derive(0, 1);
     let sampled = |call: &Call| SampledCall { call: call.clone(), ..SampledCall::default() };
+    // Each piece is kept with the probability `limits.calls / total`, and so is each call in it.
     log.iter()
         .flat_map(|transaction| transaction.chunks(length))
         .filter(|_| rng.below(total) < limits.calls as u64)
@@ -60,6 +61,7 @@ pub(super) fn add_rows(
     population: &mut Population<'_>,
     transactions: &mut [Vec<SampledCall>],
 ) {
+    // The place of each table in the scope's order, in which parents precede their children.
     let ranks: BTreeMap<usize, usize> = scope.tables.iter().copied().zip(0..).collect();
     let mut steps = Vec::new();
     for (transaction, calls) in transactions.iter().enumerate() {
@@ -72,7 +74,9 @@ pub(super) fn add_rows(
         }
     }
     steps.sort_by_key(|step| (!step.creates, ranks[&step.access.table]));
-    // The steps interleave the transactions, so each keeps its own recently used rows.
+    // A new row takes an unnamed parent from `population.recent`, so that the rows of a transaction
+    // share it. The sorted steps interleave the transactions, so each has its own copy, which is
+    // swapped in for its steps.
     let mut recent = vec![BTreeMap::new(); transactions.len()];
     for step in steps {
         let sampled = &mut transactions[step.transaction][step.position];
@@ -102,11 +106,13 @@ fn add_row(
     } else if step.access.operation == Operation::Insert {
         // An upsert succeeds whether or not its row is loaded.
         sampled.inserted.extend(population.find_or_add(table, known).map(row_id));
-    } else if !known.is_empty()
-        && population.find(table, known).is_none()
-        && !population.is_full(table)
-    {
-        population.add(table, known, State::Loaded);
+    } else {
+        // A read, update or delete needs a loaded row, unless it names no values or some row, be
+        // it loaded or inserted by the log, already has them.
+        let lacks_row = !known.is_empty() && population.find(table, known).is_none();
+        if lacks_row && !population.is_full(table) {
+            population.add(table, known, State::Loaded);
+        }
     }
 }
 

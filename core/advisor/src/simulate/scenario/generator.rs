@@ -12,9 +12,9 @@
 use crate::access::{Binding, ColumnId, Operation, Shape};
 use crate::input::instantiate;
 use crate::model::{Design, Kind};
-use crate::simulate::arguments::{ARRAY_LENGTH, Parameter, parameters};
 use crate::simulate::comma_separated;
 use crate::simulate::database::{Database, insert_head};
+use crate::simulate::parameters::{ARRAY_LENGTH, Parameter, parameters};
 use crate::simulate::rewrite::Rewrite;
 use crate::simulate::scope::{Scope, positions, unique_keys};
 use crate::simulate::skew::distinct_keys;
@@ -91,6 +91,7 @@ impl<'g> Generator<'g> {
                 *group_count = table_count.max(*group_count);
             }
         }
+        // Parents come before their children, so one pass carries the counts down the links.
         for &table in &self.scope.tables {
             for link in &self.scope.links[table] {
                 for (&column, target) in link.columns.iter().zip(&link.parent_columns) {
@@ -142,25 +143,31 @@ impl<'g> Generator<'g> {
         self.values.expression(sql_type, tenant.as_deref().unwrap_or(row))
     }
 
-    /// The value for the row at `offset` in an INSERT. One column of each unique key is new.
+    /// SQL for a column's value in the row at `offset` in an INSERT. The row repeats an existing
+    /// one, so that its parents exist, except for one new value in each unique key.
     fn inserted_value(&mut self, table: usize, column: usize, offset: usize) -> String {
-        let links = &self.scope.links[table];
-        // The new column should hold no tenant, and next best, should refer to no parent.
-        let preference = |column: &usize| {
-            let is_tenant = self.tenants[table].contains_key(column);
-            let is_reference = links.iter().any(|link| link.columns.contains(column));
-            (!is_tenant, !is_reference)
-        };
         let definition = self.scope.table(table);
         let is_new = unique_keys(definition)
             .iter()
-            .any(|key| key.iter().copied().max_by_key(preference) == Some(column));
+            .any(|key| self.column_to_vary(table, key) == Some(column));
         if is_new {
             let number = plus(NEW_ROW, offset * NEW_ROW_STRIDE);
             self.values.expression(&definition.columns[column].sql_type, &number)
         } else {
             self.value(table, column, ROW)
         }
+    }
+
+    /// The column of a unique key that gets a new value in an inserted row. Where possible, it
+    /// holds no tenant, and next best, it refers to no parent, since the new value would name one
+    /// that does not exist. In `(tenant_id, order_id, line_number)`, it is `line_number`.
+    fn column_to_vary(&self, table: usize, unique_key: &[usize]) -> Option<usize> {
+        let links = &self.scope.links[table];
+        unique_key.iter().copied().max_by_key(|column| {
+            let is_tenant = self.tenants[table].contains_key(column);
+            let is_reference = links.iter().any(|link| link.columns.contains(column));
+            (!is_tenant, !is_reference)
+        })
     }
 
     /// Inserts the rows of a table. A table whose rows are refused stays empty.
@@ -212,6 +219,8 @@ impl<'g> Generator<'g> {
             .accesses
             .iter()
             .any(|access| access.table == table && access.operation == Operation::Insert);
+        // An array parameter lists several values, as in `id = ANY ($1)`, unless the column itself
+        // holds arrays.
         let is_list =
             parameter.is_array && self.scope.table(table).columns[column].kind != Kind::Array;
         let mut value = |offset| {
@@ -253,13 +262,15 @@ impl<'g> Generator<'g> {
 
     /// Whether a query fits a scenario, and succeeds for the first, middle and last row.
     fn runs(&mut self, sql: &str) -> bool {
-        sql.len() <= MAX_QUERY_BYTES
-            && super::fits_scenario(sql)
-            && [1, ROWS / 2, ROWS].into_iter().zip(ROWS + 1..).all(|(row, new_row)| {
-                let sql = sql.replace(ROW, &row.to_string()).replace(NEW_ROW, &new_row.to_string());
-                // A copy keeps one query from changing the rows of the next.
-                self.values.cluster.clone().run(&sql).is_ok()
-            })
+        if sql.len() > MAX_QUERY_BYTES || !super::fits_scenario(sql) {
+            return false;
+        }
+        let new_rows = ROWS + 1..;
+        [1, ROWS / 2, ROWS].into_iter().zip(new_rows).all(|(row, new_row)| {
+            let sql = sql.replace(ROW, &row.to_string()).replace(NEW_ROW, &new_row.to_string());
+            // A copy keeps one query from changing the rows of the next.
+            self.values.cluster.clone().run(&sql).is_ok()
+        })
     }
 }
 
