@@ -126,6 +126,7 @@ impl Classes {
             return *first;
         }
         let terms = || values.iter().map(|&value| &self.terms[value]);
+        // One alternative with unknown values makes the whole list unknown.
         if terms().any(|term| matches!(term.binding, Binding::Free | Binding::Array(_))) {
             return self.add(Binding::Free);
         }
@@ -218,16 +219,23 @@ impl Classes {
 
     /// Unites the classes of two terms, unless that would filter an access before `first_filtered`.
     fn merge(&mut self, EqualTerms { left, right }: EqualTerms, first_filtered: usize) {
+        // The join is recorded even if the merge is skipped, since it still suggests a relation.
         if let (Some(left), Some(right)) = (self.terms[left].column, self.terms[right].column) {
             self.shape.joins.push(EquiJoin { left, right });
         }
         let mut roots = [self.root(left), self.root(right)];
         roots.sort_by_key(|&root| specificity(&self.terms[root].binding));
         let [weak_root, strong_root] = roots;
+        if weak_root == strong_root {
+            return;
+        }
+        // After the merge, the weak class has the strong one's binding. That is wrong if the class
+        // has a column of an access that this condition cannot filter. Two equally specific classes
+        // may always merge, which is how `a LEFT JOIN b ON a.x = b.y` joins its columns.
         let (weak, strong) = (&self.terms[weak_root], &self.terms[strong_root]);
         let narrows_weak = specificity(&weak.binding) < specificity(&strong.binding);
         let is_weak_protected = weak.first_access.is_some_and(|access| access < first_filtered);
-        if weak_root == strong_root || (narrows_weak && is_weak_protected) {
+        if narrows_weak && is_weak_protected {
             return;
         }
         let first_access = weak.first_access.into_iter().chain(strong.first_access).min();
@@ -246,6 +254,7 @@ impl Classes {
             return;
         }
         let roots: Vec<TermId> = operands.iter().map(|&operand| self.root(operand)).collect();
+        // Operands that are already equal to each other have no separate values to mix up.
         let is_one_class = roots.iter().all(|&root| root == roots[0]);
         for (&operand, root) in operands.iter().zip(roots) {
             if is_one_class || self.terms[root].binding == Binding::Free {

@@ -14,7 +14,7 @@ use super::expression::as_composite;
 use super::walker::{Result, Walker, column_terms, not_in_schema};
 use alloc::{collections::BTreeMap, vec, vec::Vec};
 use shardlab_sql::operator::{BinaryOp, Comparison};
-use shardlab_sql::parse::ast::{CompositeExpr, Expr, ExprKind, QuantifiedOperator, Query};
+use shardlab_sql::parse::ast::{CompositeExpr, Expr, ExprKind, Ident, QuantifiedOperator, Query};
 
 /// Names that a condition may use although the schema has no such column.
 const SYSTEM_COLUMNS: [&str; 6] = ["ctid", "oid", "tableoid", "user", "xmax", "xmin"];
@@ -98,15 +98,19 @@ impl Walker<'_> {
                 let columns = self.preserving_rows(|walker| walker.query(query))?;
                 Ok(column_terms(&columns))
             }
-            ExprKind::Column { table, name }
-                if self.resolve(table.as_ref(), &name.text).is_none()
-                    && !self.has_unknown_columns
-                    && !SYSTEM_COLUMNS.contains(&name.text.as_str()) =>
-            {
+            ExprKind::Column { table, name } if self.is_missing(table.as_ref(), name) => {
                 Err(not_in_schema("column", name))
             }
             _ => self.terms([expr]),
         }
+    }
+
+    /// Whether a column certainly does not exist. A name that does not resolve may still be a
+    /// system column, or belong to a source whose columns are unknown, such as a function.
+    fn is_missing(&self, qualifier: Option<&Ident>, name: &Ident) -> bool {
+        let may_exist_unlisted =
+            self.has_unknown_columns || SYSTEM_COLUMNS.contains(&name.text.as_str());
+        !may_exist_unlisted && self.resolve(qualifier, &name.text).is_none()
     }
 
     /// Like `row`, but a quoted name that is no column is one of MySQL's double-quoted strings.
@@ -165,6 +169,8 @@ impl Walker<'_> {
         // For each term without a value, collect one alternative from each branch that has one.
         let mut alternatives: BTreeMap<TermId, Vec<TermId>> = BTreeMap::new();
         for branch in self.preserving_rows(|walker| walker.implied_by_each(branches))? {
+            // The term that this branch equates with each term, in both directions. A branch must
+            // count only once for a term, so the last of several equalities wins.
             let mut counterparts = BTreeMap::new();
             for EqualTerms { left, right } in branch {
                 counterparts.insert(left, right);

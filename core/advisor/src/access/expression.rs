@@ -132,7 +132,7 @@ impl Walker<'_> {
         let terms = self.terms(operands(expr))?;
         // In a comparison or in arithmetic on a number, such as `balance + $1`, the parameters are
         // values of the same kind as the first operand's column.
-        let has_like_operands = match &expr.kind {
+        let operands_share_kind = match &expr.kind {
             ExprKind::Chain(_, rest) => {
                 matches!(rest[..], [(BinaryOp::Compare(_), _)]) || self.is_number(terms[0])
             }
@@ -142,7 +142,7 @@ impl Walker<'_> {
             | ExprKind::Like(..) => true,
             _ => false,
         };
-        if has_like_operands {
+        if operands_share_kind {
             for &operand in &terms {
                 self.classes.associate(terms[0], operand);
             }
@@ -181,11 +181,14 @@ impl Walker<'_> {
         }
         let result = self.computed(&arguments);
         if PASS_THROUGH_FUNCTIONS.contains(&name) {
+            // The result takes over the arguments' parameters, so that a comparison with a column
+            // associates them with it.
             let parameters = arguments
                 .iter()
                 .filter_map(|&argument| self.classes.terms[argument].parameters.first());
             self.classes.terms[result].parameters = parameters.copied().collect();
         } else if !name.starts_with("pg_") && !SESSION_FUNCTIONS.contains(&name) {
+            // Any other function may be the user's own, and may run statements that we cannot see.
             self.opaque_function.get_or_insert_with(|| name.into());
         }
         Ok(result)

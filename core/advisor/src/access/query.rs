@@ -204,6 +204,8 @@ impl Walker<'_> {
     /// Walks one item of FROM, and declares its columns in the current scope.
     fn table_ref(&mut self, table: &TableRef) -> Result<()> {
         let alias = table.alias.as_ref().map(|alias| alias.text.as_str());
+        // A subquery or a function has no name of its own. Without an alias, it is declared under
+        // the empty name, which no qualifier matches.
         let (name, columns) = match &table.kind {
             TableRefKind::Named(name) => (name.text.as_str(), self.named_relation(name)?),
             TableRefKind::Subquery(query) => ("", self.query(query)?),

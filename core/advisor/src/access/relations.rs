@@ -92,6 +92,7 @@ fn add_if_new(
 ) {
     let new = reference.to_relation(schema, evidence);
     let has_parent = relations[reference.table].iter().any(|known| supersedes(known, &new));
+    // The suggested parent already refers to these columns, and two tables cannot own each other.
     let is_reversed = relations[reference.parent]
         .iter()
         .any(|known| known.parent == new.table && includes(&known.parent_columns, &new.columns));

@@ -199,6 +199,7 @@ impl<'a> Names<'a> {
         // An `owner_id` beside an `owner_type` refers to a different table in different rows.
         let has_type_column =
             self.column_named(child.table, &(subject.concat() + "type")).is_some();
+        // Such a column is trusted only if its whole subject names a table, as `user_id` does.
         if has_type_column && self.table_named(child.table, subject).is_none() {
             return None;
         }
@@ -248,6 +249,8 @@ impl<'a> Names<'a> {
             }
             self.companion(child, &self.column_words[parent][key_column].concat())
         };
+        // The first key for which the child has all columns, with agreeing types, wins. A declared
+        // key is tried before the target column alone.
         let declared_keys = self.keys[parent].iter().filter(|key| key.contains(&target.column));
         let presumed_key = self.is_presumably_unique(target).then(|| vec![target.column]);
         declared_keys.cloned().chain(presumed_key).find_map(|parent_columns| {
@@ -283,6 +286,7 @@ impl<'a> Names<'a> {
         let names = self.main_key_names(table);
         // Every table has its own `id`, so a shared prefix must end before it.
         let max_length = names.iter().take_while(|name| *name != "id").count();
+        // A single column is left to `by_column`.
         (2..=max_length).rev().find_map(|length| {
             let parent = *self.key_owners.get(&names[..length])?;
             // Of two tables with the very same key, one extends the other only if its name does.

@@ -48,6 +48,19 @@ pub(super) struct ParsedTemplate {
     pub parameter_count: usize,
 }
 
+/// The clause in which a token stands. It tells what a name after a comma denotes.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+enum Clause {
+    /// No clause has begun within the innermost parentheses, as in a function's arguments.
+    #[default]
+    None,
+    /// A list of tables.
+    From,
+    /// SET, or UPDATE, which the assignments follow directly in `ON DUPLICATE KEY UPDATE`.
+    Assignments,
+    Other,
+}
+
 /// A change to the tokens at the current position.
 struct Edit {
     /// The number of tokens that are consumed.
@@ -93,8 +106,8 @@ fn rewrite(catalog: &Catalog<'_>, tokens: &[&str]) -> String {
     let words: Vec<&str> = lowercase.iter().map(String::as_str).collect();
     let mut output = Vec::new();
     let mut position = 0;
-    // The keyword that began the current clause, and the same for each enclosing parenthesis.
-    let mut clause = "";
+    let mut clause = Clause::None;
+    // The clause around each open parenthesis.
     let mut outer_clauses = Vec::new();
     while position < tokens.len() {
         let (before, rest) = words.split_at(position);
@@ -106,10 +119,10 @@ fn rewrite(catalog: &Catalog<'_>, tokens: &[&str]) -> String {
             "(" => outer_clauses.push(core::mem::take(&mut clause)),
             ")" => clause = outer_clauses.pop().unwrap_or_default(),
             // The FROM of `IS DISTINCT FROM` or of `extract(year FROM t)` begins no clause.
-            "from" if previous == "distinct" || clause.is_empty() => {}
-            "select" | "delete" | "update" | "from" | "set" | "where" | "by" | "returning" => {
-                clause = rest[0];
-            }
+            "from" if previous == "distinct" || clause == Clause::None => {}
+            "from" => clause = Clause::From,
+            "update" | "set" => clause = Clause::Assignments,
+            "select" | "delete" | "where" | "by" | "returning" => clause = Clause::Other,
             _ => {}
         }
         output.push(edit.text);
@@ -120,12 +133,17 @@ fn rewrite(catalog: &Catalog<'_>, tokens: &[&str]) -> String {
 
 /// The edit for a `qualifier.name` at the start of `words`, if it needs one. The schema of a table,
 /// column, function or type is dropped, and so is the table of an assigned column. `previous` is
-/// the token before, and `clause` the keyword that began the current clause.
-fn unqualify(catalog: &Catalog<'_>, clause: &str, previous: &str, words: &[&str]) -> Option<Edit> {
+/// the token before.
+fn unqualify(
+    catalog: &Catalog<'_>,
+    clause: Clause,
+    previous: &str,
+    words: &[&str],
+) -> Option<Edit> {
     let [qualifier, ".", name, rest @ ..] = words else { return None };
     let [qualifier, name] = [qualifier, name].map(|word| word.trim_matches(['"', '`']));
     let is_table = matches!(previous, "join" | "into" | "update" | "only" | "view" | "using")
-        || (clause == "from" && matches!(previous, "from" | ","));
+        || (clause == Clause::From && matches!(previous, "from" | ","));
 
     // The catalog may know a table of another schema as `schema.table` or `schema_table`. The three
     // tokens then become that one name.
@@ -135,7 +153,10 @@ fn unqualify(catalog: &Catalog<'_>, clause: &str, previous: &str, words: &[&str]
         return Some(Edit { length: 3, text: shardlab_sql::quote_identifier(&known) });
     }
 
-    let is_assigned_column = matches!(clause, "set" | "update") && matches!(previous, "set" | ",");
+    // Elsewhere the qualifier is normally a table, as in `orders.id`, and stays unless the column
+    // is being assigned. It is a schema only if it is `public`, or if it comes before a table, a
+    // type, a function or a name with a further part.
+    let is_assigned_column = clause == Clause::Assignments && matches!(previous, "set" | ",");
     let is_type = previous == "::";
     let is_function_or_longer_name = matches!(rest, ["(" | ".", ..]);
     let has_schema = is_table || is_type || is_function_or_longer_name || qualifier == "public";

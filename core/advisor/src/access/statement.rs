@@ -95,6 +95,7 @@ impl Walker<'_> {
             let column = target_column(columns, name)?;
             let value = self.term(expr)?;
             self.classes.associate(column, value);
+            // In `SET a = t.a`, both sides are the same term, and the column keeps its value.
             if column != value && !self.is_conflict_column(&clause.target, column) {
                 self.classes.mark(column, |access| &mut access.updated);
             }

@@ -17,8 +17,8 @@ use alloc::{collections::BTreeMap, collections::BTreeSet, vec, vec::Vec};
 const MIN_OBSERVATIONS: usize = 30;
 /// The inverse of the probability, 1 %, with which a value may seem hot by chance.
 const FALSE_ALARM_ODDS: f64 = 100.0;
-/// A monotonic column must change this often, because shorter random runs are often sorted too.
-const MIN_CHANGES: usize = 3;
+/// A trend needs this many distinct values, because fewer are often in order by chance.
+const MIN_TREND_VALUES: usize = 4;
 /// Inserts are compared at this distance, because concurrent sessions log slightly out of order.
 const TREND_LAG: usize = 8;
 /// A column rises if more than this share of its changes go upwards.
@@ -156,10 +156,24 @@ fn is_less(left: &str, right: &str) -> bool {
     }
 }
 
+/// The amount by which the largest count of so many equally likely `values` may exceed their `mean`
+/// count by chance, except once in `FALSE_ALARM_ODDS` samples.
+///
+/// By Bernstein's inequality, one count exceeds its mean by more than `sqrt(2 mean t) + 2 t / 3`
+/// with a probability of at most `exp(-t)`. Every value has that chance, so the exponent `t` is
+/// chosen to make `values * exp(-t)` equal to the tolerated probability.
+fn chance_excess(mean: f64, values: usize) -> f64 {
+    let exponent = libm::log(FALSE_ALARM_ODDS * values as f64);
+    libm::sqrt(2.0 * mean * exponent) + exponent * 2.0 / 3.0
+}
+
 impl ColumnTrace<'_> {
-    /// The share of the table's transactions that name the busiest value. Some value always leads
-    /// by chance, so a lead that uniform draws would also produce is reduced to the mean. Returns
-    /// `None` if the sample is too small to resolve the share.
+    /// The share of the table's transactions that name the busiest value; `None` if the sample is
+    /// too small to resolve it.
+    ///
+    /// Some value always leads by chance, so a lead that uniform draws would also produce is
+    /// reduced to the mean. For example, 1,000 observations of 10 values have a mean count of 100
+    /// and a noise of 42. A largest count of 130 is then reported as 100, and one of 150 as it is.
     pub(super) fn largest_share(&self) -> Option<f64> {
         if self.named.len() < MIN_OBSERVATIONS {
             return None;
@@ -170,11 +184,10 @@ impl ColumnTrace<'_> {
         }
         let largest = f64::from(*counts.values().max()?);
         let mean = self.named.len() as f64 / counts.len() as f64;
-        // Under uniform draws, it is unlikely that any count exceeds the mean by more than `noise`.
-        // This is Bernstein's inequality, with a union bound over the values.
-        let exponent = libm::log(FALSE_ALARM_ODDS * counts.len() as f64);
-        let noise = libm::sqrt(2.0 * mean * exponent) + exponent * 2.0 / 3.0;
+        let noise = chance_excess(mean, counts.len());
         let count = if largest > mean + noise { largest } else { mean };
+        // A count within the noise says nothing. If each value occurs once, for example, its real
+        // share may be far smaller than one observation suggests.
         (count > noise).then(|| count / self.table_transactions as f64)
     }
 
@@ -182,9 +195,10 @@ impl ColumnTrace<'_> {
     pub(super) fn trend(&self) -> Option<Trend> {
         let inserted = &self.inserted;
         let distinct = inserted.iter().map(|insert| insert.value).collect::<BTreeSet<_>>().len();
-        // Inserts that end in the first half of the log are a bulk load, and not the workload.
+        // Inserts that end before half of the column's logged use are a bulk load that prepared the
+        // workload. Their order says nothing about the application's own inserts.
         let is_bulk_load = inserted.last()?.transaction < self.named.last()?.transaction / 2;
-        if inserted.len() < MIN_OBSERVATIONS || distinct <= MIN_CHANGES || is_bulk_load {
+        if inserted.len() < MIN_OBSERVATIONS || distinct < MIN_TREND_VALUES || is_bulk_load {
             return None;
         }
         let (mut changes, mut rises) = (0_u32, 0_u32);
