@@ -40,15 +40,19 @@ pub(super) struct Flaw {
     /// The value for `KeyWarning::kind`.
     pub kind: &'static str,
     pub message: String,
+    /// Whether the flaw does no harm under the recommended hashing, and would only under ranges.
+    pub is_harmless: bool,
 }
 
-/// Whether a message is about a rising key, which does no harm under the recommended hashing.
-pub(super) fn is_harmless(message: &str) -> bool {
-    message.starts_with(RISING)
+impl Flaw {
+    fn harmful(kind: &'static str, message: impl Into<String>) -> Self {
+        Self { kind, message: message.into(), is_harmless: false }
+    }
 }
 
 /// The risks of a key of two columns. One mutable or personal column taints the whole key, whereas
-/// it is monotonic or a category only if both are. The figures are upper bounds.
+/// it is monotonic or a category only if both are. The figures are upper bounds: there are no
+/// more pairs than combinations of values, and a pair is no more frequent than either value.
 pub(super) fn combine(left: &KeyRisk, right: &KeyRisk) -> KeyRisk {
     let smaller = |first: Option<f64>, second: Option<f64>| Some(first?.min(second?));
     KeyRisk {
@@ -68,25 +72,26 @@ pub(super) fn combine(left: &KeyRisk, right: &KeyRisk) -> KeyRisk {
 /// The flaws of a key with these risks, on a number of shards.
 pub(super) fn flaws(risk: &KeyRisk, shards: f64) -> Vec<Flaw> {
     let mut flaws = Vec::new();
-    let mut add = |kind: &'static str, message: String| flaws.push(Flaw { kind, message });
     if risk.is_mutable {
-        add("mutable", MUTABLE.into());
+        flaws.push(Flaw::harmful("mutable", MUTABLE));
     }
     if risk.is_personal {
-        add("personal", String::from(if risk.is_email { EMAIL } else { PERSONAL }));
+        flaws.push(Flaw::harmful("personal", if risk.is_email { EMAIL } else { PERSONAL }));
     }
     if let Some(message) = hot_value(risk, shards) {
-        add("hot", message);
+        flaws.push(Flaw::harmful("hot", message));
     }
     if let Some(message) = few_values(risk, shards) {
-        add(LOW_CARDINALITY, message);
+        flaws.push(Flaw::harmful(LOW_CARDINALITY, message));
     }
     if risk.is_monotonic {
-        add("monotonic", String::from(if risk.repeats { RISING_IN_RUNS } else { RISING }));
+        let message = if risk.repeats { RISING_IN_RUNS } else { RISING };
+        flaws.push(Flaw { kind: "monotonic", message: message.into(), is_harmless: !risk.repeats });
     }
     if risk.null_share > MAX_NULL_SHARE {
         let share = percent(risk.null_share);
-        add("nullable", format!("The key is NULL in {share} of the rows. Fill it in first."));
+        let message = format!("The key is NULL in {share} of the rows. Fill it in first.");
+        flaws.push(Flaw::harmful("nullable", message));
     }
     flaws
 }

@@ -88,7 +88,12 @@ impl Statement<'_> {
         // Tables that are joined on their keys need only one filter, so one of them is reported.
         let mut reported_keys = BTreeSet::new();
         for access in accesses.iter().filter(|access| self.is_unrouted(access)) {
-            if self.key_classes(access).is_none_or(|classes| reported_keys.insert(classes)) {
+            let is_new_key = match self.key_classes(access) {
+                Some(classes) => reported_keys.insert(classes),
+                // A key that is equated with nothing is joined with no other.
+                None => true,
+            };
+            if is_new_key {
                 findings.push(self.missing_key(access));
             }
         }
@@ -252,8 +257,10 @@ impl Statement<'_> {
 
     /// The column of a global index through which the access can find its rows.
     fn global_index(&self, access: &Access) -> Option<&String> {
-        // A plan reports only its worst route, so any later variant may hide the use of an index.
-        if self.plan.route < Route::GlobalIndex || access.operation == Operation::Insert {
+        // A plan reports only its worst route, so a worse one may hide the use of an index.
+        let may_read_index =
+            matches!(self.plan.route, Route::GlobalIndex | Route::ReferenceWrite | Route::Scatter);
+        if !may_read_index || access.operation == Operation::Insert {
             return None;
         }
         let table = self.table(access);

@@ -124,6 +124,11 @@ impl Load {
         load
     }
 
+    /// Whether the input shows at least one of the size and the traffic.
+    fn is_partly_known(&self) -> bool {
+        self.bytes.is_some() || self.seconds.is_some()
+    }
+
     /// Calls per second; zero if the time span is unknown.
     fn rate(&self, calls: &Calls) -> f64 {
         self.seconds.map_or(0.0, |seconds| calls.count / seconds)
@@ -137,6 +142,7 @@ impl Load {
     /// Plans for `growth` times this load. Returns `None` if that exceeds the planner's ranges.
     fn plan(&self, growth: f64) -> Option<Plan> {
         // The planner keeps its default server, so a slow call counts as several of its requests.
+        // If the logged reads allow a quarter of the default throughput, each counts as four.
         let monthly_requests = |calls: &Calls, key: &str| {
             let monthly_calls = self.rate(calls) * growth * SECONDS_PER_MONTH;
             monthly_calls * default_input(key) / calls.capacity(key).max(MIN_CAPACITY)
@@ -226,26 +232,41 @@ impl Load {
     }
 }
 
+/// The answer to the question whether to shard.
+struct Decision {
+    /// `None` if the input cannot tell.
+    should_shard: Option<bool>,
+    headline: String,
+}
+
+/// `plan` is `None` if the load exceeds the planner's ranges, and so certainly needs shards.
+fn decide(load: &Load, plan: Option<&Plan>) -> Decision {
+    let undecided = |headline: &str| Decision { should_shard: None, headline: headline.into() };
+    if !load.is_partly_known() {
+        return undecided("The input cannot tell whether to shard");
+    }
+    let Some(unsharded) = plan.filter(|plan| plan.remedy != Remedy::Shards) else {
+        let headline = "Shard: one server is not enough".into();
+        return Decision { should_shard: Some(true), headline };
+    };
+    // The plan took any unknown figure for zero, so it rules sharding out only if both are known.
+    if load.seconds.is_none() {
+        undecided("The data size is no reason to shard; the traffic is unknown")
+    } else if load.bytes.is_none() {
+        undecided("The traffic is no reason to shard; the data size is unknown")
+    } else {
+        Decision { should_shard: Some(false), headline: unsharded.headline() }
+    }
+}
+
+/// Decides whether to shard, and explains the figures and assumptions behind the decision.
 pub(super) fn verdict(advisor: &Advisor) -> Verdict {
     let (load, growth) = (Load::of(advisor), advisor.options.growth);
     let plan = load.plan(growth);
-    let is_known = load.bytes.is_some() || load.seconds.is_some();
-    // A load that exceeds the planner's ranges has no plan, and certainly needs shards.
-    let unsharded_plan = plan.as_ref().filter(|plan| plan.remedy != Remedy::Shards);
-    let (should_shard, headline): (Option<bool>, String) = match unsharded_plan {
-        _ if !is_known => (None, "The input cannot tell whether to shard".into()),
-        None => (Some(true), "Shard: one server is not enough".into()),
-        Some(_) if load.seconds.is_none() => {
-            (None, "The data size is no reason to shard; the traffic is unknown".into())
-        }
-        Some(_) if load.bytes.is_none() => {
-            (None, "The traffic is no reason to shard; the data size is unknown".into())
-        }
-        Some(plan) => (Some(false), plan.headline()),
-    };
+    let Decision { should_shard, headline } = decide(&load, plan.as_ref());
 
     let mut sentences: Vec<String> = Vec::new();
-    if is_known {
+    if load.is_partly_known() {
         sentences.push(load.observations(&advisor.input.schema.tables));
         if growth != 1.0 {
             sentences.push(format!("The plan is for {} times that.", decimal(growth)));

@@ -8,7 +8,7 @@
 //! the design uses another key, the column's flaws are reported too, since the user may be tempted
 //! to choose it.
 
-use super::flaws::{Flaw, LOW_CARDINALITY, MIN_VALUES_PER_SHARD, combine, flaws, is_harmless};
+use super::flaws::{Flaw, LOW_CARDINALITY, MIN_VALUES_PER_SHARD, combine, flaws};
 use super::{list, percent};
 use crate::Advisor;
 use crate::access::{Binding, Operation};
@@ -40,6 +40,12 @@ struct Lookups {
     giving: Vec<f64>,
 }
 
+/// The warnings about the design's own keys, divided by `Flaw::is_harmless`.
+struct ChosenKeyWarnings {
+    harmful: Vec<KeyWarning>,
+    harmless: Vec<KeyWarning>,
+}
+
 impl<'a> KeyReview<'a> {
     pub(super) fn new(advisor: &'a Advisor, design: &'a Design) -> Self {
         let names = advisor.input.schema.tables.iter().map(|table| table.name.as_str());
@@ -62,10 +68,8 @@ impl<'a> KeyReview<'a> {
 
     /// All warnings, with the harmless ones last.
     pub(super) fn warnings(&self) -> Vec<KeyWarning> {
-        let mut warnings = self.about_chosen_keys();
-        warnings.extend(self.about_passed_over_keys());
-        warnings.sort_by_key(|warning| is_harmless(&warning.message));
-        warnings
+        let ChosenKeyWarnings { harmful, harmless } = self.about_chosen_keys();
+        harmful.into_iter().chain(self.about_passed_over_keys()).chain(harmless).collect()
     }
 
     fn shards(&self) -> f64 {
@@ -89,9 +93,9 @@ impl<'a> KeyReview<'a> {
         Some(risk)
     }
 
-    fn about_chosen_keys(&self) -> Vec<KeyWarning> {
+    fn about_chosen_keys(&self) -> ChosenKeyWarnings {
         let fine_groups = self.groups_with_enough_values();
-        let mut warnings = Warnings::default();
+        let (mut harmful, mut harmless) = (Warnings::default(), Warnings::default());
         for placed in &self.design.tables {
             let Some(risk) = self.risk(&placed.table, &placed.key) else { continue };
             let group = placed.group.as_str();
@@ -101,11 +105,14 @@ impl<'a> KeyReview<'a> {
                     continue;
                 }
                 // A harmless flaw is mentioned once for the whole design, and not for each group.
-                let subject = if is_harmless(&flaw.message) { "" } else { group };
-                warnings.add(subject, &placed.table, &placed.key, flaw);
+                if flaw.is_harmless {
+                    harmless.add(Subject::Design, &placed.table, &placed.key, flaw);
+                } else {
+                    harmful.add(Subject::Group(group), &placed.table, &placed.key, flaw);
+                }
             }
         }
-        warnings.finish()
+        ChosenKeyWarnings { harmful: harmful.finish(), harmless: harmless.finish() }
     }
 
     /// The co-location groups in which some table is known to have enough key values.
@@ -121,8 +128,8 @@ impl<'a> KeyReview<'a> {
         groups
     }
 
-    /// Warnings about columns that many of a table's lookups give, and more than give its shard
-    /// key.
+    /// Warnings about the columns that the user might prefer to a table's shard key, because its
+    /// lookups give them more often than the key, and at least half of the time.
     fn about_passed_over_keys(&self) -> Vec<KeyWarning> {
         let mut warnings = Warnings::default();
         let tables = self.advisor.input.schema.tables.iter().zip(&self.design.tables);
@@ -135,13 +142,14 @@ impl<'a> KeyReview<'a> {
                 let key = core::slice::from_ref(&column.name);
                 let Some(risk) = self.risk(&table.name, key) else { continue };
                 let share = percent(calls / lookups.calls);
-                for Flaw { kind, message } in flaws(&risk, self.shards()) {
-                    if is_harmless(&message) {
+                for mut flaw in flaws(&risk, self.shards()) {
+                    // A harmless flaw is no reason to pass a column over.
+                    if flaw.is_harmless {
                         continue;
                     }
-                    let message =
-                        format!("Not chosen, although {share} of the lookups give it. {message}");
-                    warnings.add(&column.name, &table.name, key, Flaw { kind, message });
+                    let preface = format!("Not chosen, although {share} of the lookups give it. ");
+                    flaw.message.insert_str(0, &preface);
+                    warnings.add(Subject::Column(&column.name), &table.name, key, flaw);
                 }
             }
         }
@@ -187,11 +195,21 @@ struct Warnings<'a> {
     by_topic: BTreeMap<Topic<'a>, MergedWarning<'a>>,
 }
 
+/// The properties that two warnings must share to be merged.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Topic<'a> {
     kind: &'static str,
-    /// The name of the group or the column that has the flaw.
-    subject: &'a str,
+    subject: Subject<'a>,
+}
+
+/// The range of tables across which one kind of flaw is reported only once.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Subject<'a> {
+    Design,
+    /// The co-location group of this name.
+    Group(&'a str),
+    /// The tables that have a column of this name.
+    Column(&'a str),
 }
 
 /// The warning for the first table with a flaw, and the further tables that have it too.
@@ -201,8 +219,8 @@ struct MergedWarning<'a> {
 }
 
 impl<'a> Warnings<'a> {
-    fn add(&mut self, subject: &'a str, table: &'a str, key: &[String], flaw: Flaw) {
-        let Flaw { kind, message } = flaw;
+    fn add(&mut self, subject: Subject<'a>, table: &'a str, key: &[String], flaw: Flaw) {
+        let Flaw { kind, message, .. } = flaw;
         let warning =
             KeyWarning { table: table.into(), column: key.join(", "), kind: kind.into(), message };
         self.by_topic
