@@ -35,19 +35,13 @@ impl<P: Payload> Node<P> {
     pub(super) fn init_leader_state(&mut self, ctx: &mut NodeContext<'_, P>) {
         let next = self.log.last().index.next();
         // With no append to the local disk in flight, the whole log is durable.
-        let durable_index = if self.write_state.inflight_appends.is_empty() {
-            self.log.last().index
-        } else {
-            self.leader_state.durable_index
-        };
+        if self.write_state.inflight_appends.is_empty() {
+            self.durable_index = self.log.last().index;
+        }
         let uncommitted_bytes =
             self.log.iter_from(self.commit.next()).map(|(_, entry)| entry.bytes()).sum();
-        self.leader_state = LeaderState {
-            durable_index,
-            term_start_index: next,
-            uncommitted_bytes,
-            ..LeaderState::default()
-        };
+        self.leader_state =
+            LeaderState { term_start_index: next, uncommitted_bytes, ..LeaderState::default() };
         self.sync_progress(next);
         ctx.set_timer(Timer::Heartbeat, self.config.heartbeat_interval);
         if self.config.check_quorum {
@@ -139,7 +133,7 @@ impl<P: Payload> Node<P> {
         let last = self.log.last();
         if self.has_bug(Bug::AckUnsynced) {
             // The planted bug counts the leader's own copy before it is durable.
-            self.leader_state.durable_index = last.index;
+            self.durable_index = last.index;
             self.maybe_commit(ctx);
         } else {
             self.write_state.track_append(write_seq, last);
@@ -383,7 +377,7 @@ impl<P: Payload> Node<P> {
         let members = self.members();
         let matched = |node: NodeId| {
             if node == self.id {
-                return self.leader_state.durable_index.0;
+                return self.durable_index.0;
             }
             self.counted_progress(node).map_or(0, |progress| progress.matched.0)
         };

@@ -123,7 +123,10 @@ pub struct Node<P: Payload> {
     pub(super) memberships: SmallVec<[MembershipEntry; 1]>,
     pub(super) log: Log<P>,
     pub(super) write_state: WriteState<P>,
-    /// Used only while leading, except for `durable_index`, which is updated in every role.
+    /// The last index known to be on this node's own disk; an installed snapshot counts at once. It
+    /// is 0 after a restart.
+    pub(super) durable_index: Index,
+    /// Used only while leading.
     pub(super) leader_state: LeaderState<P>,
     pub(super) reads: PendingReads,
     pub(super) vote: Option<NodeId>,
@@ -138,9 +141,6 @@ pub struct Node<P: Payload> {
 pub(super) struct LeaderState<P: Payload> {
     /// A map from each other member to its progress, sorted by node.
     pub progress: Vec<(NodeId, Progress<P>)>,
-    /// The last index known to be on this node's own disk; an installed snapshot counts at once.
-    /// Updated in every role and kept on stepping down. It is 0 after a restart.
-    pub durable_index: Index,
     /// The index of the first entry of this leader's term.
     pub term_start_index: Index,
     /// The size of the entries after the commit index, which `Config::max_uncommitted_bytes`
@@ -166,7 +166,6 @@ impl<P: Payload> Default for LeaderState<P> {
     fn default() -> Self {
         Self {
             progress: Vec::new(),
-            durable_index: Index(0),
             term_start_index: Index(0),
             uncommitted_bytes: 0,
             pending_rounds: VecDeque::new(),
@@ -221,6 +220,7 @@ impl<P: Payload> Node<P> {
             last_leader_contact: None,
             election_timer: ElectionTimer { started_at: ctx.now, timeout: Duration::ZERO },
             write_state: WriteState::default(),
+            durable_index: Index(0),
             leader_state: LeaderState::default(),
             incoming_snapshot: None,
             unapplied_snapshot: durable.snapshot.clone(),
@@ -481,8 +481,7 @@ impl<P: Payload> Node<P> {
             return;
         }
         self.log.truncate(after);
-        // `durable_index` describes this node's own disk in every role, not only as leader.
-        self.leader_state.durable_index = self.leader_state.durable_index.min(after);
+        self.durable_index = self.durable_index.min(after);
         // In-flight writes of truncated entries must not count as durable, even if the same entries
         // are appended again.
         self.write_state.inflight_appends.retain(|append| append.last.index <= after);

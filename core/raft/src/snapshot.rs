@@ -242,8 +242,7 @@ impl<P: Payload> Node<P> {
         self.log.reset(last_included);
         // In-flight disk appends refer to the log that was just discarded.
         self.write_state.inflight_appends.clear();
-        // `durable_index` describes this node's own disk in every role, not only as leader.
-        self.leader_state.durable_index = last_included.index;
+        self.durable_index = last_included.index;
         let members = snapshot.members.clone();
         self.memberships = [MembershipEntry { index: last_included.index, members }].into();
         self.trace_membership(ctx);

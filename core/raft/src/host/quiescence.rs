@@ -365,7 +365,7 @@ impl<P: Payload> Node<P> {
         self.role == Role::Leader
             && self.is_io_idle()
             && membership_stable
-            && (self.commit, self.applied, self.leader_state.durable_index) == (last, last, last)
+            && (self.commit, self.applied, self.durable_index) == (last, last, last)
             && self.leader_state.transfer.is_none()
             && self.reads.pending_count() == 0
             && self.leader_state.progress.iter().all(|(node, progress)| caught_up(*node, progress))

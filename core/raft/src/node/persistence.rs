@@ -11,6 +11,10 @@
 //! duplicate of the append arrives meanwhile, there is nothing new to write, but the second
 //! acknowledgement must wait too. It is sent behind a *fence*, an effect that waits for all writes
 //! in flight. The reply to a heartbeat promises nothing about the log, and leaves at once.
+//!
+//! Several batches may be in flight, and a crash can keep any subset of them. That is not safe for
+//! a write that later ones build on, such as the rewrite of the disk after recovery. Such a write
+//! is a *barrier*: `flush` issues nothing more until the batch that contains it is durable.
 
 use super::{Node, NodeContext, Role};
 use crate::bug::Bug;
@@ -68,7 +72,7 @@ pub(crate) struct WriteState<P: Payload> {
     pub deferred_events: Vec<RaftEvent<P>>,
     /// Sequence number of a write that must complete before another is issued.
     pub barrier_seq: Option<u32>,
-    /// Oldest first. Their completion advances `LeaderState::durable_index`.
+    /// Oldest first. Their completion advances `Node::durable_index`.
     pub inflight_appends: VecDeque<InflightAppend>,
     /// Oldest first. They determine which acknowledgements must be deferred.
     pub inflight_log_changes: VecDeque<InflightLogChange>,
@@ -111,9 +115,11 @@ impl<P: Payload> WriteState<P> {
         self.durable_seq = write_seq;
         self.barrier_seq = self.barrier_seq.filter(|barrier| *barrier != write_seq);
         let is_durable = |seq: u32| is_at_or_before(seq, write_seq);
-        while self.inflight_log_changes.front().is_some_and(|change| is_durable(change.write_seq)) {
-            self.inflight_log_changes.pop_front();
-        }
+        while self
+            .inflight_log_changes
+            .pop_front_if(|change| is_durable(change.write_seq))
+            .is_some()
+        {}
         let mut last_durable = None;
         while let Some(append) =
             self.inflight_appends.pop_front_if(|append| is_durable(append.write_seq))
@@ -147,9 +153,9 @@ impl<P: Payload> Node<P> {
         Some(self.hard_state())
     }
 
-    /// Queues a write that must be durable before later writes are issued or messages sent. A crash
-    /// may keep any subset of in-flight writes, so a later write could otherwise survive without
-    /// this one, and a message could carry a replica id that the crash reverts.
+    /// Queues a write that must be durable before later batches are issued or messages sent. A
+    /// later batch could otherwise survive a crash without this write, and a message could carry a
+    /// replica id that the crash reverts. Writes queued before the next flush share its batch.
     pub(crate) fn queue_barrier_write(&mut self, write: Write<P>) {
         let write_seq = self.queue_write(write);
         self.write_state.barrier_seq = Some(write_seq);
@@ -281,8 +287,7 @@ impl<P: Payload> Node<P> {
         let last_durable = self.write_state.complete_up_to(write_seq);
         // The entry may have been truncated from the log while its write was in flight.
         if let Some(entry_id) = last_durable.filter(|entry_id| self.log.contains(*entry_id)) {
-            // `durable_index` describes this node's own disk in every role, not only as leader.
-            self.leader_state.durable_index = self.leader_state.durable_index.max(entry_id.index);
+            self.durable_index = self.durable_index.max(entry_id.index);
             if self.role == Role::Leader {
                 self.maybe_commit(ctx);
             }

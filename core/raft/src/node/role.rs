@@ -28,7 +28,7 @@ impl<P: Payload> Node<P> {
     ) {
         let was_leader = self.role == Role::Leader;
         let is_new_term = term != self.term;
-        let changed = self.role != Role::Follower || is_new_term;
+        let is_transition = self.role != Role::Follower || is_new_term;
         if is_new_term {
             self.term = term;
             self.vote = None;
@@ -46,7 +46,7 @@ impl<P: Payload> Node<P> {
         if was_leader {
             self.clear_leader_state(ctx);
         }
-        if changed {
+        if is_transition {
             ctx.trace(RaftEvent::RoleChanged { role: self.role, term, last: self.log.last() });
         }
         // Each term gets a new timeout, as in etcd. Otherwise the followers would keep the long
@@ -65,10 +65,7 @@ impl<P: Payload> Node<P> {
     }
 
     pub(super) fn clear_leader_state(&mut self, ctx: &mut NodeContext<'_, P>) {
-        // `durable_index` is kept because it is the last log index on this node's own disk, which
-        // does not depend on the role.
-        let durable_index = self.leader_state.durable_index;
-        self.leader_state = LeaderState { durable_index, ..LeaderState::default() };
+        self.leader_state = LeaderState::default();
         self.reads.fail_pending();
         ctx.cancel_timer(Timer::Heartbeat);
         ctx.cancel_timer(Timer::CheckQuorum);
