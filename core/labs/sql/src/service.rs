@@ -6,6 +6,12 @@
 //! another group: in batches of rows while the shard keeps serving, followed by a *handoff* of its
 //! locks and open transactions once it is frozen.
 //!
+//! To *close* a timestamp on a shard is to promise that all later commits there exceed it. This
+//! keeps snapshots stable. Reads bypass the log, so if the leader has served a read at timestamp
+//! 10, the other replicas do not know that a commit at 9 would change its result. Each command
+//! therefore carries a timestamp, here at least 10, which every replica closes before it applies
+//! the command.
+//!
 //! **Invariant:** applying an entry is deterministic. Whatever only the leader knows, such as the
 //! latest timestamp, is written into the command.
 
@@ -53,11 +59,22 @@ pub struct GroupState {
 /// An entry of a group's Raft log.
 #[derive(Clone, Debug)]
 pub enum LogCommand {
-    /// A request that changes a shard. `floor` is the highest timestamp that the leader has seen,
-    /// and later commits exceed it.
-    Shard { call: Rc<ShardCall>, floor: Timestamp },
-    /// Closes a timestamp on all of the group's shards, and collects the garbage of some.
-    Maintain { closed: Timestamp, horizon: Rc<GcHorizon>, shards: Rc<[ShardId]> },
+    /// A request that changes a shard.
+    Shard {
+        call: Rc<ShardCall>,
+        /// The highest timestamp that the leader had seen, in reads too. It is closed first, so
+        /// that the call cannot commit below a snapshot that has been read.
+        floor: Timestamp,
+    },
+    /// Periodic work on the group's shards.
+    Maintain {
+        /// Closed on every shard, so that followers can serve recent snapshots of idle shards too.
+        closed: Timestamp,
+        /// Determines which old row versions no transaction or change feed can still need.
+        horizon: Rc<GcHorizon>,
+        /// The shards from which those versions are removed.
+        shards: Rc<[ShardId]>,
+    },
     /// Replaces the metadata in the controller group.
     SetMetadata(Rc<Metadata>),
 }
@@ -78,6 +95,8 @@ pub struct AppliedCall {
     pub effects: Effects,
 }
 
+/// These hashes feed the trace hash, which must be cheap to compute. A revision therefore stands
+/// for its metadata. The tags are written by hand because `tagged!` hashes whole fields.
 impl Hash for LogCommand {
     fn hash<H: Hasher>(&self, state: &mut H) {
         match self {
@@ -90,6 +109,7 @@ impl Hash for LogCommand {
     }
 }
 
+/// Hashes a summary that omits the response and the contents of the changes.
 impl Hash for LogOutput {
     fn hash<H: Hasher>(&self, state: &mut H) {
         match self {
@@ -103,21 +123,27 @@ impl Hash for LogOutput {
     }
 }
 
-/// Compares hashes, because the requests and plans inside cannot be compared directly.
+/// `Service` requires equality, but the requests and plans inside cannot be compared, so this
+/// compares the hashes above. **Commands that differ only in what the hash omits are equal.**
 impl PartialEq for LogCommand {
     fn eq(&self, other: &Self) -> bool {
         StableHasher::of(self) == StableHasher::of(other)
     }
 }
 
+/// Compares only the hashed summaries. **Outputs with different responses can be equal,** so a
+/// check that replicas agree must compare the responses or the shards' digests itself.
 impl PartialEq for LogOutput {
     fn eq(&self, other: &Self) -> bool {
         StableHasher::of(self) == StableHasher::of(other)
     }
 }
 
-/// Returns `None` if the shard has left the group or the command has to wait. The leader then
-/// retries it.
+/// Applies a call to its shard, or returns `None` if the entry must have no effect.
+///
+/// The leader checked the call when it proposed it, but entries ahead of it in the log may since
+/// have moved the shard away, or made the call wait for another transaction. Applying cannot block,
+/// so every replica skips the entry, and the leader handles the call anew.
 fn apply_call(
     store: &mut GroupStore<SqlService>,
     call: &Rc<ShardCall>,
@@ -242,6 +268,7 @@ impl Service for SqlService {
 
     fn freeze(shard: &Rc<ShardStore>, state: &GroupState) -> Rc<ShardStore> {
         let mut frozen = Rc::clone(shard);
+        // Planted bug `MoveDropsLocks`: the shard's new owner does not learn of its locks.
         if state.move_drops_locks {
             Rc::make_mut(&mut frozen).set_txn_state(shard.txn_state().clone().without_locks());
         }
