@@ -2,22 +2,34 @@
 //!
 //! If a database is down, its clients may still be waiting when the run ends. No request has then
 //! failed, and the longest wait may be short, yet neither `failed = 0` nor `p99 < 1s` is proven.
-//! Labs collect these metrics in different ways, so the check reads the metrics that all of them
-//! report. It therefore works for any subject, including one kind of request in a SQL workload.
+//!
+//! Labs collect these metrics in different ways, so the check infers whether a request has ended
+//! from other metrics of the same subject, such as a cluster or one kind of request in a SQL
+//! workload. A metric that the subject's lab does not report is no evidence of an outcome.
 
 use super::MetricSource;
 use crate::scenario::MetricName;
+
+/// The metrics that stay zero until a request has an outcome.
+const OUTCOME_METRICS: [&str; 5] = ["failed", "abort-rate", "throughput", "retries", "redirects"];
+
+/// The counters of proper answers that `throughput` omits in some labs: a commit after its workload
+/// has stopped, a deliberate rollback, and the refusal of a transfer that lacks funds.
+const OTHER_SUCCESS_METRICS: [&str; 3] = ["commits", "rollbacks", "refused-transfers"];
 
 impl MetricSource<'_> {
     /// Whether the metric counts outcomes of requests, and is zero because none has had one.
     pub(super) fn awaits_first_outcome(&self, name: &MetricName) -> bool {
         let keyword = name.keyword.as_str();
-        matches!(keyword, "failed" | "abort-rate" | "throughput" | "retries" | "redirects")
-            && self.value_for_subject(keyword, name) == Some(0)
-            // A commit that is not acknowledged yet, or that set up the tables, is no throughput.
-            && (keyword == "throughput" || self.has_no_success(name))
-            && self.value_for_subject("failed", name).unwrap_or(0) == 0
-            && !self.has_overdue_ops(name)
+        if !OUTCOME_METRICS.contains(&keyword) || !self.is_reported_as_zero(keyword, name) {
+            return false;
+        }
+        // `commits` includes those that set up the tables or are not acknowledged yet. They must
+        // not make a throughput of zero look measured, so that metric is taken at its word.
+        let has_success = keyword != "throughput" && !self.has_no_success(name);
+        // A request that is past its timeout has failed in effect, although it is still pending.
+        let has_failure = self.is_nonzero("failed", name) || self.has_overdue_ops(name);
+        !has_success && !has_failure
     }
 
     /// Whether the metric is a latency although no request has succeeded. A lab may count how long
@@ -26,12 +38,20 @@ impl MetricSource<'_> {
         matches!(name.keyword.as_str(), "latency" | "p50" | "p99") && self.has_no_success(name)
     }
 
+    /// Whether the subject is known to have had no success. Without a `throughput`, it is not known.
     fn has_no_success(&self, name: &MetricName) -> bool {
-        // Throughput omits some proper answers: a commit after its workload has stopped, a
-        // deliberate rollback, and the refusal of a transfer that lacks funds.
-        let is_absent = |keyword: &str| self.value_for_subject(keyword, name).unwrap_or(0) == 0;
-        self.value_for_subject("throughput", name) == Some(0)
-            && ["commits", "rollbacks", "refused-transfers"].into_iter().all(is_absent)
+        self.is_reported_as_zero("throughput", name)
+            && !OTHER_SUCCESS_METRICS.iter().any(|keyword| self.is_nonzero(keyword, name))
+    }
+
+    /// False if the subject of `name` lacks the metric `keyword`.
+    fn is_reported_as_zero(&self, keyword: &str, name: &MetricName) -> bool {
+        self.value_for_subject(keyword, name) == Some(0)
+    }
+
+    /// False if the subject of `name` lacks the metric `keyword`.
+    fn is_nonzero(&self, keyword: &str, name: &MetricName) -> bool {
+        self.value_for_subject(keyword, name).is_some_and(|value| value != 0)
     }
 
     /// Whether a key-value client in one of the metric's clusters has waited past its timeout.
