@@ -21,7 +21,7 @@ use shardlab_sql_value::{Type, Value};
 /// A table's shard key and placement rule.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Sharding {
-    /// Positions of the shard key columns; a placeholder if the rule has no key.
+    /// Positions of the shard key columns. Meaningless unless `rule.has_key()`.
     pub columns: Vec<usize>,
     pub rule: ShardingRule,
 }
@@ -32,8 +32,8 @@ pub enum ShardingRule {
     Hash,
     /// The hash function of another database, such as Citus, and the key types that it is given.
     Vendor(VendorHash, Rc<[Type]>),
-    /// Consistent hashing: sorted tokens, each with its shard.
-    Ring(Rc<[(u64, u64)]>),
+    /// Consistent hashing: the tokens of all shards, in ascending order.
+    Ring(Rc<[RingToken]>),
     /// Sorted split points, each the inclusive start of a range. NULL sorts first, and a split
     /// point may be a key prefix. Ranges are assigned to shards round-robin.
     Range(Vec<Vec<Value>>),
@@ -48,6 +48,13 @@ pub enum ShardingRule {
     Reference,
     /// The first shard has all rows.
     Unsharded,
+}
+
+/// A point on the ring. Its shard owns the hashes after the previous token, up to this one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct RingToken {
+    hash: u64,
+    shard: u64,
 }
 
 /// Two-level placement: the leading key columns select a contiguous group of shards, and the rest
@@ -131,8 +138,8 @@ impl ShardingRule {
     pub fn ring(shards: usize) -> Self {
         // A token is a hash of its virtual node's number, so it is independent of the shard count.
         let tokens = (0..shards as u64 * VNODES_PER_SHARD)
-            .map(|vnode| (mix(!vnode), vnode / VNODES_PER_SHARD));
-        let mut tokens: Vec<(u64, u64)> = tokens.collect();
+            .map(|vnode| RingToken { hash: mix(!vnode), shard: vnode / VNODES_PER_SHARD });
+        let mut tokens: Vec<RingToken> = tokens.collect();
         tokens.sort();
         Self::Ring(tokens.into())
     }
@@ -151,9 +158,9 @@ impl ShardingRule {
             Self::Vendor(vendor, key_types) => vendor.shard(key_types, key, shards as u64) as usize,
             Self::Ring(tokens) => {
                 let hash = hash_key(key);
-                let next = tokens.get(tokens.partition_point(|(token, _)| *token < hash));
+                let next = tokens.get(tokens.partition_point(|token| token.hash < hash));
                 // A hash beyond the last token wraps around to the first.
-                next.or(tokens.first()).map_or(0, |(_, shard)| *shard as usize % shards)
+                next.or(tokens.first()).map_or(0, |token| token.shard as usize % shards)
             }
             Self::Range(bounds) => {
                 let range_index = bounds.partition_point(|bound| **bound <= *key);
@@ -174,8 +181,9 @@ impl ShardingRule {
         }
     }
 
-    /// Returns the shards that may hold keys between two prefixes: all of them unless the rule is
-    /// `Range`. `high_exclusive` omits keys that start with `high`.
+    /// Returns the shards that may hold keys between two prefixes: all of them unless the declared
+    /// rule is `Range`. `high_exclusive` omits keys that start with `high`. Every key starts with
+    /// the empty prefix, so an empty inclusive bound leaves its side of the range open.
     #[must_use]
     pub fn shards_in_range(
         &self,
