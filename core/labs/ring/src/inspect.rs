@@ -215,9 +215,6 @@ fn table_edit_for_goal(goal: &CommandGoal) -> Option<TableEdit> {
     })
 }
 
-/// The weight with which a node is drawn until it is a member. Weights are in hundredths.
-const DEFAULT_WEIGHT: u32 = 100;
-
 /// Current members, plus the joining node if any.
 fn members(cluster_map: &ClusterMap) -> BTreeMap<NodeId, MemberView> {
     let nodes: Vec<NodeId> =
@@ -230,12 +227,11 @@ fn members(cluster_map: &ClusterMap) -> BTreeMap<NodeId, MemberView> {
         let view = MemberView { status, may_leave: true, weight: member.weight, key_space_ppm };
         members.insert(member.node, view);
     }
-    if let Some(TopologyTask::Join { node: joining, .. }) = &cluster_map.task
+    if let Some(TopologyTask::Join { node: joining, weight }) = &cluster_map.task
         && !members.contains_key(joining)
     {
         let status = member_status(cluster_map, *joining);
-        let member =
-            MemberView { status, may_leave: false, weight: DEFAULT_WEIGHT, key_space_ppm: 0 };
+        let member = MemberView { status, may_leave: false, weight: *weight, key_space_ppm: 0 };
         members.insert(*joining, member);
     }
     members
