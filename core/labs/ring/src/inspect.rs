@@ -25,12 +25,14 @@ use shardlab_runtime::lab::{
 /// Describes the topology change in progress according to `cluster_map`.
 #[must_use]
 pub fn describe_topology_change(cluster_map: &ClusterMap, nodes: &NodeTable) -> String {
-    match (cluster_map.phase, &cluster_map.task) {
-        (MigrationPhase::Streaming | MigrationPhase::Draining, Some(task)) => {
-            task_text(task, nodes)
-        }
-        _ => String::from("steady"),
-    }
+    running_task(cluster_map).map_or_else(|| String::from("steady"), |task| task_text(task, nodes))
+}
+
+/// The task for which keys are being moved, if any.
+fn running_task(cluster_map: &ClusterMap) -> Option<&TopologyTask> {
+    let is_moving_keys =
+        matches!(cluster_map.phase, MigrationPhase::Streaming | MigrationPhase::Draining);
+    cluster_map.task.as_ref().filter(|_| is_moving_keys)
 }
 
 /// Label-value pairs for the node inspector.
@@ -122,12 +124,10 @@ pub fn placement_view(
     state: &RingCluster,
 ) -> Option<PlacementView> {
     let cluster_map = current_cluster_map(cluster, state)?;
-    let busy = cluster_map.task.is_some()
-        && matches!(cluster_map.phase, MigrationPhase::Streaming | MigrationPhase::Draining);
     Some(PlacementView {
         epoch: cluster_map.epoch,
-        change_description: busy
-            .then(|| describe_topology_change(cluster_map, cluster.node_table())),
+        change_description: running_task(cluster_map)
+            .map(|task| task_text(task, cluster.node_table())),
         // Use the next ownership, so that a joining node's ring points show while it receives keys.
         points: cluster_map.next_or_current_ownership().points().to_vec(),
         slot_runs: segments(cluster_map.ownership.placement()),
@@ -136,7 +136,8 @@ pub fn placement_view(
     })
 }
 
-/// Why a command has not taken effect; `None` if it has.
+/// Why a command has not taken effect. Returns `None` if it has, and also if that cannot be told:
+/// when the controller's map is unavailable, or when a later edit may have undone this one.
 #[must_use]
 pub fn pending_reason(
     cluster: ClusterView<'_, Process>,
