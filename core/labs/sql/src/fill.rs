@@ -25,16 +25,18 @@ pub fn script(session: &Session, cluster: usize) -> Option<FillScript> {
     })
 }
 
-/// The tables that a workload created, as opposed to a `run` command of the scenario.
+/// The tables that a workload created, as opposed to a `run` command of the scenario. This covers
+/// all clusters, so a table is also skipped if another cluster's workload has one of the same name.
 fn workload_tables(session: &Session) -> BTreeSet<String> {
-    let messages = session.timeline().trace().since(0).filter_map(waterfall::sent);
-    let names = messages.filter_map(|message| {
+    let sent_messages = session.timeline().trace().since(0).filter_map(waterfall::sent);
+    let names = sent_messages.filter_map(|message| {
         let Message::Statement(request) = message else { return None };
         if request.is_scripted || !starts_with_keyword(&request.text, &["create"]) {
             return None;
         }
-        match parse(&request.text, Dialect::Postgres).ok()?.pop()? {
-            (Statement::CreateTable(table), _) => Some(table.name.text),
+        let (last_statement, _) = parse(&request.text, Dialect::Postgres).ok()?.pop()?;
+        match last_statement {
+            Statement::CreateTable(table) => Some(table.name.text),
             _ => None,
         }
     });

@@ -28,12 +28,17 @@ fn column_layout_sheet(layout: ColumnLayoutView, thumbnail: bool) -> impl IntoVi
     let group = move |group: &ColumnGroupView| {
         let names = [std::slice::from_ref(&key_column), &group.columns].concat().join(" ");
         let page_density = match group.rows_per_page {
+            // No row fits on one page.
             0 => format!("{} pages per row", group.pages_per_row),
+            1 => "1 row per page".to_owned(),
             rows => format!("{rows} rows per page"),
         };
         let pages = unit::with_commas(group.pages);
-        view! { <li><code>{names}</code><span>{format!("{page_density}, {pages} pages")}</span></li> }
+        let noun = if group.pages == 1 { "page" } else { "pages" };
+        let size = format!("{page_density}, {pages} {noun}");
+        view! { <li><code>{names}</code><span>{size}</span></li> }
     };
+    // These are means over the table's queries.
     let (bytes_before, bytes_after) = layout.bytes_read;
     let summary = format!(
         "{} before partitioning, {} after",
@@ -48,7 +53,11 @@ fn column_layout_sheet(layout: ColumnLayoutView, thumbnail: bool) -> impl IntoVi
             {(!thumbnail)
                 .then(|| view! {
                     <Tables title="Bytes read"><table class="metrics">
-                        <thead><tr><th scope="col">"Query"</th><th scope="col">"Before"</th><th scope="col">"After"</th></tr></thead>
+                        <thead><tr>
+                            <th scope="col">"Query"</th>
+                            <th scope="col">"Before"</th>
+                            <th scope="col">"After"</th>
+                        </tr></thead>
                         <tbody>{layout.queries.iter().map(query_row).collect_view()}</tbody>
                     </table></Tables>
                 })}
@@ -63,7 +72,11 @@ fn query_row(query: &QueryCostView) -> impl IntoView + use<> {
     let label = format!("{share} {}{scan_suffix}", query.columns.join(" "));
     let (bytes_before, bytes_after) = query.bytes_read;
     view! {
-        <tr><th scope="row">{label}</th><td>{format_bytes(bytes_before)}</td><td>{format_bytes(bytes_after)}</td></tr>
+        <tr>
+            <th scope="row">{label}</th>
+            <td>{format_bytes(bytes_before)}</td>
+            <td>{format_bytes(bytes_after)}</td>
+        </tr>
     }
 }
 

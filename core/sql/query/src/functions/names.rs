@@ -3,12 +3,14 @@
 //! When a call does not resolve, the binder looks here to tell a function that this engine lacks
 //! from one that is misspelled, and reports the first as unsupported.
 
-/// Families of system, text search, XML and type support functions.
+/// Families of system, text search, XML and type support functions. A prefix also matches names
+/// that PostgreSQL lacks, which only makes their error say "unsupported" instead of "does not exist".
 const FUNCTION_PREFIXES: &str = "\
     pg_ has_ lo_ ts_ txid_ to_reg xml brin_ gin_ binary_upgrade_ int2 int4 int8 float4 float8 \
     numeric_ interval_ bool hash regr_ jsonb_path_ uuid_";
 
-/// The other functions in `pg_proc`, except those that implement operators, aggregates and I/O.
+/// The other names in `pg_proc`, without most of the internal functions that implement operators,
+/// aggregates and I/O.
 const FUNCTIONS: &str = "\
     abbrev abs aclcontains acldefault aclexplode aclinsert aclremove acos acosd acosh age \
     amvalidate area array_agg array_append array_dims array_fill array_length array_lower \

@@ -14,6 +14,7 @@ const PATTERNS: &str = "A.D. A.M. AD AM B.C. BC CC DAY DDD DD DY D FF1 FF2 FF3 F
     HH12 HH IDDD ID IW IYYY IYY IY I J MI MM MONTH MON MS OF P.M. PM Q RM SSSSS SSSS SS TZH TZM TZ \
     US WW W Y,YYY YYYY YYY YY Y";
 
+/// The values of the pattern `RM`, for both formatting and parsing.
 pub(super) const ROMAN_MONTHS: [&str; 12] =
     ["I", "II", "III", "IV", "V", "VI", "VII", "VIII", "IX", "X", "XI", "XII"];
 
@@ -78,7 +79,8 @@ pub(super) fn is_separator(ch: char) -> bool {
     ch.is_ascii_punctuation() || ch.is_ascii_whitespace()
 }
 
-/// Consumes a pattern with its prefix and suffix. A prefix is consumed even if no pattern follows.
+/// Consumes a pattern with its prefix and suffix. As in PostgreSQL, a prefix is consumed even if no
+/// pattern follows.
 fn eat_pattern(text: &mut &str) -> Option<Pattern> {
     let is_fill_mode = eat(text, "FM").is_some();
     // The prefix `TM` asks for translated names. Here they are English, but without padding.
@@ -101,4 +103,16 @@ fn eat(text: &mut &str, keyword: &str) -> Option<Case> {
     };
     *text = rest;
     Some(case)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::PATTERNS;
+
+    #[test]
+    fn no_pattern_is_hidden_by_an_earlier_prefix() {
+        for pattern in PATTERNS.split(' ') {
+            assert_eq!(PATTERNS.split(' ').find(|name| pattern.starts_with(*name)), Some(pattern));
+        }
+    }
 }
