@@ -17,6 +17,6 @@ pub use access_path::{AccessPath, IndexRange, ScanRole};
 pub use chunk::Chunk;
 pub use layout::{Layout, Split, SplitRule};
 pub use row_source::{RowSource, RowVisitor, TableScan, row_id};
-pub use sharding::{Sharding, ShardingRule, Subpartitioning};
+pub use sharding::{RingToken, Sharding, ShardingRule, Subpartitioning};
 pub(crate) use vendor_hash::partition_hash;
 pub use vendor_hash::{VendorHash, mongodb_hash};
