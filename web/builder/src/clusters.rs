@@ -34,6 +34,21 @@ struct Reference<'t> {
     token: Token<'t>,
 }
 
+/// The references in one statement, divided by whether they name the cluster that is being edited.
+struct Mentions<'t> {
+    own: Vec<Reference<'t>>,
+    others: Vec<Reference<'t>>,
+}
+
+impl<'t> Mentions<'t> {
+    fn new(statement: &Statement<'t>, edited_cluster: &str, all_clusters: &[&str]) -> Self {
+        let (own, others) = references(statement, all_clusters)
+            .into_iter()
+            .partition(|reference| reference.name == edited_cluster);
+        Self { own, others }
+    }
+}
+
 fn cluster_names<'t>(statements: &[Statement<'t>]) -> Vec<&'t str> {
     let is_cluster = |statement: &&Statement<'_>| Kind::of(statement).is_some_and(Kind::is_cluster);
     statements.iter().filter(is_cluster).filter_map(Statement::name).map(|name| name.raw).collect()
@@ -90,12 +105,11 @@ fn duplicate_named(text: &str, name: &str) -> Result<String, String> {
     let mut splices = Vec::new();
     for chain in statements.chunk_by(|_, next| next.starts_with("after")) {
         let has_own_trigger = is_triggered_by(&chain[0], name);
+        // The delays of the statements that are not copied add up, so that no copy runs early.
         let mut since_last_copy = Duration::ZERO;
         for statement in chain.iter().filter(|statement| !statement.starts_with("expect")) {
             since_last_copy = since_last_copy + statement.delay().unwrap_or_default();
-            let (own, others): (Vec<_>, Vec<_>) = references(statement, &names)
-                .into_iter()
-                .partition(|reference| reference.name == name);
+            let Mentions { own, others } = Mentions::new(statement, name, &names);
             let is_node_set = statement.starts_with("group") || statement.starts_with("region");
             if !others.is_empty() || is_node_set {
                 splices.extend(own.iter().map(|Reference { token, .. }| {
@@ -103,11 +117,11 @@ fn duplicate_named(text: &str, name: &str) -> Result<String, String> {
                     insertion(token.end() as usize, format!(" {copy}"))
                 }));
             } else if !own.is_empty() {
-                // `after` is relative to the previous statement. For a copy, that is the previous
-                // copy in a chain of its own, and otherwise the original.
                 let (predecessor, delay) = if has_own_trigger {
+                    // The copies form a second chain, after the end of the original one.
                     (&chain[chain.len() - 1], take(&mut since_last_copy).to_string())
                 } else {
+                    // The copy follows its original at once, so later statements keep their times.
                     (statement, "0ms".to_owned())
                 };
                 let copy = renamed_copy(text, statement, &own, &new_name, &delay);
@@ -159,9 +173,8 @@ pub(crate) fn remove(
     let mut splices: Vec<Splice> = Vec::new();
     let mut deleted = Vec::new();
     for statement in &statements {
-        let (own, others): (Vec<_>, Vec<_>) = references(statement, &names)
-            .into_iter()
-            .partition(|reference| reference.name == name.raw);
+        let Mentions { own, others } = Mentions::new(statement, name.raw, &names);
+        // An expectation that compares two clusters means nothing once one of them is gone.
         if !own.is_empty() && (others.is_empty() || statement.starts_with("expect")) {
             deleted.push(statement.bytes.clone());
         } else {

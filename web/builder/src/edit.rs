@@ -82,7 +82,7 @@ fn rewrite(
             regions::set(labs, text, value.parse().unwrap_or(1))
         }
         Change::Set { label, value } => set(text, id, label, value),
-        Change::Add => Ok(add_lines(text, id.kind.template())),
+        Change::Add => Ok(add_lines(text, id.kind.template().unwrap_or_default())),
         Change::Duplicate => clusters::duplicate(text, &find(text, id)?),
         Change::Remove if id.kind.is_cluster() => clusters::remove(labs, text, &find(text, id)?),
         Change::Remove => {
@@ -108,7 +108,8 @@ fn set(text: &str, id: SectionId, label: &str, value: &str) -> Result<String, St
     // The first option holds the value just written, so it must survive even if it contains one of
     // the obsolete words.
     let kept = usize::from(matches!(control.field, Field::First));
-    while let Some(shorter) = without_option(&text, id, kept, (control.obsolete)(value)) {
+    // Options go one at a time, because two neighbors could both claim the comma between them.
+    while let Some(shorter) = without_option(&text, id, kept, (control.obsolete_words)(value)) {
         text = shorter;
     }
     Ok(text)

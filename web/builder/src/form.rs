@@ -26,9 +26,9 @@ pub struct SectionId {
 pub struct Section {
     pub id: SectionId,
     pub title: &'static str,
-    /// The statement's name and timing.
+    /// The statement's name, timing and subject, such as `web at 1s` for `at 1s traffic web: 20/s`.
     pub detail: String,
-    /// Empty if the scenario lacks the statement, which can then be added.
+    /// Empty in a placeholder, which offers to add a statement that the scenario lacks.
     pub controls: Vec<ControlView>,
     /// False for the only cluster, and for a section that has no statement of its own.
     pub can_remove: bool,
@@ -61,7 +61,8 @@ impl Choice {
 
 impl ControlView {
     /// Lists the choices of a control. A current value that is not among them, such as one typed by
-    /// hand, is added as a further choice.
+    /// hand, is added as a further choice. `automatic` is the label of a choice that omits the
+    /// option, if there is to be one.
     pub(crate) fn new(
         label: &'static str,
         values: Values,
@@ -97,33 +98,47 @@ impl ControlView {
     }
 }
 
-/// One section per cluster, followed by the shared settings that apply to those clusters.
+/// One section per cluster, followed by the shared settings. A setting is shown if the scenario
+/// declares it, or if it would have an effect on one of the clusters.
 #[must_use]
 pub fn sections(text: &str) -> Vec<Section> {
     let statements = statements(text);
-    let (mut sections, settings): (Vec<_>, Vec<_>) = declared_sections(&statements)
+    let (mut clusters, declared_settings): (Vec<_>, Vec<_>) = declared_sections(&statements)
         .into_iter()
         .partition(|section| section.id.kind.is_cluster());
-    if let [only_cluster] = &mut sections[..] {
+    if let [only_cluster] = &mut clusters[..] {
         only_cluster.can_remove = false;
     }
-    for kind in [Kind::Regions, Kind::Data, Kind::Traffic, Kind::Workload] {
-        if settings.iter().any(|section| section.id.kind == kind) {
-            sections.extend(settings.iter().filter(|section| section.id.kind == kind).cloned());
-        } else if sections.iter().any(|section| kind.applies_to(section.id.kind)) {
-            // The scenario lacks a setting that would apply, so its section offers to add it.
-            sections.push(Section {
-                id: SectionId { kind, index: 0 },
-                title: kind.title(),
-                detail: String::new(),
-                controls: Vec::from_iter(
-                    (kind == Kind::Regions).then(|| regions::control(&statements)),
-                ),
-                can_remove: false,
-            });
+    let has_effect =
+        |setting: Kind| clusters.iter().any(|cluster| setting.applies_to(cluster.id.kind));
+
+    let mut settings = Vec::new();
+    // Regions span several statements, or none for a single region, so they always get one section.
+    if has_effect(Kind::Regions) {
+        let controls = vec![regions::control(&statements)];
+        settings.push(Section { controls, ..placeholder(Kind::Regions) });
+    }
+    for kind in [Kind::Data, Kind::Traffic, Kind::Workload] {
+        let is_of_kind = |section: &Section| section.id.kind == kind;
+        if declared_settings.iter().any(is_of_kind) {
+            settings
+                .extend(declared_settings.iter().filter(|section| is_of_kind(section)).cloned());
+        } else if has_effect(kind) {
+            settings.push(placeholder(kind));
         }
     }
-    sections
+    clusters.into_iter().chain(settings).collect()
+}
+
+/// A section without a statement or controls.
+fn placeholder(kind: Kind) -> Section {
+    Section {
+        id: SectionId { kind, index: 0 },
+        title: kind.title(),
+        detail: String::new(),
+        controls: Vec::new(),
+        can_remove: false,
+    }
 }
 
 /// The sections of the statements that the scenario already has, in their written order.
@@ -145,11 +160,11 @@ fn section(id: SectionId, statement: &Statement<'_>) -> Section {
         let value = control.field.read(statement).unwrap_or_else(|| control.default.to_owned());
         ControlView::new(control.label, control.values, control.automatic, value)
     };
-    let prefix = statement.prefix().iter().copied().filter(|token| token.raw != ":");
+    let timing_and_subject = statement.prefix().iter().copied().filter(|token| token.raw != ":");
     Section {
         id,
         title: id.kind.title(),
-        detail: join(&Vec::from_iter(statement.name().into_iter().chain(prefix))),
+        detail: join(&Vec::from_iter(statement.name().into_iter().chain(timing_and_subject))),
         controls: applicable.map(view).collect(),
         can_remove: true,
     }

@@ -99,27 +99,25 @@ pub fn change(
     change: PartChange<'_>,
 ) -> Result<String, String> {
     let Some(statement) = find(text, keywords).nth(index) else { return Ok(text.to_owned()) };
-    // `Statement::options` counts the name as its first item, so the positions below are shifted by
-    // one.
-    let set = |position, new: &str| {
+    // `Statement::options` counts the name as its first item.
+    let name_tokens = statement.options().next();
+    let option_at = |position: usize| statement.options().nth(position + 1);
+    let replace_or_append = |old: Option<&[Token<'_>]>, new: &str| {
         let new = new.replace('\n', " ");
-        match statement.options().nth(position) {
+        match old {
             Some(old) => vec![replacement(span(old), new)],
             None => vec![statement.append(&new)],
         }
     };
     let splices = match change {
-        PartChange::Rename(name) => set(0, name),
-        PartChange::SetOption(position, option) => set(position + 1, option),
-        PartChange::RemoveOption(position) => statement
-            .options()
-            .nth(position + 1)
-            .map(|option| statement.remove(text, option))
-            .unwrap_or_default(),
+        PartChange::Rename(name) => replace_or_append(name_tokens, name),
+        PartChange::SetOption(position, option) => replace_or_append(option_at(position), option),
+        PartChange::RemoveOption(position) => {
+            option_at(position).map(|option| statement.remove(text, option)).unwrap_or_default()
+        }
         PartChange::InsertAfter(position, option) => {
             let new = format!("{OPTION_SEPARATOR}{}", option.replace('\n', " "));
-            let previous = statement.options().nth(position + 1);
-            Vec::from_iter(previous.map(|previous| insertion(span(previous).end, new)))
+            Vec::from_iter(option_at(position).map(|previous| insertion(span(previous).end, new)))
         }
         PartChange::Arrange(order) => return Ok(arrange(text, &statement, order)),
         PartChange::Remove => timing::delete(labs, text, |other| other.bytes == statement.bytes)?,
@@ -130,6 +128,7 @@ pub fn change(
 /// Rewrites everything after the part's name as the options at the positions in `order`.
 fn arrange(text: &str, statement: &Statement<'_>, order: &[usize]) -> String {
     let spans = Vec::from_iter(statement.options().map(span));
+    // The name is `spans[0]`, so the option at `position` is `spans[position + 1]`.
     let [name, .., last] = &spans[..] else { return text.to_owned() };
     let kept = order.iter().filter_map(|position| spans.get(position + 1));
     let options: String = kept.flat_map(|bytes| [OPTION_SEPARATOR, &text[bytes.clone()]]).collect();

@@ -44,15 +44,15 @@ pub(crate) fn set(labs: Registry, text: &str, count: usize) -> Result<String, St
     let statements = statements(text);
     let names = names(&statements);
     let is_regional = |statement: &Statement<'_>| {
-        statement.starts_with("region")
-            || (statement.starts_with("link") || statement.starts_with("egress"))
-                && statement.has_any(&names)
+        let is_network_rule = statement.starts_with("link") || statement.starts_with("egress");
+        statement.starts_with("region") || (is_network_rule && statement.has_any(&names))
     };
     let text = splice(text, timing::delete(labs, text, is_regional)?);
     if count < 2 {
         return Ok(text);
     }
     let mut lines = region_lines(labs, &text, count)?;
+    // One link for each pair of regions.
     for (index, to) in NAMES.iter().enumerate().take(count) {
         lines.extend(
             NAMES[..index].iter().map(|from| format!("link     {from} | {to} latency {LATENCY}\n")),
@@ -89,6 +89,7 @@ fn region_lines(labs: Registry, text: &str, count: usize) -> Result<String, Stri
     if nodes < count {
         return Err(format!("{count} regions need at least {count} nodes"));
     }
+    // The k-th region starts with node k, and takes every `count`-th node from there.
     let line = |(first, name): (usize, &str)| {
         let members =
             Vec::from_iter((first..=nodes).step_by(count).map(|number| format!("n{number}")));

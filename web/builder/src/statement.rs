@@ -128,6 +128,7 @@ impl<'t> Statement<'t> {
         let bytes = span(tokens);
         let before = self.body().iter().rfind(|token| (token.start as usize) < bytes.start);
         let after = self.body().iter().find(|token| token.start as usize >= bytes.end);
+        // An option has a comma or the end of the body on each side.
         let is_whole_option = before.iter().chain(&after).all(|token| token.raw == ",");
         let comma = before.or(after).filter(|_| is_whole_option);
         // The space before the tokens is removed with them, unless it is indentation, which marks a

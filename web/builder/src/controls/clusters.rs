@@ -1,24 +1,25 @@
 //! The controls of cluster declarations, as one table for each lab. The crate's documentation
 //! defines controls and options.
 //!
-//! For example, `count("Shards", &["shard"], "1 2 4").or("4")` is a control labelled "Shards" that
-//! edits the number in `4 shards`, offers 1, 2 and 4, and shows 4 if the statement has no such
-//! option. A `choice` lists pairs of the scenario text to write and the label to show.
+//! For example, `count("Shards", &["shard"], "1 2 4").with_default("4")` is a control labelled
+//! "Shards" that edits the number in `4 shards`, offers 1, 2 and 4, and shows 4 if the statement
+//! has no such option. A `choice` lists pairs of the scenario text to write and the label to show.
 //!
-//! The form shows a table's controls in the order given here. A value passed to `or` is only
-//! displayed, never written, so it must match the engine's own default.
+//! The form shows a table's controls in the order given here. A default is only displayed, never
+//! written, so it must match the engine's own.
 
 use super::{Control, Words, amount, choice, count};
 use crate::field::Field::{After, First, Keyword, Noun, Phrase, Rate};
 
 /// The numbers of nodes or machines on offer.
 const SIZES: &str = "1 2 3 4 5 6 7 8 9 12 16";
-const NODES: Control = count("Nodes", &["node"], SIZES).or("3");
-const REPLICAS: Control = count("Replicas", &["replica"], "1 2 3 5").or("1");
+const NODES: Control = count("Nodes", &["node"], SIZES).with_default("3");
+const REPLICAS: Control = count("Replicas", &["replica"], "1 2 3 5").with_default("1");
 const CLIENTS: Control = count("Clients", &["client"], "1 2 4 8 16");
 /// Only ring strategies have virtual nodes, and not if `at` places each node by hand.
-const VNODES: Control =
-    count("Virtual nodes", &["vnode"], "1 4 16 64 128 256").or("128").only_if(|statement| {
+const VNODES: Control = count("Virtual nodes", &["vnode"], "1 4 16 64 128 256")
+    .with_default("128")
+    .only_if(|statement| {
         statement.has_any(&["ring", "md5ring", "bounded"]) && !statement.has_any(&["at"])
     });
 
@@ -41,10 +42,10 @@ const STRATEGY_OPTIONS: Words = &[
 ];
 
 pub(super) const SQL: &[Control] = &[
-    count("Shards", &["shard"], "1 2 3 4 5 6 8 12 16 32").or("4"),
+    count("Shards", &["shard"], "1 2 3 4 5 6 8 12 16 32").with_default("4"),
     REPLICAS,
     count("Machines", &["machine"], SIZES).automatic("Automatic"),
-    count("Gateways", &["gateway"], "1 2 3 4").or("1"),
+    count("Gateways", &["gateway"], "1 2 3 4").with_default("1"),
     choice(
         "Placement",
         After("placement"),
@@ -54,13 +55,13 @@ pub(super) const SQL: &[Control] = &[
             ("pinned", "Pinned to regions"),
         ],
     )
-    .or("spread"),
+    .with_default("spread"),
     choice(
         "Timestamps",
         After("timestamps"),
         &[("oracle", "Central oracle"), ("local", "Local if possible")],
     )
-    .or("oracle"),
+    .with_default("oracle"),
     amount("Follower reads", After("follower-reads"), "1s 2s 5s").automatic("Off"),
     amount("Follow the sun", After("follow-the-sun"), "500ms 1s 2s").automatic("Off"),
     count("Cache nodes", &["cache"], "1 2 3 4").automatic("None"),
@@ -75,17 +76,17 @@ pub(super) const SQL: &[Control] = &[
 ];
 
 pub(super) const SHARDS: &[Control] = &[
-    count("Machines", &["machine", "node"], SIZES).or("5"),
-    count("Raft groups", &["group"], "1 2 3 4 5 6 8").or("3"),
-    count("Shards", &["shard", "region"], "1 2 3 4 6 8 12 16 32").or("10"),
-    REPLICAS.or("3"),
+    count("Machines", &["machine", "node"], SIZES).with_default("5"),
+    count("Raft groups", &["group"], "1 2 3 4 5 6 8").with_default("3"),
+    count("Shards", &["shard", "region"], "1 2 3 4 6 8 12 16 32").with_default("10"),
+    REPLICAS.with_default("3"),
     choice(
         "Strategy",
         Noun(&["shard", "region"], 10),
         &[("shard", "Hash"), ("region", "Key ranges")],
     )
-    .or("shard")
-    .dropping(|noun| if noun == "shard" { &["split-size", "split-load"] } else { &[] }),
+    .with_default("shard")
+    .removing_options(|noun| if noun == "shard" { &["split-size", "split-load"] } else { &[] }),
     choice(
         "Migration",
         After("moves"),
@@ -102,16 +103,16 @@ pub(super) const SHARDS: &[Control] = &[
 pub(super) const RING: &[Control] = &[
     NODES,
     REPLICAS,
-    choice("Strategy", Keyword, STRATEGIES).dropping(|_| STRATEGY_OPTIONS),
+    choice("Strategy", Keyword, STRATEGIES).removing_options(|_| STRATEGY_OPTIONS),
     VNODES,
 ];
 
 pub(super) const PLACEMENT: &[Control] =
-    &[NODES, choice("Strategy", First, STRATEGIES).dropping(|_| STRATEGY_OPTIONS), VNODES];
+    &[NODES, choice("Strategy", First, STRATEGIES).removing_options(|_| STRATEGY_OPTIONS), VNODES];
 
 pub(super) const QUORUM: &[Control] = &[
     NODES,
-    count("Replicas (N)", &["replica"], "1 2 3 4 5").or("3"),
+    count("Replicas (N)", &["replica"], "1 2 3 4 5").with_default("3"),
     amount("Read quorum (R)", After("read"), "1 2 3 4 5"),
     amount("Write quorum (W)", After("write"), "1 2 3 4 5"),
     choice("Quorum type", Phrase(&["sloppy"]), &[("sloppy", "Sloppy")]).automatic("Strict"),
@@ -121,11 +122,11 @@ pub(super) const QUORUM: &[Control] = &[
         Phrase(&["siblings", "lww"]),
         &[("siblings", "Keep siblings"), ("lww", "Last write wins")],
     )
-    .or("siblings"),
+    .with_default("siblings"),
 ];
 
 pub(super) const RAFT: &[Control] = &[
-    count("Nodes", &["node"], "1 2 3 4 5 6 7 9").or("3"),
+    count("Nodes", &["node"], "1 2 3 4 5 6 7 9").with_default("3"),
     count("Learners", &["learner"], "1 2 3").automatic("None"),
     choice(
         "Reads",
@@ -168,7 +169,7 @@ pub(super) const TRANSACTIONS: &[Control] = &[
             ("locking", "Two-phase locking"),
         ],
     )
-    .or("postgres"),
+    .with_default("postgres"),
     choice(
         "Isolation",
         Phrase(LEVEL_WORDS),
@@ -191,8 +192,8 @@ const PROTOCOL_WORDS: Words =
     &["two-phase", "percolator", "parallel", "saga", "queued", "calvin", "escrow", "counters"];
 
 pub(super) const COMMIT: &[Control] = &[
-    count("Shards", &["shard"], "2 3 4 5 6 8").or("3"),
-    count("Replicas", &["replica"], "1 3 5").or("1"),
+    count("Shards", &["shard"], "2 3 4 5 6 8").with_default("3"),
+    count("Replicas", &["replica"], "1 3 5").with_default("1"),
     choice(
         "Protocol",
         Phrase(PROTOCOL_WORDS),
@@ -204,8 +205,8 @@ pub(super) const COMMIT: &[Control] = &[
             ("calvin", "Calvin"),
         ],
     )
-    .or("two-phase"),
-    count("Accounts", &["account"], "12 24 100 1000").or("12"),
+    .with_default("two-phase"),
+    count("Accounts", &["account"], "12 24 100 1000").with_default("12"),
     CLIENTS.automatic("None"),
 ];
 
@@ -215,19 +216,19 @@ pub(super) const STORAGE: &[Control] = &[
         First,
         &[("lsm levelled", "LSM, levelled"), ("lsm tiered", "LSM, tiered"), ("btree", "B-tree")],
     )
-    .dropping(|engine| {
+    .removing_options(|engine| {
         if engine == "btree" { &["memtable", "fanout", "filter"] } else { &["page", "log"] }
     }),
-    amount("Cache", After("cache"), "16kB 64kB 256kB 1MB").or("256kB"),
-    count("Keys", &["key"], "500 2000 10000").or("10000"),
-    count("Workers", &["worker"], "1 2 4 8").or("8"),
+    amount("Cache", After("cache"), "16kB 64kB 256kB 1MB").with_default("256kB"),
+    count("Keys", &["key"], "500 2000 10000").with_default("10000"),
+    count("Workers", &["worker"], "1 2 4 8").with_default("8"),
     amount("Reads", After("reads"), "0% 30% 50% 90%")
-        .or("0%")
+        .with_default("0%")
         .only_if(|statement| !statement.has_any(&["ycsb"])),
 ];
 
 pub(super) const IDS: &[Control] = &[
-    count("Nodes", &["node", "shard"], SIZES).or("1"),
+    count("Nodes", &["node", "shard"], SIZES).with_default("1"),
     choice(
         "Scheme",
         First,
@@ -241,6 +242,6 @@ pub(super) const IDS: &[Control] = &[
             ("composite", "Shard and counter"),
         ],
     ),
-    amount("Rate per node", Rate, "10/s 50/s 100/s 1000/s").or("1000/s"),
-    count("IDs", &["id"], "1000 10000 50000").or("10000"),
+    amount("Rate per node", Rate, "10/s 50/s 100/s 1000/s").with_default("1000/s"),
+    count("IDs", &["id"], "1000 10000 50000").with_default("10000"),
 ];

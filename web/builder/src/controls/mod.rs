@@ -33,7 +33,8 @@ pub enum Kind {
 
 impl Kind {
     /// Classifies a statement, or returns `None` if the form has no section for it. Only `traffic`
-    /// and `workload` may have a time or a subject before their keyword.
+    /// and `workload` may have a time or a subject before their keyword. `workload off` has no
+    /// options to edit, and no single statement stands for `Regions`.
     pub(crate) fn of(statement: &Statement<'_>) -> Option<Self> {
         Some(match statement.keyword().raw {
             "traffic" => Self::Traffic,
@@ -70,13 +71,13 @@ impl Kind {
         }
     }
 
-    /// The statement that adds this setting to a scenario.
-    pub(crate) fn template(self) -> &'static str {
+    /// The statement that adds this setting to a scenario; `None` for clusters and regions.
+    pub(crate) fn template(self) -> Option<&'static str> {
         match self {
-            Self::Data => "load     1000 keys \"user:{n}\"\n",
-            Self::Traffic => "traffic  web: 20/s, 80% get 20% put, 4 clients\n",
-            Self::Workload => "workload ycsb-b, 1000 records, 20/s, 8 clients\n",
-            _ => "",
+            Self::Data => Some("load     1000 keys \"user:{n}\"\n"),
+            Self::Traffic => Some("traffic  web: 20/s, 80% get 20% put, 4 clients\n"),
+            Self::Workload => Some("workload ycsb-b, 1000 records, 20/s, 8 clients\n"),
+            _ => None,
         }
     }
 
@@ -149,7 +150,7 @@ pub(crate) struct Control {
     /// Whether the form shows this control for the given statement.
     pub(crate) applies: fn(&Statement<'_>) -> bool,
     /// Words of the options that a new value makes meaningless, such as `vnodes` for `modulo`.
-    pub(crate) obsolete: fn(&str) -> Words,
+    pub(crate) obsolete_words: fn(&str) -> Words,
 }
 
 impl Control {
@@ -161,12 +162,12 @@ impl Control {
             default: "",
             automatic: None,
             applies: |_| true,
-            obsolete: |_| &[],
+            obsolete_words: |_| &[],
         }
     }
 
     /// Sets the value to show when the statement omits the option.
-    const fn or(self, default: &'static str) -> Self {
+    const fn with_default(self, default: &'static str) -> Self {
         Self { default, ..self }
     }
 
@@ -180,8 +181,8 @@ impl Control {
     }
 
     /// Sets the function that says, for a newly chosen value, which other options to remove.
-    const fn dropping(self, obsolete: fn(&str) -> Words) -> Self {
-        Self { obsolete, ..self }
+    const fn removing_options(self, obsolete_words: fn(&str) -> Words) -> Self {
+        Self { obsolete_words, ..self }
     }
 }
 

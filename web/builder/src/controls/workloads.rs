@@ -13,12 +13,12 @@ const CLIENTS: Control = count("Clients", &["client"], "1 2 4 8 16 32");
 pub(super) const DATA: &[Control] = &[
     count("Keys", &["key"], "100 300 1000 3000 10000")
         .only_if(|statement| statement.has_any(&["keys"])),
-    amount("Value size", After("values"), "10B 100B 500B 1kB").or("100B"),
+    amount("Value size", After("values"), "10B 100B 500B 1kB").with_default("100B"),
 ];
 
 pub(super) const TRAFFIC: &[Control] = &[
-    RATE.or("100/s").only_if(|statement| !statement.has_any(&["closed"])),
-    CLIENTS.or("10"),
+    RATE.with_default("100/s").only_if(|statement| !statement.has_any(&["closed"])),
+    CLIENTS.with_default("10"),
     choice(
         "Operations",
         Mix,
@@ -29,7 +29,7 @@ pub(super) const TRAFFIC: &[Control] = &[
             ("100% put", "Only writes"),
         ],
     )
-    .or("80% get 20% put"),
+    .with_default("80% get 20% put"),
     choice(
         "Key popularity",
         Phrase(&["keys"]),
@@ -40,7 +40,7 @@ pub(super) const TRAFFIC: &[Control] = &[
             ("keys sequential", "Sequential"),
         ],
     )
-    .or("keys uniform")
+    .with_default("keys uniform")
     .only_if(|statement| statement.has_any(&["keys"]) || !statement.has_any(&["ycsb"])),
 ];
 
@@ -58,15 +58,15 @@ pub(super) const SQL: &[Control] = &[
     )
     // A workload that is written as quoted SQL has no name to choose.
     .only_if(|statement| statement.body().iter().all(|token| token.kind != TokenKind::Quoted))
-    .dropping(options_of_other_workloads),
+    .removing_options(options_of_other_workloads),
     count("Accounts", &["account"], "10 100 1000 5000")
-        .or("100")
+        .with_default("100")
         .only_if(|statement| statement.has_any(&["bank"])),
     count("Rows", &["record"], "100 1000 5000 10000")
-        .or("1000")
+        .with_default("1000")
         .only_if(|statement| statement.body().iter().any(|token| token.raw.starts_with("ycsb"))),
     count("Warehouses", &["warehouse"], "1 2 4 8")
-        .or("4")
+        .with_default("4")
         .only_if(|statement| statement.has_any(&["tpcc"])),
     RATE,
     CLIENTS,
