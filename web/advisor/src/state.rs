@@ -54,11 +54,16 @@ impl State {
         }
         self.clear();
         self.path.set(path.clone());
-        let Some(example) = examples::find(&path) else { return self.run() };
+        let Some(example) = examples::find(&path) else {
+            // A share link contains its input, and the empty path has nothing to run.
+            return self.run();
+        };
         wasm_bindgen_futures::spawn_local(async move {
             match example.fetch().await {
                 // The user has moved on during the download.
                 _ if self.path.get_untracked() != path => {}
+                // The user has left and returned, and the other download has finished first.
+                _ if !self.files.read_untracked().is_empty() => {}
                 Some(files) => {
                     self.files.set(files);
                     self.run();
@@ -96,6 +101,7 @@ impl State {
         self.run();
     }
 
+    /// Returns to the empty page.
     pub(crate) fn start_over(self) {
         self.clear();
         self.leave_path();
@@ -136,9 +142,11 @@ impl State {
     /// The cheapest source of the input; `None` if there is nothing to read.
     fn origin(self) -> Option<Origin> {
         let (files, path) = (self.files.get_untracked(), self.path.get_untracked());
+        // An example has no files either while it is being downloaded.
+        let is_share_link = !path.is_empty() && examples::find(&path).is_none();
         match self.parsed.get_untracked() {
             Some(input) => Some(Origin::Parsed(input)),
-            None if files.is_empty() => (!path.is_empty()).then_some(Origin::Link(path)),
+            None if files.is_empty() => is_share_link.then_some(Origin::Link(path)),
             None => Some(Origin::Files(files.into_iter().map(FileHandle).collect())),
         }
     }
@@ -169,6 +177,7 @@ impl State {
         self.failure.set(Some(failure));
     }
 
+    /// Ends the current job, and keeps what it has delivered.
     fn finish(self) {
         self.worker.reset();
         self.progress.set(None);
@@ -179,6 +188,7 @@ impl State {
         self.sources.write().retain(|source| source.name != name);
     }
 
+    /// Ends the job and forgets its results, because the files have changed. The options stay.
     fn discard_results(self) {
         self.finish();
         self.parsed.set(None);
@@ -187,6 +197,7 @@ impl State {
         self.failure.set(None);
     }
 
+    /// Forgets the results, the files and the options, but not the path.
     fn clear(self) {
         self.discard_results();
         self.files.set(Vec::new());
