@@ -65,8 +65,9 @@ fn drop_zone(state: State) -> AnyView {
     let pasted = RwSignal::new(String::new());
     let add_pasted = move |()| {
         let taken = untrack(|| names(state));
-        let mut unused = (1..=taken.len() + 1).map(|number| format!("pasted-{number}"));
-        let name = unused.find(|name| !taken.contains(name)).unwrap_or_default();
+        // With one more candidate than there are files, at least one name is free.
+        let mut candidates = (1..=taken.len() + 1).map(|number| format!("pasted-{number}"));
+        let name = candidates.find(|name| !taken.contains(name)).unwrap_or_default();
         state.add_files(create(&name, &pasted.get_untracked().into()).into_iter().collect());
         pasted.set(String::new());
     };

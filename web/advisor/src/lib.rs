@@ -27,6 +27,7 @@ use state::State;
 pub fn page(url_state: ReadSignal<UrlState>) -> AnyView {
     let state = State::shared();
     Effect::new(move || {
+        // `encoded_scenario` holds the route on pages that have no scenario.
         if let Some(path) = url_state.get().encoded_scenario.strip_prefix(ADVISOR_ROUTE) {
             state.open(path.trim_matches('/').to_owned());
         }

@@ -71,6 +71,7 @@ impl PinEditor {
             // The button for sharding also stands for a backfill.
             current == placement || (current.has_key() && placement.has_key())
         });
+        // A pinned key or index may not suit the new placement, so the pin starts afresh.
         let on_press = move |()| {
             self.set_pin(Pin {
                 table: self.pin().table,
@@ -153,6 +154,7 @@ impl PinEditor {
 
     fn index_checkbox(self, column: String) -> AnyView {
         let column = StoredValue::new(column);
+        // The shard key needs no index. Its box is shown only if it is ticked, so it can be cleared.
         let is_key = move || self.table.read().design.key == [column.get_value()];
         let is_indexed = move || self.global_indexes().contains(&column.get_value());
         let on_change = move |event: web_sys::Event| {

@@ -41,6 +41,7 @@ pub(crate) fn bar(state: State) -> AnyView {
 }
 
 fn status(state: State) -> String {
+    // `progress` outlives a job that was stopped, and is `None` after one that ended by itself.
     match state.progress.get() {
         Some(progress) if state.worker.is_running() => progress.label,
         _ if state.is_stale() => "The answer shown is for the previous choices.".into(),
