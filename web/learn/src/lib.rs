@@ -37,18 +37,20 @@ pub fn page(url_state: ReadSignal<UrlState>) -> AnyView {
     let library = LocalResource::new(bundle::library);
     let is_embedded = move || url_state.read().embed;
     let route = move || {
+        // `encoded_scenario` holds the route on pages that have no scenario.
         let link = url_state.get().encoded_scenario;
         let path = link.strip_prefix(LEARN_ROUTE)?.trim_matches('/').to_owned();
         Some(Route { path, is_embedded: is_embedded() })
     };
-    let content = move || match library.get() {
-        None => view! { <p role="status">"Loading the course …"</p> }.into_any(),
-        Some(None) => pages::load_error(),
-        Some(Some(library)) => {
-            let open = move |route: Route| untrack(|| pages::open(library, &route.path));
-            // `For` discards a page and its player when the route changes.
-            view! { <For each=route key=|route| route.clone() children=open /> }.into_any()
-        }
+    let content = move || {
+        let Some(fetched) = library.get() else {
+            return view! { <p role="status">"Loading the course …"</p> }.into_any();
+        };
+        let Some(library) = fetched else { return pages::load_error() };
+        let open = move |route: Route| untrack(|| pages::open(library, &route.path));
+        // `For` iterates over an `Option`, so it shows at most one page. Its key makes it discard
+        // that page and its player when the route changes.
+        view! { <For each=route key=|route| route.clone() children=open /> }.into_any()
     };
     view! {
         <div class="gallery-page learn" class:embedded=is_embedded>
@@ -61,10 +63,11 @@ pub fn page(url_state: ReadSignal<UrlState>) -> AnyView {
 
 /// The link to a page of the course. An embedded course stays embedded.
 fn href(path: &str) -> String {
-    url_state(path, shardlab_ui::url::current().embed).to_fragment()
+    page_url(path, shardlab_ui::url::current().embed).to_fragment()
 }
 
-fn url_state(path: &str, embed: bool) -> UrlState {
+/// The URL state that opens a page of the course, with or without the site header.
+fn page_url(path: &str, embed: bool) -> UrlState {
     let encoded_scenario = format!("{LEARN_ROUTE}/{path}").trim_end_matches('/').to_owned();
     UrlState { encoded_scenario, embed, ..UrlState::default() }
 }

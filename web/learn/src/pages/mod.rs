@@ -39,6 +39,7 @@ pub(crate) fn open(library: &'static Library, path: &str) -> AnyView {
         ("index", Some(first)) => home::page(library, first.document),
         ("interview", _) => indexes::interview(library),
         ("challenges", _) => home::challenges(library),
+        // A path without a heading opens a lesson at its first step, but lists any other document.
         (_, Some(first)) if first.id == path && !first.is_sequential() => indexes::document(first),
         (_, Some(step)) => step::page(step),
         (_, None) => error(

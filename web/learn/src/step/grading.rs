@@ -189,9 +189,10 @@ impl Grading {
         let details = move || {
             let GradedGoal { seed, result } = deciding.get()?;
             let GoalResult { is_met, measured, reason, at_micros } = result;
-            // A metric's reason only adds its definition from the reference.
-            let measurement =
-                if is_met || reason.starts_with("Measured") { measured } else { reason };
+            // The reason explains a miss better than the bare value does. The exception is the
+            // reason for a metric, "Measured …", which only adds the metric's definition.
+            let is_reason_helpful = !is_met && !reason.starts_with("Measured");
+            let measurement = if is_reason_helpful { reason } else { measured };
             let label = format!("Show run {seed} at {}", unit::timestamp(at_micros));
             Some(view! {
                 <small class="muted">{format!("Measured in run {seed}: {measurement}")}</small>

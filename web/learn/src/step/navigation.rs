@@ -12,7 +12,7 @@ use super::run::Run;
 use super::{Questions, picture};
 use crate::model::library::Step;
 use crate::store::PROGRESS;
-use crate::{href, url_state};
+use crate::{href, page_url};
 
 /// The breadcrumb, with a link to each step if the document is read in order.
 pub(super) fn position(step: Step) -> impl IntoView {
@@ -45,19 +45,44 @@ pub(super) fn footer(step: Step, run: Option<Run>, questions: Questions) -> impl
         step.section().task().is_none() && run.is_some_and(|run| run.player.clock.get() == 0)
     });
     let label = move || if is_pending() { "Skip" } else { "Continue" };
+    let is_continue_primary = move || !is_pending() && !is_unwatched.get();
+    let back_link = previous.map(|previous| {
+        view! { <a class="button" data-role="back" href=href(&previous.path())>"Back"</a> }
+    });
+    let continue_link = next.map(|next| {
+        view! {
+            <a class="button" class:main=is_continue_primary data-role="continue"
+                href=href(&next.path())>{label}</a>
+        }
+    });
+    // Watching the run would give away the answer to a pending question.
+    let watch = run.map(|run| {
+        view! { <span hidden=is_pending>{watch_button(run, is_unwatched)}</span> }
+    });
+    let is_last_step = next.is_none();
+    let source_path = step.document.intro.meta.source.as_deref().filter(|_| is_last_step);
     view! {
         <nav class="learn-footer" aria-label="Steps">
             <div class="button-row">
-                {previous.map(|previous| view! { <a class="button" data-role="back" href=href(&previous.path())>"Back"</a> })}
-                {run.map(|run| view! { <span hidden=is_pending>{watch_button(run, is_unwatched)}</span> })}
-                {next.map(|next| view! { <a class="button" class:main=move || !is_pending() && !is_unwatched.get() data-role="continue" href=href(&next.path())>{label}</a> })}
-                {next.is_none().then(|| next_lesson(step))}
+                {back_link}
+                {watch}
+                {continue_link}
+                {is_last_step.then(|| next_lesson(step))}
             </div>
-            {step.document.intro.meta.source.as_deref().filter(|_| next.is_none()).map(|path| view! {
-                <small>"Read the implementation: "<a data-role="source" href=href(&format!("source/{path}"))><code>{path}</code></a></small>
-            })}
+            {source_path.map(source_link)}
             <div class="learn-share">{run.map(playground_link)}{share(step)}</div>
         </nav>
+    }
+}
+
+/// Links to the source file that implements what the lesson teaches.
+fn source_link(path: &'static str) -> impl IntoView {
+    let url = href(&format!("source/{path}"));
+    view! {
+        <small>
+            "Read the implementation: "
+            <a data-role="source" href=url><code>{path}</code></a>
+        </small>
     }
 }
 
@@ -74,7 +99,9 @@ fn watch_button(run: Run, is_primary: Memo<bool>) -> impl IntoView {
 fn next_lesson(step: Step) -> impl IntoView {
     let library = step.library;
     let mut sequence = library.lessons().into_iter().chain(library.ids_in("challenges/"));
-    let (path, label) = match sequence.find(|id| id == step.id).and_then(|_| sequence.next()) {
+    // `find` leaves the iterator just after the current document.
+    let next_id = sequence.find(|id| id == step.id).and_then(|_| sequence.next());
+    let (path, label) = match next_id {
         Some(id) => (href(&id), format!("Next: {}", library.title(&id))),
         None => (href(""), "Return to the course".to_owned()),
     };
@@ -92,7 +119,7 @@ fn playground_link(run: Run) -> impl IntoView {
 
 fn share(step: Step) -> impl IntoView {
     let status = RwSignal::new(String::new());
-    let link = move |embed| url::absolute(&url_state(&step.path(), embed));
+    let link = move |embed| url::absolute(&page_url(&step.path(), embed));
     let embed_code = move || {
         format!(
             r#"<iframe src="{}" width="100%" height="680" title="Shardlab"></iframe>"#,

@@ -70,6 +70,7 @@ pub(super) fn bring_into_view(player: Player) {
 fn held(step: Step, player: Player) -> AnyView {
     let is_shown = Memo::new(move |_| {
         player.revision.track();
+        // Until the player has finished computing, it is unknown whether the state reveals anything.
         !is_interview(step)
             && player.progress.get().is_none()
             && !player.read(|session| reveals_answer(session, step.section()))
@@ -85,7 +86,9 @@ fn held(step: Step, player: Player) -> AnyView {
     }.into_any()
 }
 
-/// Whether a predicted metric has a value before the run, as the imbalance of a ring does.
+/// Whether a predicted metric has a value before the run, as the imbalance of a ring does. The
+/// predicted metrics are the words of the correct choices' expectations, such as `moved` in
+/// `moved(a) < 30%`.
 fn reveals_answer(session: &Session, section: &Section) -> bool {
     let choices = section.predictions().flat_map(|prediction| &prediction.choices);
     let proofs = choices.filter_map(|choice| choice.expect.as_ref());

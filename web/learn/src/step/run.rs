@@ -40,11 +40,14 @@ impl Run {
             (_, Some(switch)) => switch.scenario(/* is_on */ false),
             _ => section.scenario.clone()?,
         };
-        let stage_mode = section.meta.view.as_deref().and_then(StageMode::decode);
-        let stage_mode = stage_mode.or(match step.id {
+        let requested_mode = section.meta.view.as_deref().and_then(StageMode::decode);
+        let default_mode = match step.id {
             "comparisons" => Some(StageMode::Results),
-            _ => step.is_sequential().then_some(StageMode::Nodes),
-        });
+            _ if step.is_sequential() => Some(StageMode::Nodes),
+            // The player chooses, as it does in the lab.
+            _ => None,
+        };
+        let stage_mode = requested_mode.or(default_mode);
         let player =
             open_player(use_labs(), &text, &UrlState { stage_mode, ..UrlState::default() });
         let duration_micros = player.read(|session| session.end().0);

@@ -82,25 +82,43 @@ fn budget(task: &'static Task, answer: RwSignal<Answer>) -> Option<impl IntoView
     )
 }
 
+/// How much help the learner has asked for.
+#[derive(Clone, Copy, Default)]
+struct Help {
+    hints_shown: usize,
+    is_solution_shown: bool,
+}
+
 /// One button shows each hint, then the solution, and finally applies the solution.
 fn hints(task: &'static Task, answer: RwSignal<Answer>) -> impl IntoView {
-    let (shown, count) = (RwSignal::new(0_usize), task.hints.len());
-    let is_solution_shown = move || shown.get() > count;
-    let label = Signal::derive(move || match shown.get() {
-        shown if shown < count => format!("Show hint {} of {count}", shown + 1),
-        shown if shown == count => "Show the solution".to_owned(),
-        _ => "Apply the solution".to_owned(),
+    let count = task.hints.len();
+    let help = RwSignal::new(Help::default());
+    let is_solution_shown = move || help.get().is_solution_shown;
+    let label = Signal::derive(move || {
+        let Help { hints_shown, is_solution_shown } = help.get();
+        if hints_shown < count {
+            format!("Show hint {} of {count}", hints_shown + 1)
+        } else if is_solution_shown {
+            "Apply the solution".to_owned()
+        } else {
+            "Show the solution".to_owned()
+        }
     });
     let advance = move |()| {
-        if untrack(is_solution_shown) {
+        let Help { hints_shown, is_solution_shown } = help.get_untracked();
+        if hints_shown < count {
+            help.write().hints_shown += 1;
+        } else if is_solution_shown {
             answer.set(task.solution.clone());
         } else {
-            *shown.write() += 1;
+            help.write().is_solution_shown = true;
         }
     };
     view! {
         <div aria-live="polite" data-role="hints">
-            <For each=move || 0..shown.get().min(count) key=|index| *index let:index><p class="learn-note">{inline(&task.hints[index])}</p></For>
+            <For each=move || 0..help.get().hints_shown key=|index| *index let:index>
+                <p class="learn-note">{inline(&task.hints[index])}</p>
+            </For>
             <Show when=is_solution_shown>{solution(task)}</Show>
         </div>
         <p><Button label data_role="hint" on_press=advance /></p>
