@@ -50,6 +50,7 @@ pub fn check(labs: Registry, section: &Section) -> Report {
 #[must_use]
 pub fn deciding_run(labs: Registry, task: &Task, answer: &Answer) -> SeedResult {
     let (first, last) = Task::SEEDS.into_inner();
+    // The last seed decides whether it passes or not, so it is left out of the search.
     let mut earlier_results = (first..last).map(|seed| task.grade(labs, answer, seed));
     let failure = earlier_results.find(|result| !result.passed());
     failure.unwrap_or_else(|| task.grade(labs, answer, last))

@@ -165,9 +165,10 @@ impl Section {
                 return Err("a section has at most one scenario".into());
             }
             ("lab", "") => self.scenario = Some(body.into()),
+            // The body of the fence extends the named scenario.
             ("lab", name) => {
-                self.scenario =
-                    Some(gallery(name).ok_or(format!("the gallery has no `{name}`"))? + body);
+                let base = gallery(name).ok_or_else(|| format!("the gallery has no `{name}`"))?;
+                self.scenario = Some(base + body);
             }
             ("meta", _) => self.meta = from_toml(body)?,
             ("predict", _) => self.blocks.push(Block::Prediction(from_toml(body)?)),
