@@ -11,7 +11,7 @@
 //! The crate root defines *batch*, *block* and *pipeline*.
 
 use crate::driver_queries;
-use crate::engine::{Engine, wait_for};
+use crate::engine::{Engine, wait_for, yield_once};
 use crate::extended::Portal;
 use crate::interrupt::has_passed;
 use crate::response::{error_response, protocol_error, unsupported};
@@ -140,10 +140,8 @@ impl<'e> Connection<'e> {
         self.flush_if_full().await;
         let deadline =
             self.block().and_then(|_| self.deadline("idle_in_transaction_session_timeout"));
-        // Yield once, so that a client with a long pipeline cannot starve the others.
-        let mut has_yielded = false;
-        std::thread::current().unpark();
-        wait_for(|| std::mem::replace(&mut has_yielded, true).then_some(())).await;
+        // Otherwise a client with a long pipeline could starve the others.
+        yield_once().await;
         let request = wait_for(|| match self.transport.input.try_recv() {
             Ok(request) => Some(request),
             Err(TryRecvError::Disconnected) => Some(Err(protocol_error("invalid message"))),
@@ -205,6 +203,8 @@ impl<'e> Connection<'e> {
                 .map(|(name, data_type)| Field::new(name, *data_type, Format::Text))
                 .collect();
             let is_query = matches!(statement, Statement::Query(_)) || !reply.rows.is_empty();
+            // A result set may lack columns or rows. Unlike Describe, this protocol sends no NoData
+            // for a statement that has none.
             if is_query || !fields.is_empty() {
                 self.send_description(&fields, is_query);
                 self.send_rows(&reply.rows, &fields).await?;

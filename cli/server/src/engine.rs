@@ -56,6 +56,29 @@ pub(crate) async fn wait_for<T>(mut poll: impl FnMut() -> Option<T>) -> T {
     poll_fn(|_| poll().map_or(Poll::Pending, Poll::Ready)).await
 }
 
+/// Suspends the connection for one iteration of the server's loop, so that the others can run.
+pub(crate) async fn yield_once() {
+    // The loop must not sleep before that next iteration.
+    std::thread::current().unpark();
+    let mut has_yielded = false;
+    wait_for(|| std::mem::replace(&mut has_yielded, true).then_some(())).await;
+}
+
+/// Whether the statement may be stopped while it runs. That is safe only if a rollback undoes its
+/// partial work, which is not so for a change of the schema.
+fn is_interruptible(statement: &Statement) -> bool {
+    !statement.changes_schema()
+        && matches!(
+            statement,
+            Statement::Query(_)
+                | Statement::Insert(_)
+                | Statement::Update(_)
+                | Statement::Delete(_)
+                | Statement::Execute(_)
+                | Statement::Explain(..)
+        )
+}
+
 impl<'e> Connection<'e> {
     pub(crate) fn cluster(&self) -> RefMut<'e, Cluster> {
         RefMut::map(self.engine.borrow_mut(), |engine| &mut engine.cluster)
@@ -79,16 +102,7 @@ impl<'e> Connection<'e> {
             deadline: self.deadline("statement_timeout"),
         };
         let start = || self.cluster().start(self.id, statement);
-        let is_interruptible = !statement.changes_schema()
-            && matches!(
-                statement,
-                Statement::Query(_)
-                    | Statement::Insert(_)
-                    | Statement::Update(_)
-                    | Statement::Delete(_)
-                    | Statement::Execute(_)
-                    | Statement::Explain(..)
-            );
+        let is_interruptible = is_interruptible(statement);
         // A short statement would finish before the executor noticed a cancel request that arrived
         // while the statement was queued, or while a COPY was receiving its data.
         if is_interruptible && let Some(error) = interrupt.take_cancel() {

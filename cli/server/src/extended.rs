@@ -136,13 +136,15 @@ impl Connection<'_> {
             suspended_bytes: 0,
         };
         let name = request.portal_name.unwrap_or_default();
-        if !name.is_empty() && self.portals.contains_key(&name) {
+        // The unnamed portal is simply replaced, so neither of these checks applies to it.
+        let is_named = !name.is_empty();
+        if is_named && self.portals.contains_key(&name) {
             return Err(SqlError::new(
                 SqlState::DuplicateCursor,
                 format!("portal \"{name}\" already exists"),
             ));
         }
-        if !name.is_empty() && self.portals.len() >= MAX_SESSION_OBJECTS {
+        if is_named && self.portals.len() >= MAX_SESSION_OBJECTS {
             let message = format!("session has {MAX_SESSION_OBJECTS} portals");
             return Err(SqlError::new(SqlState::ProgramLimitExceeded, message));
         }
@@ -202,7 +204,9 @@ impl Connection<'_> {
                 not_yet_run.insert(reply)
             }
         };
-        if portal.rows_sent == 0 && reply.rows.len() >= max_rows {
+        // The result is charged once, before its first part is sent.
+        let will_suspend = reply.rows.len() >= max_rows;
+        if portal.rows_sent == 0 && will_suspend {
             portal.suspended_bytes = self.charge_suspended(reply)?;
         }
         let remaining = &reply.rows[portal.rows_sent..];
@@ -214,6 +218,7 @@ impl Connection<'_> {
             self.send(&PortalSuspended::new());
             return Ok(());
         }
+        // The tag of a query counts only the rows of this Execute.
         if matches!(statement, Statement::Query(_)) {
             self.send_tag(&format!("SELECT {}", rows.len()));
         } else {

@@ -29,15 +29,18 @@ pub(crate) fn encode(output: &mut BytesMut, text: &str) {
     };
     let (whole, fraction) = magnitude.split_once('.').unwrap_or((magnitude, ""));
     // Pad both sides of the point with zeros, so that every four characters form one digit.
-    let (left, right) = (whole.len().next_multiple_of(4), fraction.len().next_multiple_of(4));
-    let padded = format!("{whole:0>left$}{fraction:0<right$}");
+    let whole_width = whole.len().next_multiple_of(4);
+    let fraction_width = fraction.len().next_multiple_of(4);
+    let padded = format!("{whole:0>whole_width$}{fraction:0<fraction_width$}");
     let to_digit =
         |chunk: &[u8]| chunk.iter().fold(0, |sum, byte| sum * 10 + u16::from(byte - b'0'));
     let mut digits: Vec<u16> =
         padded.as_bytes().chunks(4).map(to_digit).skip_while(|digit| *digit == 0).collect();
-    // The digits that are not part of the fraction determine the weight. Leading zero digits are
-    // already gone, and trailing ones can be dropped once the weight is known.
-    let weight = if digits.is_empty() { 0 } else { digits.len() as i16 - right as i16 / 4 - 1 };
+    // Without its leading zeros, a number with `n` digits before the point has the weight `n - 1`.
+    // For 0.00005, which is `0000 5000` after the point, `n` is -1.
+    let digits_before_point = digits.len() as i16 - fraction_width as i16 / 4;
+    let weight = if digits.is_empty() { 0 } else { digits_before_point - 1 };
+    // Trailing zeros are implied by the weight.
     while digits.pop_if(|digit| *digit == 0).is_some() {}
     let header = [digits.len() as u16, weight as u16, sign, fraction.len() as u16];
     header.into_iter().chain(digits).for_each(|word| output.put_u16(word));

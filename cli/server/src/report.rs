@@ -178,12 +178,14 @@ impl Report {
         if let Some(excess) = log.statements.get_mut(MAX_TRANSACTION_STATEMENTS) {
             *excess = ELLIPSIS.into();
         }
-        let (kind, shards) = match (footprint.written.len(), footprint.transaction.len()) {
-            (shards @ 2.., _) => (Kind::CrossShardWrite, shards),
-            (_, shards @ 2..) => (Kind::CrossShardRead, shards),
-            _ => return,
-        };
-        self.count(kind, log.statements.join(";\n"), shards);
+        let text = log.statements.join(";\n");
+        let written_shards = footprint.written.len();
+        let touched_shards = footprint.transaction.len();
+        if written_shards > 1 {
+            self.count(Kind::CrossShardWrite, text, written_shards);
+        } else if touched_shards > 1 {
+            self.count(Kind::CrossShardRead, text, touched_shards);
+        }
     }
 
     pub(crate) fn add_refusal(&mut self, text: &str, error: &SqlError) {

@@ -43,16 +43,19 @@ fn is_irreversible(statement: &Statement) -> bool {
 
 /// Whether the statement needs a block to be atomic with those that follow it.
 fn joins_implicit_block(statement: &Statement) -> bool {
-    !is_irreversible(statement)
-        && match statement {
-            Statement::Transaction(control) => matches!(control, Control::Set(_)),
-            Statement::Session(SessionCommand::DiscardAll)
-            | Statement::OnShard(..)
-            | Statement::FetchChanges { .. }
-            | Statement::Maintenance(_)
-            | Statement::RefreshIndex(_) => false,
-            _ => true,
-        }
+    match statement {
+        // No block could undo it.
+        _ if is_irreversible(statement) => false,
+        // SET TRANSACTION configures a block, while the others open or end one themselves.
+        Statement::Transaction(control) => matches!(control, Control::Set(_)),
+        // These administrative commands are not part of a transaction.
+        Statement::Session(SessionCommand::DiscardAll)
+        | Statement::OnShard(..)
+        | Statement::FetchChanges { .. }
+        | Statement::Maintenance(_)
+        | Statement::RefreshIndex(_) => false,
+        _ => true,
+    }
 }
 
 impl Connection<'_> {
@@ -113,10 +116,9 @@ impl Connection<'_> {
             _ => {}
         }
         let reply = self.control(control.clone()).await?;
-        if self.transaction.has_committed_ddl
-            && reply.command_tag == "ROLLBACK"
-            && self.block().is_none()
-        {
+        // The COMMIT of a failed block has this tag too. So does ROLLBACK TO, but its block goes on.
+        let is_rolled_back = reply.command_tag == "ROLLBACK" && self.block().is_none();
+        if is_rolled_back && self.transaction.has_committed_ddl {
             let hint = "only the statements after the last DDL statement were rolled back";
             return Err(unsupported("rolling back DDL").hint(hint));
         }
@@ -143,11 +145,13 @@ impl Connection<'_> {
             );
         }
         let has_writes = !self.cluster().footprint(self.id).written.is_empty();
+        // The commit would end the effect of SET LOCAL, so the variables are restored below.
         let variables = Rc::clone(self.cluster().variables(self.id));
         let mut result = self.control(Control::Commit).await;
         self.record_transaction();
         if result.is_ok() {
             result = self.run_on_cluster(statement).await;
+            // Even if the DDL has failed, any writes before it are now beyond a rollback.
             self.transaction.has_committed_ddl |= has_writes || result.is_ok();
         }
         self.control(Control::Begin(block.modes)).await?;

@@ -216,6 +216,8 @@ impl Reader {
     fn read_startup(&mut self) -> SqlResult<Request> {
         self.socket.get_ref().set_read_timeout(Some(STARTUP_TIMEOUT)).map_err(connection_lost)?;
         let mut frame = self.read_frame(/* tag_bytes */ 0, MAX_STARTUP_BYTES)?;
+        // In this phase, `pgwire` only tests whether the frame asks for encryption. If not, it
+        // answers `None` and leaves the frame, which is decoded again once the phase has ended.
         while !matches!(
             self.decode(&mut frame)?,
             Request::SslNegotiation(SslNegotiationMetaMessage::None)

@@ -120,6 +120,7 @@ impl Field {
         // is none. PostgreSQL adds the four bytes of its length header to it.
         let modifier = match self.data_type {
             Type::Varchar(Some(length)) | Type::Char(Some(length)) => length as i32 + 4,
+            // The precision takes the upper half, and the scale the lowest 11 bits.
             Type::Decimal(Some((precision, scale))) => {
                 ((i32::from(precision) << 16) | (i32::from(scale) & 0x7ff)) + 4
             }
