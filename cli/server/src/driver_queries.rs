@@ -103,7 +103,7 @@ fn with_names(query: &str, catalog: &Catalog) -> String {
 }
 
 /// Builds a query that returns one `pg_class` row per name, with `kind` as its `relkind`. Each
-/// is in `public`, permanent (`'p'`) and not a partition. `pg_type` uses only the first two columns.
+/// is in `public`, permanent (`'p'`) and not a partition. `pg_type` names just two columns.
 fn select_names<'c>(kind: char, names: impl Iterator<Item = &'c String>) -> String {
     let names: Vec<_> = names.map(|name| quote_literal(name)).collect();
     format!(

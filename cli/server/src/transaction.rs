@@ -116,7 +116,7 @@ impl Connection<'_> {
             _ => {}
         }
         let reply = self.control(control.clone()).await?;
-        // The COMMIT of a failed block has this tag too. So does ROLLBACK TO, but its block goes on.
+        // The COMMIT of a failed block has this tag too. So does ROLLBACK TO, which ends no block.
         let is_rolled_back = reply.command_tag == "ROLLBACK" && self.block().is_none();
         if is_rolled_back && self.transaction.has_committed_ddl {
             let hint = "only the statements after the last DDL statement were rolled back";

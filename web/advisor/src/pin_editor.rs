@@ -154,7 +154,7 @@ impl PinEditor {
 
     fn index_checkbox(self, column: String) -> AnyView {
         let column = StoredValue::new(column);
-        // The shard key needs no index. Its box is shown only if it is ticked, so it can be cleared.
+        // The shard key needs no index. Its box is shown only while ticked, for clearing it.
         let is_key = move || self.table.read().design.key == [column.get_value()];
         let is_indexed = move || self.global_indexes().contains(&column.get_value());
         let on_change = move |event: web_sys::Event| {

@@ -18,7 +18,7 @@ use shardlab_ui::views::chart::Tables;
 const MAX_INTERLEAVINGS: u64 = 1_000;
 /// No further interleaving starts once a frame has spent this long on them.
 const FRAME_BUDGET_MS: f64 = 8.0;
-/// The events that one call of `Session::compute` may simulate. A run takes as many calls as needed.
+/// The events that one call of `Session::compute` may simulate. A run may take several calls.
 const EVENTS_PER_STEP: u32 = 10_000;
 
 /// The three ways in which an interleaving can end.
@@ -186,7 +186,7 @@ pub(crate) fn InterleavingExplorer(player: Player) -> impl IntoView {
                 <progress
                     aria-label="Interleavings run"
                     max=move || results.with(|exploration| exploration.planned_runs.to_string())
-                    value=move || results.with(|exploration| exploration.completed_runs().to_string())
+                    value=move || results.with(Exploration::completed_runs).to_string()
                 ></progress>
                 <Tables title="Interleavings">
                     <table class="metrics" data-role="interleavings">

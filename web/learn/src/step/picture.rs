@@ -70,7 +70,7 @@ pub(super) fn bring_into_view(player: Player) {
 fn held(step: Step, player: Player) -> AnyView {
     let is_shown = Memo::new(move |_| {
         player.revision.track();
-        // Until the player has finished computing, it is unknown whether the state reveals anything.
+        // While the player is still placing keys, `reveals_answer` cannot tell yet.
         !is_interview(step)
             && player.progress.get().is_none()
             && !player.read(|session| reveals_answer(session, step.section()))

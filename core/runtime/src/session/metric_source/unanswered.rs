@@ -38,7 +38,7 @@ impl MetricSource<'_> {
         matches!(name.keyword.as_str(), "latency" | "p50" | "p99") && self.has_no_success(name)
     }
 
-    /// Whether the subject is known to have had no success. Without a `throughput`, it is not known.
+    /// Whether the subject is known to have had no success. That requires a `throughput`.
     fn has_no_success(&self, name: &MetricName) -> bool {
         self.is_reported_as_zero("throughput", name)
             && !OTHER_SUCCESS_METRICS.iter().any(|keyword| self.is_nonzero(keyword, name))

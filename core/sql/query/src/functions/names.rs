@@ -4,7 +4,7 @@
 //! from one that is misspelled, and reports the first as unsupported.
 
 /// Families of system, text search, XML and type support functions. A prefix also matches names
-/// that PostgreSQL lacks, which only makes their error say "unsupported" instead of "does not exist".
+/// that PostgreSQL lacks, which are then wrongly reported as unsupported.
 const FUNCTION_PREFIXES: &str = "\
     pg_ has_ lo_ ts_ txid_ to_reg xml brin_ gin_ binary_upgrade_ int2 int4 int8 float4 float8 \
     numeric_ interval_ bool hash regr_ jsonb_path_ uuid_";
