@@ -32,7 +32,7 @@ pub const SYSTEMS: &[Preset] = &[
         name: "Distributed SQL",
         models: "Sharded tables, query plans and transactions, with Raft replication and online \
             resharding.",
-        omits: "Merging shards, and parts of SQL such as arrays and JSON functions.",
+        omits: "Merging shards, and parts of SQL such as triggers and stored procedures.",
         statements: include_str!("../presets/sql.lab"),
     },
     Preset {
