@@ -11,6 +11,7 @@
 //! dropped, and the application must prevent orphans. CockroachDB enforces foreign keys across
 //! nodes, so it needs neither repair.
 
+use super::actions::{WRITING_ACTIONS, present_clauses, repair_actions, repair_for_mysql};
 use super::{Plan, PlannedTable, is_relational};
 use crate::types::base_name;
 use alloc::{collections::BTreeMap, format, string::String, vec::Vec};
@@ -30,8 +31,6 @@ enum Decision {
 }
 
 const LACKS_KEY: &str = "A foreign key between sharded tables must match their shard keys.";
-const WITHOUT_ACTION: &str = "Keep the foreign key without this action. The change to the parent \
-                              fails until the application has dealt with the referencing rows.";
 
 pub(super) fn repair(plan: &mut Plan) {
     let positions: BTreeMap<String, usize> =
@@ -143,7 +142,7 @@ fn decide_sharded(table: &PlannedTable, parent: &PlannedTable, relation: &Relati
     }
 }
 
-fn describe(relation: &Relation) -> String {
+pub(super) fn describe(relation: &Relation) -> String {
     let (own, theirs) = (relation.columns.join(", "), relation.parent_columns.join(", "));
     format!("FOREIGN KEY ({own}) REFERENCES {} ({theirs})", relation.parent)
 }
@@ -174,95 +173,4 @@ fn apply(table: &mut PlannedTable, relation: Relation, decision: Decision) -> Op
         Decision::Drop(reason) => table.refuse(&constraint, reason, &dropped),
     }
     None
-}
-
-/// The referential actions that write to the child table. All but the first change its referencing
-/// columns.
-const WRITING_ACTIONS: [&str; 6] = [
-    "ON DELETE CASCADE",
-    "ON DELETE SET NULL",
-    "ON DELETE SET DEFAULT",
-    "ON UPDATE CASCADE",
-    "ON UPDATE SET NULL",
-    "ON UPDATE SET DEFAULT",
-];
-
-/// Those of the clauses `among` that the foreign key has, separated by spaces.
-fn present_clauses(relation: &Relation, among: &[&str]) -> String {
-    let present: Vec<_> =
-        among.iter().copied().filter(|clause| relation.actions.contains(clause)).collect();
-    present.join(" ")
-}
-
-/// Removes the referential actions that the target cannot perform safely from a kept foreign key.
-fn repair_actions(
-    table: &mut PlannedTable,
-    relation: &mut Relation,
-    is_reference_to_local: bool,
-    target: Target,
-) {
-    let has_lookups = !table.design.global_indexes.is_empty();
-    let includes_shard_key = table.key().iter().any(|column| relation.columns.contains(column));
-    let all_actions = &WRITING_ACTIONS[..];
-    let column_changing_actions = &WRITING_ACTIONS[1..];
-    let (refused, reason) = match target {
-        Target::CockroachDb => return,
-        Target::Citus if is_reference_to_local => {
-            (all_actions, "Citus does not cascade from a local to a reference table.")
-        }
-        Target::Vitess if table.is_reference() => {
-            (all_actions, "Cascades are not in the binary log that feeds the copies.")
-        }
-        _ if has_lookups => {
-            (all_actions, "A cascade on a shard would bypass the table's global indexes.")
-        }
-        _ if includes_shard_key => (
-            column_changing_actions,
-            "The action could change the shard key without moving the row.",
-        ),
-        _ => return,
-    };
-    refuse_clauses(table, relation, refused, reason, WITHOUT_ACTION);
-}
-
-/// Removes the clauses that MySQL's InnoDB does not implement from a kept foreign key.
-fn repair_for_mysql(table: &mut PlannedTable, relation: &mut Relation) {
-    refuse_clauses(
-        table,
-        relation,
-        &["ON DELETE SET DEFAULT", "ON UPDATE SET DEFAULT"],
-        "InnoDB does not support SET DEFAULT.",
-        WITHOUT_ACTION,
-    );
-    refuse_clauses(
-        table,
-        relation,
-        &["DEFERRABLE", "INITIALLY DEFERRED"],
-        "InnoDB checks a foreign key as each row is written.",
-        "Keep the foreign key without this clause. The application must write the parent first.",
-    );
-    refuse_clauses(
-        table,
-        relation,
-        &["MATCH FULL"],
-        "InnoDB accepts a reference in which only some columns are NULL.",
-        "Keep the foreign key without this clause. The application must refuse such references.",
-    );
-}
-
-/// Removes those of `clauses` that the foreign key has, and reports them as one repair.
-fn refuse_clauses(
-    table: &mut PlannedTable,
-    relation: &mut Relation,
-    clauses: &[&str],
-    reason: &str,
-    repair: &str,
-) {
-    let lost = present_clauses(relation, clauses);
-    if lost.is_empty() {
-        return;
-    }
-    table.refuse(&format!("{} {lost}", describe(relation)), reason, repair);
-    let kept = clauses.iter().fold(relation.actions.clone(), |kept, lost| kept.replace(lost, ""));
-    relation.actions = Vec::from_iter(kept.split_whitespace()).join(" ");
 }

@@ -9,6 +9,7 @@
 //! Each repair is recorded where it is applied, so the report and the exported files cannot
 //! disagree.
 
+mod actions;
 mod features;
 mod foreign_keys;
 mod keys;

@@ -1,0 +1,108 @@
+//! Removes the referential actions that the target cannot perform from the foreign keys that stay.
+//!
+//! An action such as ON DELETE CASCADE runs inside one shard, unseen by the layer that routes
+//! writes. It is therefore unsafe wherever that layer would have had more to do, such as updating a
+//! global index or moving a row to the shard of its new key.
+//!
+//! For example, if deleting a customer cascaded to `orders`, a lookup table of orders by number
+//! would keep its entries for the deleted rows. The foreign key stays without the action, so the
+//! delete fails until the application has deleted the orders itself.
+
+use super::PlannedTable;
+use super::foreign_keys::describe;
+use alloc::{format, string::String, vec::Vec};
+use shardlab_advisor_model::{Relation, Target};
+
+const WITHOUT_ACTION: &str = "Keep the foreign key without this action. The change to the parent \
+                              fails until the application has dealt with the referencing rows.";
+
+/// The referential actions that write to the child table. All but the first change its referencing
+/// columns.
+pub(super) const WRITING_ACTIONS: [&str; 6] = [
+    "ON DELETE CASCADE",
+    "ON DELETE SET NULL",
+    "ON DELETE SET DEFAULT",
+    "ON UPDATE CASCADE",
+    "ON UPDATE SET NULL",
+    "ON UPDATE SET DEFAULT",
+];
+
+/// Those of the clauses `among` that the foreign key has, separated by spaces.
+pub(super) fn present_clauses(relation: &Relation, among: &[&str]) -> String {
+    let present: Vec<_> =
+        among.iter().copied().filter(|clause| relation.actions.contains(clause)).collect();
+    present.join(" ")
+}
+
+/// Removes the referential actions that the target cannot perform safely from a kept foreign key.
+pub(super) fn repair_actions(
+    table: &mut PlannedTable,
+    relation: &mut Relation,
+    is_reference_to_local: bool,
+    target: Target,
+) {
+    let has_lookups = !table.design.global_indexes.is_empty();
+    let includes_shard_key = table.key().iter().any(|column| relation.columns.contains(column));
+    let all_actions = &WRITING_ACTIONS[..];
+    let column_changing_actions = &WRITING_ACTIONS[1..];
+    let (refused, reason) = match target {
+        Target::CockroachDb => return,
+        Target::Citus if is_reference_to_local => {
+            (all_actions, "Citus does not cascade from a local to a reference table.")
+        }
+        Target::Vitess if table.is_reference() => {
+            (all_actions, "Cascades are not in the binary log that feeds the copies.")
+        }
+        _ if has_lookups => {
+            (all_actions, "A cascade on a shard would bypass the table's global indexes.")
+        }
+        _ if includes_shard_key => (
+            column_changing_actions,
+            "The action could change the shard key without moving the row.",
+        ),
+        _ => return,
+    };
+    refuse_clauses(table, relation, refused, reason, WITHOUT_ACTION);
+}
+
+/// Removes the clauses that MySQL's InnoDB does not implement from a kept foreign key.
+pub(super) fn repair_for_mysql(table: &mut PlannedTable, relation: &mut Relation) {
+    refuse_clauses(
+        table,
+        relation,
+        &["ON DELETE SET DEFAULT", "ON UPDATE SET DEFAULT"],
+        "InnoDB does not support SET DEFAULT.",
+        WITHOUT_ACTION,
+    );
+    refuse_clauses(
+        table,
+        relation,
+        &["DEFERRABLE", "INITIALLY DEFERRED"],
+        "InnoDB checks a foreign key as each row is written.",
+        "Keep the foreign key without this clause. The application must write the parent first.",
+    );
+    refuse_clauses(
+        table,
+        relation,
+        &["MATCH FULL"],
+        "InnoDB accepts a reference in which only some columns are NULL.",
+        "Keep the foreign key without this clause. The application must refuse such references.",
+    );
+}
+
+/// Removes those of `clauses` that the foreign key has, and reports them as one repair.
+fn refuse_clauses(
+    table: &mut PlannedTable,
+    relation: &mut Relation,
+    clauses: &[&str],
+    reason: &str,
+    repair: &str,
+) {
+    let lost = present_clauses(relation, clauses);
+    if lost.is_empty() {
+        return;
+    }
+    table.refuse(&format!("{} {lost}", describe(relation)), reason, repair);
+    let kept = clauses.iter().fold(relation.actions.clone(), |kept, lost| kept.replace(lost, ""));
+    relation.actions = Vec::from_iter(kept.split_whitespace()).join(" ");
+}
