@@ -16,7 +16,7 @@ use alloc::{format, vec::Vec};
 use shardlab_advisor_model::{Column, Index, RefusedConstraint, Relation, Schema, Table};
 
 /// Stands in place of the table in the omission of a view.
-pub(crate) const VIEWS: &str = "Views";
+const VIEWS: &str = "Views";
 /// Stands in place of the table in the omission of a type or a sequence.
 const TYPES: &str = "Types and sequences";
 const LEAVE_OUT: &str =
@@ -38,6 +38,11 @@ pub fn checked_schema(schema: &Schema) -> Schema {
         checker.reprint(sql, fragment::view, &format!("View {name:.MAX_NAME_BYTES$}"))
     });
     checked
+}
+
+/// Whether an entry of `Schema::omitted` is about a view.
+pub(crate) fn is_omitted_view(omission: &RefusedConstraint) -> bool {
+    omission.table == VIEWS
 }
 
 /// Checks the fragments of one schema and records those that it leaves out.
@@ -123,6 +128,7 @@ impl Checker<'_> {
             is_serial: _,
             stats: _,
         } = column;
+        // A column cannot use a type whose definition was left out.
         let printed_type = if self.omitted_types.contains(&base_name(sql_type)) {
             Err(Rejection::Syntax)
         } else {

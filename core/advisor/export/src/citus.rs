@@ -56,7 +56,7 @@ fn distribute(plan: &Plan) -> Vec<String> {
     for table in plan.with_lookups() {
         let name = postgres_literal(&identifier(&table.name));
         let group = &table.design.group;
-        if let Some(key) = table.key().first() {
+        if let Some(key) = table.shard_key().first() {
             let first = first_of_group.entry(group).or_insert_with(|| name.clone());
             // Lookup tables belong to no group.
             let starts_group = *first == name || group.is_empty();

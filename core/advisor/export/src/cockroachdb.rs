@@ -33,7 +33,7 @@ pub(crate) fn deployment(plan: &Plan, shards: usize) -> Deployment {
     let mut statements = plan.prerequisites.clone();
     for table in &plan.tables {
         // The hash covers all columns, so it would scatter the rows of a shorter shard key.
-        let options = if table.primary_key() == table.key() { hash.as_str() } else { "" };
+        let options = if table.primary_key() == table.shard_key() { hash.as_str() } else { "" };
         statements.extend(ddl::create_sequences(table));
         statements.extend(ddl::create_table(table, ddl::columns(table), options));
     }

@@ -67,5 +67,5 @@ pub fn refused_constraints(
     design: &Design,
     options: &Options,
 ) -> Vec<RefusedConstraint> {
-    plan::Plan::new(schema, design, options.target).refused().cloned().collect()
+    plan::Plan::new(schema, design, options.target).omissions_and_repairs().cloned().collect()
 }

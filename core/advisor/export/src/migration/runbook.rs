@@ -90,8 +90,8 @@ fn placements(plan: &Plan) -> String {
                 ("partitioned", table.split_primary_key().partition)
             }
             Target::CockroachDb => ("ranges", table.primary_key()),
-            Target::MongoDb if table.is_reference() => ("unsharded", table.key()),
-            _ => (table.design.placement.keyword(), table.key()),
+            Target::MongoDb if table.is_reference() => ("unsharded", table.shard_key()),
+            _ => (table.design.placement.keyword(), table.shard_key()),
         };
         let global_indexes = table.design.global_indexes.join(", ");
         [table.name.clone(), placement.into(), key.join(", "), global_indexes]
@@ -101,7 +101,7 @@ fn placements(plan: &Plan) -> String {
 
 fn repairs(plan: &Plan) -> String {
     let rows = plan
-        .refused()
+        .omissions_and_repairs()
         .cloned()
         .map(|refused| [refused.table, refused.constraint, refused.reason, refused.repair]);
     markdown_table(["Table", "Constraint", "Problem", "Repair in this export"], rows)

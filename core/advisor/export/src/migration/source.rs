@@ -98,7 +98,7 @@ impl Dialect {
         if table.is_sharded() {
             counts.push(count(
                 "rows without a shard key",
-                &format!(" WHERE {}", any_null(table.key())),
+                &format!(" WHERE {}", any_null(table.shard_key())),
             ));
         }
         for relation in &table.optional_foreign_keys {

@@ -54,7 +54,7 @@ fn commands_of(plan: &Plan, database: &str) -> Vec<Command> {
         let collection = json!(name(&table.name));
         commands.push(if table.is_sharded() {
             let namespace = json!(format!("{database}.{}", name(&table.name)));
-            let key = key_pattern(table.key(), HASHED);
+            let key = key_pattern(table.shard_key(), HASHED);
             admin(format!(r#"{{"shardCollection": {namespace}, "key": {key}}}"#))
         } else {
             local(format!(r#"{{"create": {collection}}}"#))

@@ -16,8 +16,7 @@ use shardlab_advisor_model::{Relation, Target};
 const WITHOUT_ACTION: &str = "Keep the foreign key without this action. The change to the parent \
                               fails until the application has dealt with the referencing rows.";
 
-/// The referential actions that write to the child table. All but the first change its referencing
-/// columns.
+/// The referential actions that write to the child table.
 pub(super) const WRITING_ACTIONS: [&str; 6] = [
     "ON DELETE CASCADE",
     "ON DELETE SET NULL",
@@ -35,6 +34,7 @@ pub(super) fn present_clauses(relation: &Relation, among: &[&str]) -> String {
 }
 
 /// Removes the referential actions that the target cannot perform safely from a kept foreign key.
+/// `is_reference_to_local` says that a reference table refers to a table of another placement.
 pub(super) fn repair_actions(
     table: &mut PlannedTable,
     relation: &mut Relation,
@@ -42,10 +42,13 @@ pub(super) fn repair_actions(
     target: Target,
 ) {
     let has_lookups = !table.design.global_indexes.is_empty();
-    let includes_shard_key = table.key().iter().any(|column| relation.columns.contains(column));
+    let includes_shard_key =
+        table.shard_key().iter().any(|column| relation.columns.contains(column));
     let all_actions = &WRITING_ACTIONS[..];
-    let column_changing_actions = &WRITING_ACTIONS[1..];
-    let (refused, reason) = match target {
+    // ON DELETE CASCADE removes the child row, whereas the others change its referencing columns.
+    let column_changing_actions: Vec<_> =
+        WRITING_ACTIONS.into_iter().filter(|action| *action != "ON DELETE CASCADE").collect();
+    let (unsafe_actions, reason) = match target {
         Target::CockroachDb => return,
         Target::Citus if is_reference_to_local => {
             (all_actions, "Citus does not cascade from a local to a reference table.")
@@ -57,31 +60,31 @@ pub(super) fn repair_actions(
             (all_actions, "A cascade on a shard would bypass the table's global indexes.")
         }
         _ if includes_shard_key => (
-            column_changing_actions,
+            &column_changing_actions[..],
             "The action could change the shard key without moving the row.",
         ),
         _ => return,
     };
-    refuse_clauses(table, relation, refused, reason, WITHOUT_ACTION);
+    remove_clauses(table, relation, unsafe_actions, reason, WITHOUT_ACTION);
 }
 
 /// Removes the clauses that MySQL's InnoDB does not implement from a kept foreign key.
 pub(super) fn repair_for_mysql(table: &mut PlannedTable, relation: &mut Relation) {
-    refuse_clauses(
+    remove_clauses(
         table,
         relation,
         &["ON DELETE SET DEFAULT", "ON UPDATE SET DEFAULT"],
         "InnoDB does not support SET DEFAULT.",
         WITHOUT_ACTION,
     );
-    refuse_clauses(
+    remove_clauses(
         table,
         relation,
         &["DEFERRABLE", "INITIALLY DEFERRED"],
         "InnoDB checks a foreign key as each row is written.",
         "Keep the foreign key without this clause. The application must write the parent first.",
     );
-    refuse_clauses(
+    remove_clauses(
         table,
         relation,
         &["MATCH FULL"],
@@ -91,7 +94,7 @@ pub(super) fn repair_for_mysql(table: &mut PlannedTable, relation: &mut Relation
 }
 
 /// Removes those of `clauses` that the foreign key has, and reports them as one repair.
-fn refuse_clauses(
+fn remove_clauses(
     table: &mut PlannedTable,
     relation: &mut Relation,
     clauses: &[&str],
@@ -102,7 +105,7 @@ fn refuse_clauses(
     if lost.is_empty() {
         return;
     }
-    table.refuse(&format!("{} {lost}", describe(relation)), reason, repair);
+    table.record_repair(&format!("{} {lost}", describe(relation)), reason, repair);
     let kept = clauses.iter().fold(relation.actions.clone(), |kept, lost| kept.replace(lost, ""));
     relation.actions = Vec::from_iter(kept.split_whitespace()).join(" ");
 }

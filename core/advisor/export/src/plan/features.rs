@@ -30,22 +30,23 @@ fn repair_sequence(table: &mut PlannedTable, column: &Column, target: Target, na
                             They are no longer consecutive.";
     let constraint = format!("Sequence of {}", column.name);
     if !is_relational(target) {
-        return table.refuse(&constraint, "The target has no sequences.", GENERATE);
+        return table.record_repair(&constraint, "The target has no sequences.", GENERATE);
     }
     if target == Target::Vitess && !table.sequences.is_empty() {
-        return table.refuse(&constraint, "Vitess allows one sequence per table.", GENERATE);
+        return table.record_repair(&constraint, "Vitess allows one sequence per table.", GENERATE);
     }
     let name = names.allocate(&format!("{}_{}_seq", table.name, column.name));
     match target {
+        // A table that is written on one server can use its sequence as before.
         _ if !table.is_sharded() => {}
-        Target::Vitess => table.refuse(
+        Target::Vitess => table.record_repair(
             &constraint,
             "AUTO_INCREMENT would generate the same values on every shard.",
             &format!(
                 "Use the Vitess sequence {name}. Inserts then depend on the unsharded keyspace."
             ),
         ),
-        Target::Citus if base_name(&column.sql_type) != "bigint" => table.refuse(
+        Target::Citus if base_name(&column.sql_type) != "bigint" => table.record_repair(
             &constraint,
             "Citus workers can draw only from bigint sequences.",
             "Keep it on the coordinator. Inserts cannot be sent directly to a worker.",
@@ -64,7 +65,7 @@ fn drop_expressions(table: &mut PlannedTable, target: Target) {
         "The target does not evaluate SQL expressions."
     };
     for check in core::mem::take(&mut table.checks) {
-        table.refuse(
+        table.record_repair(
             &format!("CHECK ({check})"),
             reason,
             "Drop it. The application must check it.",
@@ -74,13 +75,14 @@ fn drop_expressions(table: &mut PlannedTable, target: Target) {
     for column in &mut table.columns {
         let is_translated = target == Target::Vitess && mysql::default(column).is_some();
         let has_default = column.default.as_ref().is_some_and(|sql| !sql.starts_with("NULL"));
-        if column.generated.take().is_some() || (has_default && !is_translated) {
+        let was_generated = column.generated.take().is_some();
+        if was_generated || (has_default && !is_translated) {
             computed.push(column.name.clone());
         }
     }
     if !computed.is_empty() {
         let constraint = format!("Default or generated value of {}", computed.join(", "));
-        table.refuse(&constraint, reason, "Drop it. The application must supply the value.");
+        table.record_repair(&constraint, reason, "Drop it. The application must supply the value.");
     }
 }
 
@@ -96,7 +98,7 @@ fn limit_key_lengths(table: &mut PlannedTable) {
     let mut shortened = BTreeMap::new();
     for key in keys {
         // Later repairs may add the shard key, so it must fit as well.
-        let key = prefixed(table.key(), &key);
+        let key = prefixed(table.shard_key(), &key);
         let limit = mysql::key_part_limit(table.columns_named(&key));
         let is_long = |column: &&mut Column| {
             key.contains(&column.name) && mysql::is_longer_than(column, limit)
@@ -110,7 +112,7 @@ fn limit_key_lengths(table: &mut PlannedTable) {
     }
     if !shortened.is_empty() {
         let limits = join(shortened, ", ", |(name, limit)| format!("{name} to {limit}"));
-        table.refuse(
+        table.record_repair(
             "Length of key columns",
             "InnoDB limits an index key to 3,072 bytes.",
             &format!("Limit the length of {limits}. Longer values are refused."),

@@ -9,7 +9,7 @@
 //! For example, if `order_items` copies `customer_id` from `orders`, its foreign key `(order_id)`
 //! becomes `(customer_id, order_id)`. Its foreign key to `products`, sharded by product, is
 //! dropped, and the application must prevent orphans. CockroachDB enforces foreign keys across
-//! nodes, so it needs neither repair.
+//! nodes, so it needs neither repair. `actions` repairs the clauses of the foreign keys that stay.
 
 use super::actions::{WRITING_ACTIONS, present_clauses, repair_actions, repair_for_mysql};
 use super::{Plan, PlannedTable, is_relational};
@@ -112,18 +112,23 @@ fn has_matching_types(table: &PlannedTable, parent: &PlannedTable, relation: &Re
 /// Decides on a foreign key between two sharded tables.
 fn decide_sharded(table: &PlannedTable, parent: &PlannedTable, relation: &Relation) -> Decision {
     const ELSEWHERE: Decision = Decision::Drop("The referenced row may be on another shard.");
-    if table.design.group != parent.design.group || table.key().len() != parent.key().len() {
+    if table.design.group != parent.design.group
+        || table.shard_key().len() != parent.shard_key().len()
+    {
         return ELSEWHERE;
     }
     // Each pair of shard key columns must either be matched by the foreign key already, or be
-    // absent from both of its sides, in which case the pair is prepended.
+    // absent from both of its sides, in which case the pair is prepended. Going backwards
+    // leaves the prepended pairs in the order of the key.
     let mut widened = relation.clone();
-    for (own, theirs) in table.key().iter().zip(parent.key()).rev() {
-        let position = relation.columns.iter().position(|column| column == own);
-        if position != relation.parent_columns.iter().position(|column| column == theirs) {
+    for (own, theirs) in table.shard_key().iter().zip(parent.shard_key()).rev() {
+        let in_child = relation.columns.iter().position(|column| column == own);
+        let in_parent = relation.parent_columns.iter().position(|column| column == theirs);
+        if in_child != in_parent {
+            // The foreign key pairs one of the two shard key columns with some other column.
             return ELSEWHERE;
         }
-        if position.is_none() {
+        if in_child.is_none() {
             widened.columns.insert(0, own.clone());
             widened.parent_columns.insert(0, theirs.clone());
         }
@@ -151,14 +156,14 @@ pub(super) fn describe(relation: &Relation) -> String {
 fn apply(table: &mut PlannedTable, relation: Relation, decision: Decision) -> Option<Relation> {
     let constraint = describe(&relation);
     let actions = present_clauses(&relation, &WRITING_ACTIONS);
-    let duty = if actions.is_empty() { actions } else { format!(" and perform {actions}") };
+    let duty = if actions.is_empty() { String::new() } else { format!(" and perform {actions}") };
     let dropped = format!("Drop it. The application must prevent orphans{duty}.");
     match decision {
         Decision::Keep => return Some(relation),
         Decision::Widen(widened) => {
             let repair =
                 format!("Use {}. Every insert must supply the parent's key.", describe(&widened));
-            table.refuse(&constraint, LACKS_KEY, &repair);
+            table.record_repair(&constraint, LACKS_KEY, &repair);
             return Some(widened);
         }
         Decision::Suggest(widened) => {
@@ -167,10 +172,10 @@ fn apply(table: &mut PlannedTable, relation: Relation, decision: Decision) -> Op
                  exceptions), add {} instead.",
                 describe(&widened)
             );
-            table.refuse(&constraint, LACKS_KEY, &repair);
+            table.record_repair(&constraint, LACKS_KEY, &repair);
             table.optional_foreign_keys.push(widened);
         }
-        Decision::Drop(reason) => table.refuse(&constraint, reason, &dropped),
+        Decision::Drop(reason) => table.record_repair(&constraint, reason, &dropped),
     }
     None
 }

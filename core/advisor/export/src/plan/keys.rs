@@ -21,6 +21,7 @@ pub(super) fn repair(plan: &mut Plan) {
         repair_generated(table, plan.target);
         repair_unhashable(table, plan.target);
     }
+    // These targets place rows with PostgreSQL's hash functions, which depend on the key's type.
     if matches!(plan.target, Target::Postgres | Target::Citus) {
         replace_enums(plan);
         split_groups(plan);
@@ -33,29 +34,29 @@ pub(super) fn repair(plan: &mut Plan) {
 }
 
 /// Records a repair of the table's shard key.
-fn refuse_key(table: &mut PlannedTable, reason: &str, repair: &str) {
-    table.refuse(&format!("Shard key ({})", table.key().join(", ")), reason, repair);
+fn record_key_repair(table: &mut PlannedTable, reason: &str, repair: &str) {
+    table.record_repair(&format!("Shard key ({})", table.shard_key().join(", ")), reason, repair);
 }
 
 /// Handles a key of several columns. Only Citus needs a shorter key. The others accept it, but use
 /// it in a way that the user should know about.
 fn repair_composite(table: &mut PlannedTable, target: Target) {
-    let [first, _, ..] = table.key() else { return };
+    let [first, _, ..] = table.shard_key() else { return };
     let repair = format!(
         "Place rows by {first} alone. Rows that share it start on one shard, so skew may rise."
     );
     match target {
         Target::Citus => {
-            refuse_key(table, "Citus distributes by one column.", &repair);
+            record_key_repair(table, "Citus distributes by one column.", &repair);
             table.design.key.truncate(1);
         }
-        Target::Vitess => refuse_key(
+        Target::Vitess => record_key_repair(
             table,
             "The first column of a multicol vindex decides among up to 256 shards.",
             &repair,
         ),
-        Target::MongoDb => refuse_key(table, "MongoDB hashes one field of a key.", &repair),
-        Target::DynamoDb => refuse_key(
+        Target::MongoDb => record_key_repair(table, "MongoDB hashes one field of a key.", &repair),
+        Target::DynamoDb => record_key_repair(
             table,
             "A table's partition key is one attribute.",
             "Concatenate the columns. The application must compute that attribute.",
@@ -64,10 +65,12 @@ fn repair_composite(table: &mut PlannedTable, target: Target) {
     }
 }
 
+/// Makes a key NOT NULL, except on PostgreSQL and MongoDB, which hash NULL like any other value.
 fn repair_nullable(table: &mut PlannedTable, target: Target) {
-    if table.is_nullable(table.key()) && !matches!(target, Target::Postgres | Target::MongoDb) {
-        table.key_columns_mut().for_each(|column| column.not_null = true);
-        refuse_key(
+    let hashes_null = matches!(target, Target::Postgres | Target::MongoDb);
+    if table.is_nullable(table.shard_key()) && !hashes_null {
+        table.shard_key_columns_mut().for_each(|column| column.not_null = true);
+        record_key_repair(
             table,
             "The key may be NULL, but the target needs a value in every row.",
             "Make it NOT NULL. Rows without a key need a value first; preflight.sql counts them.",
@@ -81,11 +84,11 @@ fn repair_generated(table: &mut PlannedTable, target: Target) {
         return;
     }
     let mut had_generated = false;
-    for column in table.key_columns_mut() {
+    for column in table.shard_key_columns_mut() {
         had_generated |= column.generated.take().is_some();
     }
     if had_generated {
-        refuse_key(
+        record_key_repair(
             table,
             "A generated column is computed after the row is routed.",
             "Make it an ordinary column. The application must compute it.",
@@ -93,6 +96,7 @@ fn repair_generated(table: &mut PlannedTable, target: Target) {
     }
 }
 
+/// Turns the key columns whose type the target cannot hash into text.
 fn repair_unhashable(table: &mut PlannedTable, target: Target) {
     const WITHOUT_HASH: [&str; 7] =
         ["json", "xml", "money", "point", "tsvector", "bit", "bit varying"];
@@ -103,12 +107,12 @@ fn repair_unhashable(table: &mut PlannedTable, target: Target) {
             matches!(column.kind, Kind::Json | Kind::Array)
         }
     };
-    if table.columns_named(table.key()).any(is_refused) {
-        for column in table.key_columns_mut().filter(|column| is_refused(column)) {
+    if table.columns_named(table.shard_key()).any(is_refused) {
+        for column in table.shard_key_columns_mut().filter(|column| is_refused(column)) {
             column.sql_type = "text".into();
             column.kind = Kind::Text;
         }
-        refuse_key(
+        record_key_repair(
             table,
             "The target cannot distribute by this type.",
             "Store it as text. Equal values must then be spelled alike.",
@@ -130,13 +134,13 @@ fn replace_enums(plan: &mut Plan) {
     let mut domains = BTreeMap::new();
     for table in &mut plan.tables {
         // A lookup table is sharded by its indexed column, so that column is hashed too.
-        let hashed = [table.key(), &table.design.global_indexes].concat();
+        let hashed = [table.shard_key(), &table.design.global_indexes].concat();
         let enums: Vec<_> = table.columns_named(&hashed).filter(is_enum).cloned().collect();
         for Column { name, sql_type, enum_labels, .. } in enums {
             let labels = join(&enum_labels, ", ", |label| postgres_literal(label));
             let domain = format!("CREATE DOMAIN {sql_type} AS text CHECK (VALUE IN ({labels}))");
             domains.insert(base_name(&sql_type), domain);
-            table.refuse(
+            table.record_repair(
                 &format!("Enum key ({name})"),
                 "An enum is hashed by its internal OID, which differs between servers.",
                 "Make the type a domain over text. Its values then sort alphabetically.",
@@ -154,27 +158,34 @@ fn replace_enums(plan: &mut Plan) {
 
 /// Names the family of a table's key types. Equal values within one family have equal hashes.
 fn hash_family(table: &PlannedTable) -> String {
-    join(table.columns_named(table.key()), ", ", |column| match column.kind {
+    join(table.columns_named(table.shard_key()), ", ", |column| match column.kind {
         Kind::Integer | Kind::Text => widest(column.kind).into(),
         _ => base_name(&column.sql_type),
     })
 }
 
+/// The first table of a co-location group, whose keys the others must hash like.
+struct GroupFounder {
+    table: String,
+    hash_family: String,
+}
+
 /// Moves a table out of its co-location group if its key hashes differently from that of the
 /// group's first table.
 fn split_groups(plan: &mut Plan) {
-    // For each group, the family and the name of its first table.
-    let mut families = BTreeMap::new();
+    let mut founders = BTreeMap::new();
     for table in plan.tables.iter_mut().filter(|table| table.is_sharded()) {
         let family = hash_family(table);
-        let (expected, first_table) = families
-            .entry(table.design.group.clone())
-            .or_insert_with(|| (family.clone(), table.name.clone()));
-        if family != *expected {
+        let founder = founders.entry(table.design.group.clone()).or_insert_with(|| GroupFounder {
+            table: table.name.clone(),
+            hash_family: family.clone(),
+        });
+        if family != founder.hash_family {
+            // Tables that leave a group with the same family stay co-located with each other.
             table.design.group += &format!(" ({family})");
-            refuse_key(
+            record_key_repair(
                 table,
-                &format!("Its type hashes differently from the key of {first_table}."),
+                &format!("Its type hashes differently from the key of {}.", founder.table),
                 "Distribute the table separately. Joins cross shards until the types agree.",
             );
         }
@@ -185,7 +196,8 @@ fn split_groups(plan: &mut Plan) {
 fn unify_types(plan: &mut Plan) {
     let mut types_by_group: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     for table in &plan.tables {
-        let names = table.columns_named(table.key()).map(|column| base_name(&column.sql_type));
+        let names =
+            table.columns_named(table.shard_key()).map(|column| base_name(&column.sql_type));
         types_by_group.entry(table.design.group.clone()).or_default().extend(names);
     }
     for table in &mut plan.tables {
@@ -193,11 +205,11 @@ fn unify_types(plan: &mut Plan) {
             continue;
         }
         // `repair_composite` has left one key column.
-        let Some(column) = table.key_columns_mut().next() else { continue };
+        let Some(column) = table.shard_key_columns_mut().next() else { continue };
         let wide = widest(column.kind);
         if base_name(&column.sql_type) != wide {
             column.sql_type = wide.into();
-            refuse_key(
+            record_key_repair(
                 table,
                 "Citus co-locates tables only if their keys have the same type.",
                 &format!("Change it to {wide}. The narrower type's limit no longer applies."),
@@ -219,7 +231,7 @@ fn replace_domains(plan: &mut Plan) {
             changed.push(column.name.clone());
         }
         if !changed.is_empty() {
-            table.refuse(
+            table.record_repair(
                 &format!("Domain of {}", changed.join(", ")),
                 "Most CockroachDB releases lack domains.",
                 "Use a built-in type. Restate the domain's conditions as CHECK constraints.",

@@ -10,7 +10,7 @@
 
 use super::{Lookup, Names, PlannedTable, prefixed};
 use alloc::{format, string::String, vec};
-use shardlab_advisor_model::{Column, Index, Placement, Table, TableDesign, Target};
+use shardlab_advisor_model::{Column, Index, Placement, TableDesign, Target};
 
 pub(super) fn add(owner: &mut PlannedTable, target: Target, names: &mut Names) {
     // CockroachDB and DynamoDB have global indexes of their own.
@@ -20,7 +20,7 @@ pub(super) fn add(owner: &mut PlannedTable, target: Target, names: &mut Names) {
     for column in owner.design.global_indexes.clone() {
         let is_unique = owner.is_unique(core::slice::from_ref(&column));
         if target == Target::Vitess && !is_unique && owner.primary_key().is_empty() {
-            owner.refuse(
+            owner.record_repair(
                 &format!("Global index ({column})"),
                 "A non-unique lookup vindex needs a primary key to tell the rows apart.",
                 "Omit it. Queries by this column scatter until the table has a primary key.",
@@ -29,25 +29,27 @@ pub(super) fn add(owner: &mut PlannedTable, target: Target, names: &mut Names) {
         }
         let name = names.allocate(&format!("{}_by_{column}", owner.name));
         let mut table = lookup_table(owner, name, &column);
-        // A unique lookup is keyed by the indexed column alone. Any other is indexed on all its
-        // columns, which form a primary key only on the targets that need one.
-        let is_primary = is_unique || matches!(target, Target::Cassandra | Target::Vitess);
-        let length = if is_unique { 1 } else { table.columns.len() };
-        let columns = table.columns.iter().take(length).map(|field| field.name.clone()).collect();
-        table.indexes.push(Index {
-            columns,
-            is_primary,
-            is_unique: is_primary,
-            ..Index::default()
-        });
+        let index = lookup_index(&table, is_unique, target);
+        table.indexes.push(index);
         owner.lookups.push(Lookup { column, is_unique, table });
     }
+}
+
+/// The only index of a lookup table, whose first column is the indexed one.
+fn lookup_index(table: &PlannedTable, is_unique: bool, target: Target) -> Index {
+    // A unique value identifies its entry. Otherwise, it takes all columns to tell entries apart.
+    let key_length = if is_unique { 1 } else { table.columns.len() };
+    let columns = table.columns.iter().take(key_length).map(|field| field.name.clone()).collect();
+    // The entries of a non-unique lookup can repeat if the owner has no primary key, or hold NULL
+    // if its shard key does. They get a primary key only on the targets that insist on one.
+    let is_primary = is_unique || matches!(target, Target::Cassandra | Target::Vitess);
+    Index { columns, is_primary, is_unique: is_primary, ..Index::default() }
 }
 
 /// The lookup table for `column`, without its index. Its values are copies, so it has no defaults.
 fn lookup_table(owner: &PlannedTable, name: String, column: &str) -> PlannedTable {
     let key = vec![String::from(column)];
-    let row_address = prefixed(owner.key(), owner.primary_key());
+    let row_address = prefixed(owner.shard_key(), owner.primary_key());
     let names = prefixed(&key, &row_address);
     let columns = owner.columns_named(&names).map(|original| Column {
         not_null: original.not_null || original.name == column,
@@ -57,7 +59,8 @@ fn lookup_table(owner: &PlannedTable, name: String, column: &str) -> PlannedTabl
         ..original.clone()
     });
     PlannedTable {
-        definition: Table { name, columns: columns.collect(), ..Table::default() },
+        name,
+        columns: columns.collect(),
         design: TableDesign { placement: Placement::Sharded, key, ..TableDesign::default() },
         ..PlannedTable::default()
     }

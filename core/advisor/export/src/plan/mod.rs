@@ -1,10 +1,23 @@
 //! Adapts a schema to a design and a target.
 //!
 //! A schema that works on one server has constraints that a sharded database refuses or silently
-//! stops enforcing. `Plan::new` repairs them in a fixed order: `keys` makes the shard keys
-//! acceptable, `foreign_keys` keeps, widens or drops each foreign key, `features` handles sequences
-//! and expressions, `lookups` builds the global indexes, and `unique` adds the shard key to unique
-//! constraints.
+//! stops enforcing. For example, if `users` is sharded by `tenant_id`, no shard can enforce
+//! `UNIQUE (email)`, so the repair replaces it with `UNIQUE (tenant_id, email)`.
+//!
+//! `Plan::new` applies the repairs in passes, whose order matters:
+//!
+//! 1. `keys` makes the shard keys acceptable. It may shorten a key or change its type or its
+//!    co-location group, and all later passes depend on these.
+//! 2. `foreign_keys` keeps, widens or drops each foreign key. It must see the parents' unique
+//!    constraints as they were declared, before step 6 widens them.
+//! 3. `features` handles sequences and expressions, and shortens the columns of the foreign keys
+//!    that step 2 has kept if they are too long for the target.
+//! 4. `unique::ensure_primary_key` adds a primary key where the target needs one.
+//! 5. `lookups` builds the global indexes. Their entries hold the primary key from step 4, and a
+//!    lookup table is unique if its column is still unique on its own.
+//! 6. `unique::repair` adds the shard key to unique constraints, and reports whether a sequence or
+//!    a lookup table keeps the old guarantee.
+//! 7. The indexes get their names, now that no more are added.
 //!
 //! Each repair is recorded where it is applied, so the report and the exported files cannot
 //! disagree.
@@ -16,12 +29,11 @@ mod keys;
 mod lookups;
 mod unique;
 
-use crate::checked::{VIEWS, checked_schema};
+use crate::checked::{checked_schema, is_omitted_view};
 use crate::quote::{MAX_NAME_BYTES, is_word_character, restricted};
 use crate::{backfills, migrated_schema};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::{format, string::String, vec::Vec};
-use core::ops::{Deref, DerefMut};
 use shardlab_advisor_model::{
     Column, Design, Evidence, Index, Placement, RefusedConstraint, Relation, Schema, Table,
     TableDesign, Target,
@@ -38,13 +50,19 @@ pub(crate) struct Plan {
     /// The checked schema with the backfilled keys, before any repair.
     pub source: Schema,
     /// A repair that applies to many tables alike and is reported only once.
-    refused_everywhere: Option<RefusedConstraint>,
+    common_repair: Option<RefusedConstraint>,
 }
 
-/// A table as the target stores it. It dereferences to its definition.
+/// A table as the target stores it: its repaired definition, and its part of the design.
 #[derive(Default)]
 pub(crate) struct PlannedTable {
-    pub definition: Table,
+    pub name: String,
+    pub columns: Vec<Column>,
+    /// The indexes, including the primary key and the unique constraints.
+    pub indexes: Vec<Index>,
+    pub foreign_keys: Vec<Relation>,
+    /// The conditions of the CHECK constraints.
+    pub checks: Vec<String>,
     pub design: TableDesign,
     /// The lookup tables that implement this table's global indexes.
     pub lookups: Vec<Lookup>,
@@ -55,8 +73,8 @@ pub(crate) struct PlannedTable {
     /// Foreign keys that are suggested to the user instead of being exported. They include the
     /// shard key, and so hold only if related rows share that key.
     pub optional_foreign_keys: Vec<Relation>,
-    /// The repairs that were applied to this table.
-    pub refused: Vec<RefusedConstraint>,
+    /// The constraints that had to be repaired, each with its problem and its repair.
+    pub repairs: Vec<RefusedConstraint>,
 }
 
 /// A global index: one entry for each row whose `column` is not NULL, sharded by that column.
@@ -78,16 +96,15 @@ pub(crate) struct SplitKey<'a> {
 impl Plan {
     pub(crate) fn new(schema: &Schema, design: &Design, target: Target) -> Self {
         let mut source = migrated_schema(&checked_schema(schema), design);
-        // The other targets get no views in any case.
-        source.omitted.retain(|omission| speaks_postgres(target) || omission.table != VIEWS);
+        if !speaks_postgres(target) {
+            // Such a target gets no views at all, so the omission of one is not worth reporting.
+            source.omitted.retain(|omission| !is_omitted_view(omission));
+        }
         let Schema { prerequisites, tables, views, .. } = source.clone();
         let mut names = Names::new(tables.iter().map(|table| &table.name));
         let tables = tables.into_iter().zip(design.tables.iter().cloned());
-        let tables = tables
-            .map(|(definition, design)| PlannedTable { definition, design, ..Default::default() })
-            .collect();
-        let mut plan =
-            Self { target, prerequisites, tables, views, source, refused_everywhere: None };
+        let tables = tables.map(|(table, design)| PlannedTable::new(table, design)).collect();
+        let mut plan = Self { target, prerequisites, tables, views, source, common_repair: None };
         plan.derive_not_null(design);
         keys::repair(&mut plan);
         foreign_keys::repair(&mut plan);
@@ -102,15 +119,17 @@ impl Plan {
         plan
     }
 
-    /// A backfilled key is never NULL if every row is guaranteed a parent that has a key.
+    /// Marks a backfilled key NOT NULL if every row is certain to inherit a value. The row has a
+    /// parent if a declared foreign key on NOT NULL columns says so, and that parent has a value if
+    /// its own key is NOT NULL.
     fn derive_not_null(&mut self, design: &Design) {
         for step in backfills(design) {
             if let Ok([table, parent]) = self.tables.get_disjoint_mut([step.table, step.parent])
                 && step.relation.evidence == Evidence::Declared
                 && !table.is_nullable(&step.relation.columns)
-                && !parent.is_nullable(parent.key())
+                && !parent.is_nullable(parent.shard_key())
             {
-                table.key_columns_mut().for_each(|column| column.not_null = true);
+                table.shard_key_columns_mut().for_each(|column| column.not_null = true);
             }
         }
     }
@@ -124,20 +143,34 @@ impl Plan {
     }
 
     /// Every omission and repair, as the report and the runbook list them.
-    pub(crate) fn refused(&self) -> impl Iterator<Item = &RefusedConstraint> {
-        let repairs = self.tables.iter().flat_map(|table| &table.refused);
-        self.source.omitted.iter().chain(&self.refused_everywhere).chain(repairs)
+    pub(crate) fn omissions_and_repairs(&self) -> impl Iterator<Item = &RefusedConstraint> {
+        let repairs = self.tables.iter().flat_map(|table| &table.repairs);
+        self.source.omitted.iter().chain(&self.common_repair).chain(repairs)
     }
 }
 
 impl PlannedTable {
+    fn new(table: Table, design: TableDesign) -> Self {
+        let Table { name, columns, indexes, foreign_keys, checks, .. } = table;
+        Self { name, columns, indexes, foreign_keys, checks, design, ..Self::default() }
+    }
+
+    pub(crate) fn column(&self, name: &str) -> Option<&Column> {
+        self.columns.iter().find(|column| column.name == name)
+    }
+
+    /// The columns of the primary key; empty if there is none.
+    pub(crate) fn primary_key(&self) -> &[String] {
+        self.indexes.iter().find(|index| index.is_primary).map_or(&[], |index| &index.columns)
+    }
+
     /// The columns of the shard key; empty unless the table is sharded.
-    pub(crate) fn key(&self) -> &[String] {
+    pub(crate) fn shard_key(&self) -> &[String] {
         &self.design.key
     }
 
     pub(crate) fn is_sharded(&self) -> bool {
-        !self.key().is_empty()
+        !self.shard_key().is_empty()
     }
 
     pub(crate) fn is_reference(&self) -> bool {
@@ -166,13 +199,13 @@ impl PlannedTable {
     /// without a shard key is partitioned by its first key column.
     pub(crate) fn split_primary_key(&self) -> SplitKey<'_> {
         let primary = self.primary_key();
-        let partition_columns = self.key().len().max(1).min(primary.len());
+        let partition_columns = self.shard_key().len().max(1).min(primary.len());
         let (partition, sort) = primary.split_at(partition_columns);
         SplitKey { partition, sort }
     }
 
-    fn key_columns_mut(&mut self) -> impl Iterator<Item = &mut Column> {
-        self.definition.columns.iter_mut().filter(|column| self.design.key.contains(&column.name))
+    fn shard_key_columns_mut(&mut self) -> impl Iterator<Item = &mut Column> {
+        self.columns.iter_mut().filter(|column| self.design.key.contains(&column.name))
     }
 
     fn is_unique(&self, columns: &[String]) -> bool {
@@ -194,10 +227,10 @@ impl PlannedTable {
         Names::new(self.columns.iter().map(|column| &column.name)).allocate(name)
     }
 
-    /// Records a repair for the report. The caller makes the change itself.
-    fn refuse(&mut self, constraint: &str, reason: &str, repair: &str) {
-        self.refused.push(RefusedConstraint {
-            table: self.definition.name.clone(),
+    /// Lists a repair in the report and the runbook. The caller makes the change itself.
+    fn record_repair(&mut self, constraint: &str, reason: &str, repair: &str) {
+        self.repairs.push(RefusedConstraint {
+            table: self.name.clone(),
             constraint: constraint.into(),
             reason: reason.into(),
             repair: repair.into(),
@@ -207,8 +240,8 @@ impl PlannedTable {
     /// Gives each index a name that is unique in the whole schema. MySQL scopes index names by
     /// table, so the source may repeat a name that PostgreSQL would refuse.
     fn name_indexes(&mut self, names: &mut Names) {
-        let Table { name, indexes, .. } = &mut self.definition;
-        for index in indexes {
+        let name = &self.name;
+        for index in &mut self.indexes {
             if index.name.is_empty() {
                 let suffix = if index.is_primary { "pkey" } else { "idx" };
                 index.name = format!("{name}_{}_{suffix}", index.columns.join("_"));
@@ -218,20 +251,6 @@ impl PlannedTable {
         for lookup in &mut self.lookups {
             lookup.table.name_indexes(names);
         }
-    }
-}
-
-impl Deref for PlannedTable {
-    type Target = Table;
-
-    fn deref(&self) -> &Table {
-        &self.definition
-    }
-}
-
-impl DerefMut for PlannedTable {
-    fn deref_mut(&mut self) -> &mut Table {
-        &mut self.definition
     }
 }
 
@@ -245,10 +264,13 @@ impl Names {
     fn new<'a>(taken: impl Iterator<Item = &'a String>) -> Self {
         Self { taken: taken.map(|name| name.to_lowercase()).collect() }
     }
+
     /// Reserves a name like `wanted` that is unused and has only ASCII letters, digits and
     /// underscores.
     fn allocate(&mut self, wanted: &str) -> String {
         let mut name = restricted(wanted, MAX_NAME_BYTES, is_word_character);
+        // The suffix starts at a number that grows with each allocation. Starting at 1 would retry
+        // all earlier suffixes whenever many tables want the same name.
         let mut number = self.taken.len();
         while !self.taken.insert(name.to_lowercase()) {
             name = restricted(&format!("{wanted}_{number}"), MAX_NAME_BYTES, is_word_character);

@@ -20,6 +20,7 @@ pub(super) fn ensure_primary_key(table: &mut PlannedTable, target: Target) {
     if !is_needed || !table.primary_key().is_empty() {
         return;
     }
+    // A primary key must identify every row, so it can have neither a predicate nor NULLs.
     let is_candidate =
         |index: &Index| index.is_unique && is_plain(index) && !table.is_nullable(&index.columns);
     if let Some(position) = table.indexes.iter().position(is_candidate) {
@@ -27,12 +28,12 @@ pub(super) fn ensure_primary_key(table: &mut PlannedTable, target: Target) {
         return;
     }
     let name = table.unused_name("row_id");
-    table.refuse(
+    table.record_repair(
         "No primary key",
         "The target places and identifies rows by their primary key.",
         &format!("Add {name}, a random UUID in every row."),
     );
-    let columns = prefixed(table.key(), core::slice::from_ref(&name));
+    let columns = prefixed(table.shard_key(), core::slice::from_ref(&name));
     table.indexes.push(Index { columns, is_unique: true, is_primary: true, ..Index::default() });
     table.columns.push(Column {
         name: name.clone(),
@@ -68,25 +69,26 @@ pub(super) fn repair(table: &mut PlannedTable, target: Target) {
         if !index.is_unique {
             table.indexes.push(index);
         } else if partitions_every_table(target) && !index.is_primary {
-            table.refuse(
+            table.record_repair(
                 &describe(&index),
                 "The target has no unique constraints.",
                 "Drop it. To prevent duplicates, the application must claim each value in a table \
                  keyed by it, with a conditional write.",
             );
         } else if !speaks_postgres(target) && !is_plain(&index) {
-            table.refuse(
+            table.record_repair(
                 &describe(&index),
                 "The target does not accept PostgreSQL's index expressions and predicates.",
                 "Drop it. Duplicates are accepted until you restate it on a computed column.",
             );
-        } else if is_accepted(table.key(), &index, target) {
+        } else if is_accepted(table.shard_key(), &index, target) {
             table.indexes.push(index);
         } else {
             lead_with_key(table, index, target);
         }
     }
     if !speaks_postgres(target) {
+        // The expression indexes that remain are not unique, so no constraint is lost with them.
         table.indexes.retain(|index| index.expression.is_none());
     }
     add_local_indexes(table);
@@ -100,7 +102,7 @@ fn add_local_indexes(table: &mut PlannedTable) {
     for columns in indexed.chain(backfilled) {
         if !table.indexes.iter().any(|index| is_plain(index) && index.columns.starts_with(&columns))
         {
-            table.definition.indexes.push(Index { columns, ..Index::default() });
+            table.indexes.push(Index { columns, ..Index::default() });
         }
     }
 }
@@ -108,8 +110,11 @@ fn add_local_indexes(table: &mut PlannedTable) {
 /// Whether the target can enforce a unique index unchanged on a table with the shard key `key`.
 fn is_accepted(key: &[String], index: &Index, target: Target) -> bool {
     match target {
+        // Duplicates meet on one shard wherever the key stands in the index.
         Target::Postgres | Target::Citus | Target::Vitess => contains_all(&index.columns, key),
+        // CockroachDB's secondary indexes span all nodes.
         Target::CockroachDb if !index.is_primary => true,
+        // The target places rows by a prefix of the index, so the key must come first.
         _ => index.columns.starts_with(key),
     }
 }
@@ -117,12 +122,14 @@ fn is_accepted(key: &[String], index: &Index, target: Target) -> bool {
 /// Replaces a unique index with one that starts with the shard key. An index on the original
 /// columns stays for the queries that lack the key.
 fn lead_with_key(table: &mut PlannedTable, index: Index, target: Target) {
-    let is_nullable = table.is_nullable(table.key());
+    let is_nullable = table.is_nullable(table.shard_key());
     // A primary key cannot include a column that may be NULL.
     let mut widened = Index { is_primary: index.is_primary && !is_nullable, ..index.clone() };
     match &mut widened.expression {
-        Some(expression) => *expression = format!("{}, {expression}", identifiers(table.key())),
-        None => widened.columns = prefixed(table.key(), &index.columns),
+        Some(expression) => {
+            *expression = format!("{}, {expression}", identifiers(table.shard_key()))
+        }
+        None => widened.columns = prefixed(table.shard_key(), &index.columns),
     }
     let reason = match target {
         Target::Postgres | Target::Vitess => {
@@ -133,7 +140,7 @@ fn lead_with_key(table: &mut PlannedTable, index: Index, target: Target) {
         _ => "The target places rows by the first columns of the primary key.",
     };
     let repair = format!("Use {}. {}", describe(&widened), consequence(table, &index, target));
-    table.refuse(&describe(&index), reason, &repair);
+    table.record_repair(&describe(&index), reason, &repair);
     // The old index stays unique in two cases. CockroachDB enforces it across nodes. In PostgreSQL,
     // rows with a NULL key escape the widened constraint but share a shard, where the old index can
     // check them.
@@ -144,7 +151,7 @@ fn lead_with_key(table: &mut PlannedTable, index: Index, target: Target) {
 
 /// A sentence on how much of the original guarantee remains once `index` is widened.
 fn consequence(table: &PlannedTable, index: &Index, target: Target) -> String {
-    let key = table.key().join(", ");
+    let key = table.shard_key().join(", ");
     let lookup = table
         .lookups
         .iter()
@@ -155,7 +162,7 @@ fn consequence(table: &PlannedTable, index: &Index, target: Target) -> String {
         table.design.backfill.as_ref().filter(|path| contains_all(&index.columns, &path.columns));
     if target == Target::CockroachDb {
         "A unique index keeps the old guarantee, at the cost of a second write.".into()
-    } else if contains_all(&index.columns, table.key()) {
+    } else if contains_all(&index.columns, table.shard_key()) {
         "Only the order of the columns changes.".into()
     } else if let (Some(lookup), Target::Postgres | Target::Vitess) = (lookup, target) {
         format!(
@@ -180,7 +187,7 @@ pub(super) fn report_upserts(plan: &mut Plan) {
     let has_remote_key = |table: &PlannedTable| {
         !table.is_reference() && table.indexes.iter().any(|index| index.is_unique)
     };
-    plan.refused_everywhere = match plan.target {
+    plan.common_repair = match plan.target {
         Target::Postgres if plan.tables.iter().any(has_remote_key) => Some(RefusedConstraint {
             table: "All but reference tables".into(),
             constraint: "PRIMARY KEY, UNIQUE".into(),

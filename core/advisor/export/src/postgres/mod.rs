@@ -120,7 +120,7 @@ fn shard_statements(plan: &Plan, shard: usize, shards: usize) -> Vec<String> {
 /// it. The table is therefore attached as the only partition of a local parent, whose partition
 /// constraint fails such an update.
 fn guard(table: &PlannedTable, bounds: &str) -> [String; 2] {
-    let (name, key) = (identifier(&table.name), identifiers(table.key()));
+    let (name, key) = (identifier(&table.name), identifiers(table.shard_key()));
     let parent = format!("{INTERNAL_SCHEMA}.{name}");
     [
         format!(
@@ -195,7 +195,7 @@ fn foreign_table(name: &str, definition: &str, shard: usize) -> String {
 
 /// Creates a sharded table on the coordinator, with one foreign partition for each shard.
 fn partitioned_table(table: &PlannedTable, shards: usize) -> Vec<String> {
-    let (name, key) = (identifier(&table.name), identifiers(table.key()));
+    let (name, key) = (identifier(&table.name), identifiers(table.shard_key()));
     let body = ddl::body(&ddl::columns(table));
     let mut statements = vec![format!("CREATE TABLE {name} {body} PARTITION BY HASH ({key})")];
     for shard in 0..shards {

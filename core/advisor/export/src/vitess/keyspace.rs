@@ -71,7 +71,7 @@ impl Keyspace {
     }
 
     fn add_sharded(&mut self, table: &PlannedTable, mut entry: Value) {
-        let mut vindexes = vec![self.primary_vindex(table.key())];
+        let mut vindexes = vec![self.primary_vindex(table.shard_key())];
         vindexes.extend(table.lookups.iter().map(|lookup| self.lookup_vindex(table, lookup)));
         entry["column_vindexes"] = vindexes.into();
         self.add(table, entry);
