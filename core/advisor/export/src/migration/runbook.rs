@@ -1,8 +1,8 @@
 //! Writes `runbook.md`, which leads the user through the migration.
 //!
 //! The order of the steps is the same for all targets, and the `Deployment` supplies the commands
-//! that differ. A step with nothing to do, such as the backfill of a design that has none, yields
-//! empty text and is left out.
+//! that differ. Each `…_step` function returns the Markdown of one step. A step with nothing to do,
+//! such as the backfill of a design that has none, yields empty text and is left out.
 
 use super::{Deployment, transfer::PSQL};
 use crate::plan::{Plan, is_relational, partitions_every_table, speaks_postgres};
@@ -10,8 +10,9 @@ use crate::quote::{join, markdown};
 use crate::{backfills, ddl};
 use alloc::{format, string::String, vec::Vec};
 use shardlab_advisor_model::{Design, Options, Target};
+use shardlab_base::number::pluralize;
 
-const SWITCH: &str = "Compare the target's row counts with a new run of `preflight.sql`, and run \
+const SWITCH_STEP: &str = "Compare the target's row counts with a new run of `preflight.sql`, and run \
     the application's tests. Point the application at the target and allow writes.\n\n\
     **Rollback.** Until the target accepts a write, point the application back at the source. \
     After that, the new rows must be copied back. Keep the source read-only until a backup of the \
@@ -24,26 +25,26 @@ pub(super) fn render(
     deployment: &Deployment,
 ) -> String {
     let steps = [
-        ("Review the design", placements(plan)),
-        ("Accept the repairs", repairs(plan)),
-        ("Backfill the shard keys", backfill(design)),
-        ("Change the application", application(plan, deployment)),
-        ("Check the rows", preflight()),
-        ("Create the target", create(plan, deployment)),
-        ("Stop writes and copy the rows", copy(plan, deployment)),
-        ("Switch over", SWITCH.into()),
+        ("Review the design", design_step(plan)),
+        ("Accept the repairs", repairs_step(plan)),
+        ("Backfill the shard keys", backfill_step(design)),
+        ("Change the application", application_step(plan, deployment)),
+        ("Check the rows", preflight_step()),
+        ("Create the target", create_step(plan, deployment)),
+        ("Stop writes and copy the rows", copy_step(plan, deployment)),
+        ("Switch over", SWITCH_STEP.into()),
     ];
     let needed_steps = steps.iter().filter(|(_, text)| !text.is_empty());
     let sections = join(needed_steps.zip(1..), "\n\n", |((title, text), number)| {
         format!("## {number}. {title}\n\n{text}")
     });
     format!(
-        "# Migration to {}\n\nPlanned for {} shards. {}\n\n\
+        "# Migration to {}\n\nPlanned for {}. {}\n\n\
          Rehearse every step on a restored backup. Set `SOURCE` to the connection URI of the \
          present database. Names are unqualified, so its tables must be on the search path. \
          {}\n\n{sections}\n",
         plan.target.name(),
-        options.shards,
+        pluralize(options.shards, "shard"),
         deployment.validation,
         source_note(plan.target)
     )
@@ -82,7 +83,7 @@ fn markdown_table<const N: usize>(
     format!("| {} |\n|{}\n{rows}", headers.join(" | "), " --- |".repeat(N))
 }
 
-fn placements(plan: &Plan) -> String {
+fn design_step(plan: &Plan) -> String {
     // Some targets do not place a table as the design says, and the runbook shows what they do.
     let rows = plan.tables.iter().map(|table| {
         let (placement, key) = match plan.target {
@@ -99,7 +100,7 @@ fn placements(plan: &Plan) -> String {
     markdown_table(["Table", "Placement", "Key", "Global indexes"], rows)
 }
 
-fn repairs(plan: &Plan) -> String {
+fn repairs_step(plan: &Plan) -> String {
     let rows = plan
         .omissions_and_repairs()
         .cloned()
@@ -107,7 +108,7 @@ fn repairs(plan: &Plan) -> String {
     markdown_table(["Table", "Constraint", "Problem", "Repair in this export"], rows)
 }
 
-fn backfill(design: &Design) -> String {
+fn backfill_step(design: &Design) -> String {
     let rows = backfills(design).into_iter().map(|step| {
         let (relation, key) = (step.relation, design.tables[step.table].key.join(", "));
         [relation.table.clone(), key, relation.parent.clone(), relation.columns.join(", ")]
@@ -127,7 +128,7 @@ fn backfill(design: &Design) -> String {
 
 /// The changes that the application needs, followed by a list of the lookup tables if there are
 /// any.
-fn application(plan: &Plan, deployment: &Deployment) -> String {
+fn application_step(plan: &Plan, deployment: &Deployment) -> String {
     let main_change = if is_relational(plan.target) {
         "Add the shard key to the queries that the report lists."
     } else {
@@ -150,23 +151,35 @@ fn application(plan: &Plan, deployment: &Deployment) -> String {
              shard key from the lookup table, then query with it."
         }
         _ => {
-            "The copy fills the lookup tables; from then on, the application maintains them. Write \
-             an entry before its row and delete it after. To find a row, read its key there first."
+            "The copy fills the lookup tables; from then on, the application maintains them. An \
+             entry and its row are not written atomically, so insert the entry before the row, and \
+             delete the entry after the row. Every row can then be found, even after a failure \
+             between the two writes.\n\n\
+             To find a row, read its shard key and primary key from the lookup table, and then \
+             query the table with them. A failed write can leave an entry behind, so ignore any \
+             entry whose row is missing or now has another value."
         }
     };
     format!("{list}\n\n{usage}\n\n{lookups}")
 }
 
-fn preflight() -> String {
+/// Explains the counts that `source::Dialect::preflight` produces.
+fn preflight_step() -> String {
     format!(
-        "{}\n\nGive every row a shard key: NULL keys are refused or gather on one shard. Rows that \
-         are \"not in\" their parent refer to another key's rows, which rules out that foreign \
-         key.",
+        "{}\n\nThe script changes nothing, and prints up to three kinds of count for each \
+         table:\n\n\
+         - `rows` is the size of the table. The last step compares it with the target's.\n\
+         - `rows without a shard key` should be 0. Give such rows a key before you continue, \
+         because the target either refuses them or gathers them all on one shard.\n\
+         - `rows whose (columns) is not in parent` tests a wider foreign key that the repairs \
+         suggest. It counts the rows that have no parent with the same shard key. If it is 0, you \
+         may add that foreign key on the target. Otherwise leave it out; the rows are copied all \
+         the same.",
         on_source("preflight.sql")
     )
 }
 
-fn create(plan: &Plan, deployment: &Deployment) -> String {
+fn create_step(plan: &Plan, deployment: &Deployment) -> String {
     let mut text = format!("{}\n\n{}\n\n", deployment.requirements, commands(&deployment.create));
     if !speaks_postgres(plan.target) {
         return text
@@ -189,13 +202,13 @@ fn create(plan: &Plan, deployment: &Deployment) -> String {
     text
 }
 
-fn copy(plan: &Plan, deployment: &Deployment) -> String {
+fn copy_step(plan: &Plan, deployment: &Deployment) -> String {
     format!(
         "The script copies {} one after another, so writes must stay stopped until the switch. \
          The rehearsal shows for how long. If that is too long, copy from a snapshot and apply \
          later changes by change data capture, which this export does not set up. After a \
          failure, empty the target before you try again.\n\n{}",
-        shardlab_base::number::pluralize(plan.tables.len(), "table"),
+        pluralize(plan.tables.len(), "table"),
         commands(&format!("bash copy-data.sh\n{}", deployment.finish))
     )
 }
