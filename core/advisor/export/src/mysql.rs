@@ -27,19 +27,42 @@ const MAX_SCALE: usize = 30;
 const INNODB_ACTIONS: [&str; 4] =
     ["ON DELETE CASCADE", "ON DELETE SET NULL", "ON UPDATE CASCADE", "ON UPDATE SET NULL"];
 
-/// The maximum length of a column, which is `usize::MAX` if it is unbounded. Returns `None` for a
-/// type of fixed size.
-fn length(column: &Column) -> Option<usize> {
+/// The bound that a column's type sets on the length of its values.
+enum Length {
+    /// All values have the same small size, as numbers and dates do.
+    Fixed,
+    /// In characters, or in bytes for binary data.
+    AtMost(usize),
+    Unbounded,
+}
+
+fn length(column: &Column) -> Length {
     match column.kind {
-        Kind::Text | Kind::Bytes => Some(length_or_precision(column).unwrap_or(usize::MAX)),
-        Kind::Json | Kind::Array | Kind::Other => Some(usize::MAX),
-        _ => None,
+        Kind::Text | Kind::Bytes => {
+            length_or_precision(column).map_or(Length::Unbounded, Length::AtMost)
+        }
+        Kind::Json | Kind::Array | Kind::Other => Length::Unbounded,
+        _ => Length::Fixed,
     }
 }
 
 /// Whether a column can hold values of more than `limit` characters or bytes.
 pub(crate) fn is_longer_than(column: &Column, limit: usize) -> bool {
-    length(column).is_some_and(|length| length > limit)
+    match length(column) {
+        Length::Fixed => false,
+        Length::AtMost(length) => length > limit,
+        Length::Unbounded => true,
+    }
+}
+
+/// The space that a column could take in an index key, in characters.
+fn key_length(column: &Column) -> usize {
+    match length(column) {
+        Length::Fixed if column.kind == Kind::Integer => INTEGER_CHARACTERS,
+        Length::Fixed => MAX_FIXED_CHARACTERS,
+        Length::AtMost(length) => length,
+        Length::Unbounded => usize::MAX,
+    }
 }
 
 /// The greatest length to which the longest columns can be cut so that the key fits an index.
@@ -47,17 +70,13 @@ pub(crate) fn is_longer_than(column: &Column, limit: usize) -> bool {
 /// Short columns keep their length, and the others divide the remaining space equally. For example,
 /// a `varchar(100)` and two `text` columns give (768 - 100) / 2 = 334 characters.
 pub(crate) fn key_part_limit<'a>(columns: impl Iterator<Item = &'a Column>) -> usize {
-    let key_length = |column: &Column| {
-        let fixed =
-            if column.kind == Kind::Integer { INTEGER_CHARACTERS } else { MAX_FIXED_CHARACTERS };
-        length(column).unwrap_or(fixed)
-    };
     let mut lengths: Vec<_> = columns.map(key_length).collect();
     lengths.sort_unstable();
     let mut available = MAX_KEY_CHARACTERS;
-    for (position, length) in lengths.iter().enumerate() {
-        let share = available / (lengths.len() - position);
+    for (placed, length) in lengths.iter().enumerate() {
+        let share = available / (lengths.len() - placed);
         if *length > share {
+            // The remaining columns are at least as long, so all of them are cut to this share.
             return share;
         }
         available -= length;

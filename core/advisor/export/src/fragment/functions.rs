@@ -110,12 +110,24 @@ pub fn is_system_relation(name: &str) -> bool {
     name.strip_prefix("pg_").is_some_and(|rest| has_listed_prefix(CATALOG_PREFIXES, rest))
 }
 
+/// The way to read `name (…)` directly after a pair of parentheses.
+#[derive(PartialEq, Eq)]
+enum NameAfterParentheses {
+    /// An alias with its columns, as `t(x)` is in `unnest(a) t(x)`. This is the usual case.
+    Alias,
+    /// A call, as `f(x)` is in `DISTINCT ON (a) f(x)` and in `OPERATOR(+) f(x)`.
+    Call,
+}
+
 /// Fails at the first call of a function that is not listed.
+///
+/// A name before a parenthesis is taken for a call, unless it is an alias or follows one of the
+/// `WORDS_BEFORE_DECLARATION`. Misreading an alias as a call only rejects a harmless fragment, so
+/// the exceptions are kept narrow.
 pub(super) fn check_calls(tokens: &[Token]) -> Result<()> {
-    // For each open parenthesis, whether it follows ON or OPERATOR.
+    // For each open parenthesis, the meaning of a name that follows its closing one.
     let mut open_parentheses = Vec::new();
-    // A name directly after a closing parenthesis is an alias, as in `unnest(a) t(x)`. The only
-    // exceptions are `DISTINCT ON (a) f(x)` and `OPERATOR(+) f(x)`.
+    // Whether the previous token closed parentheses that an alias can follow.
     let mut expects_alias = false;
     for (position, token) in tokens.iter().enumerate() {
         // Whether the token `distance` places back is one of the words in `list`.
@@ -133,9 +145,14 @@ pub(super) fn check_calls(tokens: &[Token]) -> Result<()> {
             }
         }
         if token.is_any("(") {
-            open_parentheses.push(follows(1, "on operator"));
+            open_parentheses.push(if follows(1, "on operator") {
+                NameAfterParentheses::Call
+            } else {
+                NameAfterParentheses::Alias
+            });
         }
-        expects_alias = token.is_any(")") && open_parentheses.pop() == Some(false);
+        expects_alias =
+            token.is_any(")") && open_parentheses.pop() == Some(NameAfterParentheses::Alias);
     }
     check_for_administration(tokens)
 }

@@ -131,7 +131,9 @@ pub(crate) fn prerequisite(text: &str, created: &mut Vec<String>) -> Result<Stri
         [_, _, schema, dot, ..] if dot.is_any(".") => schema.name(),
         _ => None,
     };
-    if has_subquery(&tokens) || schema.as_ref().is_some_and(|name| name != "public") {
+    // An object in another schema, such as `pg_catalog`, could shadow or change a built-in one.
+    let is_in_other_schema = schema.as_ref().is_some_and(|name| name != "public");
+    if has_subquery(&tokens) || is_in_other_schema {
         return Err(Rejection::Syntax);
     }
     functions::check_calls(&tokens)?;
@@ -142,6 +144,7 @@ pub(crate) fn prerequisite(text: &str, created: &mut Vec<String>) -> Result<Stri
                 created.push(name.text.clone());
             }
             TypeAction::Alter(name, change) if created.contains(&name.text) => match change {
+                // The export creates no roles, and must not hand a type to an existing one.
                 TypeChange::Owner => return Err(Rejection::Syntax),
                 TypeChange::Rename(new_name) => {
                     created.push(new_name.text.clone());
@@ -219,7 +222,9 @@ fn parse_one(sql: &str) -> Option<Statement> {
 }
 
 /// The parser refuses what the engine cannot run, although the target can. This replaces such
-/// syntax by syntax of the same structure.
+/// syntax by syntax of the same structure: an exotic operator becomes `+`, for example, so `a <-> b`
+/// is parsed as `a + b`. The result is only parsed. The original tokens are printed, and their
+/// calls are checked.
 fn for_parser(mut tokens: &[Token]) -> Vec<Token> {
     let mut simplified = Vec::new();
     loop {

@@ -60,7 +60,8 @@ pub fn setup(schema: &Schema, design: &Design, endpoints: &[Endpoint]) -> Setup 
 
 fn setup_of(plan: &Plan, endpoints: &[Endpoint]) -> Setup {
     let shards = endpoints.len();
-    // Cascades between reference tables run on the coordinator, whose triggers repeat them.
+    // The foreign keys of reference tables exist only on the coordinator. Their cascades run there,
+    // and the triggers repeat the resulting writes on the shards.
     let foreign_keys = |shard| {
         let tables =
             plan.tables.iter().filter(|table| is_stored(table, shard) && !table.is_reference());

@@ -31,7 +31,11 @@ fn equals_old<'a>(columns: impl Iterator<Item = &'a Column>) -> String {
     })
 }
 
-/// A condition for exactly one copy of the old row, even if the table has duplicates.
+/// A condition that selects the trigger's old row in `destination`, which has the alias `t`.
+///
+/// Without a primary key, several rows may be equal, and the trigger fires once for each. The
+/// condition then picks just one of them by its `ctid`, the row's physical address. That address is
+/// unique only within one shard, so the columns are compared as well.
 fn old_row(table: &PlannedTable, destination: &str) -> String {
     if !table.primary_key().is_empty() {
         return equals_old(table.columns_named(table.primary_key()));
@@ -81,6 +85,7 @@ pub(super) fn maintain_lookups(owner: &PlannedTable) -> Vec<String> {
     let branches = join(&owner.lookups, "", |lookup| {
         let table = &lookup.table;
         let (name, column) = (identifier(&table.name), identifier(&lookup.column));
+        // An UPDATE that leaves all of the entry's columns alone causes no write.
         let changed =
             format!("({}) IS DISTINCT FROM ({})", fields(table, "OLD."), fields(table, "NEW."));
         let delete = format!("DELETE FROM {name} t WHERE {};", old_row(table, &name));

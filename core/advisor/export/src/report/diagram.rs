@@ -45,7 +45,8 @@ struct GroupId<'a> {
     name: &'a str,
 }
 
-/// The tables that have not been drawn yet, by the name of the table to draw them under.
+/// The tables that have not been drawn yet, by the name of the table to draw them under. Those
+/// without a parent are under `None`.
 type Unplaced<'a> = BTreeMap<Option<&'a str>, Vec<&'a TableDesign>>;
 
 /// The graph of the tables and their relations.

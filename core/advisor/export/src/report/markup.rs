@@ -16,11 +16,12 @@ const VISIBLE_FINDINGS: usize = 4;
 const VISIBLE_TABLES: usize = 10;
 const VISIBLE_GROUPS: usize = 9;
 
-/// `tag` may be followed by attributes. An empty element is left out.
-fn element(tag: &str, children: impl IntoIterator<Item = String>) -> String {
-    let name = tag.split(' ').next().unwrap_or(tag);
+/// `start_tag` is the element's name with any attributes, as in `ul class='x'`. An element without
+/// content is left out, so that the empty fields of a `Finding` need no special case.
+fn element(start_tag: &str, children: impl IntoIterator<Item = String>) -> String {
+    let name = start_tag.split(' ').next().unwrap_or(start_tag);
     let content = String::from_iter(children);
-    if content.is_empty() { content } else { format!("<{tag}>{content}</{name}>") }
+    if content.is_empty() { content } else { format!("<{start_tag}>{content}</{name}>") }
 }
 
 fn text_element(tag: &str, text: &str) -> String {
@@ -77,13 +78,10 @@ fn node(table: &Node) -> String {
     element("li", [element("div", label), list("ul", &table.children, VISIBLE_TABLES, node)])
 }
 
+/// No cell may be empty, since `element` would leave it out and so shift the later columns.
 fn table(rows: &[Vec<String>]) -> String {
     let render_row = |(row, cells): (usize, &Vec<String>)| {
-        let tag = |column| match (row, column) {
-            (0, _) => "th scope='col'",
-            (_, 0) => "th scope='row'",
-            _ => "td",
-        };
+        let tag = |column| cell_tag(row, column);
         element(
             "tr",
             cells.iter().enumerate().map(|(column, cell)| text_element(tag(column), cell)),
@@ -92,6 +90,17 @@ fn table(rows: &[Vec<String>]) -> String {
     let table = element("table", rows.iter().enumerate().map(render_row));
     // A wide table scrolls, and `tabindex` lets the keyboard scroll it.
     element("div class='advice-table' tabindex='0'", [table])
+}
+
+/// The first row holds the headings of the columns, and the first column those of the rows.
+fn cell_tag(row: usize, column: usize) -> &'static str {
+    if row == 0 {
+        "th scope='col'"
+    } else if column == 0 {
+        "th scope='row'"
+    } else {
+        "td"
+    }
 }
 
 fn finding(Finding { title, sql, explanation, remedy }: &Finding) -> String {

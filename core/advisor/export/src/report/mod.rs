@@ -55,7 +55,7 @@ struct Finding {
 /// The answer as escaped HTML, styled by `advice.css`.
 #[must_use]
 pub fn body(report: &Report) -> String {
-    markup::render(&sections::of(report))
+    markup::render(&sections::from_report(report))
 }
 
 /// A self-contained document that loads nothing and runs no script.
@@ -79,5 +79,5 @@ pub fn html(report: &Report) -> String {
 /// The answer as plain text for a terminal.
 #[must_use]
 pub fn text(report: &Report) -> String {
-    plain::render(&sections::of(report))
+    plain::render(&sections::from_report(report))
 }

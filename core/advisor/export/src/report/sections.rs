@@ -13,12 +13,18 @@ use shardlab_base::number::pluralize;
 
 const MAX_SQL_CHARS: usize = 400;
 const UNKNOWN: &str = "unknown";
+/// Explains why the recommended design ranks above one with more single-shard calls.
+const RANKING_CAVEAT: &str = "Another design sends more of today's calls to one shard. The ranking \
+    also weighs joins, transactions, skew and any pins, and counts on adding the key to queries \
+    that lack it.";
 
 /// One of the fields of `Metrics`, and the way to present it.
 struct Metric {
     label: &'static str,
     value: fn(&Metrics) -> Option<f64>,
     format: fn(f64) -> String,
+    /// Whether the metric is also shown above the diagram.
+    is_headline: bool,
 }
 
 /// The rows of the table that compares the designs.
@@ -27,24 +33,45 @@ const METRICS: [Metric; 7] = [
         label: "Single-shard calls",
         value: |metrics| metrics.single_shard_share,
         format: percent,
+        is_headline: true,
     },
     Metric {
         label: "Cross-shard transactions",
         value: |metrics| metrics.cross_shard_share,
         format: percent,
+        is_headline: true,
     },
-    Metric { label: "Busiest shard / mean", value: |metrics| metrics.load_skew, format: ratio },
+    Metric {
+        label: "Busiest shard / mean",
+        value: |metrics| metrics.load_skew,
+        format: ratio,
+        is_headline: true,
+    },
     Metric {
         label: "Largest tenant",
         value: |metrics| metrics.largest_tenant_share,
         format: percent,
+        is_headline: true,
     },
-    Metric { label: "Fullest shard / mean", value: |metrics| metrics.data_skew, format: ratio },
-    Metric { label: "Scattered calls", value: |metrics| metrics.scatter_share, format: percent },
-    Metric { label: "Shards per call", value: |metrics| metrics.shards_per_call, format: ratio },
+    Metric {
+        label: "Fullest shard / mean",
+        value: |metrics| metrics.data_skew,
+        format: ratio,
+        is_headline: false,
+    },
+    Metric {
+        label: "Scattered calls",
+        value: |metrics| metrics.scatter_share,
+        format: percent,
+        is_headline: false,
+    },
+    Metric {
+        label: "Shards per call",
+        value: |metrics| metrics.shards_per_call,
+        format: ratio,
+        is_headline: false,
+    },
 ];
-/// The number of leading `METRICS` that are also shown above the diagram.
-const HEADLINE_METRICS: usize = 4;
 
 impl Metric {
     fn measured(&self, candidate: &Candidate) -> Option<String> {
@@ -74,6 +101,7 @@ pub fn percent(share: f64) -> String {
     match share {
         1e-9..0.0005 => "< 0.1 %".into(),
         0.9995..0.999_999_999 => "> 99.9 %".into(),
+        // `abs` keeps a rounding error just below zero from being shown as -0.0 %.
         _ => format!("{:.1} %", share.abs() * 100.0),
     }
 }
@@ -86,7 +114,8 @@ fn p99(candidate: &Candidate) -> Option<String> {
     Some(format!("{:.1} ms", candidate.measured.as_ref()?.p99_ms?))
 }
 
-pub(super) fn of(report: &Report) -> Vec<Section> {
+/// The sections of a report, or none if it has no design.
+pub(super) fn from_report(report: &Report) -> Vec<Section> {
     let Some(best) = report.candidates.first() else { return Vec::new() };
     let verdict = Section {
         title: report.verdict.headline.clone(),
@@ -152,7 +181,7 @@ fn inferred_relations(report: &Report) -> impl Iterator<Item = Finding> {
 /// The main metrics of a design, as measured or else as estimated.
 fn headlines(candidate: &Candidate) -> Vec<Headline> {
     let mut headlines = Vec::new();
-    for metric in &METRICS[..HEADLINE_METRICS] {
+    for metric in METRICS.iter().filter(|metric| metric.is_headline) {
         if let Some(value) = metric.measured(candidate).or_else(|| metric.estimated(candidate)) {
             headlines.push(Headline { label: metric.label, value });
         }
@@ -164,25 +193,19 @@ fn headlines(candidate: &Candidate) -> Vec<Headline> {
 fn design(report: &Report, best: &Candidate) -> Section {
     let condition =
         if report.verdict.should_shard == Some(true) { "The design" } else { "If you shard" };
-    Section {
-        title: format!("{condition}: {}", best.name),
-        blocks: vec![
-            Block::Headlines(headlines(best)),
-            Block::Paragraph(ranking_caveat(report, best).into()),
-            Block::Diagram(diagram::groups(&best.design, &report.relations)),
-            Block::Paragraph(report.summary.clone()),
-        ],
+    let mut blocks = vec![Block::Headlines(headlines(best))];
+    if has_more_local_rival(report, best) {
+        blocks.push(Block::Paragraph(RANKING_CAVEAT.into()));
     }
+    blocks.push(Block::Diagram(diagram::groups(&best.design, &report.relations)));
+    blocks.push(Block::Paragraph(report.summary.clone()));
+    Section { title: format!("{condition}: {}", best.name), blocks }
 }
 
-/// Explains why the design ranks above one with more single-shard calls. Empty if there is none.
-fn ranking_caveat(report: &Report, best: &Candidate) -> &'static str {
+/// Whether some other design is estimated to send more calls to a single shard than `best`.
+fn has_more_local_rival(report: &Report, best: &Candidate) -> bool {
     let share = |candidate: &Candidate| candidate.estimated.single_shard_share;
-    if report.candidates.iter().all(|candidate| share(candidate) <= share(best)) {
-        return "";
-    }
-    "Another design sends more of today's calls to one shard. The ranking also weighs joins, \
-     transactions, skew and any pins, and counts on adding the key to queries that lack it."
+    report.candidates.iter().any(|candidate| share(candidate) > share(best))
 }
 
 fn comparison(report: &Report, best: &Candidate) -> Section {
@@ -206,14 +229,16 @@ fn comparison(report: &Report, best: &Candidate) -> Section {
         Some(format!("{} of {}", run.failed_calls, run.calls))
     });
     add_row("Model cost (lower is better)", &|candidate| Some(ratio(candidate.cost)));
-    let notes = best.measured.as_ref().map(|run| run.notes.join(" ")).unwrap_or_default();
-    let method = format!("{}{notes}", model_error(report));
+    let mut sentences = vec![model_error(report)];
+    if let Some(run) = &best.measured {
+        sentences.extend_from_slice(&run.notes);
+    }
     Section {
         title: format!("The alternatives on {}", pluralize(report.options.shards, "shard")),
         blocks: vec![
             Block::Paragraph(report.reversal.clone()),
             Block::Table(rows),
-            Block::Paragraph(method),
+            Block::Paragraph(sentences.join(" ")),
         ],
     }
 }
@@ -233,11 +258,11 @@ fn model_error(report: &Report) -> String {
         }
     }
     match errors.into_iter().reduce(f64::max) {
-        None => "These figures are the cost model's estimates. ".into(),
+        None => "These figures are the cost model's estimates.".into(),
         Some(error) => format!(
             "Figures with ≈ are the cost model's estimates, and the others were measured on the \
              simulated database. The model's shares of calls and transactions were off by at \
-             most {:.1} percentage points. ",
+             most {:.1} percentage points.",
             error * 100.0
         ),
     }

@@ -120,10 +120,10 @@ impl Keyspace {
 }
 
 /// Adapts a lookup table to Vitess, which maps to a keyspace ID rather than to the shard key.
-/// Vitess pastes the column names into SQL, so they must need no quotes.
+/// For example, `users_by_email (email, id)` becomes `(from_email, keyspace_id)` if addresses are
+/// unique. Vitess pastes the column names into SQL, so they must need no quotes.
 fn lookup_table(generic: &PlannedTable) -> PlannedTable {
-    let mut table = PlannedTable::default();
-    table.name.clone_from(&generic.name);
+    let mut table = PlannedTable { name: generic.name.clone(), ..PlannedTable::default() };
     for column in generic.columns_named(generic.primary_key()) {
         let name = restricted(&format!("from_{}", column.name), MAX_NAME_BYTES, is_word_character);
         table.columns.push(Column { name, ..column.clone() });
