@@ -31,10 +31,8 @@ struct Period {
 impl Period {
     /// Returns `None` if the recording has no readable timestamps.
     fn of(recording: &Recording) -> Option<Self> {
-        Some(Self {
-            start: parse_seconds(&recording.first_time)?,
-            end: parse_seconds(&recording.last_time)?,
-        })
+        let times = recording.times.as_ref()?;
+        Some(Self { start: parse_seconds(&times.first)?, end: parse_seconds(&times.last)? })
     }
 
     fn duration(self) -> f64 {
@@ -71,8 +69,8 @@ pub(super) fn merge(files: &mut [Contents]) -> Workload {
     recordings.sort_by_cached_key(|(recording, _)| {
         (
             !recording.is_traced,
-            recording.first_time.is_empty(),
-            recording.first_time.clone(),
+            recording.times.is_none(),
+            recording.times.as_ref().map(|times| times.first.clone()),
             Reverse(recording.sample.items().count()),
             Reverse(recording.calls()),
         )
@@ -135,9 +133,15 @@ impl Merger {
         if self.merged.templates.is_empty() {
             return true;
         }
+        // Counters total all traffic since they were reset, so they may include any earlier file.
+        if !other.is_traced {
+            return false;
+        }
+        // A log of the same period is new only if it shows other statements, as the log of a second
+        // application does. The same test decides for a log without timestamps.
         let is_other_period = Period::of(other).is_some_and(|period| !self.covers(period));
         let has_mostly_new_statements = || self.shared_calls(other) < other.calls() / 2;
-        other.is_traced && (is_other_period || has_mostly_new_statements())
+        is_other_period || has_mostly_new_statements()
     }
 
     fn covers(&self, period: Period) -> bool {
@@ -214,6 +218,7 @@ impl Merger {
                 call.template = number;
                 true
             });
+            // The appended transactions sort after those of the earlier files.
             transaction.position = transaction.position.saturating_add(earlier_calls);
             transaction
         });

@@ -16,11 +16,29 @@ pub(super) struct SourceStatement<'a> {
     pub(super) line: usize,
 }
 
+/// The text that ends a statement.
+pub(super) enum Delimiter {
+    Semicolon,
+    /// Each line is one statement.
+    LineBreak,
+    /// Set by MySQL's DELIMITER command, so that a routine's body can hold semicolons.
+    Custom(String),
+}
+
+impl Delimiter {
+    fn text(&self) -> &str {
+        match self {
+            Self::Semicolon => ";",
+            Self::LineBreak => "\n",
+            Self::Custom(text) => text,
+        }
+    }
+}
+
 /// A buffer of SQL text from which complete statements or lines are taken.
 pub(super) struct Splitter {
     syntax: Syntax,
-    /// Set by MySQL's DELIMITER, or a line break if each line is a statement. `None` means `;`.
-    delimiter: Option<String>,
+    delimiter: Delimiter,
     buffer: String,
     /// The bytes at the start of `buffer` that have already been returned or skipped.
     consumed: usize,
@@ -35,7 +53,7 @@ pub(super) fn line_breaks(text: &str) -> usize {
 }
 
 impl Splitter {
-    pub(super) fn new(syntax: Syntax, delimiter: Option<String>) -> Self {
+    pub(super) fn new(syntax: Syntax, delimiter: Delimiter) -> Self {
         Self { syntax, delimiter, buffer: String::new(), consumed: 0, scanned: 0, lines: 0 }
     }
 
@@ -71,15 +89,17 @@ impl Splitter {
 
     /// Returns `None` if the next statement is not complete yet.
     pub(super) fn next_statement(&mut self) -> Option<SourceStatement<'_>> {
+        // An earlier call may have stopped within the statement, for lack of text.
         let is_at_statement_start = self.scanned == 0;
         if is_at_statement_start {
             self.skip_client_commands()?;
         }
-        let delimiter = self.delimiter.as_deref().unwrap_or(";");
-        let delimiter_length = delimiter.len();
-        // A line break is not a token, so `find_delimiter` would miss it.
-        let length =
-            if delimiter == "\n" { self.rest().find('\n')? } else { self.find_delimiter()? };
+        let delimiter_length = self.delimiter.text().len();
+        let length = match self.delimiter {
+            // A line break is not a token, so `find_delimiter` would miss it.
+            Delimiter::LineBreak => self.rest().find('\n')?,
+            Delimiter::Semicolon | Delimiter::Custom(_) => self.find_delimiter()?,
+        };
         let line = self.line();
         Some(SourceStatement { sql: self.consume(length, delimiter_length), line })
     }
@@ -103,8 +123,10 @@ impl Splitter {
             self.consume(start, /* terminator_length */ 0);
             let command = self.next_line()?;
             if sets_delimiter {
-                let argument = command.split_whitespace().nth(1);
-                self.delimiter = argument.filter(|delimiter| *delimiter != ";").map(String::from);
+                self.delimiter = match command.split_whitespace().nth(1) {
+                    None | Some(";") => Delimiter::Semicolon,
+                    Some(text) => Delimiter::Custom(text.into()),
+                };
             }
         }
     }
@@ -112,9 +134,10 @@ impl Splitter {
     /// The offset of the delimiter in `rest`. An open quote is scanned again when more has arrived.
     fn find_delimiter(&mut self) -> Option<usize> {
         let unscanned = &self.buffer[self.consumed + self.scanned..];
-        let delimiter = self.delimiter.as_deref().unwrap_or(";");
+        let delimiter = self.delimiter.text();
         // DELIMITER is MySQL's, so `$$` does not start a string.
-        let syntax = if self.delimiter.is_some() { Syntax::MySql } else { self.syntax };
+        let is_custom = matches!(self.delimiter, Delimiter::Custom(_));
+        let syntax = if is_custom { Syntax::MySql } else { self.syntax };
         for token in syntax.scan(unscanned) {
             if let Some(offset) = token.find_delimiter(unscanned, delimiter) {
                 self.scanned += offset;

@@ -1,6 +1,6 @@
 //! Tests of each parser on a few lines of its format.
 
-use super::splitter::Splitter;
+use super::splitter::{Delimiter, Splitter};
 use super::{Contents, detect};
 use crate::input::Result;
 use crate::input::scanner::Syntax;
@@ -42,7 +42,7 @@ fn take_statements(splitter: &mut Splitter) -> Vec<String> {
 
 #[test]
 fn a_string_with_a_semicolon_can_span_batches() {
-    let mut splitter = Splitter::new(Syntax::Postgres, /* delimiter */ None);
+    let mut splitter = Splitter::new(Syntax::Postgres, Delimiter::Semicolon);
     splitter.push("\\connect shop\nselect 1; -- not; a statement\nselect 'a;\n");
     assert_eq!(take_statements(&mut splitter), ["2: select 1"]);
     splitter.push("b';\n");
@@ -51,7 +51,7 @@ fn a_string_with_a_semicolon_can_span_batches() {
 
 #[test]
 fn a_custom_delimiter_keeps_a_routine_whole() {
-    let mut splitter = Splitter::new(Syntax::MySql, /* delimiter */ None);
+    let mut splitter = Splitter::new(Syntax::MySql, Delimiter::Semicolon);
     splitter.push("DELIMITER //\nbegin a; b; end//\nDELIMITER ;\nselect 1;\n");
     assert_eq!(take_statements(&mut splitter), ["2: begin a; b; end", "4: select 1"]);
 }
@@ -107,7 +107,7 @@ fn a_slow_log_sums_times_and_rows() {
     let recording = &log.recorder.recording;
     assert_eq!(recording.templates[0].total_ms, Some(750.0));
     assert_eq!(recording.templates[0].total_rows, Some(5));
-    assert_eq!(recording.first_time, "2025-01-31 09:05:00");
+    assert_eq!(recording.times.as_ref().unwrap().first, "2025-01-31 09:05:00");
 }
 
 #[test]

@@ -1,0 +1,218 @@
+//! Sorts the statements of a SQL file into definitions, rows and calls.
+//!
+//! An INSERT is ambiguous: in a dump it supplies rows, but in a list of queries it is a call. The
+//! INSERTs before the first query are therefore read both ways until the file shows which is meant.
+//! For example, CREATE TABLE followed by an INSERT of 500 rows supplies rows, whereas a single-row
+//! INSERT followed by a SELECT is a call.
+
+use crate::input::formats::dump_rows::{CopyIn, read_insert};
+use crate::input::formats::splitter::line_breaks;
+use crate::input::formats::{Contents, MAX_RECORD_BYTES, too_long};
+use crate::input::recorder::{Event, Recorder};
+use crate::input::rows::RowSets;
+use crate::input::scanner::{Syntax, scan};
+use crate::input::statement::{Statement, classify, has_unbalanced_brackets, is_application_query};
+use crate::input::{Result, count};
+use alloc::format;
+
+/// The kinds of definition that hold code, and are skipped.
+const ROUTINES: [&str; 5] = ["function", "procedure", "trigger", "rule", "event"];
+/// The kinds of definition that make up the schema.
+const OBJECTS: [&str; 6] = ["table", "index", "view", "type", "domain", "sequence"];
+/// The number of tokens in which a definition must name its kind. MySQL can put long clauses, such
+/// as DEFINER, before it.
+const DEFINITION_HEAD_TOKENS: usize = 16;
+/// A file is refused if more than one in this many statements is not SQL.
+const STATEMENTS_PER_UNKNOWN: u64 = 4;
+/// A file with fewer statements or rows is taken to be written by hand.
+const MIN_GENERATED_ITEMS: u64 = 100;
+/// A file counts as a log only if it repeats its templates this often on average.
+const MIN_CALLS_PER_TRACED_TEMPLATE: u64 = 3;
+
+/// The meaning of the INSERTs that precede a file's first query.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum InsertReading {
+    /// They supply the contents of the tables.
+    Rows,
+    /// They are a part of the workload.
+    Calls,
+}
+
+/// Interprets the statements of a script, and remembers what kinds it has seen.
+#[derive(Default)]
+pub(super) struct Statements {
+    pub(super) syntax: Syntax,
+    /// Whether a dump's header or a COPY has shown that the file holds data.
+    is_dump: bool,
+    /// The COPY whose rows are being read.
+    pub(super) copy: Option<CopyIn>,
+    /// Set while skipping the body of a routine that was split at its inner semicolons.
+    is_in_routine: bool,
+    /// Whether a query of the application has been seen. Until then, INSERTs are ambiguous.
+    has_query: bool,
+    /// The number of INSERTs before the first query.
+    inserts: u64,
+    /// The number of rows in those INSERTs.
+    inserted_rows: u64,
+    /// The number of line breaks in the file up to the end of the last kept definition.
+    ddl_lines: usize,
+    /// The number of statements of any kind.
+    pub(super) total: u64,
+    routines: u64,
+    /// The number of statements that do not start like SQL.
+    unknown: u64,
+    first_unknown_line: Option<usize>,
+}
+
+impl Statements {
+    pub(super) fn new(syntax: Syntax, is_dump: bool) -> Self {
+        Self { syntax, is_dump, ..Self::default() }
+    }
+
+    /// Reads the statement that starts on `line` of the file.
+    pub(super) fn read(&mut self, sql: &str, line: usize, contents: &mut Contents) -> Result<()> {
+        self.total += 1;
+        match classify(sql, self.syntax) {
+            statement if self.is_in_routine => {
+                self.is_in_routine = statement != Some(Statement::End);
+            }
+            // `mysqldump` wraps the definition of a view in version comments.
+            None if sql.starts_with("/*!") && sql.contains(" VIEW ") => {
+                self.keep_ddl(sql, line, contents)?;
+            }
+            None => {}
+            Some(Statement::Definition) => self.read_definition(sql, line, contents)?,
+            Some(Statement::Utility) => {
+                self.copy = CopyIn::parse(sql);
+                self.is_dump |= self.copy.is_some();
+            }
+            Some(Statement::Unknown) => {
+                self.unknown += 1;
+                self.first_unknown_line.get_or_insert(line);
+            }
+            Some(Statement::Query(_) | Statement::Prepare { .. }) if !self.has_query => {
+                self.read_leading_query(sql, contents);
+            }
+            Some(_) => self.record(sql, contents),
+        }
+        Ok(())
+    }
+
+    fn record(&self, sql: &str, contents: &mut Contents) {
+        contents.recorder.record(&Event { sql, syntax: self.syntax, ..Event::default() });
+    }
+
+    /// Reads a query or INSERT while no query of the application has been seen yet.
+    fn read_leading_query(&mut self, sql: &str, contents: &mut Contents) {
+        if let Some(rows) = read_insert(sql, self.syntax, &mut contents.rows) {
+            self.inserts += 1;
+            self.inserted_rows += rows;
+            // Recording is slow, so it stops as soon as the INSERTs are known to be rows.
+            if self.insert_reading(contents) == InsertReading::Calls {
+                self.record(sql, contents);
+            }
+            return;
+        }
+        // After definitions, a bare function call is a part of the setup and not of the workload.
+        let is_setup = !contents.ddl.is_empty() && is_function_call(sql);
+        if !is_setup && is_application_query(sql) {
+            self.has_query = true;
+            self.settle_inserts(self.insert_reading(contents), contents);
+            self.record(sql, contents);
+        }
+    }
+
+    /// The meaning of the INSERTs so far, should a query follow. Outside a dump, they are rows only
+    /// if they follow a schema, and either insert several rows at once or are too many to have been
+    /// written by hand.
+    fn insert_reading(&self, contents: &Contents) -> InsertReading {
+        let is_bulk = self.inserted_rows > self.inserts || self.inserted_rows > MIN_GENERATED_ITEMS;
+        let are_rows = self.is_dump || (!contents.ddl.is_empty() && is_bulk);
+        if are_rows { InsertReading::Rows } else { InsertReading::Calls }
+    }
+
+    /// Discards the wrong reading of the leading INSERTs: either their rows or their calls.
+    fn settle_inserts(&self, reading: InsertReading, contents: &mut Contents) {
+        match reading {
+            InsertReading::Calls => contents.rows = RowSets::default(),
+            // No other query has been seen, so the recorder holds only the calls of these INSERTs.
+            InsertReading::Rows if self.inserts > 0 => contents.recorder = Recorder::default(),
+            InsertReading::Rows => {}
+        }
+    }
+
+    /// Keeps a CREATE, ALTER or DROP that affects the schema, and skips any other.
+    fn read_definition(&mut self, sql: &str, line: usize, contents: &mut Contents) -> Result<()> {
+        let tokens = || self.syntax.scan(sql);
+        let mut head = tokens().take(DEFINITION_HEAD_TOKENS);
+        let Some(object) = head.find(|token| token.is_any(&ROUTINES) || token.is_any(&OBJECTS))
+        else {
+            return Ok(());
+        };
+        if object.is_any(&ROUTINES) {
+            self.routines += u64::from(tokens().eat("create"));
+            // A body with BEGIN but no END was split at its first semicolon, and continues in the
+            // next statements. If the text has a semicolon, then the body was kept whole.
+            self.is_in_routine = tokens().any(|token| token.is("begin"))
+                && !tokens().last().is_some_and(|token| token.is("end"))
+                && !sql.contains(';');
+            return Ok(());
+        }
+        if has_unbalanced_brackets(sql, self.syntax) {
+            return Err(format!("the statement on line {line} has unbalanced parentheses"));
+        }
+        if tokens().take(2).any(|token| token.is_any(&["temp", "temporary"])) {
+            return Ok(());
+        }
+        self.keep_ddl(sql, line, contents)
+    }
+
+    /// Appends a definition to the schema, after enough line breaks to keep its line number.
+    fn keep_ddl(&mut self, sql: &str, line: usize, contents: &mut Contents) -> Result<()> {
+        // The padding is limited, so line numbers in warnings are too low after a long run of rows.
+        let gap = (line - 1).saturating_sub(self.ddl_lines).min(u16::MAX.into());
+        contents.ddl.extend([&"\n".repeat(gap), sql, ";"]);
+        self.ddl_lines = line - 1 + line_breaks(sql);
+        if contents.ddl.len() > MAX_RECORD_BYTES { too_long("the schema") } else { Ok(()) }
+    }
+
+    /// Settles what is still open at the end of the file, and reports the skipped statements.
+    pub(super) fn finish(&self, contents: &mut Contents) -> Result<()> {
+        if !self.has_query {
+            // With no query in the file, the INSERTs are calls only if they are few and stand
+            // alone.
+            let are_rows = self.is_dump
+                || !contents.ddl.is_empty()
+                || self.inserted_rows >= MIN_GENERATED_ITEMS;
+            let reading = if are_rows { InsertReading::Rows } else { InsertReading::Calls };
+            self.settle_inserts(reading, contents);
+        }
+        if let Some(line) = self.first_unknown_line {
+            let problem = format!(
+                "{} not recognized as SQL, the first on line {line}",
+                count(self.unknown, "statement")
+            );
+            if self.unknown * STATEMENTS_PER_UNKNOWN > self.total {
+                return Err(problem);
+            }
+            contents.warn(&format!("Skipped {problem}."));
+        }
+        if self.routines > 0 {
+            contents.warn(&format!(
+                "Functions, procedures and triggers are neither analyzed nor exported; the file \
+                has {}.",
+                self.routines
+            ));
+        }
+        // A list of queries names each template once or twice, whereas a pasted log repeats them.
+        let recording = &mut contents.recorder.recording;
+        let min_calls = MIN_CALLS_PER_TRACED_TEMPLATE * recording.templates.len() as u64;
+        recording.is_traced = recording.calls() >= min_calls.max(MIN_GENERATED_ITEMS);
+        Ok(())
+    }
+}
+
+/// Schemas call functions to set themselves up, for example to create partitions.
+fn is_function_call(sql: &str) -> bool {
+    scan(sql).eat("select") && !scan(sql).any(|token| token.is("from"))
+}

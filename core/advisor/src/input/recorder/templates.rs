@@ -1,0 +1,91 @@
+//! Finds the template of each logged statement, and numbers the templates in order of appearance.
+//!
+//! A log could have any number of distinct templates, so their number and size are limited. The
+//! calls of all later templates are counted together, which keeps the total of the calls right.
+
+use crate::input::scanner::Syntax;
+use crate::input::statement::is_application_query;
+use crate::input::template::{Parameterized, Slot, parameterize};
+use crate::model::Template;
+use alloc::collections::BTreeMap;
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+const MAX_TEMPLATES: usize = 20_000;
+const MAX_TEMPLATE_BYTES: usize = 32 << 20;
+const MAX_CACHE_ENTRIES: usize = 2_048;
+const MAX_CACHED_SQL_BYTES: usize = 8 << 10;
+
+/// The template that counts the calls of all templates beyond the limits. It is not valid SQL, so
+/// those calls are reported as not understood.
+pub(in crate::input) const OVERFLOW_TEMPLATE: &str = "(further statements, too many to keep)";
+
+/// A statement of the log, reduced to its template.
+#[derive(Clone)]
+pub(super) struct ResolvedQuery {
+    /// Index into `Recording::templates`.
+    pub(super) template: usize,
+    /// The origin of each argument.
+    pub(super) slots: Rc<[Slot]>,
+}
+
+/// An index from SQL text to positions in a recording's list of templates.
+#[derive(Default)]
+pub(super) struct TemplateIndex {
+    /// Template numbers by SQL; `None` for queries on the catalog.
+    numbers: BTreeMap<String, Option<usize>>,
+    /// The total length of the keys of `numbers`.
+    template_bytes: usize,
+    /// Statements with placeholders, by their logged text. Such a text recurs with every call, so
+    /// it is scanned only once.
+    cache: BTreeMap<String, ResolvedQuery>,
+}
+
+impl TemplateIndex {
+    /// Finds the template of a statement, and appends it to `templates` if it is new. Returns
+    /// `None` if the statement is not a query of the application.
+    pub(super) fn resolve(
+        &mut self,
+        sql: &str,
+        syntax: Syntax,
+        templates: &mut Vec<Template>,
+    ) -> Option<ResolvedQuery> {
+        if let Some(cached) = self.cache.get(sql) {
+            return Some(cached.clone());
+        }
+        let Parameterized { template, slots } = parameterize(sql, syntax);
+        let has_placeholders = slots.iter().any(|slot| matches!(slot, Slot::Placeholder(_)));
+        let number = self.number(template, templates)?;
+        let resolved = ResolvedQuery { template: number, slots: Rc::from(slots) };
+        let fits_cache = self.cache.len() < MAX_CACHE_ENTRIES && sql.len() <= MAX_CACHED_SQL_BYTES;
+        if has_placeholders && fits_cache {
+            self.cache.insert(sql.into(), resolved.clone());
+        }
+        Some(resolved)
+    }
+
+    /// Like `resolve`, for the text of a template.
+    fn number(&mut self, mut sql: String, templates: &mut Vec<Template>) -> Option<usize> {
+        if let Some(number) = self.numbers.get(&sql) {
+            return *number;
+        }
+        let is_wanted = is_application_query(&sql);
+        let is_full =
+            self.numbers.len() >= MAX_TEMPLATES || self.template_bytes > MAX_TEMPLATE_BYTES;
+        if is_full {
+            if !is_wanted {
+                return None;
+            }
+            sql = OVERFLOW_TEMPLATE.into();
+        }
+        // The entry can exist only for the overflow template.
+        *self.numbers.entry(sql).or_insert_with_key(|sql| {
+            self.template_bytes += sql.len();
+            is_wanted.then(|| {
+                templates.push(Template { sql: sql.clone(), ..Template::default() });
+                templates.len() - 1
+            })
+        })
+    }
+}
