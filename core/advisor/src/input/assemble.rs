@@ -177,7 +177,9 @@ fn report_matches(file: &mut Contents, matched: u64, total: u64, noun: &str) -> 
     if total == 0 {
         return Ok(());
     }
-    if matched == 0 && file.source.summary.is_empty() {
+    // Each contribution adds a phrase to the summary.
+    let has_contributed = !file.source.summary.is_empty();
+    if matched == 0 && !has_contributed {
         return Err(OTHER_DATABASE.into());
     }
     file.summarize(&count(matched, noun));

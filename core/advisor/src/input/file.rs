@@ -25,11 +25,18 @@ pub(super) struct OpenFile {
     /// Bytes that cannot be processed yet: a part of the magic number, or of a gzip header or
     /// trailer.
     pending: Vec<u8>,
-    /// Whether enough bytes have arrived to tell if the file is gzipped.
-    is_started: bool,
-    /// `None` for a file that is not compressed.
-    gzip: Option<Gzip>,
+    compression: Compression,
     text: TextFile,
+}
+
+/// Whether a file is gzipped, as its first two bytes show.
+#[derive(Default)]
+enum Compression {
+    /// Fewer than two bytes have arrived.
+    #[default]
+    Undetected,
+    Plain,
+    Gzip(Gzip),
 }
 
 impl OpenFile {
@@ -39,24 +46,29 @@ impl OpenFile {
 
     fn decompress(&mut self, chunk: &[u8]) -> Result<()> {
         self.pending.extend_from_slice(chunk);
-        if !self.is_started {
-            let Some(magic) = self.pending.first_chunk() else { return Ok(()) };
-            self.gzip = (gzip::MAGIC == *magic).then(Gzip::default);
-            self.is_started = true;
+        if matches!(self.compression, Compression::Undetected)
+            && self.pending.len() >= gzip::MAGIC.len()
+        {
+            self.compression = if self.pending.starts_with(&gzip::MAGIC) {
+                Compression::Gzip(Gzip::default())
+            } else {
+                Compression::Plain
+            };
         }
         let mut rest = &self.pending[..];
-        match &mut self.gzip {
-            Some(gzip) => gzip.push(&mut rest, &mut |bytes| self.text.push(bytes))?,
-            None => self.text.push(take(&mut rest))?,
+        match &mut self.compression {
+            Compression::Undetected => return Ok(()),
+            Compression::Gzip(gzip) => gzip.push(&mut rest, &mut |bytes| self.text.push(bytes))?,
+            Compression::Plain => self.text.push(take(&mut rest))?,
         }
         self.pending = rest.into();
         Ok(())
     }
 
     pub(super) fn finish(mut self) -> Result<Contents> {
-        match &self.gzip {
-            Some(gzip) => gzip.finish(&self.pending)?,
-            None => self.text.push(&self.pending)?,
+        match &self.compression {
+            Compression::Gzip(gzip) => gzip.finish(&self.pending)?,
+            Compression::Undetected | Compression::Plain => self.text.push(&self.pending)?,
         }
         self.text.finish()
     }

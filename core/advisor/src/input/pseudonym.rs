@@ -47,12 +47,14 @@ enum Form {
 }
 
 impl Form {
+    /// The tests are rough, and the first that passes decides. A wrong guess reveals nothing: at
+    /// worst, the pseudonym does not fit its column.
     fn of(text: &str) -> Self {
         let is_hex_or = |symbols: &str| {
             text.chars().all(|symbol| symbol.is_ascii_hexdigit() || symbols.contains(symbol))
         };
-        match text.parse::<i128>() {
-            Ok(_) => Self::Integer,
+        match text {
+            _ if text.parse::<i128>().is_ok() => Self::Integer,
             _ if text.parse().is_ok_and(f64::is_finite) => Self::Decimal,
             _ if starts_with_date(text) => Self::Date,
             _ if text.len() == UUID_BYTES && is_hex_or("-") => Self::Uuid,
@@ -93,6 +95,7 @@ impl Form {
             Self::Address => format!("10.0.{}.{}", rank / 256 % 256, rank % 256),
             Self::Email => format!("{}@x.test", letters(rank, MAX_TEXT_WIDTH)),
             Self::Json => format!("[{rank}]"),
+            // Counting from 0 lets one more value fit into `width` letters.
             Self::Text(width) => letters(rank - 1, width),
         }
     }
@@ -116,24 +119,27 @@ fn letters(mut number: usize, width: usize) -> String {
     text
 }
 
-/// Maps a scalar, or the elements of an array. Keywords and minus signs stay.
+/// Applies `map` to a scalar, or to the first `MAX_ARRAY_ELEMENTS` elements of an array such as
+/// `{a,b}`, and drops any others.
 fn map_scalars(value: &str, mut map: impl FnMut(&str) -> String) -> String {
-    let mut scalar = |text: &str| {
-        let magnitude = text.strip_prefix('-').filter(|rest| Form::of(rest).is_signed());
-        let sign = if magnitude.is_some() { "-" } else { "" };
-        let text = magnitude.unwrap_or(text);
-        let is_keyword =
-            KEYWORDS.iter().chain(&TIME_UNITS).any(|keyword| keyword.eq_ignore_ascii_case(text));
-        if is_keyword { format!("{sign}{text}") } else { format!("{sign}{}", map(text)) }
+    let elements = if value.starts_with('{') { array_elements(value) } else { None };
+    let Some(elements) = elements else { return map_scalar(value, &mut map) };
+    let mut quoted = Vec::new();
+    for element in elements.iter().take(MAX_ARRAY_ELEMENTS) {
+        quoted.push(format!("\"{}\"", map_scalar(element, &mut map).replace('\\', "\\\\")));
+    }
+    format!("{{{}}}", quoted.join(","))
+}
+
+/// Applies `map` to the part of a scalar that is data. A minus sign and a keyword stay.
+fn map_scalar(text: &str, map: &mut impl FnMut(&str) -> String) -> String {
+    let (sign, magnitude) = match text.strip_prefix('-') {
+        Some(rest) if Form::of(rest).is_signed() => ("-", rest),
+        _ => ("", text),
     };
-    let Some(elements) = value.starts_with('{').then(|| array_elements(value)).flatten() else {
-        return scalar(value);
-    };
-    let elements = elements
-        .iter()
-        .take(MAX_ARRAY_ELEMENTS)
-        .map(|element| format!("\"{}\"", scalar(element).replace('\\', "\\\\")));
-    format!("{{{}}}", elements.collect::<Vec<_>>().join(","))
+    let is_keyword =
+        KEYWORDS.iter().chain(&TIME_UNITS).any(|keyword| keyword.eq_ignore_ascii_case(magnitude));
+    if is_keyword { text.into() } else { format!("{sign}{}", map(magnitude)) }
 }
 
 /// The pseudonym of each observed value. The pseudonyms are empty until `assign` has run.

@@ -82,7 +82,8 @@ fn thin_stats(stats: &mut ColumnStats) {
     stats.common_values.retain(|(_, share)| *share > 0.0);
 }
 
-/// Cuts the options of a sequence and the checks of a domain. Returns whether anything is left.
+/// Cuts the options of a sequence and the checks of a domain, which may hold values. Returns false
+/// for ALTER DOMAIN, which the caller drops as a whole.
 fn strip_prerequisite(sql: &mut String) -> bool {
     let first_removed = if sql.starts_with("create sequence") {
         // Only `create sequence NAME` stays.

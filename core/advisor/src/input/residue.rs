@@ -53,9 +53,10 @@ pub(super) fn remove(schema: &Schema, workload: &mut Workload) {
     for template in &mut workload.templates {
         let without_strings = hide_quoted_strings(&template.sql, &names);
         let Extracted { sql, literals } = extract_literals(&without_strings);
-        // `#` starts a comment in MySQL, and is an operator in PostgreSQL.
+        // Parsing is not proof enough, because `#` starts a comment in MySQL but is an operator in
+        // PostgreSQL. The overflow template does not parse, but is our own text.
         let is_readable =
-            sql == OVERFLOW_TEMPLATE || parses(&sql) && !has_comment_text(&sql, &names);
+            sql == OVERFLOW_TEMPLATE || (parses(&sql) && !has_comment_text(&sql, &names));
         template.sql = if is_readable { sql } else { hide_words(&sql, &names, &parses) };
         added_arguments.push(literals);
     }
@@ -101,31 +102,40 @@ fn certain_names(sql: &str) -> BTreeSet<String> {
     for (position, token) in tokens.iter().enumerate().skip(1) {
         let (previous, next) = (tokens[position - 1], tokens.get(position + 1));
         depth += previous.nesting();
-        is_in_insert_target = (is_in_insert_target || previous.is("into"))
-            && !previous.is_any(&[")", "values", "value", "select", "set"]);
+        if previous.is("into") {
+            is_in_insert_target = true;
+        } else if previous.is_any(&[")", "values", "value", "select", "set"]) {
+            is_in_insert_target = false;
+        }
         // FROM also precedes values, as in `trim("x" FROM "y")` and `a IS DISTINCT FROM "b"`.
         let is_table =
             previous.is("from") && depth == 0 && !tokens[position.saturating_sub(2)].is("distinct");
-        let is_name = token.class == Class::Word
+        let is_unquoted = token.class == Class::Word;
+        let is_qualifier_or_function = next.is_some_and(|next| next.is_any(&[".", "("]));
+        let is_name = is_unquoted
             || is_in_insert_target
             || is_table
             || previous.is_any(&WORDS_BEFORE_NAME)
-            || next.is_some_and(|next| next.is_any(&[".", "("]));
+            || is_qualifier_or_function;
         names.extend(token.name().filter(|_| is_name));
     }
     names
 }
 
+/// Turns the numbers and strings that are data into parameters, numbered after the existing ones.
 fn extract_literals(sql: &str) -> Extracted {
     let tokens: Vec<_> = scan(sql).collect();
     let parameters =
         tokens.iter().filter_map(|token| token.text.strip_prefix('$')?.parse::<usize>().ok());
     let last_parameter = parameters.max().unwrap_or(0);
-    let (mut literals, mut position) = (Vec::new(), 0);
+    let mut literals = Vec::new();
+    // `rewrite` visits the same tokens in order, so counting them gives each one's position.
+    let mut visited = 0;
     let sql = rewrite(sql, |token| {
-        position += 1;
+        let position = visited;
+        visited += 1;
         let is_value = match token.class {
-            Class::Number => !is_syntax(&tokens, position - 1),
+            Class::Number => !is_syntax(&tokens, position),
             // A dollar-quoted string in a file that was taken for MySQL's.
             Class::Text => !expects_sequence(&sql[..token.start]),
             _ => false,
@@ -138,26 +148,35 @@ fn extract_literals(sql: &str) -> Extracted {
     Extracted { sql, literals }
 }
 
-/// Whether a number that `parameterize` has kept really is a position or a type modifier.
+/// Whether a number that `parameterize` has kept really is a position or a type modifier. Those are
+/// short integers, and are neither operands nor arguments.
 fn is_syntax(tokens: &[Token<'_>], position: usize) -> bool {
     let digits = tokens[position].text;
-    let is_operand = tokens.get(position + 1).is_some_and(|next| match next.class {
-        Class::Symbol => !next.is_any(&[",", ")"]),
-        _ => next.is_any(&["in", "between", "is", "not", "like", "and", "or"]),
-    });
-    // The tokens before the list of numbers, nearest first.
-    let mut earlier = tokens[..position]
-        .iter()
-        .rev()
-        .skip_while(|token| token.class == Class::Number || token.is(","));
-    // MySQL has functions with the names of these types, so `char(74)` is a type only in a cast.
-    let is_argument = earlier.next().is_some_and(|token| token.is("("))
-        && earlier.next().is_some_and(|token| token.is_any(&["char", "time", "timestamp"]))
-        && !earlier.next().is_some_and(|token| token.is_any(&["::", "as"]));
-    digits.len() <= MAX_SYNTAX_DIGITS
-        && digits.bytes().all(|digit| digit.is_ascii_digit())
-        && !is_operand
-        && !is_argument
+    let is_short_integer =
+        digits.len() <= MAX_SYNTAX_DIGITS && digits.bytes().all(|digit| digit.is_ascii_digit());
+    let is_operand = tokens.get(position + 1).is_some_and(is_operator);
+    is_short_integer && !is_operand && !is_in_function_call(&tokens[..position])
+}
+
+/// Whether a token after a number continues an expression, as `=` does in `ORDER BY 4711 = id`.
+fn is_operator(token: &Token<'_>) -> bool {
+    match token.class {
+        Class::Symbol => !token.is_any(&[",", ")"]),
+        _ => token.is_any(&["in", "between", "is", "not", "like", "and", "or"]),
+    }
+}
+
+/// Whether a number that follows `preceding` is an argument of one of MySQL's functions that have
+/// the name of a type. `char(74, 97)` is such a call, whereas `x::char(74)` and
+/// `CAST(x AS char(74))` have a type.
+fn is_in_function_call(preceding: &[Token<'_>]) -> bool {
+    // Reading backwards, skip the earlier numbers of the list, and then expect `(` and the name.
+    let mut earlier =
+        preceding.iter().rev().skip_while(|token| token.class == Class::Number || token.is(","));
+    let follows_type_name = earlier.next().is_some_and(|token| token.is("("))
+        && earlier.next().is_some_and(|token| token.is_any(&["char", "time", "timestamp"]));
+    let is_cast = earlier.next().is_some_and(|token| token.is_any(&["::", "as"]));
+    follows_type_name && !is_cast
 }
 
 /// Whether a word is safe to show: a short alias, a name in the schema, or a part of SQL itself.
@@ -172,7 +191,8 @@ fn is_known_word(word: &str, schema_names: &BTreeSet<String>) -> bool {
         || is_harmless_function(&word)
 }
 
-/// Whether an unknown word follows a `#`, and so may be the text of a MySQL comment.
+/// Whether an unknown word follows a `#`, and so may be the text of a MySQL comment. An alias or a
+/// function, as in `a # t.b` or `a # f(b)`, is an operand instead.
 fn has_comment_text(sql: &str, schema_names: &BTreeSet<String>) -> bool {
     let tokens: Vec<_> = scan(sql).collect();
     tokens.iter().enumerate().any(|(position, token)| {

@@ -75,12 +75,17 @@ impl RowSets {
         }
     }
 
-    /// Adds a source. Once the file's memory budget is used up, each source's part of it halves
-    /// whenever the number of sources doubles.
+    /// Adds a source, and divides the file's memory budget anew.
+    ///
+    /// The number of sources is rounded up to a power of two, so that the existing samples shrink
+    /// only when that number doubles, and not for every new table of a large dump. For example, up
+    /// to 32 sources get 4 MB each, and the 33rd lowers the limit of all to 2 MB.
     fn open(&mut self, source: &RowSource) {
-        let sources = self.by_source.len();
-        let budget = MAX_TABLE_BYTES.min(MAX_FILE_BYTES / (sources + 1).next_power_of_two());
-        if sources.is_power_of_two() {
+        let existing_sources = self.by_source.len();
+        let parts = (existing_sources + 1).next_power_of_two();
+        let budget = MAX_TABLE_BYTES.min(MAX_FILE_BYTES / parts);
+        let have_parts_doubled = existing_sources.is_power_of_two();
+        if have_parts_doubled {
             for set in self.by_source.values_mut() {
                 set.sample.shrink_to(budget);
             }
@@ -181,6 +186,7 @@ pub(super) struct TableRows {
 impl TableRows {
     /// Adds rows whose cells belong to the columns `names`, or to all columns if `names` is empty.
     pub(super) fn append(&mut self, table: &Table, names: &[String], rows: RowSet) {
+        // For each cell of a row, the position of its column, or `None` if the table lacks it.
         let positions: Vec<Option<usize>> = match names {
             [] => (0..table.columns.len()).map(Some).collect(),
             _ => names.iter().map(|name| column_position(table, name)).collect(),
@@ -214,7 +220,8 @@ impl TableRows {
                 column.stats = column_stats(&values, column.kind, rows);
             }
         }
-        // Rows that lack a required value cannot be loaded, and contribute only statistics.
+        // A row that lacks a required value cannot be loaded. One such row makes the whole sample
+        // serve only for the statistics.
         let is_complete = |row: &Vec<Cell>| {
             let is_required = |column: &Column| column.not_null && column.generated.is_none();
             row.iter()

@@ -169,6 +169,9 @@ pub(super) fn split(sql: &str, syntax: Syntax) -> Vec<&str> {
 }
 
 /// Whether a template may touch the application's tables, as opposed to the catalog or none.
+///
+/// One table of the catalog rules the statement out. Otherwise, any sign of a table suffices. For
+/// example, `SELECT version()` has none, whereas `SELECT place_order($1)` may reach any table.
 pub(super) fn is_application_query(sql: &str) -> bool {
     let tokens: Vec<Token<'_>> = scan(sql).collect();
     let mut may_touch_table = false;
@@ -187,7 +190,8 @@ pub(super) fn is_application_query(sql: &str) -> bool {
             // A function of the application can read any table.
             !is_system_function(&name)
         } else {
-            // `dual` is MySQL's dummy table.
+            // `dual` is MySQL's dummy table. The word JOIN implies tables even where they do not
+            // directly follow a keyword, as in `FROM (a JOIN (b))`.
             (is_table && name != "dual") || name == "join"
         };
     }

@@ -148,6 +148,7 @@ impl Builder {
 
     /// Whether a value may come next, so that `-`, `?`, `:` or `%` would not be a binary operator.
     fn expects_operand(&self) -> bool {
+        // The context takes these three keywords for names, and so for operands.
         !self.context.follows_operand()
             || matches!(self.context.previous(), "like" | "ilike" | "interval")
     }
@@ -192,12 +193,13 @@ impl Builder {
 
     /// Appends the parameter that stands for `slot`.
     fn push_slot(&mut self, slot: Slot) {
-        let next = self.slots.len() + 1;
+        let unused_number = self.slots.len() + 1;
         let number = match &slot {
-            Slot::Placeholder(name) => *self.numbers.entry(name.clone()).or_insert(next),
-            Slot::Literal(_) => next,
+            Slot::Placeholder(name) => *self.numbers.entry(name.clone()).or_insert(unused_number),
+            Slot::Literal(_) => unused_number,
         };
-        if number == next {
+        // A repeated placeholder already has its slot.
+        if number == unused_number {
             self.slots.push(slot);
         }
         // Without a space, `$1` would become a part of the preceding word.

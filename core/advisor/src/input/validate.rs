@@ -53,6 +53,7 @@ fn check_table(schema: &Schema, table: &Table) -> Result<()> {
     check_names("column", table.columns.iter().map(|column| &column.name))?;
     for index in &table.indexes {
         let has_valid_key = match index.expression {
+            // An expression takes the place of the columns, and cannot be a primary key.
             Some(_) => index.columns.is_empty() && !index.is_primary,
             None => has_columns(table, &index.columns),
         };

@@ -186,7 +186,8 @@ fn quantity(text: &str) -> Option<f64> {
 
 /// Whether the text starts with digits in the pattern `YYYY-MM-DD`.
 pub(super) fn starts_with_date(text: &str) -> bool {
-    let matches =
-        |(byte, pattern): (u8, u8)| byte == pattern || pattern == b'0' && byte.is_ascii_digit();
+    let matches = |(byte, pattern): (u8, u8)| {
+        if pattern == b'0' { byte.is_ascii_digit() } else { byte == pattern }
+    };
     text.len() >= DATE_BYTES && text.bytes().zip(*b"0000-00-00").all(matches)
 }

@@ -32,7 +32,7 @@ pub(super) fn detect(head: &str) -> Option<Detected> {
 fn is_banner(line: &str) -> bool {
     line.ends_with("started with:")
         || line.starts_with("Tcp port:")
-        || line.starts_with("Time  ") && line.ends_with("Argument")
+        || (line.starts_with("Time  ") && line.ends_with("Argument"))
 }
 
 /// The log entry that is being read.
@@ -123,6 +123,7 @@ impl Format for SlowLog {
             if SLOW_LOG_HEADERS.iter().any(|header| line.starts_with(header)) {
                 self.entry.flush(contents);
             }
+            // Once the statement has begun, a line with `#` is a comment inside it.
             if line.starts_with('#') && self.entry.sql.is_empty() {
                 self.read_header(line);
             } else if !is_preamble {
@@ -168,6 +169,8 @@ impl<'a> GeneralLine<'a> {
         let (time, rest) = line.split_once('\t')?;
         let (session, rest) = rest.trim_start().split_once(' ')?;
         let (command, argument) = if rest == "Quit" { (rest, "") } else { rest.split_once('\t')? };
+        // A line of a statement may have tabs too, so each field must look right. The time is empty
+        // or starts with digits, and commands are written like `Query`, unlike SQL's keywords.
         let is_time = time.bytes().take("YYYY".len()).all(|byte| byte.is_ascii_digit());
         let is_capitalized = matches!(command.as_bytes(), [b'A'..=b'Z', b'a'..=b'z', ..]);
         let is_entry = is_time && session.parse::<u64>().is_ok() && is_capitalized;

@@ -51,16 +51,18 @@ pub(super) fn read_csvlog(record: &[Vec<u8>], contents: &mut Contents) {
 /// Records the statement or the duration in a log message, and ignores other messages. `origin`
 /// supplies the time, the session and the transaction.
 fn read_message(message: &str, detail: &str, origin: &Event<'_>, contents: &mut Contents) {
+    // A full message reads `duration: 0.2 ms  execute S_1: SELECT 1`. Either the duration or the
+    // step with its statement may be missing.
     let timed = message.strip_prefix("duration: ").and_then(|rest| rest.split_once(" ms"));
-    let (total_ms, message) =
-        timed.map_or((None, message), |(ms, rest)| (quantity(ms), rest.trim_start()));
-    let Some((step, sql)) = message.split_once(": ") else {
-        // With `log_duration`, the duration is a message of its own after the statement.
-        if message.is_empty() {
-            contents.recorder.record_duration(origin.session, total_ms);
-        }
-        return;
+    let (total_ms, after_duration) = match timed {
+        Some((ms, rest)) => (quantity(ms), rest.trim_start()),
+        None => (None, message),
     };
+    if after_duration.is_empty() {
+        // With `log_duration`, the duration is a message of its own after the statement.
+        return contents.recorder.record_duration(origin.session, total_ms);
+    }
+    let Some((step, sql)) = after_duration.split_once(": ") else { return };
     // The parse, bind and fetch steps repeat the statement, and must not count as further calls.
     let is_execution = step.starts_with("execute ") && !step.starts_with("execute fetch from");
     if step == "statement" || is_execution {

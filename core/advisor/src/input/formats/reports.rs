@@ -69,8 +69,20 @@ enum Subject {
 /// The layout of a recognized CSV file: its subject and the position of each column.
 pub(super) struct Report {
     subject: Subject,
+    columns: Columns,
+}
+
+/// The columns of a CSV file.
+struct Columns {
     /// By the column's name in lower case.
     positions: BTreeMap<String, usize>,
+}
+
+impl Columns {
+    /// The position of the column that has the best of the field's names.
+    fn position(&self, field: Field<'_>) -> Option<usize> {
+        field.iter().find_map(|name| self.positions.get(*name).copied())
+    }
 }
 
 /// One CSV record, whose cells can be looked up by field.
@@ -83,22 +95,23 @@ impl Report {
     /// Recognizes a report by its header and by `head`, the start of the file.
     pub(super) fn detect(header: &[String], head: &str) -> Option<Self> {
         // A select list also has commas, but its first field, such as `SELECT a`, has a space.
+        // An empty first field is the unnamed index column that tools such as pandas write.
         let first = header.first()?;
         let is_heading = first.is_empty() || (is_column_name(first) && !first.contains(' '));
         if !is_heading {
             return None;
         }
         let positions = header.iter().map(|name| name.to_lowercase()).zip(0..).collect();
-        // The subject is provisional, and only allows the fields to be looked up.
-        let report = Self { subject: Subject::Log, positions };
-        let has = |field| report.position(field).is_some();
+        let columns = Columns { positions };
+        let has = |field| columns.position(field).is_some();
         let holds_sql = |position: usize| {
             let mut cells = column_of(head.as_bytes(), &header[position]).take(PROBED_RECORDS);
             cells.any(|cell| is_statement(&decode(&cell)))
         };
-        // A table of the application may also have a column named `query` or `statement`.
+        // A table of the application may also have a column named `query` or `statement`, so
+        // the name counts only beside `calls`, or if the column really holds SQL.
         let has_queries = || {
-            report.position(QUERY).is_some_and(|position| has(&["calls"]) || holds_sql(position))
+            columns.position(QUERY).is_some_and(|position| has(&["calls"]) || holds_sql(position))
         };
         let subject = if has(&["attname"]) && has(&["n_distinct"]) && has(TABLE) {
             Subject::Statistics
@@ -109,13 +122,15 @@ impl Report {
         } else {
             return None;
         };
-        Some(Self { subject, ..report })
+        Some(Self { subject, columns })
     }
 
     /// The name of the format, as the user sees it.
     pub(super) fn name(&self) -> &'static str {
         match self.subject {
-            Subject::Counters if self.position(&["queryid", "total_exec_time"]).is_some() => {
+            Subject::Counters
+                if self.columns.position(&["queryid", "total_exec_time"]).is_some() =>
+            {
                 "pg_stat_statements"
             }
             Subject::Counters => "statement counts",
@@ -123,10 +138,6 @@ impl Report {
             Subject::Statistics => "pg_stats",
             Subject::Sizes => "table sizes",
         }
-    }
-
-    fn position(&self, field: Field<'_>) -> Option<usize> {
-        field.iter().find_map(|name| self.positions.get(*name).copied())
     }
 
     /// Adds one record to `contents`. If `may_be_cut` is set, an incomplete statement in the last
@@ -162,6 +173,7 @@ impl Record<'_> {
     /// Empty if the file lacks the field.
     fn text(&self, field: Field<'_>) -> Cow<'_, str> {
         self.report
+            .columns
             .position(field)
             .map(|position| decode(&self.cells[position]))
             .unwrap_or_default()
@@ -220,6 +232,7 @@ impl Record<'_> {
             time: &time.unwrap_or_default(),
             bindings: Some(&|| bindings.clone().unwrap_or_default()),
             calls,
+            // Some reports give only the mean time of a call.
             total_ms: self.number(TOTAL_MS)?.or_else(|| Some(mean_ms? * calls? as f64)),
             total_rows: self.count(&["rows"])?,
             ..Event::default()
