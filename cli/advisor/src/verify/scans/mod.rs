@@ -6,25 +6,32 @@
 //! its own, on a table without indexes.
 //!
 //! Conditions are collected in two passes. The first takes those that the statement states, and the
-//! second takes the equalities that the optimizer derives. For example, in `orders o JOIN items i
-//! ON i.shop = o.shop WHERE o.shop = 7`, the scan of `orders` gets `shop =
-//! 7` in the first pass, and that of `items` in the second.
+//! second takes the equalities that the optimizer derives. For example, in this join, the scan of
+//! `orders` gets `shop = 7` in the first pass, and the scan of `items` gets it in the second:
+//!
+//! ```text
+//! SELECT * FROM orders o JOIN items i ON i.shop = o.shop WHERE o.shop = 7
+//! ```
+//!
+//! `binding` produces the plans, and `contradiction` finds the scans that can match no row.
+
+mod binding;
+mod contradiction;
 
 use super::Shards;
 use crate::Result;
+use binding::{BoundStatement, bind};
+use contradiction::contradicts;
 use shardlab_advisor::simulate::describe_failure;
-use shardlab_sql::bind::{Binder, DmlTarget, Scope};
 use shardlab_sql::catalog::Table;
 use shardlab_sql::distributed_planner::{Planner, StageKind};
 use shardlab_sql::operator::Comparison;
 use shardlab_sql::optimizer::{has_subquery, optimize, push_down_filters};
-use shardlab_sql::parse::ast::{self, CteBody, Query, QueryTerm};
-use shardlab_sql::parse::statement::{Insert, Statement};
+use shardlab_sql::parse::statement::Statement;
 use shardlab_sql::plan::{
     ColumnComparison, ColumnId, ColumnInfo, ColumnSet, Expr, LogicalOp, LogicalPlan, PlanExpr,
 };
-use shardlab_sql::{Cluster, Dialect, SqlError, SqlResult, Value};
-use std::borrow::Cow;
+use shardlab_sql::{Cluster, Dialect, SqlError, Value};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
@@ -47,7 +54,8 @@ impl Scan {
         let scan = node(LogicalOp::Scan(table));
         let filtered = node(LogicalOp::Filter(scan.into(), self.conditions.clone()));
         let plan = optimize(filtered, &self.column_info, Dialect::Postgres);
-        // PostgreSQL skips all partitions if the bounds of any column contradict each other.
+        // PostgreSQL skips all partitions if the bounds of any column contradict each other. A
+        // table without a shard key has no partitions, and is read regardless.
         if let LogicalOp::Filter(_, terms) = &plan.operation
             && self.table.sharding.rule.has_key()
             && let conjunction = Expr::And(terms.clone())
@@ -66,57 +74,13 @@ impl Scan {
         );
         let mut touched = Shards::new();
         for stage in planner.build_plan(&plan).map_err(simulator_error)?.stages {
+            // A stage that any shard could run reads a reference table.
             if let StageKind::Remote { shards, any_shard: false, .. } = stage.kind {
                 touched.extend(shards);
             }
         }
         Ok(touched)
     }
-}
-
-/// Whether no row can satisfy both conditions, judging only by comparisons with constants.
-fn contradicts(left: &PlanExpr, right: &PlanExpr) -> bool {
-    match (left, right) {
-        (Expr::Or(terms), other) | (other, Expr::Or(terms)) => {
-            terms.iter().all(|term| contradicts(term, other))
-        }
-        (Expr::And(terms), other) | (other, Expr::And(terms)) => {
-            terms.iter().any(|term| contradicts(term, other))
-        }
-        _ => {
-            let bounds = [comparisons(left), comparisons(right)].concat();
-            bounds.iter().any(|low| bounds.iter().any(|high| is_empty_range(*low, *high)))
-        }
-    }
-}
-
-/// A comparison of a column with a constant.
-type Bound<'a> = ColumnComparison<'a, ColumnId>;
-
-/// Whether `low` and `high`, taken as the lower and upper bound of one column, leave no value, as
-/// `a > 5` and `a <= 5` do.
-fn is_empty_range(low: Bound<'_>, high: Bound<'_>) -> bool {
-    use Comparison::{Equal, Greater, GreaterEqual, Less, LessEqual, NotEqual};
-    match (low.op, high.op) {
-        _ if low.column != high.column => false,
-        (Equal, NotEqual) => low.value == high.value,
-        (Equal | GreaterEqual, Equal | LessEqual) => low.value > high.value,
-        (Equal | GreaterEqual | Greater, Equal | LessEqual | Less) => low.value >= high.value,
-        _ => false,
-    }
-}
-
-/// The bounds that a condition sets: two for BETWEEN, one for a comparison, and otherwise none.
-fn comparisons(condition: &PlanExpr) -> Vec<Bound<'_>> {
-    if let Expr::Between { operands, negated: false } = condition
-        && let (Expr::Column(id), Expr::Literal(low), Expr::Literal(high)) = &**operands
-    {
-        return vec![
-            Bound { column: id, op: Comparison::GreaterEqual, value: low },
-            Bound { column: id, op: Comparison::LessEqual, value: high },
-        ];
-    }
-    Vec::from_iter(condition.as_column_comparison())
 }
 
 #[expect(clippy::needless_pass_by_value, reason = "the function is an argument of `map_err`")]
@@ -167,8 +131,11 @@ pub(super) fn scans(cluster: &Cluster, statement: &Statement) -> Result<Vec<Scan
     Ok(scans.into_values().collect())
 }
 
-/// The first values of IN lists that no stated equality has. The simulator reduces `IN (1, 1)` to
-/// an equality, but PostgreSQL keeps the list, so equalities derived from it must not count.
+/// The values whose derived equalities must not count.
+///
+/// The simulator reduces `shop IN (1, 1)` to `shop = 1` and carries that across a join, whereas
+/// PostgreSQL keeps the list. Such an equality can only have the list's first value, so that value
+/// is returned, unless the statement also states an equality with it.
 fn values_only_in_lists<'a>(conditions: impl Iterator<Item = &'a PlanExpr>) -> Vec<Value> {
     let (mut listed, mut equated) = (Vec::new(), Vec::new());
     for condition in conditions {
@@ -198,9 +165,10 @@ fn add_conditions(scans: &mut BTreeMap<ColumnId, Scan>, plan: &LogicalPlan, pass
         && let Some(scan) = scans.get_mut(&input.columns[0])
     {
         for condition in conditions.iter().filter(|condition| !has_subquery(condition)) {
+            // A correlated condition also names a column of an outer query, and cannot prune.
             let is_local =
                 ColumnSet::from_expr(condition).iter().all(|column| scan.columns.contains(&column));
-            let is_known = match (pass, condition.as_column_comparison()) {
+            let is_wanted = match (pass, condition.as_column_comparison()) {
                 (Pass::Stated, _) => true,
                 (
                     Pass::Implied { except },
@@ -208,7 +176,7 @@ fn add_conditions(scans: &mut BTreeMap<ColumnId, Scan>, plan: &LogicalPlan, pass
                 ) => !except.contains(value),
                 _ => false,
             };
-            if is_local && is_known && !scan.conditions.contains(condition) {
+            if is_local && is_wanted && !scan.conditions.contains(condition) {
                 scan.conditions.push(condition.clone());
             }
         }
@@ -224,76 +192,4 @@ fn add_subquery_conditions(scans: &mut BTreeMap<ColumnId, Scan>, expr: &PlanExpr
         add_conditions(scans, query, pass);
     }
     expr.for_each_child(&mut |child| add_subquery_conditions(scans, child, pass));
-}
-
-/// The plans of everything that a statement reads, before optimization.
-struct BoundStatement {
-    plans: Vec<LogicalPlan>,
-    /// Describes each column ID in the plans.
-    column_info: Rc<[ColumnInfo]>,
-}
-
-fn bind(cluster: &Cluster, statement: &Statement) -> Result<BoundStatement> {
-    let ctes = statement.ctes();
-    if ctes.iter().any(|cte| matches!(cte.body, CteBody::Write(_))) {
-        return Err("the routing of a data-modifying WITH query is not predicted".into());
-    }
-    // The binder finds the WITH queries of a write in the catalog.
-    let mut catalog = Cow::Borrowed(&**cluster.gateway().catalog());
-    if !ctes.is_empty() && !matches!(statement, Statement::Query(_)) {
-        catalog.to_mut().statement_ctes = ctes.to_vec();
-    }
-    let mut binder = Binder::new(&catalog, &cluster.gateway().settings);
-    let plans = match (statement, written_table(cluster, statement)?) {
-        (Statement::Query(query), _) => {
-            // FOR UPDATE does not affect the routing.
-            let unlocked = Query { locks: Vec::new(), ..query.clone() };
-            binder.bind(&unlocked).map(|bound| vec![bound.plan])
-        }
-        (_, Some(table)) => bind_write(&mut binder, &table, statement),
-        _ => return Err("only queries, INSERT, UPDATE and DELETE are replayed".into()),
-    };
-    let plans = plans
-        .map_err(|error| format!("its routing is not predicted: {}", describe_failure(&error)))?;
-    Ok(BoundStatement { plans, column_info: binder.columns.into() })
-}
-
-/// The plans of everything that a write reads.
-fn bind_write(
-    binder: &mut Binder<'_>,
-    table: &Rc<Table>,
-    statement: &Statement,
-) -> SqlResult<Vec<LogicalPlan>> {
-    let (alias, from, filter, assignments) = match statement {
-        Statement::Update(update) => {
-            (&update.alias, &update.from, &update.filter, &update.assignments[..])
-        }
-        Statement::Delete(delete) => (&delete.alias, &delete.using, &delete.filter, &[][..]),
-        Statement::Insert(Insert { rows: Some(query), .. }) => {
-            return Ok(vec![match &query.first {
-                QueryTerm::Values(rows, _) => {
-                    bind_values(binder, rows.iter().flatten(), &Scope::default())
-                }
-                _ => binder.bind(query)?.plan,
-            }]);
-        }
-        _ => return Ok(Vec::new()),
-    };
-    let DmlTarget { plan, scope } = binder.bind_dml_target(table, alias.as_ref(), from)?;
-    let filter =
-        filter.as_ref().map(|condition| binder.bind_predicate(condition, &scope)).transpose()?;
-    let values = bind_values(binder, assignments.iter().map(|(_, value)| value), &scope);
-    Ok(vec![push_down_filters(plan, Vec::from_iter(filter)), values])
-}
-
-/// A plan of those values that have subqueries, since only they read tables. A value that does not
-/// bind, such as DEFAULT, has none.
-fn bind_values<'a>(
-    binder: &mut Binder<'_>,
-    values: impl Iterator<Item = &'a ast::Expr>,
-    scope: &Scope<'_>,
-) -> LogicalPlan {
-    let values =
-        values.filter_map(|value| binder.bind_scalar(value, scope).ok()).filter(has_subquery);
-    LogicalPlan { operation: LogicalOp::Values(vec![values.collect()]), columns: Vec::new() }
 }
