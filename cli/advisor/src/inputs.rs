@@ -123,6 +123,7 @@ impl InputArgs {
         let mut pins: Vec<Pin> = tables.into_iter().map(pin_all_choices).collect();
         for TableChoice { table, words } in &self.pin {
             let pin = find_or_add_pin(&mut pins, table);
+            // A choice is either the keyword of a placement without a key, or the key's columns.
             let mut keyless = [Placement::Reference, Placement::Unsharded].into_iter();
             pin.placement = keyless.find(|placement| *words == [placement.keyword()]);
             pin.key = pin.placement.is_none().then(|| words.clone());

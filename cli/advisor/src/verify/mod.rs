@@ -72,10 +72,17 @@ pub struct Servers {
     pub connect: Vec<String>,
 }
 
+/// The origin of the servers for one run.
+enum ServerSource<'a> {
+    /// Servers to start from the programs in this directory. They vanish with all their data.
+    Temporary(PathBuf),
+    /// The URLs of the user's cluster, from which the test databases must be dropped afterwards.
+    Existing(&'a [String]),
+}
+
 impl Servers {
-    /// The directory of the programs to start, or `None` for the user's cluster. Fails if the
-    /// target cannot be verified here.
-    fn programs(&self, advisor: &Advisor) -> Result<Option<PathBuf>> {
+    /// Fails if the target cannot be verified here.
+    fn source(&self, advisor: &Advisor) -> Result<ServerSource<'_>> {
         let package = match advisor.options.target {
             Target::Postgres => Package::POSTGRES,
             Target::MongoDb => Package::MONGODB,
@@ -88,7 +95,7 @@ impl Servers {
             }
         };
         if !self.connect.is_empty() {
-            return Ok(None);
+            return Ok(ServerSource::Existing(&self.connect));
         }
         if advisor.options.shards > MAX_LOCAL_SHARDS {
             return Err(format!(
@@ -96,7 +103,7 @@ impl Servers {
             )
             .into());
         }
-        package.find(self.bin_dir.as_deref()).map(Some)
+        package.find(self.bin_dir.as_deref()).map(ServerSource::Temporary)
     }
 }
 
@@ -108,7 +115,7 @@ pub fn verify(args: &VerifyArgs) -> Result<bool> {
 fn run_command(args: &VerifyArgs) -> Result<bool> {
     let mut advisor = args.inputs.advisor()?;
     // Missing programs are reported now, instead of after the slow simulation.
-    args.servers.programs(&advisor)?;
+    args.servers.source(&advisor)?;
     if !args.inputs.has_saved_design() {
         // The measurements can change the recommendation, which must be that of `advise`.
         progress("Simulating the finalists");
@@ -142,14 +149,14 @@ impl<'a> Experiment<'a> {
 
     /// Applies the export to real servers, loads the rows and replays the statements.
     pub fn run(self, servers: &Servers) -> Result<Verification> {
-        let programs = servers.programs(self.advisor)?;
+        let source = servers.source(self.advisor)?;
         progress("Preparing the servers");
         let run = if self.advisor.options.target == Target::MongoDb {
             mongodb::run
         } else {
             postgres::run
         };
-        let mut verification = run(&self, programs.as_deref(), &servers.connect)?;
+        let mut verification = run(&self, &source)?;
         verification.notes.extend(self.notes());
         verification.conclude();
         Ok(verification)

@@ -110,6 +110,8 @@ impl StatementCheck {
             Call::Refused(reason) => return self.refused.record(reason),
             Call::NotCompared(reason) => return self.not_compared.record(reason),
         };
+        // Before the first call, `None` is only the default. Afterwards, it means that some call's
+        // count was unknown, which makes the sum unknown for good.
         let sum = if self.compared == 0 { Some(0) } else { self.simulator_shards };
         self.simulator_shards = sum.zip(simulator_shards).map(|(sum, shards)| sum + shards);
         self.compared += 1;

@@ -11,7 +11,7 @@ pub use documents::to_bson;
 
 use super::outcome::{Call, Request};
 use super::scans::{Scan, parse, scans};
-use super::{Experiment, KeyUpdate, Shards, TableCheck, Verification, progress};
+use super::{Experiment, KeyUpdate, ServerSource, Shards, TableCheck, Verification, progress};
 use crate::Result;
 use crate::servers::MongoDb;
 use bson::{Document, doc};
@@ -21,7 +21,6 @@ use shardlab_advisor::export::mongodb::{commands, name};
 use shardlab_advisor::model::TableDesign;
 use shardlab_sql::catalog::Table;
 use std::collections::BTreeMap;
-use std::path::Path;
 
 const DOCUMENTS_PER_INSERT: usize = 500;
 const NOTES: [&str; 2] = [
@@ -46,20 +45,22 @@ struct Deployment<'a> {
     shard_orders: BTreeMap<String, Vec<String>>,
 }
 
-/// Runs the experiment on a temporary cluster from the directory `programs`, or else on `urls`.
-pub(super) fn run(
-    experiment: &Experiment<'_>,
-    programs: Option<&Path>,
-    urls: &[String],
-) -> Result<Verification> {
+pub(super) fn run(experiment: &Experiment<'_>, source: &ServerSource<'_>) -> Result<Verification> {
     let shards = experiment.advisor.options.shards;
-    let local = programs.map(|bin_dir| MongoDb::start(bin_dir, shards)).transpose()?;
-    let url = match (&local, urls) {
-        (Some(local), _) => local.url(),
-        (None, [url]) => url.clone(),
-        _ => return Err("give --connect once, with the URL of mongos".into()),
+    // Declared out here, because dropping it stops the temporary cluster.
+    let temporary;
+    let url = match source {
+        ServerSource::Temporary(bin_dir) => {
+            temporary = MongoDb::start(bin_dir, shards)?;
+            temporary.url()
+        }
+        ServerSource::Existing([url]) => url.clone(),
+        ServerSource::Existing(_) => {
+            return Err("give --connect once, with the URL of mongos".into());
+        }
     };
-    let mut database = Database::create(&url, shards, /* needs_drop */ local.is_none())?;
+    let needs_drop = matches!(source, ServerSource::Existing(_));
+    let mut database = Database::create(&url, shards, needs_drop)?;
     let build = database.run(doc! { "buildInfo": 1 })??;
     let mut deployment = Deployment { experiment, database, shard_orders: BTreeMap::new() };
     progress("Applying the export and loading the rows");
@@ -174,6 +175,7 @@ impl Deployment<'_> {
             let shards = if scan.table.sharding.rule.has_key() {
                 scan.shards(self.experiment.advisor.options.shards)?
             } else {
+                // `shard_order` numbers the one shard that stores an unsharded collection 0.
                 Shards::from([0])
             };
             if shards.is_empty() {

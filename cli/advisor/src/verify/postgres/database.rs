@@ -114,6 +114,8 @@ fn parse_url(url: &str) -> Result<Config> {
 /// The server's messages quote the offending values, so only those of the SQLSTATE classes that
 /// concern connections, features, names and resources are shown. The detail is never shown.
 pub(super) fn describe_refusal(refusal: &DbError) -> String {
+    // Connection, unsupported feature, transaction state, authorization, database name, syntax or
+    // access rule, resources, object state, and operator intervention.
     const CLASSES_WITHOUT_DATA: [&str; 9] = ["08", "0A", "25", "28", "3D", "42", "53", "55", "57"];
     let code = refusal.code().code();
     let subject = if CLASSES_WITHOUT_DATA.iter().any(|class| code.starts_with(class)) {

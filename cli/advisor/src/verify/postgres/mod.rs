@@ -10,7 +10,7 @@ mod load;
 mod predict;
 mod replay;
 
-use super::{Experiment, KeyUpdate, TableCheck, Verification, progress};
+use super::{Experiment, KeyUpdate, ServerSource, TableCheck, Verification, progress};
 use crate::Result;
 use crate::servers::Postgres;
 use database::{Database, describe};
@@ -20,7 +20,6 @@ use shardlab_advisor::export::postgres::setup;
 use shardlab_advisor::export::quote::{identifier, postgres_literal};
 use shardlab_advisor::model::TableDesign;
 use shardlab_sql::{Dialect, Value};
-use std::path::Path;
 
 const SERVER_SETTINGS: [&str; 3] =
     ["shared_buffers=32MB", "jit=off", "max_locks_per_transaction=512"];
@@ -31,21 +30,18 @@ struct Deployment {
     shards: Vec<Database>,
 }
 
-/// Runs the experiment on temporary servers from the directory `programs`, or else on `urls`.
-pub(super) fn run(
-    experiment: &Experiment<'_>,
-    programs: Option<&Path>,
-    urls: &[String],
-) -> Result<Verification> {
+pub(super) fn run(experiment: &Experiment<'_>, source: &ServerSource<'_>) -> Result<Verification> {
     let shards = experiment.advisor.options.shards;
-    let local = programs
-        .map(|bin_dir| Postgres::start(bin_dir, shards + 1, &SERVER_SETTINGS))
-        .transpose()?;
-    let servers = match &local {
-        Some(local) => (0..=shards).map(|server| local.config(server)).collect(),
-        None => database::parse_urls(urls, shards)?,
+    // Declared out here, because dropping it stops the temporary servers.
+    let temporary;
+    let servers: Vec<Config> = match source {
+        ServerSource::Temporary(bin_dir) => {
+            temporary = Postgres::start(bin_dir, shards + 1, &SERVER_SETTINGS)?;
+            (0..=shards).map(|server| temporary.config(server)).collect()
+        }
+        ServerSource::Existing(urls) => database::parse_urls(urls, shards)?,
     };
-    let needs_drop = local.is_none();
+    let needs_drop = matches!(source, ServerSource::Existing(_));
     let verification = Deployment::create(&servers, needs_drop)
         .and_then(|deployment| deployment.verify(experiment));
     verification.map_err(|error| describe(&*error).into())
@@ -127,6 +123,7 @@ impl Deployment {
         let update = format!("UPDATE {name} SET {} WHERE {}", key(new, ", "), key(old, " AND "));
         database.client.batch_execute("BEGIN")?;
         let outcome = match database.client.execute(&update, &[]) {
+            // The partition constraint that the export puts on each shard fails with this code.
             Err(error) if error.code() == Some(&SqlState::CHECK_VIOLATION) => KeyUpdate::Refused,
             Err(_) | Ok(0) => KeyUpdate::NotProbed,
             Ok(updated) if database.count(&by_new_key)? == before + updated => KeyUpdate::Moved,

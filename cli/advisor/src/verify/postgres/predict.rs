@@ -48,8 +48,11 @@ pub(super) struct SerialValue {
 struct LookupEntry {
     /// The position of the indexed column in its table.
     column: usize,
-    /// Starts with the indexed value, whose hash places the entry.
-    values: Row,
+    /// The indexed value, whose hash places the entry.
+    value: Value,
+    /// The entry's other columns and its number of copies, which serve only to notice that an
+    /// UPDATE has changed it. Other writes need no comparison, and leave this empty.
+    details: Vec<Value>,
 }
 
 /// Keeps a simulated cluster in step with the real one while the statements are replayed.
@@ -80,7 +83,8 @@ impl Predictor<'_> {
         self.experiment.advisor.options.shards
     }
 
-    /// Returns the rows that were read or written.
+    /// Runs a statement, and notes how many shards it touched. Returns the rows that it read or, by
+    /// adding `RETURNING *`, those that it wrote.
     fn execute(
         &mut self,
         mut statement: Statement,
@@ -97,6 +101,7 @@ impl Predictor<'_> {
         Ok(rows)
     }
 
+    /// Runs a write, and adds the shards of its rows and of their lookup entries to `prediction`.
     fn predict_write(
         &mut self,
         template: usize,
@@ -121,17 +126,19 @@ impl Predictor<'_> {
             for row in &rows {
                 let entry = |&column: &usize| LookupEntry {
                     column,
-                    values: Row::from([row[column].clone()]),
+                    value: row[column].clone(),
+                    details: Vec::new(),
                 };
                 changed.extend(lookups.iter().map(entry));
             }
         }
         if !changed.is_empty() && prediction.shards.len() < self.shard_count() {
-            // The simulator hashes index entries differently, so its count is not comparable.
+            // The simulator hashes index entries differently, so its count is not comparable. That
+            // makes no difference if the statement contacts every shard anyway.
             prediction.simulator_shards = None;
         }
         // A lookup table has no entries for NULL.
-        for entry in changed.iter().filter(|entry| !entry.values[0].is_null()) {
+        for entry in changed.iter().filter(|entry| !entry.value.is_null()) {
             prediction.shards.insert(self.shard_of_entry(table, entry)?);
         }
         if let Statement::Insert(insert) = statement {
@@ -150,7 +157,7 @@ impl Predictor<'_> {
             .key_type(table.columns[entry.column].data_type)
             .ok_or("the simulator lacks PostgreSQL's hash for a global index")?;
         let rule = ShardingRule::Vendor(VendorHash::Postgres, [key_type].into());
-        Ok(rule.shard(&[entry.values[0].clone()], self.shard_count()))
+        Ok(rule.shard(std::slice::from_ref(&entry.value), self.shard_count()))
     }
 
     /// The positions of the columns that have a global index.
@@ -185,7 +192,8 @@ impl Predictor<'_> {
                     identifier(&table.name)
                 );
                 for values in self.run(&sql)? {
-                    entries.insert(LookupEntry { column: *lookup, values });
+                    let (value, details) = (values[0].clone(), values[1..].to_vec());
+                    entries.insert(LookupEntry { column: *lookup, value, details });
                 }
             }
         }
@@ -202,6 +210,8 @@ impl Predictor<'_> {
             .map_or(&[], |declared| &declared.columns)
     }
 
+    /// The values in the serial columns of an inserted row, from which the real sequences must
+    /// continue. A sequence yields only positive values, so others were given explicitly.
     fn serials(&self, table: &Table, row: &[Value]) -> Vec<SerialValue> {
         let serial = |(column, value): (&Column, &Value)| match value {
             Value::Integer(value @ 1..) if column.is_serial => Some(SerialValue {
@@ -224,15 +234,17 @@ impl Predictor<'_> {
         prediction: &mut Prediction,
     ) {
         let source = insert.rows.as_ref().map(|query| &query.first);
-        let is_complete =
+        // Only a VALUES list shows how many rows were offered. A query may have offered any number.
+        let inserted_all =
             matches!(source, Some(QueryTerm::Values(rows, _)) if rows.len() == inserted);
-        if insert.default_resolution != ConflictResolution::Ignore
-            || is_complete
-            || table.is_reference()
-        {
+        let may_have_skipped =
+            insert.default_resolution == ConflictResolution::Ignore && !inserted_all;
+        // A reference table's conflicts are found on the coordinator, so skipped rows stay there.
+        if !may_have_skipped || table.is_reference() {
             return;
         }
         if table.has_index_tables() {
+            // The simulator's shards then include those of its own index, which it places otherwise.
             prediction.uncertainty =
                 Some("ON CONFLICT skipped rows of a table with a global index");
         }
@@ -250,6 +262,8 @@ impl Predictor<'_> {
         else {
             return false;
         };
+        // These types hold the results of `now()` and of random IDs. Any other column counts only if
+        // its default calls a function.
         let can_be_volatile = |column: &Column| {
             matches!(column.kind, Kind::Uuid | Kind::Text | Kind::Timestamp | Kind::Date)
                 || column.default.as_ref().is_some_and(|default| default.contains('('))
