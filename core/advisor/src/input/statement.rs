@@ -190,8 +190,8 @@ pub(super) fn is_application_query(sql: &str) -> bool {
             // A function of the application can read any table.
             !is_system_function(&name)
         } else {
-            // `dual` is MySQL's dummy table. The word JOIN implies tables even where they do not
-            // directly follow a keyword, as in `FROM (a JOIN (b))`.
+            // `dual` is MySQL's dummy table. A join is taken to involve tables, whatever its
+            // operands look like.
             (is_table && name != "dual") || name == "join"
         };
     }

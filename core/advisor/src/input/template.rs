@@ -148,7 +148,7 @@ impl Builder {
 
     /// Whether a value may come next, so that `-`, `?`, `:` or `%` would not be a binary operator.
     fn expects_operand(&self) -> bool {
-        // The context takes these three keywords for names, and so for operands.
+        // A value also follows these keywords, which the context may take for names.
         !self.context.follows_operand()
             || matches!(self.context.previous(), "like" | "ilike" | "interval")
     }

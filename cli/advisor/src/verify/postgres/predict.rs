@@ -244,7 +244,7 @@ impl Predictor<'_> {
             return;
         }
         if table.has_index_tables() {
-            // The simulator's shards then include those of its own index, which it places otherwise.
+            // The simulator's shards then include those of its own, differently hashed index.
             prediction.uncertainty =
                 Some("ON CONFLICT skipped rows of a table with a global index");
         }
@@ -262,8 +262,8 @@ impl Predictor<'_> {
         else {
             return false;
         };
-        // These types hold the results of `now()` and of random IDs. Any other column counts only if
-        // its default calls a function.
+        // These types hold the results of `now()` and of random IDs. Any other column counts only
+        // if its default calls a function.
         let can_be_volatile = |column: &Column| {
             matches!(column.kind, Kind::Uuid | Kind::Text | Kind::Timestamp | Kind::Date)
                 || column.default.as_ref().is_some_and(|default| default.contains('('))

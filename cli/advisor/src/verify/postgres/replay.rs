@@ -48,7 +48,7 @@ impl Deployment {
                 Ok(prediction) => self.observe(sql, prediction, &probes).or_else(as_refusal)?,
                 Err(reason) => Call::NotCompared(reason.to_string()),
             };
-            // The simulator commits first, because a deferred constraint can still fail there.
+            // The simulator commits first. If that fails, the server can still roll back.
             let commits = matches!(call, Call::Compared { .. }) && predictor.run("COMMIT").is_ok();
             if !commits {
                 predictor.run("ROLLBACK")?;

@@ -222,9 +222,9 @@ fn parse_one(sql: &str) -> Option<Statement> {
 }
 
 /// The parser refuses what the engine cannot run, although the target can. This replaces such
-/// syntax by syntax of the same structure: an exotic operator becomes `+`, for example, so `a <-> b`
-/// is parsed as `a + b`. The result is only parsed. The original tokens are printed, and their
-/// calls are checked.
+/// syntax by syntax of the same structure: an exotic operator becomes `+`, for example, so
+/// `a <-> b` is parsed as `a + b`. The result is only parsed. The original tokens are printed, and
+/// their calls are checked.
 fn for_parser(mut tokens: &[Token]) -> Vec<Token> {
     let mut simplified = Vec::new();
     loop {

@@ -12,8 +12,8 @@ use alloc::{format, string::String, vec::Vec};
 use shardlab_advisor_model::{Design, Options, Target};
 use shardlab_base::number::pluralize;
 
-const SWITCH_STEP: &str = "Compare the target's row counts with a new run of `preflight.sql`, and run \
-    the application's tests. Point the application at the target and allow writes.\n\n\
+const SWITCH_STEP: &str = "Compare the target's row counts with a new run of `preflight.sql`, \
+    and run the application's tests. Point the application at the target and allow writes.\n\n\
     **Rollback.** Until the target accepts a write, point the application back at the source. \
     After that, the new rows must be copied back. Keep the source read-only until a backup of the \
     target has been restored successfully.";

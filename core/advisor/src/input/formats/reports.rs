@@ -95,7 +95,7 @@ impl Report {
     /// Recognizes a report by its header and by `head`, the start of the file.
     pub(super) fn detect(header: &[String], head: &str) -> Option<Self> {
         // A select list also has commas, but its first field, such as `SELECT a`, has a space.
-        // An empty first field is the unnamed index column that tools such as pandas write.
+        // An empty first field is allowed, since an export may start with unnamed row numbers.
         let first = header.first()?;
         let is_heading = first.is_empty() || (is_column_name(first) && !first.contains(' '));
         if !is_heading {

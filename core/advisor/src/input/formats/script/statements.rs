@@ -107,7 +107,7 @@ impl Statements {
         if let Some(rows) = read_insert(sql, self.syntax, &mut contents.rows) {
             self.inserts += 1;
             self.inserted_rows += rows;
-            // Recording is slow, so it stops as soon as the INSERTs are known to be rows.
+            // Once the INSERTs are known to be rows, their calls would only be discarded.
             if self.insert_reading(contents) == InsertReading::Calls {
                 self.record(sql, contents);
             }
