@@ -14,7 +14,7 @@
 use super::actions::{WRITING_ACTIONS, present_clauses, repair_actions, repair_for_mysql};
 use super::{Plan, PlannedTable, is_relational};
 use crate::types::base_name;
-use alloc::{collections::BTreeMap, format, string::String, vec::Vec};
+use alloc::{collections::BTreeMap, format, string::String};
 use shardlab_advisor_model::{Column, Kind, Relation, Target};
 
 /// The treatment of one foreign key on the target.

@@ -127,7 +127,7 @@ fn lead_with_key(table: &mut PlannedTable, index: Index, target: Target) {
     let mut widened = Index { is_primary: index.is_primary && !is_nullable, ..index.clone() };
     match &mut widened.expression {
         Some(expression) => {
-            *expression = format!("{}, {expression}", identifiers(table.shard_key()))
+            *expression = format!("{}, {expression}", identifiers(table.shard_key()));
         }
         None => widened.columns = prefixed(table.shard_key(), &index.columns),
     }
