@@ -129,6 +129,7 @@ use core::hash::{Hash, Hasher};
 use dyn_clone::DynClone;
 use feeds::Redirected;
 use shardlab_base::hash::StableHasher;
+use shardlab_base::text::{ParseResult, Reader};
 use shardlab_base::{MessageClass, NodeId, Time};
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::shard::ValueVisitor;
@@ -181,6 +182,11 @@ fn is_transient(error: &shardlab_sql::SqlError) -> bool {
 /// for each microsecond puts the new IDs above all old ones.
 fn first_request_id(now: Time) -> u64 {
     now.0 << 16
+}
+
+/// The error for an option that a parser lists among its keywords but has no case for.
+fn unhandled_option<T>(option: &str, reader: &mut Reader<'_, '_>) -> ParseResult<T> {
+    reader.fail(alloc::format!("`{option}` is not implemented"))
 }
 
 /// The settings of a part.

@@ -6,44 +6,32 @@
 //! author. The consumer defines these tables by prepending CTEs that contain the batch's rows as
 //! literals.
 //!
-//! `exactly-once-effects` adds up the checksums of the batches that committed. Whenever the cursor
-//! moves, the sum must have grown by the source's changes over that span, and at the end it must
-//! equal the source as of the cursor (see `progress`). A repeated batch counts twice, and so breaks
-//! the sum.
-//!
-//! The parent module defines *source*, *batch*, *cursor* and *backfill*, and the crate root defines
-//! *standby*.
+//! `pipeline` runs the statements, and `consumer_observer` checks that each batch took effect once.
+//! The parent module defines *batch* and *cursor*.
 
-use super::delta::{Checksum, Column, Delta, column_list, values_clause};
+use super::consumer_observer::ConsumerObserver;
+use super::delta::{Column, Delta, column_list, values_clause};
 use super::pipeline::{CursorSaving, Pipeline, Sink};
-use super::progress::Progress;
 use super::subscription::{self, Subscription};
-use super::{FeedEvent, Redirected};
 use crate::bugs::PartBug;
 use crate::{
-    ClusterOptions, Deployment, Observation, Observer, Part, PartContext, PartKind, PartSpec,
-    Status, Tables, Verdict, parse_quoted_sql,
+    ClusterOptions, Deployment, Observer, Part, PartContext, PartKind, PartSpec, parse_quoted_sql,
+    unhandled_option,
 };
 use alloc::boxed::Box;
-use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::cow_log::CowLog;
-use shardlab_base::number::{Number, pluralize};
+use shardlab_base::command_doc;
 use shardlab_base::text::{InvariantDoc, KeywordDoc, MetricDoc, ParseResult, Reader};
-use shardlab_base::{Time, command_doc};
 use shardlab_runtime::concat_keywords;
-use shardlab_runtime::lab::EventMeta;
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::parse::statement::Statement;
 use shardlab_sql::parse::{find_identifier, parse, prepend_ctes};
-use shardlab_sql::shard::Change;
-use shardlab_sql::txn::{Timestamp, TxnId};
 use shardlab_sql::{Dialect, SqlResult, Value};
 
-const INVARIANT: &str = "exactly-once-effects";
+pub(super) const INVARIANT: &str = "exactly-once-effects";
 
 const OWN_OPTIONS: &[KeywordDoc] = &[
     (
@@ -97,12 +85,12 @@ pub(crate) const KIND: PartKind = PartKind {
 
 /// The settings of a `consumer` command.
 #[derive(Debug)]
-struct Consumer {
-    subscription: Subscription,
+pub(super) struct Consumer {
+    pub(super) subscription: Subscription,
     /// The statements of `apply`, which run in this order for each batch.
     statements: Vec<String>,
     /// Whether the cursor is saved after a batch's transaction, instead of within it.
-    at_least_once: bool,
+    pub(super) at_least_once: bool,
 }
 
 fn parse_consumer(name: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<dyn PartSpec>> {
@@ -110,7 +98,8 @@ fn parse_consumer(name: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<
     let subscription = Subscription::parse(name, reader, OPTIONS, |option, reader| {
         match option {
             "apply" => statements.extend(parse_writes(reader)?),
-            _ => at_least_once = true,
+            "at-least-once" => at_least_once = true,
+            other => return unhandled_option(other, reader),
         }
         Ok(())
     })?;
@@ -122,7 +111,9 @@ fn parse_consumer(name: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<
 
 /// Reads the SQL of one `apply` option, and splits it into its statements.
 fn parse_writes(reader: &mut Reader<'_, '_>) -> ParseResult<Vec<String>> {
-    let (text, mut writes) = (parse_quoted_sql(reader)?, Vec::new());
+    let text = parse_quoted_sql(reader)?;
+    let mut writes = Vec::new();
+    // `parse_quoted_sql` has rejected any syntax error, so this second parse succeeds.
     for (statement, span) in parse(&text, Dialect::Postgres).unwrap_or_default() {
         let is_write =
             matches!(statement, Statement::Insert(_) | Statement::Update(_) | Statement::Delete(_));
@@ -142,8 +133,8 @@ fn transition_table(name: &str, columns: &[Column], rows: &[Vec<String>]) -> Str
             columns.iter().map(|column| column.typed_literal(&Value::Null)).collect();
         format!("select {} where false", nulls.join(", "))
     } else {
-        // The planner joins constant VALUES to a full scan on every shard. A subquery places the
-        // rows at the gateway, from where they can drive index lookups.
+        // The planner joins constant VALUES to a full scan on every shard. Wrapping any one value
+        // in a subquery makes the gateway compute the rows, so that they can drive index lookups.
         let mut rows = rows.to_vec();
         rows[0][0] = format!("(select {})", rows[0][0]);
         values_clause(&rows)
@@ -200,208 +191,6 @@ impl PartSpec for Consumer {
     }
 
     fn observer(self: Rc<Self>) -> Box<dyn Observer> {
-        Box::new(ConsumerObserver {
-            progress: Progress::new(&self.subscription),
-            spec: self,
-            in_doubt: BTreeMap::new(),
-            delivered: Checksum::default(),
-            delivered_at_cursor: Checksum::default(),
-            wrong_move_seq: None,
-            latest_attempt: Time::ZERO,
-            commits: CowLog::default(),
-            is_source_rewritten: false,
-            earlier_violation: None,
-            reads_standby: false,
-            standby: None,
-            standby_changes: 0,
-        })
-    }
-}
-
-/// One shard's share of a commit by the consumer.
-#[derive(Clone, Copy, Debug)]
-struct Commit {
-    txn: TxnId,
-    timestamp: Timestamp,
-    /// The trace event at which the shard applied its share.
-    seq: u32,
-    /// The batch whose COMMIT was the last to be sent.
-    attempt: Time,
-    writes_cursor: bool,
-}
-
-/// Derives the metrics of a consumer from the trace, and checks `exactly-once-effects`.
-#[derive(Clone, Debug)]
-struct ConsumerObserver {
-    spec: Rc<Consumer>,
-    progress: Progress,
-    /// The checksums of the batches whose COMMIT was sent, by the start time of each attempt. A
-    /// batch leaves once the reply or the cursor's row proves that it committed.
-    in_doubt: BTreeMap<Time, Checksum>,
-    /// The sum of the checksums of all batches that are known to have committed.
-    delivered: Checksum,
-    /// The value of `delivered` when the cursor last changed its position.
-    delivered_at_cursor: Checksum,
-    /// The first trace event at which the cursor moved over other changes than were delivered.
-    wrong_move_seq: Option<u32>,
-    /// The start time of the latest batch whose COMMIT was sent.
-    latest_attempt: Time,
-    commits: CowLog<Commit>,
-    /// Whether a schema change has altered the source's rows, after which no checksum matches.
-    is_source_rewritten: bool,
-    /// The violation that was evident when a schema change rewrote the source.
-    earlier_violation: Option<Verdict>,
-    /// A standby replaced the source before the backfill, so the consumer may have read either
-    /// table.
-    reads_standby: bool,
-    /// The promoted standby of the source. The consumer's feed lacks the changes to it.
-    standby: Option<Rc<str>>,
-    /// The number of row changes that `standby` has received since its promotion.
-    standby_changes: usize,
-}
-
-impl ConsumerObserver {
-    /// Adds a batch to `delivered`. Further evidence of the same commit has no effect.
-    fn on_committed(&mut self, attempt: Time) {
-        self.delivered.add(self.in_doubt.remove(&attempt).unwrap_or_default());
-    }
-
-    /// Checks the moves of the cursor from number `first` on against the batches delivered
-    /// meanwhile.
-    fn check_moves(&mut self, first: usize, seq: u32) {
-        let mut expected = core::mem::replace(&mut self.delivered_at_cursor, self.delivered);
-        for cursor_move in self.progress.moves.iter_from(first) {
-            expected.add(cursor_move.changes);
-        }
-        // The backfill is no move. Only the comparison at the end covers it.
-        if self.progress.moves.len() > first && expected != self.delivered {
-            self.wrong_move_seq.get_or_insert(seq);
-        }
-    }
-
-    /// Compares the batches with the rows of the source under the catalog `version`.
-    fn find_violation(&self, tables: Tables<'_>, version: Timestamp) -> Option<Verdict> {
-        let Subscription { name, source, .. } = &self.spec.subscription;
-        let expected = self.progress.source_at_cursor(tables, version);
-        if expected != self.delivered {
-            let rows = pluralize(self.delivered.rows, "row");
-            let text =
-                format!("{name} applied {rows} that differ from the {} of {source}", expected.rows);
-            return Some(Verdict::Violated(text, self.wrong_move_seq));
-        }
-        if self.wrong_move_seq.is_some() {
-            let text = format!(
-                "{name} repeated or skipped changes of {source}, which later ones cancelled"
-            );
-            return Some(Verdict::Violated(text, self.wrong_move_seq));
-        }
-        let Commit { txn, seq, .. } = self.unrecorded_commit(tables)?;
-        let text = format!("{name} committed a batch in transaction {txn} without recording it");
-        Some(Verdict::Violated(text, Some(*seq)))
-    }
-
-    /// A commit of effects that neither the cursor nor a reply recorded. It is missing from
-    /// `delivered`, and the consumer has no choice but to repeat it.
-    fn unrecorded_commit(&self, tables: Tables<'_>) -> Option<&Commit> {
-        let with_cursor = self.commits.iter_from(0).filter(|commit| commit.writes_cursor);
-        let recorded: BTreeSet<TxnId> = with_cursor.map(|commit| commit.txn).collect();
-        let settled_before = tables.settled_before();
-        self.commits.iter_from(0).find(|commit| {
-            commit.timestamp < settled_before
-                && !recorded.contains(&commit.txn)
-                && self.in_doubt.contains_key(&commit.attempt)
-        })
-    }
-}
-
-impl Observer for ConsumerObserver {
-    fn observe(&mut self, meta: EventMeta, observation: Observation<'_>) {
-        let (position, move_count) = (self.progress.cursor.position, self.progress.moves.len());
-        self.progress.observe(meta.at, observation);
-        match observation {
-            Observation::Own(event) => match event.get::<FeedEvent>().copied() {
-                Some(FeedEvent::Committing { attempt, checksum }) => {
-                    self.in_doubt.insert(attempt, checksum);
-                    self.latest_attempt = attempt;
-                }
-                Some(FeedEvent::Committed { attempt }) => self.on_committed(attempt),
-                _ => {}
-            },
-            Observation::Committed { changes, .. } => {
-                if let Some(standby) = &self.standby {
-                    let missed = changes.iter().filter(|change| change.table == *standby);
-                    self.standby_changes += missed.count();
-                }
-                self.on_committed(self.progress.cursor.attempt);
-                if self.progress.cursor.position != position {
-                    self.check_moves(move_count, meta.seq);
-                }
-            }
-            Observation::OtherPart(event) => {
-                if let Some(event) = event.get::<Redirected>()
-                    && *event.from == *self.progress.source
-                {
-                    self.reads_standby |= !self.progress.cursor.is_backfilled();
-                    self.standby = Some(Rc::clone(&event.to));
-                }
-            }
-            _ => {}
-        }
-    }
-
-    fn on_own_commit(&mut self, meta: EventMeta, txn: TxnId, changes: &[Rc<Change>]) {
-        let Some(first) = changes.first() else { return };
-        let cursor_table = &self.progress.cursor_table;
-        self.commits.push(Commit {
-            txn,
-            timestamp: first.timestamp,
-            seq: meta.seq,
-            attempt: self.latest_attempt,
-            writes_cursor: changes.iter().any(|change| *change.table == **cursor_table),
-        });
-    }
-
-    fn reload_rows(&mut self, tables: Tables<'_>) {
-        let old_version = self.progress.on_schema_change(tables);
-        if !self.is_source_rewritten && self.progress.is_rewritten(tables, &self.progress.source) {
-            self.is_source_rewritten = true;
-            self.earlier_violation = self.find_violation(tables, old_version);
-        }
-    }
-
-    fn metric(&self, keyword: &str, now: Time) -> Option<Number> {
-        self.progress.metric(keyword, now)
-    }
-
-    fn is_backfilling(&self) -> bool {
-        !self.progress.cursor.is_backfilled()
-    }
-
-    fn verdict(&self, keyword: &str, tables: Tables<'_>) -> Option<Verdict> {
-        if keyword != INVARIANT || self.spec.at_least_once {
-            return None;
-        }
-        if self.reads_standby {
-            return Some(Verdict::Untested("a standby replaced the source before the first batch"));
-        }
-        let Subscription { name, source, .. } = &self.spec.subscription;
-        let rows = pluralize(self.delivered.rows, "row");
-        let mut matched = format!("the batches of {name} add up to the {rows} of {source}");
-        if self.standby_changes > 0 {
-            let changes = pluralize(self.standby_changes, "change");
-            matched += &format!(", but its feed lacks {changes} to the promoted standby");
-        }
-        if let Some(violation) = &self.earlier_violation {
-            return Some(violation.clone());
-        }
-        if let Some(reason) = self.progress.evidence_gap(tables) {
-            return Some(Verdict::Untested(reason));
-        }
-        let violation = self.find_violation(tables, tables.catalog().version);
-        Some(violation.unwrap_or_else(|| self.progress.verdict_on_match(matched, tables.now())))
-    }
-
-    fn status(&self, now: Time) -> Status {
-        self.progress.status(now)
+        Box::new(ConsumerObserver::new(self))
     }
 }

@@ -178,6 +178,59 @@ fn insert(copy: &Table, columns: &[Column], rows: &[Vec<String>], overwrites: bo
     format!("insert into {table} ({names}) {overriding}{values}{on_conflict}")
 }
 
+/// The DELETE of the rows with the same keys as `rows`.
+fn delete(copy: &Table, columns: &[Column], rows: &[Vec<String>]) -> String {
+    format!("delete from {} where {}", identifier(&copy.name), key_predicate(columns, rows))
+}
+
+/// The statements for an ordinary copy, in which an updated row is deleted and inserted again.
+fn delete_then_insert(
+    copy: &Table,
+    columns: &[Column],
+    removed: &[Vec<String>],
+    inserted: &[Vec<String>],
+) -> Vec<String> {
+    let mut statements = Vec::new();
+    if !removed.is_empty() {
+        statements.push(delete(copy, columns, removed));
+    }
+    if !inserted.is_empty() {
+        statements.push(insert(copy, columns, inserted, /* overwrites */ false));
+    }
+    statements
+}
+
+/// The statements for a copy that references itself. They overwrite the rows that `delta` inserts,
+/// and then delete those `removed` rows whose keys are gone for good.
+fn overwrite_then_delete(
+    copy: &Table,
+    columns: &[Column],
+    removed: &[Vec<String>],
+    delta: &Delta,
+) -> Vec<String> {
+    let mut statements = Vec::new();
+    let has_inserts = !delta.inserted.is_empty();
+    if has_inserts {
+        // Without an old version in the batch, no inserted key can exist already.
+        let overwrites = !delta.deleted.is_empty();
+        statements.push(insert(copy, columns, &delta.inserted, overwrites));
+    }
+
+    let kept_keys: BTreeSet<_> = delta.inserted.iter().map(|row| key_of(columns, row)).collect();
+    let mut gone = removed.to_vec();
+    gone.retain(|row| !kept_keys.contains(&key_of(columns, row)));
+    if !gone.is_empty() {
+        let mut sql = delete(copy, columns, &gone);
+        // `kept_keys` compares text, so 1.0 seems gone after an update to 1.00. The database knows
+        // that the two are equal, and this condition makes it spare the row.
+        if has_inserts && !respellable_key_columns(copy).is_empty() {
+            sql += &format!(" and not ({})", key_predicate(columns, &delta.inserted));
+        }
+        statements.push(sql);
+    }
+    statements
+}
+
 impl Sink for Copier {
     fn check(&self, catalog: &Catalog) -> SqlResult<()> {
         match catalog.table(&self.table).and_then(|copy| obstacle(&copy, catalog)) {
@@ -205,33 +258,12 @@ impl Sink for Copier {
             return Err(SqlError::new(SqlState::UndefinedTable, message));
         };
 
-        // Choose the rows to delete. A copy that references itself overwrites its updated rows
-        // instead.
-        let overwrites = references(copy, copy);
         // The planted bug deletes only the keys that are inserted again.
-        let mut removed =
-            if self.skips_deletes { delta.inserted.clone() } else { delta.deleted.clone() };
-        if overwrites {
-            let kept: BTreeSet<_> = delta.inserted.iter().map(|row| key_of(columns, row)).collect();
-            removed.retain(|row| !kept.contains(&key_of(columns, row)));
-        }
-
-        let may_respell_keys =
-            overwrites && !delta.inserted.is_empty() && !respellable_key_columns(copy).is_empty();
-        let deletion = (!removed.is_empty()).then(|| {
-            let (table, keys) = (identifier(&self.table), key_predicate(columns, &removed));
-            let mut sql = format!("delete from {table} where {keys}");
-            if may_respell_keys {
-                sql += &format!(" and not ({})", key_predicate(columns, &delta.inserted));
-            }
-            sql
-        });
-        let insertion = (!delta.inserted.is_empty()).then(|| {
-            // Without an old version in the batch, no inserted key can exist already.
-            let may_overwrite = overwrites && !delta.deleted.is_empty();
-            insert(copy, columns, &delta.inserted, may_overwrite)
-        });
-        let statements = if overwrites { [insertion, deletion] } else { [deletion, insertion] };
-        Ok(statements.into_iter().flatten().collect())
+        let removed = if self.skips_deletes { &delta.inserted } else { &delta.deleted };
+        Ok(if references(copy, copy) {
+            overwrite_then_delete(copy, columns, removed, delta)
+        } else {
+            delete_then_insert(copy, columns, removed, &delta.inserted)
+        })
     }
 }

@@ -16,13 +16,17 @@ use shardlab_base::Time;
 use shardlab_sql::Value;
 use shardlab_sql::txn::Timestamp;
 
+/// Identifies one attempt to apply a batch, by the time at which the worker planned it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct AttemptId(pub(super) Time);
+
 /// The contents of the cursor's row.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Cursor {
     /// The commit timestamp up to which changes have been applied. Zero until the backfill commits.
     pub(super) position: Timestamp,
-    /// The start time of the batch that last moved the cursor, which identifies that batch.
-    pub(super) attempt: Time,
+    /// The attempt that last moved the cursor. Only the observer uses it.
+    pub(super) attempt: AttemptId,
     /// Whether a standby has replaced its source. A promoted cursor cannot advance.
     pub(super) is_promoted: bool,
 }
@@ -36,7 +40,7 @@ impl Cursor {
         };
         Some(Self {
             position: Timestamp::parse(position)?,
-            attempt: Time(attempt.unsigned_abs()),
+            attempt: AttemptId(Time(attempt.unsigned_abs())),
             is_promoted: *promoted,
         })
     }
@@ -86,11 +90,12 @@ impl CursorTable {
 
     /// The compare-and-set that moves the cursor from `from` to `to`. It updates no row if another
     /// attempt has moved the cursor in the meantime, or if the standby has been promoted.
-    pub(super) fn advance(&self, from: Timestamp, to: Timestamp, attempt: Time) -> String {
+    pub(super) fn advance(&self, from: Timestamp, to: Timestamp, attempt: AttemptId) -> String {
+        let AttemptId(planned_at) = attempt;
         format!(
             "update {} set applied = '{to}', attempt = {} \
              where id = {} and applied = '{from}' and not promoted",
-            self.name, attempt.0, self.shard
+            self.name, planned_at.0, self.shard
         )
     }
 

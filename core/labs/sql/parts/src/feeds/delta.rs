@@ -140,7 +140,11 @@ fn decode(image: &str, columns: &[Column]) -> SqlResult<Vec<String>> {
     Ok(columns.iter().zip(&fields).map(|(column, field)| column.typed_literal(field)).collect())
 }
 
-/// An additive hash of a multiset of rows, so that a table's checksum is the sum of its changes'.
+/// The number of rows in a multiset, and the sum of their hashes modulo 2^64.
+///
+/// A sum ignores the order of its terms, and a term can be taken out again. An insert adds its
+/// row, a delete subtracts it, and an update does both. The checksum of a table therefore equals
+/// the sum of the checksums of all its changes, however those are grouped into batches.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Checksum {
     /// The net number of rows, which is negative for a change that removes more than it adds.
@@ -170,6 +174,7 @@ impl Checksum {
     /// Adds `other` the given number of times. A negative number subtracts it.
     fn add_times(&mut self, other: Self, times: i64) {
         self.rows += other.rows * times;
+        // In wrapping arithmetic, a negative factor acts like its two's complement.
         self.hash = self.hash.wrapping_add(other.hash.wrapping_mul(times.cast_unsigned()));
     }
 

@@ -91,17 +91,17 @@ struct Router {
     /// `None` on a node that has just started, and may have missed the promotion.
     route: Option<Route>,
     /// Sessions whose transaction has used the source, and must not be split between the tables.
-    pinned: BTreeSet<ClientId>,
+    sessions_on_source: BTreeSet<ClientId>,
 }
 
 impl Router {
     fn on_call(&mut self, mut call: Call, cx: &mut PartContext<'_>) -> Option<Call> {
         if !call.in_block {
-            self.pinned.remove(&call.session);
+            self.sessions_on_source.remove(&call.session);
         }
         let mentions = find_identifier(&call.sql, &self.spec.subscription.source);
         match self.route {
-            _ if mentions.is_empty() || self.pinned.contains(&call.session) => {}
+            _ if mentions.is_empty() || self.sessions_on_source.contains(&call.session) => {}
             None => {
                 let message = "the node does not yet know whether the standby is promoted";
                 cx.respond(&call, Err(SqlError::new(SqlState::SerializationFailure, message)));
@@ -109,7 +109,7 @@ impl Router {
             }
             Some(Route::Source) => {
                 if call.in_block {
-                    self.pinned.insert(call.session.clone());
+                    self.sessions_on_source.insert(call.session.clone());
                 }
             }
             Some(Route::Standby) => {
@@ -130,7 +130,7 @@ impl Router {
     /// Whether a redirected statement still uses the source under another name. It would read
     /// outdated rows there, or write rows that the copy never receives.
     fn reaches_replaced_source(&self, call: &Call, cx: &PartContext<'_>) -> bool {
-        if self.route != Some(Route::Standby) || self.pinned.contains(&call.session) {
+        if self.route != Some(Route::Standby) || self.sessions_on_source.contains(&call.session) {
             return false;
         }
         let source = &self.spec.subscription.source;
@@ -149,7 +149,7 @@ pub(super) struct Follower {
 
 impl Follower {
     pub(super) fn new(spec: Rc<Standby>, pipeline: Option<Pipeline>) -> Self {
-        Self { router: Router { spec, route: None, pinned: BTreeSet::new() }, pipeline }
+        Self { router: Router { spec, route: None, sessions_on_source: BTreeSet::new() }, pipeline }
     }
 }
 
@@ -169,6 +169,8 @@ impl Part for Follower {
     }
 
     fn on_message(&mut self, _: NodeId, message: &dyn Payload, _: &mut PartContext<'_>) {
+        // An unknown route orders before `Source`, and that before `Standby`, so the route can only
+        // advance, in whatever order the announcements arrive.
         self.router.route = self.router.route.max(message.get::<Route>().copied());
     }
 
@@ -209,7 +211,11 @@ impl Monitor {
     pub(super) fn start(spec: Rc<Standby>, cx: &mut PartContext<'_>) -> Self {
         cx.set_timer(PROBE_TIMER, FIRST_PROBE_DELAY);
         Self {
-            router: Router { spec, route: Some(Route::Source), pinned: BTreeSet::new() },
+            router: Router {
+                spec,
+                route: Some(Route::Source),
+                sessions_on_source: BTreeSet::new(),
+            },
             outstanding: BTreeSet::new(),
             source_seen_at: cx.now(),
             suspicion: None,
@@ -239,6 +245,7 @@ impl Monitor {
     fn on_probe(&mut self, result: &PartResult, cx: &mut PartContext<'_>) {
         match result {
             Err(error) if is_transient(error) => return,
+            // Before the backfill, the scenario may simply not have created the source yet.
             Err(error) if self.is_copy_ready => {
                 cx.report_error(format!("the standby's probe is invalid: {error}"));
             }
@@ -255,15 +262,19 @@ impl Monitor {
         if cursor.is_some_and(|cursor| cursor.is_promoted) {
             return self.redirect(cx);
         }
+        // Even a missing table or row is an answer, and shows that there has been no promotion.
         if is_answered {
             self.router.route = Some(Route::Source);
         }
         self.warn_if_unprotected(is_answered, cx);
         self.is_copy_ready = cursor.is_some_and(Cursor::is_backfilled);
+        // An unreachable cursor ends the suspicion too, because the fault may then be anywhere.
         if !self.is_copy_ready {
             self.suspicion = None;
             return;
         }
+        // Every reply of the cursor adds to the suspicion, and every answered probe clears it. It
+        // can therefore grow only while the source is silent.
         let now = cx.now();
         let suspicion = self.suspicion.get_or_insert(Suspicion { since: now, cursor_replies: 0 });
         suspicion.cursor_replies += 1;
@@ -306,7 +317,8 @@ impl Monitor {
     }
 
     fn announce(&self, cx: &mut PartContext<'_>) {
-        let (config, Some(route)) = (cx.config, self.router.route) else { return };
+        let Some(route) = self.router.route else { return };
+        let config = cx.config;
         config.caches_and_workers().for_each(|node| cx.send(node, route));
     }
 }
@@ -333,9 +345,12 @@ impl Part for Monitor {
                 let outage = cx.now().since(self.source_seen_at);
                 cx.trace(FeedEvent::Promoted { outage });
             }
+            // The decision is final, so late probes no longer matter. The timer repeats a failed
+            // promotion.
             _ if self.is_promoting => {}
             PROBE => self.on_probe(&result, cx),
-            _ => self.on_cursor(result, cx),
+            READ_CURSOR => self.on_cursor(result, cx),
+            _ => {}
         }
     }
 
@@ -347,6 +362,7 @@ impl Part for Monitor {
             self.request(PROBE, cx);
             self.request(READ_CURSOR, cx);
         } else if self.router.route == Some(Route::Source) {
+            // The promotion has been decided, but is not known to have committed.
             self.request(PROMOTE, cx);
         }
     }

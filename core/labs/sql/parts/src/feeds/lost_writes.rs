@@ -48,9 +48,12 @@ impl LostWrites {
         let context = applied.context;
         let key = (context.txn.id, applied.shard);
         let mut seqs = self.intents.remove(&key).unwrap_or_default();
-        seqs.extend(writes_rows(applied, source).then_some(context.seq));
+        if writes_rows(applied, source) {
+            seqs.push(context.seq);
+        }
         seqs.retain(|seq| !context.rolled_back.contains(*seq));
-        if !seqs.is_empty() && applied.response.outcome().is_none() {
+        let has_ended = applied.response.outcome().is_some();
+        if !has_ended && !seqs.is_empty() {
             self.intents.insert(key, seqs);
         }
     }
@@ -74,6 +77,7 @@ impl LostWrites {
 
     /// Whether a committed transaction has a write to the source that the cursor has not passed.
     fn is_missing(&self, txn: TxnId, commit: &CommitInfo, progress: &Progress) -> bool {
+        // A shard has either applied its write, which is then pending, or still holds the intent.
         let has_write = |shard: &usize| {
             progress.pending.contains_key(&(commit.timestamp, *shard))
                 || self.intents.contains_key(&(txn, *shard))

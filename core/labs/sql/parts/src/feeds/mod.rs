@@ -8,8 +8,8 @@
 //! - `subscription` holds the options that both parts share.
 //! - `pipeline` is the worker's loop. It reduces each batch to a `delta`, and advances the
 //!   `cursor`.
-//! - `consumer` and `standby` translate a delta into SQL, the latter through its `copier`. Each
-//!   has an observer.
+//! - `consumer` and `standby` translate a delta into SQL, the latter through its `copier`.
+//!   `consumer_observer` and `standby_observer` check them.
 //! - `failover` promotes a standby when its source is lost, and `lost_writes` counts the
 //!   transactions that the copy then lacks.
 //! - `progress` tells both observers, from the shards' commits, which changes should have been
@@ -18,6 +18,7 @@
 //! The crate root defines *worker*, *observer* and *standby*.
 
 pub(super) mod consumer;
+mod consumer_observer;
 mod copier;
 mod cursor;
 mod delta;
@@ -26,6 +27,7 @@ mod lost_writes;
 mod pipeline;
 mod progress;
 pub(super) mod standby;
+mod standby_observer;
 mod subscription;
 
 pub(crate) use failover::Redirected;
@@ -34,17 +36,18 @@ use super::Payload;
 use super::is_transient;
 use alloc::format;
 use alloc::string::String;
+use cursor::AttemptId;
 use delta::Checksum;
-use shardlab_base::{Duration, Time};
+use shardlab_base::Duration;
 use shardlab_sql::{SqlError, SqlState};
 
 /// The trace events of a consumer or a standby.
 #[derive(Clone, Copy, Debug)]
 enum FeedEvent {
-    /// The worker is about to commit a batch. An attempt is identified by its start time.
-    Committing { attempt: Time, checksum: Checksum },
+    /// The worker is about to commit a batch.
+    Committing { attempt: AttemptId, checksum: Checksum },
     /// The worker has learned that the batch committed.
-    Committed { attempt: Time },
+    Committed { attempt: AttemptId },
     /// An attempt has ended with an error that a retry cannot fix.
     Failed,
     /// A standby has replaced its source, which last answered a probe `outage` ago. A point

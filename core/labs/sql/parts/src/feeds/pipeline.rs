@@ -14,7 +14,7 @@
 //!
 //! The parent module defines *source*, *batch*, *cursor* and *backfill*.
 
-use super::cursor::{Cursor, CursorTable};
+use super::cursor::{AttemptId, Cursor, CursorTable};
 use super::delta::{Checksum, Column, Delta, FetchedChange, image};
 use super::subscription::Subscription;
 use super::{FeedEvent, invalid, is_transient};
@@ -112,8 +112,8 @@ pub(super) struct Pipeline {
     position: Timestamp,
     /// The position after the current batch.
     target: Timestamp,
-    /// The time at which the current batch was planned, which identifies it.
-    attempt: Time,
+    /// The current attempt to apply a batch.
+    attempt: AttemptId,
     /// The number of changes to aim for in a batch. It halves after a timeout, and doubles after a
     /// commit up to the configured size.
     batch_limit: usize,
@@ -139,7 +139,7 @@ impl Pipeline {
             fetched: Rc::default(),
             position: Timestamp::ZERO,
             target: Timestamp::ZERO,
-            attempt: cx.now(),
+            attempt: AttemptId(cx.now()),
             batch_limit: subscription.batch,
             started_at: cx.now(),
             last_reported: None,
@@ -186,18 +186,21 @@ impl Pipeline {
     fn finish_step(&mut self, result: PartResult, cx: &mut PartContext<'_>) -> SqlResult<()> {
         let Some(step) = self.steps.pop_front() else { return Ok(()) };
         match (step, result) {
+            // A rollback is already the response to an error, so its own result is ignored.
             (Step::Rollback, _) => {}
             (Step::Create(_), Err(error)) if error.state == SqlState::DuplicateTable => {}
             (Step::ReadCursor, Err(error)) if error.state == SqlState::UndefinedTable => {
                 self.plan_setup();
             }
-            // Another worker has acknowledged the feed beyond this worker's position.
+            // A fetch acknowledges the changes up to its position, and the feed then refuses
+            // earlier positions. If there are several workers, another has overtaken this one.
             (Step::Fetch, Err(error))
                 if error.state == SqlState::InvalidParameterValue
                     && cx.config.workers.len() > 1 =>
             {
                 return Err(cursor_moved());
             }
+            // `resume` chooses the next steps itself, and queues none after a promotion.
             (Step::ReadCursor, reply) => return self.resume(&reply?),
             (step, reply) => self.on_reply(&step, &reply?, cx)?,
         }
@@ -273,16 +276,19 @@ impl Pipeline {
     /// Queues a transaction for the next fetched changes, or a pause and a fetch if none are left.
     fn plan_next_batch(&mut self, cx: &PartContext<'_>) -> SqlResult<()> {
         let fetched = Rc::clone(&self.fetched);
-        let end_of = |timestamp| fetched.partition_point(|change| change.timestamp <= timestamp);
-        let start = end_of(self.position);
-        let Some(last) = fetched[start..].iter().take(self.batch_limit).next_back() else {
+        let applied_count = fetched.partition_point(|change| change.timestamp <= self.position);
+        let unapplied = &fetched[applied_count..];
+        let within_limit = &unapplied[..unapplied.len().min(self.batch_limit)];
+        let Some(last) = within_limit.last() else {
             self.steps.extend([Step::Sleep(self.subscription.poll), Step::Fetch]);
             return Ok(());
         };
-        // A cursor cannot point between changes with the same timestamp.
+        // A cursor cannot point between changes with the same timestamp, so the batch takes all
+        // changes of its last commit, even beyond the limit.
         self.target = last.timestamp;
+        let batch_len = unapplied.partition_point(|change| change.timestamp <= self.target);
         self.steps.push_back(Step::Execute("begin".into()));
-        self.plan_commit([&fetched[start..end_of(self.target)]], cx)
+        self.plan_commit([&unapplied[..batch_len]], cx)
     }
 
     /// Queues the rest of a transaction that has begun: the move of the cursor, the statements for
@@ -294,7 +300,7 @@ impl Pipeline {
         cx: &PartContext<'_>,
     ) -> SqlResult<()> {
         self.sink.check(cx.catalog)?;
-        self.attempt = cx.now();
+        self.attempt = AttemptId(cx.now());
         if self.saving == CursorSaving::WithEffects {
             self.steps.push_back(Step::AdvanceCursor);
         }
@@ -318,6 +324,7 @@ impl Pipeline {
 
     /// Rolls back and starts over after an error. A permanent error also raises an alert.
     fn recover(&mut self, error: &SqlError, cx: &mut PartContext<'_>) {
+        // A batch that is too large for the statement timeout would fail on every retry.
         if error.state == SqlState::QueryCanceled {
             self.batch_limit = self.batch_limit.div_ceil(2);
         }

@@ -1,8 +1,11 @@
 //! Follows the commits of a source table and of its cursor, as the shards apply them.
 //!
 //! A consumer and a standby must both reflect the source *as of the cursor*. Checksums are sums
-//! over rows, so that state is the source's latest one minus the commits beyond the cursor. A
-//! comparison at the end alone would miss an error that a later change cancels, such as a skipped
+//! over rows, so that state is the source's latest one minus the commits beyond the cursor. For
+//! example, if the source has 10 rows and two inserts lie beyond the cursor, a standby must hold
+//! exactly the other 8.
+//!
+//! A comparison at the end alone would miss an error that a later change cancels, such as a skipped
 //! delete of a row that is inserted again. Each move of the cursor is therefore recorded with the
 //! changes it passed.
 //!
@@ -10,8 +13,7 @@
 //! The observers then compare one last time, with the rows that the tables had just before the
 //! change.
 //!
-//! For example, if the source has 10 rows and two inserts lie beyond the cursor, a standby must
-//! hold exactly the other 8. The parent module defines *source*, *cursor* and *backfill*.
+//! The parent module defines *source*, *cursor* and *backfill*.
 
 use super::FeedEvent;
 use super::cursor::Cursor;
@@ -143,14 +145,21 @@ impl Progress {
     /// Follows a write to the cursor's row, and removes the pending commits that it has passed.
     fn on_cursor_change(&mut self, at: Time, change: &Change) {
         let Some(cursor) = change.after.row().and_then(|row| Cursor::from_row(row)) else { return };
-        if self.cursor.is_backfilled() {
+        let old = self.cursor;
+        // The lag is at its peak just before the cursor catches up.
+        if old.is_backfilled() {
             self.peak_lag = self.peak_lag.max(self.lag(at));
         }
-        let is_move = self.cursor.is_backfilled() && cursor.position > self.cursor.position;
-        self.has_failed_batch &= cursor.position == self.cursor.position;
-        (self.cursor, self.advanced_at) = (cursor, at);
-        self.promotion = self.promotion.or(cursor.is_promoted.then_some(change.timestamp));
+        if cursor.position != old.position {
+            self.has_failed_batch = false;
+        }
+        if cursor.is_promoted {
+            self.promotion.get_or_insert(change.timestamp);
+        }
+        self.cursor = cursor;
+        self.advanced_at = at;
 
+        // The cursor has passed the commits up to its position, on every shard.
         let passed = ..=(cursor.position, usize::MAX);
         let applied = Rc::make_mut(&mut self.pending).extract_if(passed, |_, _| true);
         let mut changes = Checksum::default();
@@ -158,7 +167,9 @@ impl Progress {
             self.applied += commit.changes;
             changes.add(commit.checksum);
         }
-        if is_move {
+        // The backfill also applies rows that predate the observer, so `changes` would not
+        // describe it. A promotion leaves the position as it was.
+        if old.is_backfilled() && cursor.position > old.position {
             self.moves.push(CursorMove { committed_at: change.timestamp, changes });
         }
     }
@@ -166,12 +177,16 @@ impl Progress {
     /// The age of the oldest commit beyond the cursor. It is zero for a promoted standby, which no
     /// longer follows its source.
     fn lag(&self, now: Time) -> Duration {
+        if self.cursor.is_promoted {
+            return Duration::ZERO;
+        }
         let oldest = self.pending.values().map(|commit| commit.applied_at).min();
-        now.since(oldest.filter(|_| !self.cursor.is_promoted).unwrap_or(now))
+        oldest.map_or(Duration::ZERO, |applied_at| now.since(applied_at))
     }
 
-    fn backlog(&self) -> Number {
-        Number::count(self.pending.values().map(|commit| commit.changes).sum())
+    /// The number of row changes beyond the cursor.
+    fn backlog(&self) -> u64 {
+        self.pending.values().map(|commit| commit.changes).sum()
     }
 
     /// Returns the version of the catalog that the schema change has replaced.
@@ -188,7 +203,7 @@ impl Progress {
     }
 
     /// The reason why a comparison with the present source would prove nothing.
-    pub(super) fn evidence_gap(&self, tables: Tables<'_>) -> Option<&'static str> {
+    pub(super) fn untested_reason(&self, tables: Tables<'_>) -> Option<&'static str> {
         let is_empty = || self.source_at_cursor(tables, tables.catalog().version).rows == 0;
         if self.is_rewritten(tables, &self.source) {
             Some("the source table was altered or dropped, or lost time partitions")
@@ -208,19 +223,21 @@ impl Progress {
     /// cursor would match trivially, so the invariant is untested if changes have waited for too
     /// long.
     pub(super) fn verdict_on_match(&self, matched: String, now: Time) -> Verdict {
+        // The cursor is stuck only for as long as it has stood still with a change waiting. An
+        // idle source or a slow but moving cursor does not count.
         let waiting = self.lag(now).min(now.since(self.advanced_at));
+        // After a permanent error, more time would not help.
         let patience = if self.has_failed_batch { Duration::ZERO } else { self.poll + STALL_TIME };
         if waiting > patience {
             return Verdict::Untested("the cursor stopped advancing while changes were waiting");
         }
-        let backlog = self.pending.values().map(|commit| commit.changes).sum();
-        Verdict::holds_except(matched, backlog, "later change")
+        Verdict::holds_except(matched, self.backlog(), "later change")
     }
 
     pub(super) fn metric(&self, keyword: &str, now: Time) -> Option<Number> {
         Some(match keyword {
             "consumer-lag" => Number::time(self.peak_lag.max(self.lag(now)).0),
-            "consumer-backlog" => self.backlog(),
+            "consumer-backlog" => Number::count(self.backlog()),
             "changes-applied" => Number::count(self.applied),
             _ => return None,
         })
@@ -230,7 +247,7 @@ impl Progress {
         vec![
             ("Source", self.source.clone()),
             ("Applied", Number::count(self.applied).format()),
-            ("Backlog", self.backlog().format()),
+            ("Backlog", Number::count(self.backlog()).format()),
             ("Lag", Number::time(self.lag(now).0).format()),
         ]
     }

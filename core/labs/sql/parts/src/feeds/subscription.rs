@@ -38,7 +38,7 @@ pub(super) struct Subscription {
     pub(super) poll: Duration,
     /// The number of changes per transaction. A batch exceeds it rather than split a source commit.
     pub(super) batch: usize,
-    /// The number of the home worker, counted from one. `None` leaves the choice to the default.
+    /// The number of the home worker, counted from one. With `None`, `PartContext::worker` chooses.
     worker: Option<u32>,
     /// The shard that stores the cursor, or `None` for the last one.
     cursor_shard: Option<u32>,
@@ -53,12 +53,12 @@ impl Subscription {
         mut parse_other: impl FnMut(&str, &mut Reader<'_, '_>) -> ParseResult<()>,
     ) -> ParseResult<Self> {
         let keywords: Vec<&str> = options.iter().map(|(keyword, _)| *keyword).collect();
-        let mut source = String::new();
+        let mut source = None;
         let (mut poll, mut batch) = (DEFAULT_POLL, DEFAULT_BATCH);
         let (mut worker, mut cursor_shard) = (None, None);
         while reader.accept(",") {
             match reader.one_of(&keywords)? {
-                "from" => source = reader.word("a table")?.to_lowercase(),
+                "from" => source = Some(reader.word("a table")?.to_lowercase()),
                 "poll" => poll = reader.interval("a polling interval")?,
                 "batch" => batch = reader.count("a number of changes", 1, MAX_BATCH)? as usize,
                 "worker" => {
@@ -72,9 +72,9 @@ impl Subscription {
                 other => parse_other(other, reader)?,
             }
         }
-        if source.is_empty() {
+        let Some(source) = source else {
             return reader.expected_next("a source table, as in `, from posts`");
-        }
+        };
         Ok(Self { name, source, poll, batch, worker, cursor_shard })
     }
 

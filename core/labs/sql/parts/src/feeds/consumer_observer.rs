@@ -1,0 +1,260 @@
+//! Checks `exactly-once-effects`: a consumer applies each change of its source once and only once.
+//!
+//! The consumer's SQL is arbitrary, so its output cannot be predicted. The observer checks its
+//! input instead. A `Checksum` is a sum of row hashes, in which a deleted row counts negatively, so
+//! the checksums of all changes to a table add up to that of the table. The committed batches must
+//! add up in the same way. For example, if the source receives rows A and B, and a crash repeats
+//! the batch with B, the batches add up to A + 2B and the source to A + B.
+//!
+//! A batch is *in doubt* from the moment that its COMMIT is sent. It is *delivered*, and enters the
+//! sum, once the worker gets the reply or the cursor's row names it. There are three checks:
+//!
+//! 1. At the end, the delivered batches add up to the source as of the cursor (see `progress`).
+//! 2. Whenever the cursor moves, the batches since its last move add up to the changes that it has
+//!    passed. This finds an error that a later one cancels.
+//! 3. No batch stays in doubt although its effects have committed. The sum would lack such a batch,
+//!    and so would not reveal its repetition.
+//!
+//! The parent module defines *source*, *batch*, *cursor* and *backfill*. The crate root defines
+//! *standby*, *settled*, and a shard's *share* of a commit.
+
+use super::consumer::{Consumer, INVARIANT};
+use super::cursor::AttemptId;
+use super::delta::Checksum;
+use super::progress::Progress;
+use super::subscription::Subscription;
+use super::{FeedEvent, Redirected};
+use crate::{Observation, Observer, Status, Tables, Verdict};
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::string::String;
+use shardlab_base::Time;
+use shardlab_base::cow_log::CowLog;
+use shardlab_base::number::{Number, pluralize};
+use shardlab_runtime::lab::EventMeta;
+use shardlab_sql::shard::Change;
+use shardlab_sql::txn::{Timestamp, TxnId};
+
+/// One shard's share of a commit by the consumer.
+#[derive(Clone, Copy, Debug)]
+struct Commit {
+    txn: TxnId,
+    timestamp: Timestamp,
+    /// The trace event at which the shard applied its share.
+    seq: u32,
+    /// The attempt whose COMMIT was the last to be sent, to which the share is attributed.
+    attempt: AttemptId,
+    writes_cursor: bool,
+}
+
+/// Derives the metrics of a consumer from the trace, and checks `exactly-once-effects`.
+#[derive(Clone, Debug)]
+pub(super) struct ConsumerObserver {
+    spec: Rc<Consumer>,
+    progress: Progress,
+    /// The checksum of each batch that is in doubt. One that was rolled back stays here.
+    in_doubt: BTreeMap<AttemptId, Checksum>,
+    /// The sum of the checksums of all delivered batches.
+    delivered: Checksum,
+    /// The value of `delivered` when the cursor last changed its position.
+    delivered_at_cursor: Checksum,
+    /// The first trace event at which a move of the cursor failed the second check.
+    wrong_move_seq: Option<u32>,
+    /// The latest attempt whose COMMIT was sent.
+    latest_attempt: AttemptId,
+    commits: CowLog<Commit>,
+    /// Whether a schema change has altered the source's rows, after which no checksum matches.
+    is_source_rewritten: bool,
+    /// The violation that was evident when a schema change rewrote the source.
+    earlier_violation: Option<Verdict>,
+    /// Whether a standby replaced the source before the backfill, which may then have read either
+    /// table.
+    may_have_read_standby: bool,
+    /// The promoted standby of the source. The consumer's feed lacks the changes to it.
+    standby: Option<Rc<str>>,
+    /// The number of row changes that `standby` has received since its promotion.
+    standby_changes: usize,
+}
+
+impl ConsumerObserver {
+    pub(super) fn new(spec: Rc<Consumer>) -> Self {
+        Self {
+            progress: Progress::new(&spec.subscription),
+            spec,
+            in_doubt: BTreeMap::new(),
+            delivered: Checksum::default(),
+            delivered_at_cursor: Checksum::default(),
+            wrong_move_seq: None,
+            latest_attempt: AttemptId::default(),
+            commits: CowLog::default(),
+            is_source_rewritten: false,
+            earlier_violation: None,
+            may_have_read_standby: false,
+            standby: None,
+            standby_changes: 0,
+        }
+    }
+
+    /// Counts a batch as delivered, unless it has been counted already.
+    fn mark_delivered(&mut self, attempt: AttemptId) {
+        if let Some(checksum) = self.in_doubt.remove(&attempt) {
+            self.delivered.add(checksum);
+        }
+    }
+
+    /// Makes the second check, after the trace event `seq` has changed the cursor's position.
+    /// `Progress::moves` had `old_move_count` entries before that event.
+    fn check_cursor_move(&mut self, old_move_count: usize, seq: u32) {
+        // The backfill also sets the position, but `Progress` records no move for it, because the
+        // rows that it applies may predate the observer. The first check covers those.
+        let has_new_move = self.progress.moves.len() > old_move_count;
+        let mut expected = self.delivered_at_cursor;
+        for cursor_move in self.progress.moves.iter_from(old_move_count) {
+            expected.add(cursor_move.changes);
+        }
+        if has_new_move && expected != self.delivered {
+            self.wrong_move_seq.get_or_insert(seq);
+        }
+        self.delivered_at_cursor = self.delivered;
+    }
+
+    /// The first of the three checks that fails, given the rows that the source had under the
+    /// catalog `version`.
+    fn find_violation(&self, tables: Tables<'_>, version: Timestamp) -> Option<Verdict> {
+        let Subscription { name, source, .. } = &self.spec.subscription;
+        let expected = self.progress.source_at_cursor(tables, version);
+        if expected != self.delivered {
+            let rows = pluralize(self.delivered.rows, "row");
+            let text =
+                format!("{name} applied {rows} that differ from the {} of {source}", expected.rows);
+            return Some(Verdict::Violated(text, self.wrong_move_seq));
+        }
+        if self.wrong_move_seq.is_some() {
+            let text = format!(
+                "{name} repeated or skipped changes of {source}, which later ones cancelled"
+            );
+            return Some(Verdict::Violated(text, self.wrong_move_seq));
+        }
+        let Commit { txn, seq, .. } = self.unrecorded_commit(tables)?;
+        let text = format!("{name} committed a batch in transaction {txn} without recording it");
+        Some(Verdict::Violated(text, Some(*seq)))
+    }
+
+    /// Makes the third check. Finds a commit of effects that neither the cursor nor a reply
+    /// recorded, and that the consumer therefore has no choice but to repeat.
+    fn unrecorded_commit(&self, tables: Tables<'_>) -> Option<&Commit> {
+        let cursor_shares = self.commits.iter_from(0).filter(|commit| commit.writes_cursor);
+        let cursor_txns: BTreeSet<TxnId> = cursor_shares.map(|commit| commit.txn).collect();
+        let settled_before = tables.settled_before();
+        self.commits.iter_from(0).find(|commit| {
+            // Until a commit is settled, the share that writes the cursor may still arrive.
+            let is_settled = commit.timestamp < settled_before;
+            let is_in_doubt = self.in_doubt.contains_key(&commit.attempt);
+            is_settled && is_in_doubt && !cursor_txns.contains(&commit.txn)
+        })
+    }
+
+    /// The text of the verdict when all checks pass.
+    fn describe_match(&self) -> String {
+        let Subscription { name, source, .. } = &self.spec.subscription;
+        let rows = pluralize(self.delivered.rows, "row");
+        let mut text = format!("the batches of {name} add up to the {rows} of {source}");
+        if self.standby_changes > 0 {
+            let changes = pluralize(self.standby_changes, "change");
+            text += &format!(", but its feed lacks {changes} to the promoted standby");
+        }
+        text
+    }
+}
+
+impl Observer for ConsumerObserver {
+    fn observe(&mut self, meta: EventMeta, observation: Observation<'_>) {
+        let old_position = self.progress.cursor.position;
+        let old_move_count = self.progress.moves.len();
+        self.progress.observe(meta.at, observation);
+        match observation {
+            Observation::Own(event) => match event.get::<FeedEvent>().copied() {
+                Some(FeedEvent::Committing { attempt, checksum }) => {
+                    self.in_doubt.insert(attempt, checksum);
+                    self.latest_attempt = attempt;
+                }
+                Some(FeedEvent::Committed { attempt }) => self.mark_delivered(attempt),
+                _ => {}
+            },
+            Observation::Committed { changes, .. } => {
+                if let Some(standby) = &self.standby {
+                    let missed = changes.iter().filter(|change| change.table == *standby);
+                    self.standby_changes += missed.count();
+                }
+                // If this commit wrote the cursor's row, that row proves that its batch committed,
+                // even if the reply is lost. Any other commit leaves the row naming a batch that
+                // has been counted already.
+                self.mark_delivered(self.progress.cursor.attempt);
+                if self.progress.cursor.position != old_position {
+                    self.check_cursor_move(old_move_count, meta.seq);
+                }
+            }
+            Observation::OtherPart(event) => {
+                if let Some(event) = event.get::<Redirected>()
+                    && *event.from == *self.progress.source
+                {
+                    self.may_have_read_standby |= !self.progress.cursor.is_backfilled();
+                    self.standby = Some(Rc::clone(&event.to));
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn on_own_commit(&mut self, meta: EventMeta, txn: TxnId, changes: &[Rc<Change>]) {
+        let Some(first) = changes.first() else { return };
+        let cursor_table = &self.progress.cursor_table;
+        self.commits.push(Commit {
+            txn,
+            timestamp: first.timestamp,
+            seq: meta.seq,
+            attempt: self.latest_attempt,
+            writes_cursor: changes.iter().any(|change| *change.table == **cursor_table),
+        });
+    }
+
+    fn reload_rows(&mut self, tables: Tables<'_>) {
+        let old_version = self.progress.on_schema_change(tables);
+        if !self.is_source_rewritten && self.progress.is_rewritten(tables, &self.progress.source) {
+            self.is_source_rewritten = true;
+            self.earlier_violation = self.find_violation(tables, old_version);
+        }
+    }
+
+    fn metric(&self, keyword: &str, now: Time) -> Option<Number> {
+        self.progress.metric(keyword, now)
+    }
+
+    fn is_backfilling(&self) -> bool {
+        !self.progress.cursor.is_backfilled()
+    }
+
+    fn verdict(&self, keyword: &str, tables: Tables<'_>) -> Option<Verdict> {
+        if keyword != INVARIANT || self.spec.at_least_once {
+            return None;
+        }
+        if self.may_have_read_standby {
+            return Some(Verdict::Untested("a standby replaced the source before the first batch"));
+        }
+        if let Some(violation) = &self.earlier_violation {
+            return Some(violation.clone());
+        }
+        if let Some(reason) = self.progress.untested_reason(tables) {
+            return Some(Verdict::Untested(reason));
+        }
+        if let Some(violation) = self.find_violation(tables, tables.catalog().version) {
+            return Some(violation);
+        }
+        Some(self.progress.verdict_on_match(self.describe_match(), tables.now()))
+    }
+
+    fn status(&self, now: Time) -> Status {
+        self.progress.status(now)
+    }
+}

@@ -1,0 +1,271 @@
+//! Checks `consistent-standby`, and measures what a failover costs.
+//!
+//! A standby lags behind its source, so it must equal the source *as of the cursor* (see
+//! `progress`). The tables are compared by checksums, which are sums over rows, so that changes can
+//! be added and subtracted. For example, a copy with 12 rows, 2 of which were inserted after its
+//! promotion, is compared without those 2. There are three checks:
+//!
+//! 1. At the end, the copy equals the source as of the cursor.
+//! 2. Each transaction that moves the cursor changes the copy as the source changed over that span.
+//!    This finds an error that a later one cancels.
+//! 3. Between the backfill and the promotion, only the worker changes the copy. The copy could not
+//!    equal the source both before and after another writer's change.
+//!
+//! The parent module defines *source*, *batch*, *cursor* and *backfill*, and the crate root defines
+//! *untested* and *settled*.
+
+use super::FeedEvent;
+use super::delta::Checksum;
+use super::lost_writes::LostWrites;
+use super::progress::{Progress, table_checksum};
+use super::standby::{INVARIANT, Standby};
+use crate::{Observation, Observer, Status, Tables, Verdict};
+use alloc::collections::BTreeMap;
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::{format, vec};
+use shardlab_base::Time;
+use shardlab_base::cow_log::CowLog;
+use shardlab_base::number::{Number, pluralize};
+use shardlab_runtime::lab::EventMeta;
+use shardlab_sql::shard::Change;
+use shardlab_sql::txn::{Timestamp, TxnId};
+
+/// One row change that a batch of the worker has made to the copy.
+#[derive(Clone, Copy, Debug)]
+struct BatchChange {
+    committed_at: Timestamp,
+    checksum: Checksum,
+}
+
+/// Derives the metrics of a standby from the trace, and checks `consistent-standby`.
+#[derive(Clone, Debug, Default)]
+pub(super) struct StandbyObserver {
+    copy: String,
+    progress: Progress,
+    lost: LostWrites,
+    /// The sum of the application's changes to the copy, which the source does not have.
+    writes_after_promotion: Checksum,
+    batch_changes: CowLog<BatchChange>,
+    /// The latest trace event at which a shard applied a batch.
+    batch_seq: Option<u32>,
+    /// The first trace event at which another writer changed the filled copy before its promotion.
+    foreign_write_seq: Option<u32>,
+    /// Whether the checksums could be compared after the latest schema change.
+    is_comparable: bool,
+    /// The violation that was evident when a schema change ended the comparison.
+    earlier_violation: Option<Verdict>,
+    /// When the source last answered a probe before the promotion. The recovery time starts here.
+    source_seen_at: Option<Time>,
+    /// When the promoted copy received its first write. The recovery time ends here.
+    recovered_at: Option<Time>,
+}
+
+impl StandbyObserver {
+    pub(super) fn new(spec: &Standby) -> Self {
+        let progress = Progress::new(&spec.subscription);
+        Self { copy: spec.copy.clone(), progress, ..Self::default() }
+    }
+
+    /// Accounts for the changes to the copy that do not come from the worker.
+    fn on_changes(&mut self, meta: EventMeta, shard: usize, changes: &[Rc<Change>]) {
+        let progress = &self.progress;
+        self.lost.prune(progress);
+        // The worker's own batches are skipped. `on_own_commit` has just noted their trace event.
+        // Timestamps cannot tell a late batch from a write after the promotion, because a shard
+        // that assigns its own timestamps may commit such a write below the promotion.
+        if self.batch_seq == Some(meta.seq) {
+            return;
+        }
+        let mut foreign = Checksum::default();
+        for change in changes {
+            if !progress.is_change_of(&self.copy, shard, change) {
+                continue;
+            }
+            if progress.promotion.is_some() {
+                self.writes_after_promotion.add_change(change);
+                self.recovered_at.get_or_insert(meta.at);
+            } else {
+                foreign.add_change(change);
+            }
+        }
+        if progress.cursor.is_backfilled() && foreign != Checksum::default() {
+            self.foreign_write_seq.get_or_insert(meta.seq);
+        }
+    }
+
+    /// The commit timestamp of the first batch that changed the copy differently than the source.
+    fn first_wrong_batch(&self, tables: Tables<'_>) -> Option<Timestamp> {
+        let mut by_commit = BTreeMap::<Timestamp, Checksum>::new();
+        for change in self.batch_changes.iter_from(0) {
+            by_commit.entry(change.committed_at).or_default().add(change.checksum);
+        }
+        let settled_before = tables.settled_before();
+        for cursor_move in self.progress.moves.iter_from(0) {
+            // A batch commits together with its move, so the two have the same timestamp. Until
+            // that commit is settled, some of its changes to the copy may be unreported.
+            let timestamp = cursor_move.committed_at;
+            let copied = by_commit.get(&timestamp).copied().unwrap_or_default();
+            if timestamp < settled_before && copied != cursor_move.changes {
+                return Some(timestamp);
+            }
+        }
+        None
+    }
+
+    /// Checksums compare values by position and as text, so they need identical definitions.
+    fn has_other_columns(&self, tables: Tables<'_>) -> bool {
+        let columns = |name: &str| {
+            let columns =
+                tables.catalog().tables.get(name).into_iter().flat_map(|table| &table.columns);
+            columns.map(|column| (&column.name, column.data_type, &column.refinement))
+        };
+        !columns(&self.progress.source).eq(columns(&self.copy))
+    }
+
+    /// The reason why a different checksum of the copy would prove nothing.
+    fn incomparable_copy_reason(&self, tables: Tables<'_>) -> Option<&'static str> {
+        if self.progress.is_rewritten(tables, &self.copy) {
+            return Some("the copy was altered or dropped");
+        }
+        self.has_other_columns(tables)
+            .then_some("the copy's columns differ from the source's in name, type or order")
+    }
+
+    /// Makes the three checks, with the rows that the tables had under the catalog `version`.
+    fn compare(&self, tables: Tables<'_>, version: Timestamp) -> Verdict {
+        let expected = self.progress.source_at_cursor(tables, version);
+        let mut copied = table_checksum(tables, &self.copy, version);
+        copied.subtract(self.writes_after_promotion);
+        let copy = &self.copy;
+        let rows = format!("the {} copied to {copy}", pluralize(copied.rows, "row"));
+        // While a commit is unsettled, the copy may have a batch that the cursor lacks, or the
+        // reverse. A difference then proves nothing.
+        if expected != copied && tables.is_settled() {
+            Verdict::Violated(format!("{rows} differed from the source's {}", expected.rows), None)
+        } else if let Some(timestamp) = self.first_wrong_batch(tables) {
+            let text =
+                format!("the batch at {timestamp} changed {copy} differently than its source");
+            Verdict::Violated(text, None)
+        } else if self.foreign_write_seq.is_some() {
+            let text = format!("another writer changed {copy} while it followed its source");
+            Verdict::Violated(text, self.foreign_write_seq)
+        } else if expected == copied {
+            self.progress.verdict_on_match(format!("{rows} matched"), tables.now())
+        } else {
+            Verdict::Untested("the run ended during a commit")
+        }
+    }
+
+    /// The number of acknowledged transactions that the promoted copy lacks, or zero without a
+    /// promotion.
+    fn lost_writes(&self) -> Number {
+        let is_promoted = self.progress.promotion.is_some();
+        Number::count(if is_promoted { self.lost.count(&self.progress) } else { 0 })
+    }
+
+    /// The length of the outage so far, or `None` without a promotion.
+    fn recovery_time(&self, now: Time) -> Option<Number> {
+        let start = self.source_seen_at?;
+        let end = self.recovered_at.unwrap_or(now);
+        Some(Number::time(end.since(start).0))
+    }
+}
+
+impl Observer for StandbyObserver {
+    fn observe(&mut self, meta: EventMeta, observation: Observation<'_>) {
+        self.progress.observe(meta.at, observation);
+        match observation {
+            Observation::Own(event) => {
+                if let Some(FeedEvent::Promoted { outage }) = event.get::<FeedEvent>() {
+                    self.source_seen_at = Some(Time(meta.at.0.saturating_sub(outage.0)));
+                }
+            }
+            Observation::Committed { shard, changes, .. } => {
+                self.on_changes(meta, shard, changes);
+            }
+            Observation::Applied(applied) => self.lost.on_applied(applied, &self.progress.source),
+            Observation::Acknowledged(trace) | Observation::ScriptSucceeded(trace) => {
+                self.lost.on_acknowledged(trace, &self.progress);
+            }
+            _ => {}
+        }
+    }
+
+    fn on_own_commit(&mut self, meta: EventMeta, _: TxnId, changes: &[Rc<Change>]) {
+        self.batch_seq = Some(meta.seq);
+        for change in changes {
+            if *change.table == *self.copy {
+                let mut checksum = Checksum::default();
+                checksum.add_change(change);
+                self.batch_changes.push(BatchChange { committed_at: change.timestamp, checksum });
+            }
+        }
+    }
+
+    fn reload_rows(&mut self, tables: Tables<'_>) {
+        let old_version = self.progress.on_schema_change(tables);
+        // If this schema change makes the tables incomparable, compare them one last time, as they
+        // were before it.
+        let was_comparable = self.is_comparable && self.progress.cursor.is_backfilled();
+        self.is_comparable = !self.progress.is_rewritten(tables, &self.progress.source)
+            && self.incomparable_copy_reason(tables).is_none();
+        if was_comparable
+            && !self.is_comparable
+            && let violation @ Verdict::Violated(..) = self.compare(tables, old_version)
+        {
+            self.earlier_violation.get_or_insert(violation);
+        }
+    }
+
+    fn metric(&self, keyword: &str, now: Time) -> Option<Number> {
+        match keyword {
+            "standby-promotions" => Some(Number::count(self.progress.cursor.is_promoted.into())),
+            "standby-lost-writes" => Some(self.lost_writes()),
+            "standby-recovery-time" => self.recovery_time(now),
+            _ => self.progress.metric(keyword, now),
+        }
+    }
+
+    fn unknown_value_reason(&self, keyword: &str) -> Option<&'static str> {
+        let awaits_write = self.source_seen_at.is_some() && self.recovered_at.is_none();
+        (keyword == "standby-recovery-time" && awaits_write)
+            .then_some("the promoted standby has not received a write")
+    }
+
+    /// Surviving the loss of the source is the purpose of a standby.
+    fn relies_on_rows(&self, table: &str) -> bool {
+        table == self.copy
+    }
+
+    fn is_backfilling(&self) -> bool {
+        !self.progress.cursor.is_backfilled()
+    }
+
+    fn verdict(&self, keyword: &str, tables: Tables<'_>) -> Option<Verdict> {
+        if keyword != INVARIANT {
+            return None;
+        }
+        if let Some(violation) = &self.earlier_violation {
+            return Some(violation.clone());
+        }
+        if let Some(reason) = self.progress.untested_reason(tables) {
+            return Some(Verdict::Untested(reason));
+        }
+        // Different definitions can explain a mismatch, but take nothing away from a match.
+        let verdict = self.compare(tables, tables.catalog().version);
+        Some(match self.incomparable_copy_reason(tables) {
+            Some(reason) if !matches!(verdict, Verdict::Holds(_)) => Verdict::Untested(reason),
+            _ => verdict,
+        })
+    }
+
+    fn status(&self, now: Time) -> Status {
+        let Some(recovery_time) = self.recovery_time(now) else { return self.progress.status(now) };
+        vec![
+            ("Promoted", self.copy.clone()),
+            ("Lost writes", self.lost_writes().format()),
+            ("Recovery time", recovery_time.format()),
+        ]
+    }
+}
