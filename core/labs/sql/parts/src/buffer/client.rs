@@ -60,10 +60,12 @@ impl Client {
         let ClientId::Workload(client) = call.session else { return None };
         let shape = call.sql.shape_on(&self.spec.table).filter(|shape| shape.is_point)?;
         let Operation::Increment(terms) = &shape.operation else { return None };
-        // Increments of a column in WHERE do not commute.
+        // An increment of a column in WHERE changes which row the next one selects, so the two
+        // cannot be added up.
         if terms.iter().any(|term| shape.equalities.contains_key(&term.column)) {
             return None;
         }
+        // Amounts must fit an `i32`, so that the sum of a batch cannot overflow.
         let amounts = terms.iter().map(|term| i32::try_from(term.amount).ok());
         let amounts = amounts.collect::<Option<Vec<i32>>>()?;
         let columns = terms.iter().map(|term| term.column.clone()).collect();

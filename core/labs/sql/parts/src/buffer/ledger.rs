@@ -103,10 +103,19 @@ impl Ledger {
         Some(self.in_flight.remove(index))
     }
 
+    /// Files a flush that has reported its commit at the trace event `seq`. It leaves the ledger if
+    /// its change has appeared, and otherwise waits for that.
+    pub(super) fn on_committed(&mut self, flush: InFlight, seq: u32) {
+        let InFlight { batch, change } = flush;
+        if change.is_none() && self.reclaim(&batch).is_none() {
+            self.unapplied.push(Unapplied { batch, seq });
+        }
+    }
+
     /// Takes back a change that `batch` explains from another flush in flight. Two flushes with
     /// different keys can add the same sum to the same row, so `credit` may have chosen the wrong
     /// one.
-    pub(super) fn reclaim(&mut self, batch: &Batch) -> Option<RowChange> {
+    fn reclaim(&mut self, batch: &Batch) -> Option<RowChange> {
         let mut credited = self.in_flight.iter_mut().map(|flush| &mut flush.change);
         credited.find_map(|change| change.take_if(|change| batch.explains(change)))
     }

@@ -10,7 +10,8 @@
 //! that have collected for one counter, and a *flush* is the UPDATE that writes their sum.
 //!
 //! `client` intercepts the workload's increments and sends them to `worker`, using the messages in
-//! `protocol`. `observer` checks the flushes with the help of `ledger` and `row_change`.
+//! `protocol`. `observer` checks the flushes with the help of `ledger` and `row_change`, and
+//! accounts for their rows in `write_cost`.
 //!
 //! The crate root defines *worker* and *observer*.
 
@@ -20,15 +21,18 @@ mod observer;
 mod protocol;
 mod row_change;
 mod worker;
+mod write_cost;
 
 use super::{Observer, Part, PartContext, PartKind, PartSpec};
-use crate::ClusterOptions;
+use crate::{ClusterOptions, unhandled_option};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::string::String;
 use shardlab_base::text::{InvariantDoc, MetricDoc, ParseResult, Reader};
 use shardlab_base::{Duration, command_doc};
 
+const DEFAULT_INTERVAL: Duration = Duration::millis(100);
+const DEFAULT_CAPACITY: usize = 10_000;
 /// The highest `capacity` that a scenario may set.
 const MAX_CAPACITY: u64 = 100_000;
 const INVARIANT: &str = "exact-flushes";
@@ -100,8 +104,8 @@ struct BufferSpec {
 fn parse(table: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<dyn PartSpec>> {
     let mut spec = BufferSpec {
         table,
-        interval: Duration::millis(100),
-        capacity: 10_000,
+        interval: DEFAULT_INTERVAL,
+        capacity: DEFAULT_CAPACITY,
         acks_after_flush: false,
     };
     while reader.accept(",") {
@@ -110,7 +114,8 @@ fn parse(table: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<dyn Part
             "capacity" => {
                 spec.capacity = reader.count("a number of increments", 1, MAX_CAPACITY)? as usize;
             }
-            _ => spec.acks_after_flush = true,
+            "ack-after-flush" => spec.acks_after_flush = true,
+            other => return unhandled_option(other, reader),
         }
     }
     Ok(Rc::new(spec))

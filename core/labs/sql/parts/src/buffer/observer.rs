@@ -1,21 +1,23 @@
-//! Follows each increment from the buffer to a shard. The worker's own sums are not consulted.
+//! Checks `exact-flushes`: each flush commits the sum of its batch, and does so once.
 //!
-//! The observer adds up each batch itself, and the `ledger` looks for a committed change of that
-//! row by that sum. A flush that reports success without such a change violates `exact-flushes`, as
-//! do more commits than flushes. A flush that leaves its row as it was, such as one that adds to
-//! NULL, is no evidence, because any sum would have looked the same. `row_change` defines the
-//! match.
+//! The worker's own sums could be wrong, so the observer rebuilds each batch from the trace. The
+//! `ledger` then looks for a committed change of that row by that sum (see `row_change`). For
+//! example, if the worker accepts three likes of a post with 5, and reports a successful flush,
+//! some shard must change that post from 5 to 8. A flush without such a change is a violation, and
+//! so are more such changes than flushes. A flush that leaves its row as it was, such as one that
+//! adds to NULL, is no evidence, because any sum would have looked the same.
 //!
 //! A two-phase commit is acknowledged before all of its shards apply it, so the run may end before
 //! the change of a correct flush appears. Each such commit of the worker excuses one flush, and no
 //! more.
 //!
 //! The parent module defines *counter*, *batch* and *flush*. The crate root defines *untested*,
-//! *standby* and *sub-key*. A *template* is one of the workload's named kinds of request.
+//! *standby* and *sub-key*.
 
 use super::ledger::{Batch, InFlight, Ledger, Unapplied};
 use super::protocol::{Counter, Event, FlushOutcome, Increment};
 use super::row_change::{Moves, RowChange};
+use super::write_cost::WriteCosts;
 use super::{BufferSpec, INVARIANT};
 use crate::observer::{MetricLine, STALL_TIME, status_of_metrics};
 use crate::shape::predicate;
@@ -64,12 +66,7 @@ pub(super) struct BufferObserver {
     ledger: Ledger,
     /// The batches that a crash destroyed before their flush, or that the database rejected.
     dropped: CowLog<Batch>,
-    /// The template of each workload client's current request, and that of each increment.
-    client_templates: Rc<BTreeMap<u32, Rc<str>>>,
-    increment_templates: LayeredMap<Rc<str>>,
-    /// The rows that flushes have written, by workload template and in millionths of a row. Each
-    /// flush writes one row, which its increments share equally.
-    written_rows: BTreeMap<Rc<str>, i64>,
+    costs: WriteCosts,
     /// The flushes that succeeded, whether or not they found their row.
     flushes: u64,
     /// The flushes that found their row.
@@ -90,7 +87,7 @@ pub(super) struct BufferObserver {
     flushed_writes: u64,
     /// The longest time from the opening of a batch to the end of a flush with any outcome, or to
     /// the crash that destroyed the batch.
-    delay: Duration,
+    longest_delay: Duration,
     violation: Option<Verdict>,
 }
 
@@ -131,9 +128,7 @@ impl BufferObserver {
         }
         self.worker = Some(meta.node);
         self.progress.insert(increment.id, Progress::Accepted);
-        if let Some(template) = self.client_templates.get(&increment.client) {
-            self.increment_templates.insert(increment.id, Rc::clone(template));
-        }
+        self.costs.on_accepted(increment);
         let counter = Rc::clone(&increment.counter);
         self.enqueue(Batch { counter, increments: vec![Rc::clone(increment)], opened_at: meta.at });
         Ok(())
@@ -166,43 +161,48 @@ impl BufferObserver {
         counter: &Counter,
         outcome: FlushOutcome,
     ) -> Result<(), &'static str> {
-        use FlushOutcome::{Committed, NoSuchRow, Rejected, Retryable, Unknown};
-        let InFlight { batch, change } =
-            self.ledger.take_flush(counter).ok_or("a flush ended twice")?;
+        let flush = self.ledger.take_flush(counter).ok_or("a flush ended twice")?;
         self.last_flush_ended_at = meta.at;
-        self.delay = self.delay.max(meta.at.since(batch.opened_at));
-        self.possible_commits -= usize::from(!matches!(outcome, Committed | Unknown));
-        if matches!(outcome, Committed | NoSuchRow) {
-            self.record_success(&batch);
-        }
-        if outcome == Committed {
-            self.record_written_row(&batch);
-        }
-        self.has_rejected_flush |= outcome == Rejected && !self.acks_after_flush;
+        self.longest_delay = self.longest_delay.max(meta.at.since(flush.batch.opened_at));
         match outcome {
-            Committed if change.is_none() => {
-                if self.ledger.reclaim(&batch).is_none() {
-                    self.ledger.unapplied.push(Unapplied { batch, seq: meta.seq });
-                }
+            FlushOutcome::Committed => {
+                self.record_success(&flush.batch);
+                self.committed_flushes += 1;
+                self.costs.on_row_written(&flush.batch.increments);
+                self.ledger.on_committed(flush, meta.seq);
+                return Ok(());
             }
-            Unknown => self.ledger.in_doubt.push(batch),
-            Retryable => self.enqueue(batch),
-            Rejected => self.dropped.push(batch),
-            Committed | NoSuchRow => {}
+            FlushOutcome::Unknown => self.ledger.in_doubt.push(flush.batch),
+            FlushOutcome::NoSuchRow => {
+                self.possible_commits -= 1;
+                self.record_success(&flush.batch);
+            }
+            FlushOutcome::Retryable => {
+                self.possible_commits -= 1;
+                self.enqueue(flush.batch);
+            }
+            FlushOutcome::Rejected => {
+                self.possible_commits -= 1;
+                self.has_rejected_flush |= !self.acks_after_flush;
+                self.dropped.push(flush.batch);
+            }
         }
-        if let Some(change) = change.filter(|_| outcome != Committed) {
-            // The change may have come from another flush with the same sum.
+        // The flush reported no commit, so any change that was credited to it is assigned anew. It
+        // may belong to another flush with the same sum, or to this one if that is now in doubt.
+        if let Some(change) = flush.change {
             self.ledger.credit(change);
         }
         Ok(())
     }
 
-    /// Whether a flush may write to the stored table `name`. The buffer may name one of its
-    /// partitions.
+    /// Whether a flush may write to the stored table `name`. Other parts can divert it to the
+    /// sub-keys of a salted counter, or to a promoted standby.
     fn is_flush_target(&self, name: &str) -> bool {
-        name.strip_suffix("_salts") == Some(&*self.table)
-            || self.standby.as_deref() == Some(name)
-            || self.catalog.table(&self.table).is_some_and(|table| table.name == name)
+        let is_side_table = name.strip_suffix("_salts") == Some(&*self.table);
+        let is_standby = self.standby.as_deref() == Some(name);
+        // The buffer may name a partition, which the catalog resolves to the table that stores it.
+        let is_own_table = || self.catalog.table(&self.table).is_some_and(|own| own.name == name);
+        is_side_table || is_standby || is_own_table()
     }
 
     /// Credits a committed change to the flush that explains it, if any. `part_query` is the
@@ -238,17 +238,6 @@ impl BufferObserver {
         }
     }
 
-    /// Charges the row that a flush wrote to the templates of its increments, in equal shares.
-    fn record_written_row(&mut self, batch: &Batch) {
-        self.committed_flushes += 1;
-        let share = fraction_millionths(1, batch.increments.len() as u64);
-        for increment in &batch.increments {
-            if let Some(template) = self.increment_templates.get(&increment.id) {
-                *self.written_rows.entry(Rc::clone(template)).or_default() += share;
-            }
-        }
-    }
-
     /// The age of the oldest batch that is waiting or in flight.
     fn oldest_batch_age(&self, now: Time) -> Duration {
         let in_flight = self.ledger.in_flight.iter().map(|flush| &flush.batch);
@@ -257,10 +246,13 @@ impl BufferObserver {
     }
 
     /// The longest delay of a batch. An unfinished batch counts with its age, so that a stuck
-    /// buffer does not seem fast. Until the first flush has ended, the zero says that there is no
-    /// sample.
+    /// buffer does not seem fast. The delay is zero until a flush has succeeded.
     fn flush_delay(&self, now: Time) -> Duration {
-        if self.flushes == 0 { Duration::ZERO } else { self.delay.max(self.oldest_batch_age(now)) }
+        if self.flushes == 0 {
+            Duration::ZERO
+        } else {
+            self.longest_delay.max(self.oldest_batch_age(now))
+        }
     }
 
     /// Whether a batch has waited, or has been in flight, for far longer than the flush interval.
@@ -309,7 +301,7 @@ impl BufferObserver {
 
     /// Drops the batches that were only in the worker's memory.
     fn on_worker_lost(&mut self, now: Time) {
-        self.delay = self.delay.max(self.oldest_batch_age(now));
+        self.longest_delay = self.longest_delay.max(self.oldest_batch_age(now));
         for batch in core::mem::take(&mut self.waiting).into_values() {
             self.dropped.push(batch);
         }
@@ -320,38 +312,33 @@ impl BufferObserver {
     /// change, and there must be no more matching transactions than flushes that could have
     /// committed.
     fn check_commits(&self, tables: Tables<'_>) -> Verdict {
-        let checked = self.committed_flushes - self.ledger.unapplied.len() as u64;
+        let unapplied = &self.ledger.unapplied;
         // Each acknowledged commit that some shard has yet to apply excuses one missing change.
         let excused =
             self.acknowledged.iter_from(0).filter(|txn| tables.is_in_flight(**txn)).count();
-        let unapplied = &self.ledger.unapplied;
-        match unapplied.first().filter(|_| unapplied.len() > excused) {
-            Some(Unapplied { batch, seq }) => {
-                let increments = pluralize(batch.increments.len(), "increment");
-                let key = predicate(&batch.counter.key);
-                Verdict::Violated(
-                    format!("a flush of {key} did not commit the sum of its {increments}"),
-                    Some(*seq),
-                )
-            }
-            None if self.commits.len() > self.possible_commits => {
-                let flushes = pluralize(self.possible_commits, "flush");
-                let text = format!("{flushes} committed {} times", self.commits.len());
-                Verdict::Violated(text, None)
-            }
-            None if checked == 0 || !self.has_changed_row => {
-                Verdict::Untested("no flush changed a row")
-            }
-            None if self.is_stalled(tables.now()) || self.has_missed_flush(tables.now()) => {
-                Verdict::Untested("buffered increments stopped being flushed")
-            }
-            None if self.has_rejected_flush => {
-                Verdict::Untested("the database rejected a flush of acknowledged increments")
-            }
-            None => {
-                let text = self.describe_checked(checked);
-                Verdict::holds_except(text, unapplied.len() as u64, "flush")
-            }
+        if unapplied.len() > excused {
+            let Unapplied { batch, seq } = &unapplied[0];
+            let increments = pluralize(batch.increments.len(), "increment");
+            let key = predicate(&batch.counter.key);
+            let text = format!("a flush of {key} did not commit the sum of its {increments}");
+            return Verdict::Violated(text, Some(*seq));
+        }
+        if self.commits.len() > self.possible_commits {
+            let flushes = pluralize(self.possible_commits, "flush");
+            let text = format!("{flushes} committed {} times", self.commits.len());
+            return Verdict::Violated(text, None);
+        }
+
+        // No flush was wrong, but that means little if the buffer failed to do its work.
+        let checked = self.committed_flushes - unapplied.len() as u64;
+        if checked == 0 || !self.has_changed_row {
+            Verdict::Untested("no flush changed a row")
+        } else if self.is_stalled(tables.now()) || self.has_missed_flush(tables.now()) {
+            Verdict::Untested("buffered increments stopped being flushed")
+        } else if self.has_rejected_flush {
+            Verdict::Untested("the database rejected a flush of acknowledged increments")
+        } else {
+            Verdict::holds_except(self.describe_checked(checked), unapplied.len() as u64, "flush")
         }
     }
 }
@@ -360,7 +347,7 @@ impl Observer for BufferObserver {
     fn observe(&mut self, meta: EventMeta, observation: Observation<'_>) {
         match observation {
             Observation::Workload(TrafficEvent::Began { client, kind, .. }) => {
-                Rc::make_mut(&mut self.client_templates).insert(*client, Rc::clone(kind));
+                self.costs.on_request(*client, kind);
             }
             Observation::Acknowledged(trace) if self.worker == Some(meta.node) => {
                 if let Some(txn) = trace.txn {
@@ -410,10 +397,7 @@ impl Observer for BufferObserver {
     }
 
     fn deferred_rows(&self, template: Option<&str>) -> i64 {
-        match template {
-            Some(name) => self.written_rows.get(name).copied().unwrap_or(0),
-            None => self.written_rows.values().sum(),
-        }
+        self.costs.written_rows(template)
     }
 
     fn verdict(&self, keyword: &str, tables: Tables<'_>) -> Option<Verdict> {

@@ -22,19 +22,31 @@ use shardlab_sql::txn::Timestamp;
 use shardlab_sql::value::{Row, binary_op, cast};
 use shardlab_sql::{Dialect, Value};
 
-/// The halves of row moves whose other half has not been applied yet, by commit and row ID.
+/// Identifies a row's move to another shard. Both halves report the same commit and row ID.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct MoveId {
+    committed_at: Timestamp,
+    row_id: i64,
+}
+
+/// The halves of row moves whose other half has not been applied yet.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Moves(Rc<BTreeMap<(Timestamp, i64), Rc<Change>>>);
+pub(super) struct Moves(Rc<BTreeMap<MoveId, Rc<Change>>>);
 
 impl Moves {
-    /// Returns the whole move if `half` completes one, and otherwise remembers `half`. A plain
-    /// insert looks like the arrival of a moved row, so it is remembered too and never completed.
+    /// Returns the whole move if `half` completes one, and otherwise remembers `half`.
+    ///
+    /// A plain insert looks like the arrival of a moved row, so it is remembered for the rest of
+    /// the run. That costs only memory, since no other change has its `MoveId`, and the observer
+    /// calls this method only while a flush may move a row.
     pub(super) fn join(&mut self, half: &Rc<Change>) -> Option<Change> {
-        let (halves, id) = (Rc::make_mut(&mut self.0), (half.timestamp, half.row_id));
+        let id = MoveId { committed_at: half.timestamp, row_id: half.row_id };
+        let halves = Rc::make_mut(&mut self.0);
         let Some(other) = halves.remove(&id) else {
             halves.insert(id, Rc::clone(half));
             return None;
         };
+        // The departure and the arrival can be applied in either order.
         let before = half.before.clone().or_else(|| other.before.clone());
         let after = RowWrite::Put(Rc::clone(half.after.row().or(other.after.row())?));
         Some(Change { before, after, ..Change::clone(half) })
@@ -57,22 +69,26 @@ impl RowChange {
 
     /// Whether this is the result of adding `increments` to `counter`.
     pub(super) fn is_flush_of(&self, counter: &Counter, increments: &[Rc<Increment>]) -> bool {
+        // An UPDATE neither inserts nor deletes its row.
         let Some(before) = &self.change.before else { return false };
-        if !counter.key.iter().all(|(column, value)| self.has_value(before, column, value)) {
+        let Some(after) = self.change.after.row() else { return false };
+        if !counter.key.iter().all(|(column, literal)| self.has_value(before, column, literal)) {
             return false;
         }
-        let Some(after) = self.change.after.row() else { return false };
-        let mut fields = self.table.columns.iter().zip(before.iter().zip(after.iter())).enumerate();
-        fields.all(|(position, (column, (old, new)))| {
-            match counter.columns.iter().position(|name| *name == column.name) {
-                Some(index) => {
-                    let expected = self.incremented(position, old, sum(increments, index), after);
-                    expected.is_some_and(|expected| expected == *new)
+        for (position, column) in self.table.columns.iter().enumerate() {
+            let (Some(old), Some(new)) = (before.get(position), after.get(position)) else { break };
+            let is_as_expected = match amount_added(counter, increments, &column.name) {
+                Some(amount) => {
+                    self.incremented(position, old, amount, after).as_ref() == Some(new)
                 }
-                // A generated column may follow the counter.
+                // A generated column may be computed from a counter, and so change with it.
                 None => old == new || column.generated.is_some(),
+            };
+            if !is_as_expected {
+                return false;
             }
-        })
+        }
+        true
     }
 
     /// The value that the database would store for `old + amount` in the column at `position` of
@@ -83,22 +99,38 @@ impl RowChange {
         self.table.column_value(position, &PhysicalExpr::Literal(total), row).ok()
     }
 
-    /// Whether `column = literal` selects `row`. The row ID follows the declared columns.
+    /// Whether `column = literal` selects `row`, which is a version of the changed row.
+    ///
+    /// The literal is as the parser read it, before the database gave it the column's type. It may
+    /// therefore match the stored value in any of three ways.
     fn has_value(&self, row: &Row, column: &str, literal: &Value) -> bool {
         let Some(position) = self.table.column_position(column) else {
+            // The only undeclared column that a statement can name is the row ID.
             let row_id = Value::Integer(self.change.row_id);
             return column == "rowid" && (row_id == *literal || has_same_text(&row_id, literal));
         };
-        let typed = cast(literal, self.table.columns[position].data_type, Dialect::Postgres);
-        row.get(position).is_some_and(|stored| {
-            stored == literal
-                || typed.is_ok_and(|typed| typed == *stored)
-                || has_same_text(stored, literal)
-        })
+        let Some(stored) = row.get(position) else { return false };
+        // The literal may have the column's type already, as in `id = 7`.
+        if stored == literal {
+            return true;
+        }
+        // It may need a conversion, as in `day = '2024-1-5'`.
+        let converted = cast(literal, self.table.columns[position].data_type, Dialect::Postgres);
+        if converted.is_ok_and(|converted| converted == *stored) {
+            return true;
+        }
+        // The column may have a user-defined type, such as an enum, whose labels compare as text.
+        has_same_text(stored, literal)
     }
 }
 
-/// A quoted literal takes its type from the column, which may be a user's type such as an enum.
+/// The total that `increments` add to the named column, or `None` if `counter` does not include it.
+fn amount_added(counter: &Counter, increments: &[Rc<Increment>], column: &str) -> Option<i64> {
+    let index_in_counter = counter.columns.iter().position(|name| name == column)?;
+    Some(sum(increments, index_in_counter))
+}
+
+/// Whether `literal` is a quoted string that spells the `stored` value.
 fn has_same_text(stored: &Value, literal: &Value) -> bool {
     matches!(literal, Value::Text(text) if **text == *stored.to_text(Dialect::Postgres))
 }

@@ -28,6 +28,15 @@ use shardlab_sql::{Reply, SqlError, SqlState};
 /// Limits the worker's database connections.
 const MAX_CONCURRENT_FLUSHES: usize = 32;
 
+/// The worker's answer to an increment.
+#[derive(Clone, Debug)]
+enum Answer {
+    /// The client waits for the result of the flush.
+    AwaitsFlush,
+    /// The result that was sent, which a retransmission gets again.
+    Sent(PartResult),
+}
+
 /// The buffer's state on its worker. All of it is lost in a crash.
 #[derive(Clone, Debug)]
 pub(super) struct Worker {
@@ -35,9 +44,8 @@ pub(super) struct Worker {
     /// The time at which this state was created. Increments that name another epoch are not
     /// accepted.
     epoch: Time,
-    /// The result of each increment from `floor` on, with which a retransmission is answered. The
-    /// value is `None` until the result is known.
-    results: BTreeMap<u64, Option<PartResult>>,
+    /// The increments that have arrived, by their IDs from `floor` on.
+    answers: BTreeMap<u64, Answer>,
     /// The client waits for no ID below this one, so late duplicates of those are ignored.
     floor: u64,
     /// The open batch of each counter. Each of these counters is in either `timers` or `due`.
@@ -57,7 +65,7 @@ impl Worker {
         Self {
             spec,
             epoch,
-            results: BTreeMap::new(),
+            answers: BTreeMap::new(),
             floor: 0,
             waiting: BTreeMap::new(),
             timers: BTreeMap::new(),
@@ -69,7 +77,7 @@ impl Worker {
 
     /// Buffers a new increment, or rejects it if the buffer is full.
     fn accept(&mut self, increment: &Rc<Increment>, cx: &mut PartContext<'_>) {
-        self.results.insert(increment.id, None);
+        self.answers.insert(increment.id, Answer::AwaitsFlush);
         if self.unflushed >= self.spec.capacity {
             let error = SqlError::new(SqlState::OutOfMemory, "the write buffer is full");
             return self.resolve(increment.id, &Err(error), cx);
@@ -95,8 +103,8 @@ impl Worker {
 
     /// Answers the client, unless it has been answered or has given up.
     fn resolve(&mut self, id: u64, result: &PartResult, cx: &mut PartContext<'_>) {
-        if let Some(slot) = self.results.get_mut(&id).filter(|slot| slot.is_none()) {
-            *slot = Some(result.clone());
+        if let Some(Answer::AwaitsFlush) = self.answers.get(&id) {
+            self.answers.insert(id, Answer::Sent(result.clone()));
             cx.send(cx.config.clients, Message::Done { id, result: result.clone() });
         }
     }
@@ -111,6 +119,7 @@ impl Worker {
             && let Some(position) = self.due.iter().position(|counter| !self.is_flushing(counter))
             && let Some(counter) = self.due.remove(position)
         {
+            // Only the planted bug `ClearBufferAfterFlush` leaves a due counter without a batch.
             let Some(batch) = self.waiting.remove(&counter) else { continue };
             cx.query(update_statement(&self.spec.table, &counter, &batch), batch[0].id);
             cx.trace(Event::Flushing(counter));
@@ -144,12 +153,12 @@ impl Part for Worker {
         }
         // Forget the results for which the client no longer waits.
         self.floor = self.floor.max(*floor);
-        self.results = self.results.split_off(&self.floor);
-        match self.results.get(&increment.id).cloned() {
+        self.answers = self.answers.split_off(&self.floor);
+        match self.answers.get(&increment.id).cloned() {
             // A retransmission of an increment that has been answered.
-            Some(Some(result)) => cx.send(from, Message::Done { id: increment.id, result }),
+            Some(Answer::Sent(result)) => cx.send(from, Message::Done { id: increment.id, result }),
             // A retransmission of an increment that still waits for its flush.
-            Some(None) => {}
+            Some(Answer::AwaitsFlush) => {}
             // A late duplicate of an increment whose result has been forgotten.
             None if increment.id < self.floor => {}
             None => self.accept(increment, cx),
@@ -165,6 +174,7 @@ impl Part for Worker {
         let Some(batch) = self.flushing.remove(&token) else { return };
         self.unflushed -= batch.len();
         cx.trace(Event::Flushed(Rc::clone(&batch[0].counter), result.clone()));
+        // The planted bug discards the increments that arrived during the flush.
         if cx.config.has_bug(PartBug::ClearBufferAfterFlush) {
             self.waiting.remove(&batch[0].counter);
         }

@@ -1,0 +1,56 @@
+//! Charges the rows that flushes write to the requests that caused them.
+//!
+//! The lab counts the rows that each *template*, or named kind of workload request, writes. A
+//! buffered increment writes nothing itself, so it would seem free. Instead, the increments of a
+//! flush share its one row equally. For example, a flush of three `like` requests and one `unlike`
+//! charges 0.75 rows to the first template and 0.25 to the second.
+//!
+//! The parent module defines *flush*.
+
+use super::protocol::Increment;
+use alloc::collections::BTreeMap;
+use alloc::rc::Rc;
+use shardlab_base::layered_map::LayeredMap;
+use shardlab_base::number::fraction_millionths;
+
+/// Follows each increment from its request's template to the flush that writes it.
+#[derive(Clone, Debug, Default)]
+pub(super) struct WriteCosts {
+    /// The template of each workload client's current request.
+    client_templates: Rc<BTreeMap<u32, Rc<str>>>,
+    /// The template of each increment, by its ID.
+    increment_templates: LayeredMap<Rc<str>>,
+    /// The rows charged to each template, in millionths of a row.
+    written_rows: BTreeMap<Rc<str>, i64>,
+}
+
+impl WriteCosts {
+    pub(super) fn on_request(&mut self, client: u32, template: &Rc<str>) {
+        Rc::make_mut(&mut self.client_templates).insert(client, Rc::clone(template));
+    }
+
+    /// Notes the template now, because the client may have begun another request by the flush.
+    pub(super) fn on_accepted(&mut self, increment: &Increment) {
+        if let Some(template) = self.client_templates.get(&increment.client) {
+            self.increment_templates.insert(increment.id, Rc::clone(template));
+        }
+    }
+
+    /// Divides the row that a flush has written among its `increments`.
+    pub(super) fn on_row_written(&mut self, increments: &[Rc<Increment>]) {
+        let share = fraction_millionths(1, increments.len() as u64);
+        for increment in increments {
+            if let Some(template) = self.increment_templates.get(&increment.id) {
+                *self.written_rows.entry(Rc::clone(template)).or_default() += share;
+            }
+        }
+    }
+
+    /// The rows, in millionths, that have been charged to one template, or to all for `None`.
+    pub(super) fn written_rows(&self, template: Option<&str>) -> i64 {
+        match template {
+            Some(name) => self.written_rows.get(name).copied().unwrap_or(0),
+            None => self.written_rows.values().sum(),
+        }
+    }
+}
