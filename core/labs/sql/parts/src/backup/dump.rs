@@ -25,7 +25,8 @@ enum Phase {
     Begin,
     /// Reads the table at this position from the current shard.
     Read(usize),
-    /// Ends the transaction, and begins another after a delay.
+    /// Ends the transaction, and begins another after a delay. That one starts over if this one
+    /// `has_failed`, and otherwise reads the next shard of a `per-shard` backup.
     Rollback {
         has_failed: bool,
     },
@@ -53,6 +54,7 @@ impl Dumper {
     /// Switches to `phase` and sends its statement.
     fn enter(&mut self, phase: Phase, cx: &mut PartContext<'_>) {
         self.phase = phase;
+        // With `per-shard`, the transactions of the later shards continue the same dump.
         if matches!(phase, Phase::Begin) && self.shard == 0 {
             self.dump = vec![Vec::new(); self.spec.tables.len()];
             cx.trace(Event::Started);
@@ -85,6 +87,7 @@ impl Dumper {
 
     fn on_error(&mut self, error: &SqlError, cx: &mut PartContext<'_>) {
         // Resharding changes the number of shards, so the backup reads until it runs out of them.
+        // This error says that the shard does not exist.
         if error.state == SqlState::UndefinedObject {
             cx.trace(Event::Completed(core::mem::take(&mut self.dump), cx.config.budget));
             return self.enter(Phase::Finish, cx);

@@ -8,15 +8,18 @@
 //! account on s0 to one on s1 between the two reads, the backup has the credit without the debit,
 //! and a restore creates money.
 //!
-//! `dump` takes the backup on a worker, and `observer` restores and checks it.
+//! `dump` takes the backup on a worker. `observer` checks it, by comparing the result of `restore`
+//! with the `history` of the tables.
 //!
 //! The crate root defines *worker*, *observer* and *row ID*.
 
 mod dump;
+mod history;
 mod observer;
+mod restore;
 
 use super::{Deployment, Observer, Part, PartContext, PartKind, PartSpec, Payload};
-use crate::ClusterOptions;
+use crate::{ClusterOptions, unhandled_option};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -107,7 +110,8 @@ fn parse(table: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<dyn Part
             }
             "per-shard" => spec.per_shard = true,
             "stagger" => spec.stagger = reader.duration("a delay")?,
-            _ => spec.discrepancy = Some(parse_query(reader)?),
+            "discrepancy" => spec.discrepancy = Some(parse_query(reader)?),
+            other => return unhandled_option(other, reader),
         }
     }
     spec.tables.sort();

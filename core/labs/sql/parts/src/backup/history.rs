@@ -1,0 +1,204 @@
+//! Searches the history of some tables for a state that equals a restored backup.
+//!
+//! Keeping every state would be too expensive, so states are compared by a checksum. It is a sum
+//! over rows, from which a commit can be subtracted. The search starts from the last rows under the
+//! backup's schema, and undoes one commit after another back to the start of the backup. For
+//! example, a backup with the debit of a transfer but not its credit matches neither the state
+//! after that commit nor the one before it. A state that the tables reached only after the backup
+//! does not count. If the schema changed during the backup, the states under each of its versions
+//! are searched.
+//!
+//! Commits have two orders: that of their timestamps, and that in which the shards first apply
+//! them. Both yield states of the tables, with one exception. A *local* transaction skips the
+//! *oracle*, which issues timestamps, and can get a lower timestamp than a commit that preceded it.
+//! A snapshot between these two timestamps has the second commit without the first (*causal
+//! reverse*), which the tables had at no moment.
+//!
+//! The crate root defines a shard's *share* of a commit.
+
+use crate::Tables;
+use alloc::collections::BTreeMap;
+use alloc::string::String;
+use alloc::vec::Vec;
+use core::num::Wrapping;
+use shardlab_base::cow_log::CowLog;
+use shardlab_base::hash::StableHasher;
+use shardlab_sql::shard::Change;
+use shardlab_sql::txn::{Timestamp, TxnId};
+use shardlab_sql::value::Row;
+
+/// A sum of row hashes, from which a commit can be subtracted.
+pub(super) type Checksum = Wrapping<u64>;
+
+/// Each hash includes the name of the table, so that equal rows of two tables differ.
+pub(super) fn checksum<'r>(table: &str, rows: impl IntoIterator<Item = &'r Row>) -> Checksum {
+    rows.into_iter().map(|row| Wrapping(StableHasher::of(&(table, row)))).sum()
+}
+
+/// A point of the run, in both orders of commits.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Moment {
+    /// The highest commit timestamp so far.
+    pub(super) last_commit: Timestamp,
+    /// The current trace event.
+    pub(super) seq: u32,
+}
+
+/// The span of the run in which a backup was taken.
+#[derive(Clone, Debug)]
+pub(super) struct Period {
+    pub(super) start: Moment,
+    pub(super) end: Moment,
+    /// The versions of the catalog that were current in between.
+    pub(super) catalog_versions: Vec<Timestamp>,
+}
+
+/// The effect of one row change, or of a whole commit, on the checksum.
+#[derive(Clone, Copy, Debug)]
+struct ChecksumChange {
+    timestamp: Timestamp,
+    catalog_version: Timestamp,
+    difference: Checksum,
+    txn: TxnId,
+    /// The first trace event at which a shard applied any of it.
+    seq: u32,
+}
+
+/// How the search treats a commit that some shard has yet to apply.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum UnappliedShares {
+    /// The missing shares do not concern the backup's tables.
+    AreIrrelevant,
+    /// The missing shares change these tables in an unknown way, so no state with the commit
+    /// matches.
+    AreUnknown,
+}
+
+/// Whether a snapshot includes a local transaction that followed one which it excludes.
+fn has_causal_reverse(included: &[ChecksumChange], excluded: &[ChecksumChange]) -> bool {
+    let Some(first_excluded) = excluded.iter().map(|commit| commit.seq).min() else { return false };
+    included.iter().any(|commit| commit.txn.is_local() && commit.seq > first_excluded)
+}
+
+/// The committed changes to the tables of a backup since its deployment.
+#[derive(Clone, Debug, Default)]
+pub(super) struct History {
+    table_names: Vec<String>,
+    changes: CowLog<ChecksumChange>,
+}
+
+impl History {
+    pub(super) fn new(table_names: Vec<String>) -> Self {
+        Self { table_names, changes: CowLog::default() }
+    }
+
+    /// Records a change that a shard applied at the trace event `seq`, if it concerns the tables.
+    pub(super) fn record(
+        &mut self,
+        change: &Change,
+        txn: TxnId,
+        seq: u32,
+        catalog_version: Timestamp,
+    ) {
+        let Change { timestamp, table, before, after, .. } = change;
+        if self.table_names.iter().any(|name| **name == **table) {
+            self.changes.push(ChecksumChange {
+                timestamp: *timestamp,
+                catalog_version,
+                difference: checksum(table, after.row()) - checksum(table, before),
+                txn,
+                seq,
+            });
+        }
+    }
+
+    /// Whether the tables had the checksum `wanted` at some time in `period`.
+    pub(super) fn had_state(
+        &self,
+        wanted: Checksum,
+        period: &Period,
+        shares: UnappliedShares,
+        tables: Tables<'_>,
+    ) -> bool {
+        period.catalog_versions.iter().any(|version| {
+            let mut timeline = self.timeline_under(*version, shares, tables);
+            timeline.had_applied_state(wanted, period) || timeline.had_snapshot(wanted, period)
+        })
+    }
+
+    /// The commits under the catalog `version`, and the state to which they led.
+    fn timeline_under(
+        &self,
+        version: Timestamp,
+        shares: UnappliedShares,
+        tables: Tables<'_>,
+    ) -> Timeline {
+        let last_rows = |table: &String| checksum(table, tables.rows_under(table, version));
+        let mut last_state: Checksum = self.table_names.iter().map(last_rows).sum();
+        let mut commits = self.commits_under(version);
+        for commit in &mut commits {
+            if shares == UnappliedShares::AreUnknown && tables.is_in_flight(commit.txn) {
+                // An arbitrary hash stands in for the missing rows. No backup contains it, and
+                // undoing the commit removes it, so it spoils exactly the states with the commit.
+                let missing_share = Wrapping(StableHasher::of(&commit.txn));
+                commit.difference += missing_share;
+                last_state += missing_share;
+            }
+        }
+        Timeline { commits, last_state }
+    }
+
+    /// The net change of each transaction under the catalog `version`, at its first trace event.
+    fn commits_under(&self, version: Timestamp) -> Vec<ChecksumChange> {
+        let mut commits = BTreeMap::<TxnId, ChecksumChange>::new();
+        for change in self.changes.iter_from(0).filter(|change| change.catalog_version == version) {
+            let commit = commits.entry(change.txn);
+            commit.and_modify(|commit| commit.difference += change.difference).or_insert(*change);
+        }
+        commits.into_values().filter(|commit| commit.difference != Wrapping(0)).collect()
+    }
+}
+
+/// The commits under one version of the catalog, and the state of the tables after all of them.
+///
+/// Once the commits are sorted, a *cut* `n` denotes the state after the first `n` of them.
+struct Timeline {
+    commits: Vec<ChecksumChange>,
+    last_state: Checksum,
+}
+
+impl Timeline {
+    /// Searches the states in the order in which the shards applied the commits.
+    fn had_applied_state(&mut self, wanted: Checksum, period: &Period) -> bool {
+        self.commits.sort_by_key(|commit| commit.seq);
+        let cut_at =
+            |moment: Moment| self.commits.partition_point(|commit| commit.seq < moment.seq);
+        !self.cuts_with_state(wanted, cut_at(period.start), cut_at(period.end)).is_empty()
+    }
+
+    /// Searches the states that a snapshot could have seen, in the order of the commit timestamps.
+    fn had_snapshot(&mut self, wanted: Checksum, period: &Period) -> bool {
+        self.commits.sort_by_key(|commit| (commit.timestamp, commit.seq));
+        let cut_at = |moment: Moment| {
+            self.commits.partition_point(|commit| commit.timestamp <= moment.last_commit)
+        };
+        let cuts = self.cuts_with_state(wanted, cut_at(period.start), cut_at(period.end));
+        cuts.into_iter().any(|cut| !has_causal_reverse(&self.commits[..cut], &self.commits[cut..]))
+    }
+
+    /// The cuts from `first` to `last`, inclusive, whose state is `wanted`.
+    fn cuts_with_state(&self, wanted: Checksum, first: usize, last: usize) -> Vec<usize> {
+        let mut cuts = Vec::new();
+        let mut state = self.last_state;
+        for cut in (first..=self.commits.len()).rev() {
+            // Moving the cut back undoes the commit that now follows it.
+            if let Some(undone) = self.commits.get(cut) {
+                state -= undone.difference;
+            }
+            if cut <= last && state == wanted {
+                cuts.push(cut);
+            }
+        }
+        cuts
+    }
+}
