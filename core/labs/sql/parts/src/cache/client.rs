@@ -45,9 +45,16 @@ struct Read {
     node: NodeId,
     /// After this time, the read stops waiting for another reader's lease.
     deadline: Time,
-    /// Whether the read's timer is the pause of `LEASE_RETRY`, rather than the cache node's
-    /// timeout.
-    is_backing_off: bool,
+    awaits: Awaited,
+}
+
+/// The reason why a read is waiting, which gives its timer a meaning.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Awaited {
+    /// The cache node's reply. If the timer fires first, the node counts as unresponsive.
+    Reply,
+    /// Another reader's fill. The timer ends the pause of `LEASE_RETRY`.
+    LeaseHolder,
 }
 
 /// A read that missed or bypassed the cache, and is running on the database.
@@ -92,7 +99,7 @@ impl Client {
         let node = nodes[jump(StableHasher::of(&key.to_string()), nodes.len() as u32) as usize];
         let query = Query { sql: call.sql.text(), key };
         let deadline = cx.now() + cx.config.statement_timeout.scaled(LEASE_WAIT_PERCENT);
-        let read = Read { call, query, equalities, node, deadline, is_backing_off: false };
+        let read = Read { call, query, equalities, node, deadline, awaits: Awaited::Reply };
         self.get(self.last_id, read, cx);
     }
 
@@ -105,7 +112,7 @@ impl Client {
         }
         cx.send(read.node, Message::Get { read: id, query: read.query.clone() });
         cx.set_timer(id, cx.config.retransmit_timeout);
-        self.reads.insert(id, Read { is_backing_off: false, ..read });
+        self.reads.insert(id, Read { awaits: Awaited::Reply, ..read });
     }
 
     /// The newest running fetch of the same entry, if misses are coalesced.
@@ -139,7 +146,7 @@ impl Client {
             return self.fetch(id, read, /* lease */ None, cx);
         }
         cx.set_timer(id, LEASE_RETRY);
-        self.reads.insert(id, Read { is_backing_off: true, ..read });
+        self.reads.insert(id, Read { awaits: Awaited::LeaseHolder, ..read });
     }
 }
 
@@ -183,6 +190,7 @@ impl Part for Client {
         if let Some(fill) = &fill {
             cx.trace(Event::Fetched(Rc::clone(fill)));
         }
+        // A failed fetch also sends a set, without a fill, so that its lease is released.
         if !self.unresponsive.contains(&read.node) {
             cx.send(read.node, Message::Set { query: read.query, lease, fill });
         }
@@ -190,6 +198,7 @@ impl Part for Client {
 
     fn on_message(&mut self, from: NodeId, message: &dyn Payload, cx: &mut PartContext<'_>) {
         use Message::{Hit, Miss, Wait};
+        // Any message shows that the node is up, which is the only purpose of a `Pong`.
         self.unresponsive.remove(&from);
         let Some(message) = message.get::<Message>() else { return };
         if let Message::Invalidated(ids) = message {
@@ -198,6 +207,7 @@ impl Part for Client {
         let (Hit { read: id, .. } | Miss { read: id, .. } | Wait { read: id }) = *message else {
             return;
         };
+        // A reply is late or a duplicate if its read no longer waits.
         let Some(read) = self.reads.remove(&id) else { return };
         cx.cancel_timer(id);
         match message {
@@ -206,7 +216,8 @@ impl Part for Client {
                 cx.respond(&read.call, Ok(fill.reply.clone()));
             }
             Miss { lease, .. } => self.fetch(id, read, *lease, cx),
-            _ => self.wait_for_lease(id, read, cx),
+            Wait { .. } => self.wait_for_lease(id, read, cx),
+            _ => {}
         }
     }
 
@@ -215,8 +226,7 @@ impl Part for Client {
             return self.invalidator.retransmit(cx);
         }
         let Some(read) = self.reads.remove(&id) else { return };
-        // Unless the read was only pausing, its cache node has failed to answer in time.
-        if !read.is_backing_off {
+        if read.awaits == Awaited::Reply {
             self.unresponsive.insert(read.node);
         }
         self.get(id, read, cx);

@@ -126,6 +126,7 @@ impl WriteHistory {
         let mut surplus = BTreeMap::<Row, i64>::new();
         let mut since = None;
         let oldest_first = later.into_iter().rev();
+        // The rows of sub-keys are not rows of the result, so they cannot enter this count.
         for write in oldest_first.filter(|write| !write.change.is_salted) {
             let Images { before, after } = write.change.project(&fill.reply.columns);
             if let Some(removed) = before {
@@ -135,6 +136,7 @@ impl WriteHistory {
                 *surplus.entry(added).or_default() += 1;
             }
             surplus.retain(|_, count| *count != 0);
+            // Whenever the rows are back to those of the fetch, the fill is fresh again.
             since = if surplus.is_empty() { None } else { since.or(Some(write.at)) };
         }
         since
@@ -194,6 +196,7 @@ impl WriteHistory {
         }
 
         let rows = &fill.reply.rows;
+        // An absent image means that there is no row, which an empty result agrees with.
         let fill_holds = |image: &Option<Row>| match image {
             Some(row) => rows.contains(row),
             None => rows.is_empty(),
@@ -202,12 +205,15 @@ impl WriteHistory {
         // The fill may hold another row with the same values as the removed one.
         let may_hold_twin = || is_removal && !follows_fetch && !write.change.is_only_row(key);
         if is_removal && self.is_reinserted(write, before.as_ref(), fill) {
+            // The row was only moved or replaced, so a fill that holds it is not stale.
             Evidence::Inconclusive
         } else if fill_holds(&after) || may_hold_twin() {
+            // This case precedes the next, so that a fill with both images counts as fresh.
             Evidence::MayBeIncluded
         } else if fill_holds(&before) {
             Evidence::OverwroteFill
         } else if follows_fetch {
+            // The fill holds neither image, so only the time of the write can decide.
             Evidence::FollowedFetch
         } else {
             Evidence::Inconclusive

@@ -15,7 +15,7 @@
 //! The crate root defines *cache node*, *call* and *token*.
 
 use super::CacheSpec;
-use super::protocol::{Message, Written};
+use super::protocol::{Message, NumberedWrite, Written};
 use crate::keyed::Key;
 use crate::shape::{Equalities, Operation, Shape};
 use crate::usage::Usage;
@@ -100,6 +100,7 @@ impl Invalidator {
     /// their acknowledgements.
     pub(super) fn on_result(&mut self, token: u64, result: PartResult, cx: &mut PartContext<'_>) {
         let Some(Committing { call, writes }) = self.committing.remove(&token) else { return };
+        // While any invalidation is unacknowledged, the timer is running already.
         if self.unacknowledged.is_empty() {
             cx.set_timer(RETRANSMIT, cx.config.retransmit_timeout);
         }
@@ -108,7 +109,8 @@ impl Invalidator {
             // A row may be cached under keys that the statement does not name, and thus on any
             // node.
             for &node in &*cx.config.caches {
-                cx.send(node, Message::Invalidate([(self.last_id, written.clone())].into()));
+                let write = NumberedWrite { id: self.last_id, written: written.clone() };
+                cx.send(node, Message::Invalidate([write].into()));
                 let pending = Unacknowledged { written: written.clone(), sent_at: cx.now() };
                 self.unacknowledged.insert((node, self.last_id), pending);
             }
@@ -129,10 +131,11 @@ impl Invalidator {
         // later.
         let lifetime = self.ttl + cx.config.statement_timeout;
         self.unacknowledged.retain(|_, pending| now.since(pending.sent_at) <= lifetime);
-        let mut overdue: BTreeMap<NodeId, Vec<(u64, Written)>> = BTreeMap::new();
+        let mut overdue: BTreeMap<NodeId, Vec<NumberedWrite>> = BTreeMap::new();
         for (&(node, id), pending) in &self.unacknowledged {
             if now.since(pending.sent_at) >= timeout {
-                overdue.entry(node).or_default().push((id, pending.written.clone()));
+                let write = NumberedWrite { id, written: pending.written.clone() };
+                overdue.entry(node).or_default().push(write);
             }
         }
         for (node, writes) in overdue {
@@ -151,14 +154,20 @@ pub(super) fn written_rows(
     shape: Option<Shape>,
     table: &str,
 ) -> Option<Written> {
+    // With an empty catalog, the analysis follows no views and resolves no partitions.
     let no_schema = Catalog::default();
     let usage = Usage::of(statement, table, &no_schema);
     // REPLACE looks like an INSERT, but also deletes the rows with which it conflicts.
     let is_replace = usage.inserts && usage.deletes;
-    match shape.filter(|shape| shape.is_write() && statement.ctes().is_empty() && !is_replace) {
-        Some(shape) => rows_of_shape(statement, shape),
-        None => usage.writes().then(|| Written::Existing(Key::new(&Equalities::new()))),
+    let has_hidden_writes = is_replace || !statement.ctes().is_empty();
+    if let Some(shape) = shape
+        && shape.is_write()
+        && !has_hidden_writes
+    {
+        return rows_of_shape(statement, shape);
     }
+    // A key without terms overlaps every other, and so invalidates all entries.
+    usage.writes().then(|| Written::Existing(Key::new(&Equalities::new())))
 }
 
 /// Describes the written rows by the equalities that hold both before and after the write. An

@@ -23,13 +23,16 @@ mod protocol;
 mod server;
 
 use super::{Observer, Part, PartContext, PartKind, PartSpec};
-use crate::ClusterOptions;
+use crate::{ClusterOptions, unhandled_option};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::string::String;
+use alloc::vec::Vec;
 use shardlab_base::text::{InvariantDoc, MetricDoc, ParseResult, Reader};
 use shardlab_base::{Duration, command_doc};
 
+const DEFAULT_TTL: Duration = Duration::seconds(1);
+const DEFAULT_CAPACITY: usize = 1000;
 /// The highest `capacity` that a scenario may set.
 const MAX_CAPACITY: u64 = 10_000;
 const INVARIANT: &str = "cache-freshness";
@@ -129,15 +132,16 @@ struct CacheSpec {
 fn parse(table: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<dyn PartSpec>> {
     let mut spec = CacheSpec {
         table,
-        ttl: Duration::seconds(1),
-        capacity: 1000,
+        ttl: DEFAULT_TTL,
+        capacity: DEFAULT_CAPACITY,
         eviction: Eviction::Lru,
         invalidates: false,
         coalesces: false,
         has_leases: false,
     };
+    let keywords: Vec<&str> = KIND.options.iter().map(|(keyword, _)| *keyword).collect();
     while reader.accept(",") {
-        match reader.one_of(&["ttl", "capacity", "evict", "invalidate", "coalesce", "leases"])? {
+        match reader.one_of(&keywords)? {
             "ttl" => spec.ttl = reader.interval("an entry lifetime")?,
             "capacity" => {
                 spec.capacity = reader.count("a number of entries", 1, MAX_CAPACITY)? as usize;
@@ -145,7 +149,8 @@ fn parse(table: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<dyn Part
             "evict" => spec.eviction = parse_eviction(reader)?,
             "invalidate" => spec.invalidates = true,
             "coalesce" => spec.coalesces = true,
-            _ => spec.has_leases = true,
+            "leases" => spec.has_leases = true,
+            other => return unhandled_option(other, reader),
         }
     }
     Ok(Rc::new(spec))
@@ -155,7 +160,8 @@ fn parse_eviction(reader: &mut Reader<'_, '_>) -> ParseResult<Eviction> {
     Ok(match reader.one_of(&["lru", "lfu", "fifo"])? {
         "lru" => Eviction::Lru,
         "lfu" => Eviction::Lfu,
-        _ => Eviction::Fifo,
+        "fifo" => Eviction::Fifo,
+        other => return unhandled_option(other, reader),
     })
 }
 

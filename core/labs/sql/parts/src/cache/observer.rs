@@ -49,8 +49,18 @@ struct Fetch {
     started_at: Time,
     fetched_at: Time,
     stored_at: Time,
-    /// The event in which a cache node stored the result, until that is found to be a stale set.
-    set: Option<EventMeta>,
+    set: SetState,
+}
+
+/// The progress of the check for a stale set.
+#[derive(Clone, Copy, Debug)]
+enum SetState {
+    /// No cache node has stored the result.
+    NotStored,
+    /// A cache node stored the result in this event, and no write has shown it to be stale so far.
+    Stored(EventMeta),
+    /// The set has been counted as stale, and must not be counted again.
+    CountedStale,
 }
 
 impl Fetch {
@@ -161,7 +171,7 @@ impl CacheObserver {
             started_at: at,
             fetched_at: at,
             stored_at: at,
-            set: None,
+            set: SetState::NotStored,
         };
         self.fetches.insert(read, fetch);
         while self.recent_fetches.front().is_some_and(|start| at.since(*start) >= PEAK_WINDOW) {
@@ -189,7 +199,10 @@ impl CacheObserver {
     }
 
     fn on_stored(&mut self, meta: EventMeta, fill: &Fill) {
-        self.update_fetch(fill, |fetch| (fetch.stored_at, fetch.set) = (meta.at, Some(meta)));
+        self.update_fetch(fill, |fetch| {
+            fetch.stored_at = meta.at;
+            fetch.set = SetState::Stored(meta);
+        });
         self.check_set(fill);
     }
 
@@ -197,15 +210,18 @@ impl CacheObserver {
     /// a matching invalidation between that write's commit and the set.
     fn check_set(&mut self, fill: &Fill) {
         let Some(fetch) = self.fetches.get(&fill.read) else { return };
-        let Some(set) = fetch.set else { return };
+        let SetState::Stored(set) = fetch.set else { return };
         let missed = self.history.missed_write(&fetch.key, fill, &fetch.snapshot_period());
         let Some(missed) = missed else { return };
         let commit_point = self.commit_points.get(&StableHasher::of(&missed.txn));
-        let since = commit_point.copied().unwrap_or(missed.at);
-        let Some(invalidated_at) = self.last_invalidation(&fill.key, since, set) else { return };
+        let committed_at = commit_point.copied().unwrap_or(missed.at);
+        let invalidated_at = self.last_invalidation(&fill.key, committed_at, set);
+        let Some(invalidated_at) = invalidated_at else { return };
         self.totals.stale_sets += 1;
-        // Leases cannot prevent a lagging follower from supplying the old value.
-        let is_forbidden = self.spec.has_leases && invalidated_at.since(since) > fetch.replica_lag;
+        // A lease only ensures that the fetch began after the invalidation. If that came within
+        // the follower lag of the commit, a follower may still have supplied the old value.
+        let may_blame_follower = invalidated_at.since(committed_at) <= fetch.replica_lag;
+        let is_forbidden = self.spec.has_leases && !may_blame_follower;
         if is_forbidden && fetch.may_read_async_index {
             self.has_doubtful_value = true;
         } else if is_forbidden {
@@ -213,7 +229,7 @@ impl CacheObserver {
                 format!("an outdated value for {} was cached after its invalidation", fill.key);
             self.violation.get_or_insert(Verdict::Violated(text, Some(set.seq)));
         }
-        self.update_fetch(fill, |fetch| fetch.set = None);
+        self.update_fetch(fill, |fetch| fetch.set = SetState::CountedStale);
     }
 
     /// When the cache node of `set` last invalidated `key` before that event, if it did so after
@@ -231,25 +247,32 @@ impl CacheObserver {
         None
     }
 
+    /// The time of the oldest write that `fill` is known to lack. `is_overdue` says that the entry
+    /// is older than the invariant's bound.
+    fn stale_since(&self, fetch: &Fetch, fill: &Fill, is_overdue: bool) -> Option<Time> {
+        let missed = self.history.missed_write(&fetch.key, fill, &fetch.snapshot_period());
+        let missed_at = missed.map(|write| write.at);
+        // `missed_write` can overlook a write, which must not excuse an overdue entry. That entry
+        // gets a stricter test too, unless a rewrite of the table has left a gap in the history.
+        if !is_overdue || self.history.is_rewritten_since(fetch.fetched_at) {
+            return missed_at;
+        }
+        let changed_at = self.history.changed_since(&fetch.key, fill, fetch.fetched_at);
+        [missed_at, changed_at].into_iter().flatten().min()
+    }
+
     /// Measures the staleness of a hit, and compares it with the bound.
     fn on_hit(&mut self, meta: EventMeta, fill: &Fill) {
         self.totals.hits += 1;
         let Some(fetch) = self.fetches.get(&fill.read) else { return };
         let bound = self.spec.ttl + fetch.stored_at.since(fetch.started_at) + fetch.replica_lag;
+        let is_overdue = meta.at.since(fetch.fetched_at) > bound;
+        let since = self.stale_since(fetch, fill, is_overdue);
 
-        // Find the oldest write that the hit lacks. An entry that is older than the bound gets the
-        // second, stricter test as well.
-        let is_rewritten = self.history.is_rewritten_since(fetch.fetched_at);
-        let missed = self.history.missed_write(&fetch.key, fill, &fetch.snapshot_period());
-        let mut since = missed.map(|write| write.at);
-        if !is_rewritten && meta.at.since(fetch.fetched_at) > bound {
-            let changed = self.history.changed_since(&fetch.key, fill, fetch.fetched_at);
-            since = since.into_iter().chain(changed).min();
-        }
-
-        // Finding no such write proves nothing if the history cannot show all changes.
-        let is_followed = self.history.watcher.can_follow(&fill.reply.columns);
-        if since.is_none() && (is_rewritten || !is_followed) {
+        // Finding no missed write proves nothing if the history cannot show all changes.
+        let is_history_complete = !self.history.is_rewritten_since(fetch.fetched_at)
+            && self.history.watcher.can_follow(&fill.reply.columns);
+        if since.is_none() && !is_history_complete {
             self.totals.unchecked_hits += 1;
             return;
         }
@@ -260,6 +283,7 @@ impl CacheObserver {
         let staleness = meta.at.since(since);
         let may_blame_index =
             fetch.may_read_async_index && meta.at.since(fetch.started_at) <= bound;
+        // The missed write may have been reported only after the set, which then seemed fresh.
         self.check_set(fill);
         self.totals.stale_hits += 1;
         self.totals.staleness = self.totals.staleness.max(staleness);

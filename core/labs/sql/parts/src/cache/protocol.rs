@@ -50,12 +50,24 @@ impl Written {
     }
 
     /// Whether the write invalidates an entry with the key `entry`.
+    ///
+    /// For example, an update of `id = 1` affects the entry for `author = 7`, who may have written
+    /// that row. An insert affects that entry only if it gives `author` the constant 7. If the
+    /// author is computed or a default, the entry stays until it expires.
     pub(super) fn affects(&self, entry: &Key) -> bool {
         match self {
             Self::Existing(key) => key.overlaps(entry),
             Self::Inserted(key) => key.implies(entry),
         }
     }
+}
+
+/// A write that a cache node is asked to invalidate.
+#[derive(Debug)]
+pub(super) struct NumberedWrite {
+    /// The sender's sequence number, which the acknowledgement echoes.
+    pub(super) id: u64,
+    pub(super) written: Written,
 }
 
 /// A message between a client and a cache node. `read` matches a reply with its `Get`.
@@ -84,8 +96,8 @@ pub(super) enum Message {
         lease: Option<u64>,
         fill: Option<Rc<Fill>>,
     },
-    /// The writes by their sequence numbers, which `Invalidated` echoes.
-    Invalidate(Vec<(u64, Written)>),
+    Invalidate(Vec<NumberedWrite>),
+    /// Acknowledges the writes with these IDs.
     Invalidated(Vec<u64>),
     /// Probes a cache node that has timed out.
     Ping,
@@ -115,7 +127,7 @@ impl Payload for Message {
             Self::Set { query, fill: None, .. } => format!("failed to fetch {}", query.key),
             Self::Set { query, .. } => format!("set {}", query.key),
             Self::Invalidate(writes) => match &writes[..] {
-                [(_, written)] => format!("invalidate {}", written.key()),
+                [write] => format!("invalidate {}", write.written.key()),
                 _ => format!("invalidate the rows of {}", pluralize(writes.len(), "write")),
             },
             Self::Invalidated(ids) => format!("applied {}", pluralize(ids.len(), "invalidation")),
@@ -142,7 +154,7 @@ impl Payload for Message {
             }
             Self::Get { query, .. } | Self::Set { query, .. } => query.key.visit_values(visit),
             Self::Invalidate(writes) => {
-                writes.iter().for_each(|(_, written)| written.key().visit_values(visit));
+                writes.iter().for_each(|write| write.written.key().visit_values(visit));
             }
             Self::Miss { .. } | Self::Wait { .. } | Self::Invalidated(_) => {}
             Self::Ping | Self::Pong => {}

@@ -103,6 +103,7 @@ impl Server {
         }
         self.leases.remove(query);
         let Some(fill) = fill else { return };
+        // The entry inherits its hits, or else LFU would evict a popular one after each refill.
         let hits = self.entries.remove(query).map_or(0, |replaced| replaced.hits);
         if self.entries.len() >= self.spec.capacity {
             self.evict(cx);
@@ -131,6 +132,7 @@ impl Server {
     /// Drops the entries that a write may have outdated, and revokes the leases for such entries.
     fn invalidate(&mut self, written: &Written, cx: &mut PartContext<'_>) {
         self.entries.retain(|query, _| !written.affects(&query.key));
+        // The planted bug leaves the leases valid, and so admits stale sets.
         if !cx.config.has_bug(PartBug::UnrevokedCacheLease) {
             self.leases.retain(|query, _| !written.affects(&query.key));
         }
@@ -147,8 +149,8 @@ impl Part for Server {
             }
             Some(Message::Set { query, lease, fill }) => self.set(query, *lease, fill.as_ref(), cx),
             Some(Message::Invalidate(writes)) => {
-                writes.iter().for_each(|(_, written)| self.invalidate(written, cx));
-                cx.send(from, Message::Invalidated(writes.iter().map(|(id, _)| *id).collect()));
+                writes.iter().for_each(|write| self.invalidate(&write.written, cx));
+                cx.send(from, Message::Invalidated(writes.iter().map(|write| write.id).collect()));
             }
             Some(Message::Ping) => cx.send(from, Message::Pong),
             _ => {}
