@@ -145,6 +145,7 @@ impl Host {
         for deployment in all.iter().skip(self.deployments.len()) {
             let part = PartId(self.deployments.len() as u16);
             self.start(deployment, process);
+            // Parts are deployed on `clients` first, so a part that it lacks has run there before.
             if process.id() == self.config.clients {
                 self.with_part(part, process, |state, _| state.on_recovery());
                 if UNRECOVERABLE.contains(&deployment.kind().command.keyword) {
@@ -239,10 +240,11 @@ impl Host {
         }
     }
 
-    /// Attributes the statements queued from position `first` on to a workload client.
-    fn attribute_actions(&mut self, first: usize, client: Option<u32>) {
+    /// Attributes to a workload client the statements that have been queued since `actions` had
+    /// the length `old_queue_len`.
+    fn attribute_actions(&mut self, old_queue_len: usize, client: Option<u32>) {
         let Some(client) = client else { return };
-        for action in self.actions.iter().skip(first) {
+        for action in self.actions.iter().skip(old_queue_len) {
             if let Action::Execute { caller: Caller::Part(part, token), .. } = *action {
                 self.clients_served.insert(StatementId { part, token }, client);
             }
@@ -251,16 +253,17 @@ impl Host {
 
     /// Offers a call to the parts that follow its caller. Returns it if none of them keeps it.
     pub fn route(&mut self, call: Call, process: &mut dyn Node) -> Option<Call> {
+        // A part's statement on a workload session has been forwarded for that session's client.
         if let (ClientId::Workload(client), Caller::Part(part, token)) =
             (&call.session, call.caller)
         {
             self.clients_served.insert(StatementId { part, token }, *client);
         }
         // Any statement that a part queues in response to the call serves the same client.
-        let first = self.actions.len();
+        let old_queue_len = self.actions.len();
         let client = self.client_served(call.caller);
         let unhandled = self.offer(call, process);
-        self.attribute_actions(first, client);
+        self.attribute_actions(old_queue_len, client);
         unhandled
     }
 
@@ -334,11 +337,11 @@ impl Host {
                 *session = None;
             }
         }
-        let first = self.actions.len();
+        let old_queue_len = self.actions.len();
         let client = self.clients_served.remove(&statement);
         let StatementId { part, token } = statement;
         self.with_part(part, process, |state, cx| state.on_result(token, result, cx));
-        self.attribute_actions(first, client);
+        self.attribute_actions(old_queue_len, client);
     }
 
     /// Reserves the first idle shared session for `caller`, and adds a session if all are busy.

@@ -81,7 +81,7 @@ pub(super) struct KeyedChange {
     table: Rc<Table>,
     images: Images,
     pub(super) timestamp: Timestamp,
-    /// The row holds only one share of a salted counter.
+    /// Whether the row is a sub-key, which holds only a part of a salted counter.
     pub(super) is_salted: bool,
 }
 
@@ -186,6 +186,8 @@ impl KeyWatcher {
     pub(super) fn watch(&mut self, equalities: &Equalities) -> Key {
         let key = Key::new(equalities);
         self.column_sets.insert(key.columns());
+        // Rows are keyed by their stored values, so the literals are converted to the columns'
+        // types. If any cannot be, the key keeps the literals as they were written.
         let typed: Option<Equalities> = equalities
             .iter()
             .map(|(name, literal)| Some((name.clone(), self.selected_term(name, literal)?)))

@@ -62,6 +62,7 @@ impl FollowedTable {
             for name in self.renamed_columns.values_mut().filter(|name| **name == rename.old) {
                 name.clone_from(&rename.new);
             }
+            // If another column had this name earlier, the name keeps leading to that one.
             self.renamed_columns.entry(rename.old.clone()).or_insert_with(|| rename.new.clone());
         }
         true

@@ -109,10 +109,13 @@ impl Shape {
         let QueryTerm::Select(select) = &query.first else { return None };
         let [from] = &select.from[..] else { return None };
         let TableRefKind::Named(table) = &from.first.kind else { return None };
+        // Unless the rows come from this table alone and under its own column names, the
+        // equalities might not refer to it, and the query has no shape.
         let is_single = query.with.is_empty()
             && query.set_operations.is_empty()
             && from.joins.is_empty()
             && from.first.column_aliases.is_empty();
+        // A plain query returns each matching row as it is stored, and takes no locks.
         let is_plain = !select.distinct
             && select.distinct_on.is_empty()
             && select.group_by.is_empty()
@@ -201,6 +204,7 @@ fn selected_columns(items: &[SelectItem]) -> Option<Vec<String>> {
     }
 }
 
+/// Recognises `c = c + n` and `c = c - n`, where `n` is an integer literal.
 fn increment((target, value): &Assignment) -> Option<ColumnIncrement> {
     let Binary { left, operator, right } = binary(value)?;
     let amount = match (operator, constant(right)?) {

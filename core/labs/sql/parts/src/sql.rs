@@ -17,8 +17,8 @@ use shardlab_sql::parse::statement::Statement;
 
 /// One statement, as the parts see it.
 ///
-/// A part decides by the syntax tree and never by the text, so comments and quoting cannot change
-/// what it does. The text is parsed when the first part asks, and all clones share the result.
+/// A part should decide by the syntax tree where it can, because comments and quoting change the
+/// text. The text is parsed when the first part asks, and all clones share the result.
 #[derive(Clone, Debug)]
 pub struct Sql {
     text: Rc<str>,

@@ -6,7 +6,8 @@
 //! for example, but it deletes rows.
 //!
 //! The analysis walks the syntax tree and the views that it names. It resolves no column to its
-//! table, so it may report a use that is not there, but it never misses one.
+//! table, so it may report a use that is not there. Apart from TRUNCATE CASCADE, it does not follow
+//! foreign keys, so a delete that cascades into the table from another goes unnoticed.
 
 use alloc::collections::BTreeSet;
 use alloc::vec;
@@ -29,8 +30,10 @@ pub(super) struct Usage<'s> {
     pub deletes: bool,
     /// Whether the statement has a clause such as FOR UPDATE.
     pub takes_locks: bool,
-    /// Whether a CTE with the table's name could not stand in for the table. That is so in a view,
-    /// for a partition, under WITH RECURSIVE, and if the statement defines such a CTE itself.
+    /// A part can substitute other rows for the table by prepending a CTE with its name, which
+    /// *shadows* it. This flag says that the technique would fail: a view or a partition reaches
+    /// the table without that name, WITH RECURSIVE would make the CTE refer to itself, or the
+    /// statement already has a CTE of that name.
     pub defeats_shadowing: bool,
     /// The columns that an UPDATE of the table assigns.
     assigned: BTreeSet<&'s str>,

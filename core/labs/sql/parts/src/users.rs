@@ -11,7 +11,7 @@ use crate::bugs::PartBug;
 use crate::geography::RegionId;
 use crate::{
     Call, ClusterOptions, Observation, Observer, Part, PartContext, PartKind, PartSpec, Payload,
-    Status, Tables, Verdict,
+    Status, Tables, Verdict, unhandled_option,
 };
 use alloc::boxed::Box;
 use alloc::rc::Rc;
@@ -66,7 +66,8 @@ fn parse(_: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<dyn PartSpec
         match reader.one_of(&["in", "stay", "matching"])? {
             "in" => spec.itinerary = reader.names("a region")?,
             "stay" => spec.stay = reader.duration("a time in each region")?,
-            _ => spec.pattern = reader.text("a part of a statement")?.into(),
+            "matching" => spec.pattern = reader.text("a part of a statement")?.into(),
+            other => return unhandled_option(other, reader),
         }
     }
     if spec.itinerary.is_empty() {
@@ -145,8 +146,9 @@ impl Part for Users {
     fn on_call(&mut self, mut call: Call, cx: &mut PartContext<'_>) -> Option<Call> {
         if call.region.is_none() && !call.in_block && self.spec.matches(&call.sql) {
             let stop = self.spec.stop_at(cx.now());
-            call.region =
-                (!cx.config.has_bug(PartBug::IgnoreUserRegion)).then(|| self.regions[stop]);
+            if !cx.config.has_bug(PartBug::IgnoreUserRegion) {
+                call.region = Some(self.regions[stop]);
+            }
             cx.trace(UserRequest(self.spec.itinerary[stop].clone()));
         }
         Some(call)

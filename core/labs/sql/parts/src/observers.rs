@@ -1,0 +1,261 @@
+//! Passes the events of a run to the observers of all deployed parts, and combines their answers.
+//!
+//! The lab's checker owns one `Observers` per cluster. Several parts can report the same metric or
+//! invariant. For example, with two caches, `cache-fetches` is the sum of their counts,
+//! `cache-hit-rate` is the mean weighted by their reads, and the verdict is the worse of the two.
+//!
+//! The crate root defines *observer*, *verdict*, *untested*, *standby* and *row event*.
+
+use crate::tables::is_repeated_report;
+use crate::{
+    AppliedRequest, ClientId, Deployment, Observation, Observer, PartId, Payload, Redirected,
+    Tables, Verdict,
+};
+use alloc::boxed::Box;
+use alloc::collections::BTreeSet;
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec::Vec;
+use shardlab_base::number::{DisplayUnit, Number};
+use shardlab_base::{NodeId, Time};
+use shardlab_runtime::lab::EventMeta;
+use shardlab_sim::Fault;
+use shardlab_sql::catalog::Catalog;
+use shardlab_sql::shard::Change;
+
+/// The number of distinct alerts that are kept for display.
+const MAX_ERRORS: usize = 3;
+
+/// The counts that describe the worst backup, so that their sum means nothing.
+const PEAK_AMOUNTS: [&str; 2] = ["pinned-versions", "restore-discrepancy"];
+
+/// Adds up two parts' values of a metric if it is a total, and otherwise picks the greater.
+fn combine(keyword: &str, left: Number, right: Number) -> Number {
+    let is_amount = matches!(left.unit, DisplayUnit::Count | DisplayUnit::Bytes);
+    if is_amount && !PEAK_AMOUNTS.contains(&keyword) {
+        Number { millionths: left.millionths.saturating_add(right.millionths), ..left }
+    } else if right.millionths > left.millionths {
+        right
+    } else {
+        left
+    }
+}
+
+/// A deployed part with its observer.
+#[derive(Clone, Debug)]
+struct ObservedPart {
+    deployment: Rc<Deployment>,
+    observer: Box<dyn Observer>,
+}
+
+impl ObservedPart {
+    /// Whether the part has work left from the workload's writes, or may still get some.
+    fn has_pending_writes(&self, tables: Tables<'_>) -> bool {
+        let metric = |keyword: &str| self.observer.metric(keyword, tables.now());
+        // A promoted standby no longer follows its source, so its backlog will never shrink.
+        if metric("standby-promotions").is_some_and(|count| count.millionths != 0) {
+            return false;
+        }
+        let Some(keyword) = self.deployment.backlog_metric() else { return false };
+        // A commit that some shard has not applied may yet add to an empty backlog.
+        metric(keyword).is_some_and(|backlog| backlog.millionths > 0 || !tables.is_settled())
+    }
+}
+
+/// The observers of all deployed parts, indexed by `PartId`.
+#[derive(Clone, Debug, Default)]
+pub struct Observers {
+    parts: Vec<ObservedPart>,
+    catalog: Rc<Catalog>,
+    /// The latest trace event, to which a fault is attributed.
+    last_seq: u32,
+    /// A part was deployed, the schema changed or a standby was promoted since the last
+    /// `reload_rows`.
+    needs_rows: bool,
+    errors: Vec<Rc<str>>,
+    /// The promotions of standbys so far, which also redirect the parts that are deployed later.
+    redirections: Vec<Rc<dyn Payload>>,
+}
+
+impl Observers {
+    /// Maps each deployment to its observer, in the order of deployment.
+    pub fn iter(&self) -> impl Iterator<Item = (&Deployment, &dyn Observer)> {
+        self.parts.iter().map(|part| (&*part.deployment, &*part.observer))
+    }
+
+    /// The first few distinct errors.
+    pub fn errors(&self) -> impl Iterator<Item = &str> {
+        self.errors.iter().map(Rc::as_ref)
+    }
+
+    /// Passes a trace event that does not come from a part to every observer.
+    pub fn on_event(&mut self, meta: EventMeta, observation: Observation<'_>) {
+        self.last_seq = meta.seq;
+        self.notify(meta, observation);
+    }
+
+    /// Creates the observer of a new part.
+    pub fn on_deployed(&mut self, meta: EventMeta, deployment: &Rc<Deployment>) {
+        let mut observer = Rc::clone(&deployment.spec).observer();
+        observer.observe(meta, Observation::Catalog(&self.catalog));
+        for redirection in &self.redirections {
+            observer.observe(meta, Observation::OtherPart(&**redirection));
+        }
+        self.parts.push(ObservedPart { deployment: Rc::clone(deployment), observer });
+        self.needs_rows = true;
+        self.on_event(meta, Observation::Other);
+    }
+
+    /// Records a problem that a part has reported to the user.
+    pub fn on_alert(&mut self, meta: EventMeta, error: &Rc<str>) {
+        if self.errors.len() < MAX_ERRORS && !self.errors.contains(error) {
+            self.errors.push(Rc::clone(error));
+        }
+        self.on_event(meta, Observation::Other);
+    }
+
+    /// Passes an event of `part` to its own observer and to all others.
+    pub fn on_part_event(&mut self, meta: EventMeta, part: PartId, event: &Rc<dyn Payload>) {
+        self.last_seq = meta.seq;
+        if event.get::<Redirected>().is_some() {
+            self.redirections.push(Rc::clone(event));
+            self.needs_rows = true;
+        }
+        for (index, observer) in self.iter_mut().enumerate() {
+            let observation = if usize::from(part.0) == index {
+                Observation::Own(&**event)
+            } else {
+                Observation::OtherPart(&**event)
+            };
+            observer.observe(meta, observation);
+        }
+    }
+
+    /// Reports the changes that a request has committed, if any. The caller passes each log entry
+    /// only once.
+    pub fn report_commit(&mut self, meta: EventMeta, applied: AppliedRequest<'_>) {
+        let (shard, txn, changes) = (applied.shard, &applied.context.txn, &applied.effects.changes);
+        if changes.is_empty() {
+            return;
+        }
+        if let Some(part) = PartId::of_session(&txn.client)
+            && let Some(owner) = self.parts.get_mut(usize::from(part.0))
+        {
+            let is_original = |change: &&Rc<Change>| {
+                let table = self.catalog.tables.get(&*change.table);
+                table.is_none_or(|table| !is_repeated_report(table, shard))
+            };
+            let originals = Vec::from_iter(changes.iter().filter(is_original).cloned());
+            owner.observer.on_own_commit(meta, txn.id, &originals);
+        }
+        let part_query = ClientId::is_shared(&txn.client).then_some(txn.id);
+        self.notify(meta, Observation::Committed { shard, txn: txn.id, changes, part_query });
+    }
+
+    /// Reports the catalog that the controllers have stored, if it is a new version.
+    pub fn report_catalog(&mut self, meta: EventMeta, catalog: &Rc<Catalog>) {
+        if catalog.version > self.catalog.version {
+            (self.catalog, self.needs_rows) = (Rc::clone(catalog), true);
+            self.notify(meta, Observation::Catalog(catalog));
+        }
+    }
+
+    pub fn on_fault(&mut self, node: NodeId, at: Time, fault: Fault) {
+        self.notify(EventMeta { at, seq: self.last_seq, node }, Observation::Fault(fault));
+    }
+
+    /// Offers the committed rows to the observers, if something has changed them without row
+    /// events.
+    pub fn reload_rows(&mut self, tables: Tables<'_>) {
+        if core::mem::take(&mut self.needs_rows) {
+            self.iter_mut().for_each(|observer| observer.reload_rows(tables));
+        }
+    }
+
+    pub fn iter_mut(&mut self) -> impl Iterator<Item = &mut Box<dyn Observer>> {
+        self.parts.iter_mut().map(|part| &mut part.observer)
+    }
+
+    fn notify(&mut self, meta: EventMeta, observation: Observation<'_>) {
+        self.iter_mut().for_each(|observer| observer.observe(meta, observation));
+    }
+
+    /// The metric of the parts with this name, or of all. Totals are added up, quotients such as a
+    /// hit rate are averaged by their weights, and any other metric is the maximum.
+    pub fn metric(&self, keyword: &str, name: Option<&str>, now: Time) -> Option<Number> {
+        let mut combined: Option<Number> = None;
+        let (mut weighted_sum, mut total_weight) = (0_i128, 0_i128);
+        for (deployment, observer) in self.iter() {
+            if name.is_some_and(|name| *deployment.name != *name) {
+                continue;
+            }
+            let Some(value) = observer.metric(keyword, now) else { continue };
+            let weight = i128::from(observer.metric_weight(keyword));
+            weighted_sum += i128::from(value.millionths) * weight;
+            total_weight += weight;
+            combined = Some(combined.map_or(value, |earlier| combine(keyword, earlier, value)));
+        }
+        let combined = combined?;
+        // Only quotients have weights, so any other metric has a total weight of zero.
+        Some(match weighted_sum.checked_div(total_weight) {
+            Some(mean) => Number { millionths: mean as i64, ..combined },
+            None => combined,
+        })
+    }
+
+    /// The reason why the combined metric of the parts with this name, or of all, is unknown.
+    ///
+    /// It is unknown if any one part cannot tell its value. For example, no stale hits in one cache
+    /// say nothing about another whose hits could not be checked. A positive count is reported
+    /// nevertheless, because it is a finding whatever the other parts would add.
+    pub fn unknown_value_reason(
+        &self,
+        keyword: &str,
+        name: Option<&str>,
+        now: Time,
+    ) -> Option<&'static str> {
+        let mut named = self.iter().filter(|(part, _)| name.is_none_or(|name| *part.name == *name));
+        let reason = named.find_map(|(_, observer)| observer.unknown_value_reason(keyword))?;
+        let has_finding = self
+            .metric(keyword, name, now)
+            .is_some_and(|value| value.unit == DisplayUnit::Count && value.millionths > 0);
+        (!has_finding).then_some(reason)
+    }
+
+    /// Whether any part has yet to finish some writes.
+    pub fn has_backlog(&self, tables: Tables<'_>) -> bool {
+        self.parts
+            .iter()
+            .any(|part| part.has_pending_writes(tables) || part.observer.is_backfilling())
+    }
+
+    /// The most severe verdict of the parts that have the invariant.
+    ///
+    /// A fault of the database can make a verdict of `Holds` meaningless, which is then untested:
+    ///
+    /// - The shards have lost rows of the `damaged` tables, which `tables` still shows.
+    /// - A shard has executed a write of the `repeating` parts twice, which is harmless only if
+    ///   that write is idempotent.
+    pub fn verdict(
+        &self,
+        keyword: &str,
+        tables: Tables<'_>,
+        damaged: &BTreeSet<String>,
+        repeating: &BTreeSet<PartId>,
+    ) -> Option<Verdict> {
+        let verdicts = self.iter().enumerate().filter_map(|(index, (_, observer))| {
+            let relies_on_damaged_table =
+                damaged.iter().any(|table| observer.relies_on_rows(table));
+            Some(match observer.verdict(keyword, tables)? {
+                Verdict::Holds(_) if relies_on_damaged_table => {
+                    Verdict::Untested("the shards have lost committed data")
+                }
+                Verdict::Holds(_) if repeating.contains(&PartId(index as u16)) => {
+                    Verdict::Untested("a shard executed one of the part's writes twice")
+                }
+                verdict => verdict,
+            })
+        });
+        verdicts.max()
+    }
+}
