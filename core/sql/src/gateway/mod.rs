@@ -49,7 +49,7 @@ pub use job::{Job, JobStep, Responses, Round};
 pub use reply::{Reply, Traffic};
 pub use resharding::{ReshardPhase, ReshardProgress};
 pub use transactions::footprint::Footprint;
-pub use transactions::transaction::{CommitInfo, TxnTrace};
+pub use transactions::trace::{CommitInfo, TxnTrace};
 
 use crate::metadata::{GatewayReport, MetadataReply, MetadataRequest, MetadataResponse, ReportSeq};
 use crate::txn::{LiveTxns, Timestamp, TxnId};

@@ -6,7 +6,8 @@
 
 use super::options::SessionOptions;
 use crate::gateway::dml::sequence_calls::SessionSequences;
-use crate::gateway::transactions::transaction::{Transaction, TxnTrace};
+use crate::gateway::transactions::trace::TxnTrace;
+use crate::gateway::transactions::transaction::Transaction;
 use crate::gateway::{Footprint, Gateway, PreparedStatements, SessionContext};
 use crate::txn::{Timestamp, TxnId};
 use alloc::rc::Rc;

@@ -12,6 +12,7 @@
 //! The check for parent 1 runs afterwards and finds none. That is no violation, because no row
 //! refers to 1 any more: a missing parent is an error only while it has a child.
 
+use super::generated_sql::{column, expr, ident, key_predicate, select_for_key_share, update};
 use super::write::{RowChanges, WriteCommand};
 use crate::gateway::SessionContext;
 use crate::gateway::state::JobState;
@@ -20,15 +21,9 @@ use alloc::vec::Vec;
 use alloc::{format, vec};
 use shardlab_sql_query::catalog::{ChildKey, ForeignKeyConstraint, Table};
 use shardlab_sql_query::executor::KeyInterner;
-use shardlab_sql_syntax::ast::{
-    Expr, ExprKind, FunctionCall, Ident, LockMode, LockWaitPolicy, LockingClause, Query, QueryTerm,
-    Select, SelectItem, TableRef, TableRefKind, TableWithJoins,
-};
+use shardlab_sql_syntax::ast::{Expr, ExprKind, FunctionCall};
 use shardlab_sql_syntax::schema::Deferral;
-use shardlab_sql_syntax::statement::{
-    ConflictResolution, Delete, ReferentialAction, Statement, Update,
-};
-use shardlab_sql_value::error::Span;
+use shardlab_sql_syntax::statement::{Delete, ReferentialAction, Statement};
 use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Type, Value};
 
 /// A generated statement that checks a foreign key or cascades a write.
@@ -102,77 +97,6 @@ fn forbid_children(children: Children, keys: &[Vec<Value>], error: SqlError) -> 
             /* limit */ Some(1),
         ))
     }
-}
-
-fn ident(text: &str) -> Ident {
-    Ident { text: text.into(), span: Span::default() }
-}
-
-/// Upper bound on the height of a generated expression: IN, `rtrim`, column.
-const GENERATED_EXPR_HEIGHT: u16 = 3;
-
-fn expr(kind: ExprKind) -> Expr {
-    Expr { kind, span: Span::default(), height: GENERATED_EXPR_HEIGHT }
-}
-
-fn column(table: &Table, position: usize) -> Expr {
-    expr(ExprKind::Column { table: None, name: ident(&table.columns[position].name) })
-}
-
-/// Builds the predicate `(operands) IN (keys)`.
-fn key_predicate(operands: Vec<Expr>, keys: &[Vec<Value>]) -> Expr {
-    expr(ExprKind::InKeys(operands, keys.concat().into()))
-}
-
-/// Builds `SELECT columns FROM table WHERE filter LIMIT limit FOR KEY SHARE`.
-fn select_for_key_share(
-    table: &Table,
-    columns: &[usize],
-    filter: Expr,
-    limit: Option<i64>,
-) -> Statement {
-    let span = Span::default();
-    let kind = TableRefKind::Named(ident(&table.name));
-    let source = TableRef { kind, alias: None, column_aliases: Vec::new(), lateral: false, span };
-    let select = Select {
-        distinct: false,
-        distinct_on: Vec::new(),
-        items: columns
-            .iter()
-            .map(|position| SelectItem::Expr(column(table, *position), None))
-            .collect(),
-        from: vec![TableWithJoins { first: source, joins: Vec::new() }],
-        filter: Some(filter),
-        group_by: Vec::new(),
-        grouping_sets: Vec::new(),
-        having: None,
-        windows: Vec::new(),
-        span,
-    };
-    let (strength, wait_policy) = (LockMode::KeyShare, LockWaitPolicy::Wait);
-    Statement::Query(Query {
-        with: Vec::new(),
-        first: QueryTerm::Select(select.into()),
-        set_operations: Vec::new(),
-        order_by: Vec::new(),
-        limit: limit.map(|limit| expr(ExprKind::Literal(Value::Integer(limit)))),
-        offset: None,
-        takes_locks: true,
-        locks: vec![LockingClause { span, strength, tables: Vec::new(), wait_policy }],
-    })
-}
-
-fn update(table: &Table, assignments: Vec<(Ident, Expr)>, filter: Expr) -> Statement {
-    Statement::Update(Update {
-        with: Vec::new(),
-        table: ident(&table.name),
-        alias: None,
-        assignments,
-        from: Vec::new(),
-        filter: Some(filter),
-        conflict_resolution: ConflictResolution::Fail,
-        returning: Vec::new(),
-    })
 }
 
 /// The distinct keys of some rows, both in order of appearance and as a set.

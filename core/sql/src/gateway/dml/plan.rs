@@ -1,15 +1,14 @@
-//! Planning of SELECT and INSERT, and the step that follows a statement's read phase.
+//! Planning of queries, and the step that follows a statement's read phase.
 //!
 //! The gateway first runs a query for the rows that a statement needs (the *read phase*) and then
 //! hands them to a `Continuation`, which returns the statement's next state. For a SELECT, the
 //! continuation sends the rows to the client. For `UPDATE t SET n = n + 1`, the query yields each
 //! old row with its new value of `n`, and the continuation turns those into writes.
 
-use super::column_defaults;
 use super::insert::{InsertSource, PendingInsert};
-use super::row_locks::{RowLocker, changes_unique_key};
+use super::row_locks::RowLocker;
 use super::sequence_calls::SequenceCalls;
-use super::write::{RowChanges, RowLocation, WriteCommand, WriteExecution, WriteOptions};
+use super::write::{WriteCommand, WriteExecution, WriteOptions};
 use crate::gateway::connections::describe::column_types;
 use crate::gateway::ddl::schema_edit::PendingEdit;
 use crate::gateway::ddl::type_change::PendingTypeChange;
@@ -23,14 +22,14 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
 use shardlab_base::text::nearest;
-use shardlab_sql_query::bind::{Binder, DeferredOutputs, DmlTarget, LockingQuery, LockingSelect};
-use shardlab_sql_query::catalog::{Table, TableColumn};
+use shardlab_sql_query::bind::{Binder, DeferredOutputs, LockingQuery, LockingSelect};
+use shardlab_sql_query::catalog::Table;
 use shardlab_sql_query::distributed_planner::Planner;
 use shardlab_sql_query::optimizer::optimize;
 use shardlab_sql_query::plan::{ColumnId, ColumnInfo, LogicalOp, LogicalPlan, PlanExpr};
 use shardlab_sql_query::system_names::catalog_refusal;
-use shardlab_sql_syntax::ast::{Ident, Query, QueryTerm};
-use shardlab_sql_syntax::statement::{ConflictResolution, ConflictTarget, ExplainOptions, Insert};
+use shardlab_sql_syntax::ast::{Ident, Query};
+use shardlab_sql_syntax::statement::ExplainOptions;
 use shardlab_sql_value::error::unsupported;
 use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Value};
 
@@ -217,125 +216,6 @@ impl SessionContext<'_> {
         Err(error.with_suggestion(nearest(&name.text, self.gateway.catalog.relation_names())))
     }
 
-    /// Plans INSERT or COPY. A source query, which may be a VALUES list, becomes the read phase,
-    /// and `PendingInsert` then completes its rows.
-    pub(crate) fn plan_insert(&mut self, insert: &Insert) -> SqlResult<JobState> {
-        let table = self.resolve_target(&insert.table)?.with_partition_defaults();
-        let options = self.bind_insert_options(&table, insert)?;
-        let mut positions = self.insert_positions(&table, insert)?;
-        self.record_assigned_columns(&table, insert);
-        let Some(rows) = &insert.rows else {
-            // Without a source query, this is COPY or INSERT ... DEFAULT VALUES.
-            let source = insert
-                .csv
-                .clone()
-                .map_or_else(|| InsertSource::Rows(vec![Row::default()]), InsertSource::Csv);
-            return Ok(PendingInsert::start(table, positions, source, options));
-        };
-        let mut binder = Binder::new(&self.gateway.catalog, &self.settings());
-        // Leave string literals in VALUES untyped, so that the target columns determine their
-        // types.
-        binder.is_insert_source = matches!(rows.first, QueryTerm::Values(..));
-        let mut bound = binder.bind(&*column_defaults::expand_values(
-            rows,
-            &table,
-            &positions,
-            insert.overriding,
-            &self.settings(),
-        )?)?;
-        let (value_count, column_count) = (bound.output_names.len(), positions.len());
-        // Only PostgreSQL accepts too few values, and only without a column list.
-        let allows_fewer = insert.columns.is_empty() && !self.gateway.settings.dialect.is_sqlite();
-        if value_count > column_count || (value_count < column_count && !allows_fewer) {
-            let message = format!(
-                "INSERT into \"{}\" has {value_count} expressions for {column_count} target columns",
-                table.name
-            );
-            return Err(SqlError::at(SqlState::SyntaxError, insert.table.span, message));
-        }
-        for (id, position) in bound.plan.columns.iter().zip(&positions) {
-            binder.check_assignment(
-                &PlanExpr::Column(*id),
-                &table.columns[*position],
-                insert.table.span,
-            )?;
-        }
-        self.session.txn.named_columns.append(&mut binder.named_columns);
-        positions.truncate(value_count);
-        column_defaults::check_targets(rows, &table, &mut positions, insert.overriding)?;
-        let deferred = binder.defer_sequence_calls(&mut bound.plan)?;
-        let read = self.plan_read(bound.plan, &binder.columns, /* is_explain */ false)?;
-        Ok(JobState::Read(
-            read.into(),
-            Continuation::Insert { table, positions, options }.after_sequence_calls(deferred),
-        ))
-    }
-
-    /// Binds the RETURNING and ON CONFLICT clauses of an INSERT.
-    fn bind_insert_options(
-        &mut self,
-        table: &Rc<Table>,
-        insert: &Insert,
-    ) -> SqlResult<WriteOptions> {
-        let on_conflict = insert.on_conflict.as_ref();
-        let alias = insert.alias.as_ref();
-        let returning = if insert.returning.is_empty() {
-            None
-        } else {
-            let mut binder = Binder::new(&self.gateway.catalog, &self.settings());
-            let DmlTarget { plan, scope } =
-                binder.bind_dml_target(table, alias, /* FROM tables */ &[])?;
-            let returning = binder.bind_returning(&scope, &plan.columns, &insert.returning)?;
-            self.session.txn.named_columns.append(&mut binder.named_columns);
-            returning
-        };
-        let is_mysql_upsert = insert.default_resolution == ConflictResolution::Replace
-            || on_conflict
-                .is_some_and(|clause| matches!(clause.target, ConflictTarget::AnyUniqueKey(_)));
-        Ok(WriteOptions {
-            counts_like_mysql: is_mysql_upsert && !self.gateway.settings.dialect.is_sqlite(),
-            default_resolution: insert.default_resolution,
-            on_conflict: on_conflict
-                .map(|clause| self.bind_on_conflict(table, alias, clause))
-                .transpose()?,
-            returning,
-            ..WriteOptions::default()
-        })
-    }
-
-    /// The column that each value of an INSERT goes into.
-    fn insert_positions(&self, table: &Table, insert: &Insert) -> SqlResult<Vec<usize>> {
-        if insert.columns.is_empty() {
-            // A query fills all columns, COPY all but the generated ones, and DEFAULT VALUES none.
-            let is_target = |position: &usize| {
-                insert.rows.is_some()
-                    || (insert.csv.is_some() && table.columns[*position].generated.is_none())
-            };
-            return Ok((0..table.columns.len()).filter(is_target).collect());
-        }
-        let positions = column_positions(table, &insert.columns)?;
-        for (index, name) in insert.columns.iter().enumerate() {
-            let is_repeated = positions[..index].contains(&positions[index]);
-            if is_repeated && !self.gateway.settings.dialect.is_sqlite() {
-                let message = format!("column \"{}\" specified more than once", name.text);
-                return Err(SqlError::at(SqlState::DuplicateColumn, name.span, message));
-            }
-        }
-        Ok(positions)
-    }
-
-    /// Adds the column list and the targets of DO UPDATE to the columns that the shards must have.
-    fn record_assigned_columns(&mut self, table: &Rc<Table>, insert: &Insert) {
-        let do_update = insert.on_conflict.iter().flat_map(|clause| &clause.do_update);
-        let updated = do_update.flat_map(|(assignments, _)| assignments).map(|(name, _)| name);
-        for name in insert.columns.iter().chain(updated) {
-            if let Some(position) = table.column_position(&name.text) {
-                let column = TableColumn { table: Rc::clone(table), position };
-                self.session.txn.named_columns.push(column);
-            }
-        }
-    }
-
     /// Hands the result of a read phase to its consumer, and returns the statement's next state.
     pub(crate) fn continue_with_rows(
         &mut self,
@@ -399,64 +279,6 @@ impl SessionContext<'_> {
             }
         }
     }
-
-    /// Turns each row of a `Continuation::Update` into a deletion of the old row and an insertion
-    /// of the new one.
-    fn update_changes(
-        &self,
-        table: &Table,
-        positions: &[usize],
-        rows: &[Row],
-    ) -> SqlResult<RowChanges> {
-        // A generated column may be part of a unique key, and may change with any assignment.
-        let mut changes = RowChanges {
-            writes_unique_keys: table.has_generated_columns(),
-            ..RowChanges::default()
-        };
-        let row_id_position = table.columns.len();
-        let needs_old_rows = self.is_serializable()
-            || self.gateway.catalog.has_foreign_key_links(&table.name)
-            || table.has_index_tables();
-        for row in rows {
-            let (old, assigned_and_joined) = row.split_at(row_id_position + 1);
-            let new = table.updated_row(
-                old,
-                positions,
-                assigned_and_joined,
-                &self.settings(),
-                &self.session.memory,
-            )?;
-            let shard = self.gateway.shard_of(table, old);
-            // A row that changes shards locks its keys, or a concurrent probe could miss it.
-            let moves = self.gateway.shard_of(table, &new) != shard;
-            changes.writes_unique_keys |= moves || changes_unique_key(table, positions, row);
-            let row_id = as_row_id(&old[row_id_position]);
-            changes.deleted_locations.push(RowLocation { shard, row_id });
-            if needs_old_rows {
-                changes.before_update.push(old.into());
-                changes.after_update.push(Rc::clone(&new));
-            }
-            changes.joined_values.push(assigned_and_joined[positions.len()..].into());
-            changes.inserted.push(new);
-        }
-        Ok(changes)
-    }
-
-    /// Turns the rows of a `Continuation::Delete` into deletions.
-    fn delete_changes(&self, table: &Table, options: &WriteOptions, rows: Vec<Row>) -> RowChanges {
-        let locate = |row: &Row| {
-            if options.reads_full_rows {
-                let row_id = as_row_id(&row[table.columns.len()]);
-                return RowLocation { shard: self.gateway.shard_of(table, row), row_id };
-            }
-            let key_width = table.sharding.columns.len();
-            let shard = table.sharding.rule.shard(&row[..key_width], self.gateway.settings.shards);
-            RowLocation { shard, row_id: as_row_id(&row[key_width]) }
-        };
-        let deleted_locations = rows.iter().map(locate).collect();
-        let deleted_rows = if options.reads_full_rows { rows } else { Vec::new() };
-        RowChanges { deleted_locations, deleted_rows, ..RowChanges::default() }
-    }
 }
 
 impl Gateway {
@@ -489,10 +311,4 @@ pub(crate) fn column_position(table: &Table, name: &Ident) -> SqlResult<usize> {
         SqlError::at(SqlState::UndefinedColumn, name.span, message)
             .with_suggestion(nearest(&name.text, names))
     })
-}
-
-/// Builds the result of EXPLAIN, with one row for each line.
-pub(crate) fn explain_reply(lines: Vec<String>) -> Reply {
-    let rows = lines.into_iter().map(|line| Row::from([Value::Text(line.into())])).collect();
-    Reply { columns: vec!["plan".into()], rows, command_tag: "EXPLAIN".into(), ..Reply::default() }
 }

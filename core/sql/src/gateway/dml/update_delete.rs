@@ -5,18 +5,19 @@
 //! changes, unless `pushdown` can hand the whole statement to the shards.
 
 use super::column_defaults;
-use super::plan::{Continuation, ReadMode, column_position, with_filter};
-use super::write::WriteOptions;
+use super::plan::{Continuation, ReadMode, as_row_id, column_position, with_filter};
+use super::row_locks::changes_unique_key;
+use super::write::{RowChanges, RowLocation, WriteOptions};
 use crate::gateway::SessionContext;
 use crate::gateway::state::JobState;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use alloc::{format, vec};
 use shardlab_sql_query::bind::{Binder, DmlTarget};
-use shardlab_sql_query::catalog::TableColumn;
+use shardlab_sql_query::catalog::{Table, TableColumn};
 use shardlab_sql_query::plan::{ColumnId, ColumnInfo, Expr, LogicalOp, LogicalPlan, PlanExpr};
 use shardlab_sql_syntax::statement::{ConflictResolution, Delete, ExplainOptions, Update};
-use shardlab_sql_value::{SqlError, SqlResult, SqlState};
+use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState};
 
 /// Deduplicates by row ID, because a join with FROM or USING can match a target row several times.
 fn dedup_target_rows(plan: LogicalPlan, row_id_column: ColumnId) -> LogicalPlan {
@@ -145,5 +146,68 @@ impl SessionContext<'_> {
             return Ok(JobState::Done(read.explain_output(explain, /* actual */ None)));
         }
         Ok(JobState::Read(read.into(), Continuation::Delete(table, options)))
+    }
+
+    /// Turns each row of a `Continuation::Update` into a deletion of the old row and an insertion
+    /// of the new one.
+    pub(super) fn update_changes(
+        &self,
+        table: &Table,
+        positions: &[usize],
+        rows: &[Row],
+    ) -> SqlResult<RowChanges> {
+        // A generated column may be part of a unique key, and may change with any assignment.
+        let mut changes = RowChanges {
+            writes_unique_keys: table.has_generated_columns(),
+            ..RowChanges::default()
+        };
+        let row_id_position = table.columns.len();
+        let needs_old_rows = self.is_serializable()
+            || self.gateway.catalog.has_foreign_key_links(&table.name)
+            || table.has_index_tables();
+        for row in rows {
+            let (old, assigned_and_joined) = row.split_at(row_id_position + 1);
+            let new = table.updated_row(
+                old,
+                positions,
+                assigned_and_joined,
+                &self.settings(),
+                &self.session.memory,
+            )?;
+            let shard = self.gateway.shard_of(table, old);
+            // A row that changes shards locks its keys, or a concurrent probe could miss it.
+            let moves = self.gateway.shard_of(table, &new) != shard;
+            changes.writes_unique_keys |= moves || changes_unique_key(table, positions, row);
+            let row_id = as_row_id(&old[row_id_position]);
+            changes.deleted_locations.push(RowLocation { shard, row_id });
+            if needs_old_rows {
+                changes.before_update.push(old.into());
+                changes.after_update.push(Rc::clone(&new));
+            }
+            changes.joined_values.push(assigned_and_joined[positions.len()..].into());
+            changes.inserted.push(new);
+        }
+        Ok(changes)
+    }
+
+    /// Turns the rows of a `Continuation::Delete` into deletions.
+    pub(super) fn delete_changes(
+        &self,
+        table: &Table,
+        options: &WriteOptions,
+        rows: Vec<Row>,
+    ) -> RowChanges {
+        let locate = |row: &Row| {
+            if options.reads_full_rows {
+                let row_id = as_row_id(&row[table.columns.len()]);
+                return RowLocation { shard: self.gateway.shard_of(table, row), row_id };
+            }
+            let key_width = table.sharding.columns.len();
+            let shard = table.sharding.rule.shard(&row[..key_width], self.gateway.settings.shards);
+            RowLocation { shard, row_id: as_row_id(&row[key_width]) }
+        };
+        let deleted_locations = rows.iter().map(locate).collect();
+        let deleted_rows = if options.reads_full_rows { rows } else { Vec::new() };
+        RowChanges { deleted_locations, deleted_rows, ..RowChanges::default() }
     }
 }

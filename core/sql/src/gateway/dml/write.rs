@@ -25,18 +25,17 @@ use crate::gateway::{Gateway, Reply, SessionContext};
 use crate::metadata::PredicateLock;
 use crate::shard::{ProbedRow, RowWrite, ShardRequest, ShardResponse};
 use alloc::boxed::Box;
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
 use shardlab_sql_query::bind::{DeferredOutputs, RowProjection};
 use shardlab_sql_query::catalog::{Index, Table};
-use shardlab_sql_query::executor::{Interned, KeyInterner};
 use shardlab_sql_query::storage::row_id;
 use shardlab_sql_syntax::statement::ConflictResolution;
 use shardlab_sql_value::error::protocol_error;
-use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Value};
+use shardlab_sql_value::{Row, SqlResult, Value};
 
 /// The kind of statement that a write belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -114,7 +113,7 @@ pub(crate) struct WriteExecution {
     pub(crate) table: Rc<Table>,
     pub(crate) changes: RowChanges,
     pub(crate) options: WriteOptions,
-    command: WriteCommand,
+    pub(super) command: WriteCommand,
     pub(crate) affected_rows: usize,
     pub(crate) phase: WritePhase,
     /// The result of RETURNING.
@@ -155,29 +154,6 @@ pub(crate) enum WritePhase {
         /// The foreign key checks and cascades to queue once the write has succeeded.
         actions: Vec<ForeignKeyAction>,
     },
-}
-
-/// The keys that the accepted new rows of a statement have in one unique index.
-#[derive(Default)]
-struct NewKeys {
-    keys: KeyInterner,
-    /// By key ID, the position of the latest new row with that key.
-    rows: Vec<usize>,
-}
-
-impl NewKeys {
-    fn find_row(&self, key: &[Value]) -> Option<usize> {
-        self.keys.find(key).map(|key_id| self.rows[key_id])
-    }
-
-    fn insert(&mut self, key: &[Value], row_position: usize) {
-        let Interned { id, is_new } = self.keys.intern(key);
-        if is_new {
-            self.rows.push(row_position);
-        } else {
-            self.rows[id] = row_position;
-        }
-    }
 }
 
 fn probed_rows(responses: Vec<ShardResponse>) -> SqlResult<Vec<Vec<ProbedRow>>> {
@@ -439,83 +415,6 @@ impl WriteExecution {
             }
         }
         self.send(requests, WritePhase::Probe(probes))
-    }
-
-    /// Returns, for each index, the keys of the probed rows that will remain. REPLACE leaves none,
-    /// because it deletes those rows here.
-    fn surviving_keys(&mut self, probes: &[Probe], found: Vec<Vec<ProbedRow>>) -> Vec<KeyInterner> {
-        let indexes = &self.table.indexes;
-        let mut keys: Vec<KeyInterner> = indexes.iter().map(|_| KeyInterner::default()).collect();
-        let mut deleted_ids: BTreeSet<i64> =
-            self.changes.deleted_locations.iter().map(|location| location.row_id).collect();
-        for (&Probe { shard, index_position }, rows) in probes.iter().zip(found) {
-            for ProbedRow { row, .. } in rows {
-                let row_id = row_id(&row);
-                if deleted_ids.contains(&row_id) {
-                    continue;
-                }
-                if self.options.default_resolution == ConflictResolution::Replace {
-                    deleted_ids.insert(row_id);
-                    self.changes.deleted_locations.push(RowLocation { shard, row_id });
-                    self.changes.replaced.push(row);
-                } else {
-                    keys[index_position].intern(&indexes[index_position].key(&row));
-                }
-            }
-        }
-        keys
-    }
-
-    /// Fails, skips or replaces on duplicate keys, both against existing rows and among the new
-    /// ones.
-    fn resolve_conflicts(&mut self, probes: &[Probe], found: Vec<Vec<ProbedRow>>) -> SqlResult<()> {
-        let table = Rc::clone(&self.table);
-        let existing_keys = self.surviving_keys(probes, found);
-        let mut new_keys: Vec<NewKeys> = table.indexes.iter().map(|_| NewKeys::default()).collect();
-        // The accepted rows. An entry becomes `None` when a later row replaces it.
-        let mut inserted: Vec<Option<Row>> = Vec::with_capacity(self.changes.inserted.len());
-        'rows: for row in core::mem::take(&mut self.changes.inserted) {
-            // The row's keys by index position, without those that have a NULL and so never
-            // conflict.
-            let keys: Vec<(usize, Vec<Value>)> = self
-                .unique_indexes()
-                .map(|index_position| (index_position, table.indexes[index_position].key(&row)))
-                .filter(|(_, key)| !key.iter().any(Value::is_null))
-                .collect();
-            for (index_position, key) in &keys {
-                let earlier = new_keys[*index_position].find_row(key);
-                let earlier = earlier.filter(|position| inserted[*position].is_some());
-                if existing_keys[*index_position].find(key).is_none() && earlier.is_none() {
-                    continue;
-                }
-                match self.options.default_resolution {
-                    ConflictResolution::Fail => {
-                        return Err(table.unique_violation(&table.indexes[*index_position], key));
-                    }
-                    // A skipped row would keep its old key, which an accepted row may have taken.
-                    ConflictResolution::Ignore if self.command == WriteCommand::Update => {
-                        let message = "UPDATE OR IGNORE cannot skip a conflicting row";
-                        return Err(SqlError::new(SqlState::FeatureNotSupported, message));
-                    }
-                    ConflictResolution::Ignore => continue 'rows,
-                    ConflictResolution::Replace => {
-                        if let Some(earlier) = earlier {
-                            inserted[earlier] = None;
-                            self.changes.superseded_count += 1;
-                        }
-                    }
-                }
-            }
-            for (index_position, key) in &keys {
-                new_keys[*index_position].insert(key, inserted.len());
-            }
-            inserted.push(Some(row));
-        }
-        self.changes.inserted = inserted.into_iter().flatten().collect();
-        if self.command == WriteCommand::Insert {
-            self.affected_rows = self.changes.inserted.len();
-        }
-        Ok(())
     }
 
     /// Sends the writes. If they all go to one shard, the same request may also commit.

@@ -3,13 +3,13 @@
 //! returned for each stage.
 
 use super::read::QueryExecution;
-use crate::gateway::dml::plan::explain_reply;
 use crate::gateway::{Reply, Traffic};
 use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
 use shardlab_sql_query::distributed_planner::ExplainNode;
 use shardlab_sql_syntax::statement::ExplainOptions;
+use shardlab_sql_value::{Row, Value};
 
 /// The size of one shard's response for one stage (a subplan that runs on the shards).
 #[derive(Clone, Copy, Debug)]
@@ -109,4 +109,10 @@ impl QueryExecution {
         }
         format!("[{}]", objects.join(","))
     }
+}
+
+/// Builds the result of EXPLAIN, with one row for each line.
+fn explain_reply(lines: Vec<String>) -> Reply {
+    let rows = lines.into_iter().map(|line| Row::from([Value::Text(line.into())])).collect();
+    Reply { columns: vec!["plan".into()], rows, command_tag: "EXPLAIN".into(), ..Reply::default() }
 }

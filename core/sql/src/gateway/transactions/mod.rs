@@ -11,7 +11,7 @@
 //!    whether a holder is still running, `survey` finds out from all gateways.
 //! 4. `commit` commits in one or two phases, or rolls back.
 //!
-//! `footprint` records the shards that were touched along the way.
+//! `footprint` records the shards that were touched along the way, and `trace` the timestamps.
 
 pub(super) mod commit;
 pub(super) mod control;
@@ -20,4 +20,5 @@ pub(super) mod local;
 pub(super) mod lock_wait;
 pub(super) mod snapshot;
 pub(super) mod survey;
+pub(super) mod trace;
 pub(super) mod transaction;
