@@ -44,7 +44,7 @@ pub struct Job {
     owner: Owner,
     /// The statement, while it may still run without the oracle. If that attempt fails, the
     /// statement is taken from here and restarted.
-    stale_retry: Option<Rc<Statement>>,
+    restartable_statement: Option<Rc<Statement>>,
     /// The destination of each outstanding shard request.
     awaited_shards: SmallVec<[usize; 2]>,
     /// The outstanding round is CANCEL RESHARDING, which takes effect without a transaction.
@@ -53,9 +53,10 @@ pub struct Job {
     foreign_key_actions: Vec<ForeignKeyAction>,
     /// The required result of the running foreign key check.
     foreign_key_check: Option<ForeignKeyCheck>,
-    /// The statement's own reply, saved while foreign key actions run.
+    /// The statement's own reply, saved while foreign key actions run (see `is_running_action`).
     pending_reply: Option<Reply>,
-    /// The rest of a `JobState::Script`, last statement first.
+    /// The statements that precede `foreign_key_actions`, with the next one last: the rest of a
+    /// `JobState::Script`, and the follow-up of a check that found a parent missing.
     script: Vec<ForeignKeyAction>,
     /// The types of the result columns, which are known from planning and go into the reply.
     column_types: Vec<Type>,
@@ -129,7 +130,7 @@ impl Job {
     #[must_use]
     pub fn new(session: u32, statement: Rc<Statement>) -> Self {
         Self {
-            stale_retry: Some(Rc::clone(&statement)),
+            restartable_statement: Some(Rc::clone(&statement)),
             ..Self::in_state(Owner::Client(session), JobState::Start(statement))
         }
     }
@@ -145,7 +146,7 @@ impl Job {
         Self {
             state,
             owner,
-            stale_retry: None,
+            restartable_statement: None,
             awaited_shards: SmallVec::new(),
             awaits_cancellation: false,
             foreign_key_actions: Vec::new(),
@@ -197,11 +198,16 @@ impl Job {
         match &self.state {
             // ON CONFLICT, RETURNING and foreign key queries are not part of the displayed plan.
             JobState::Read(_, Continuation::Write(_)) => Vec::new(),
-            _ if self.pending_reply.is_some() => Vec::new(),
+            _ if self.is_running_action() => Vec::new(),
             JobState::Read(read, _) => read.outstanding_stages(),
             JobState::Pushdown(_) => vec![0; self.awaited_shards.len()],
             _ => Vec::new(),
         }
+    }
+
+    /// Whether the client's statement has its result, and a generated one is running after it.
+    fn is_running_action(&self) -> bool {
+        self.pending_reply.is_some()
     }
 
     /// Gives up on a statement. Returns true if it may have committed, or may yet commit.
@@ -216,6 +222,8 @@ impl Job {
                 *txn = Transaction::default();
             }
             cx.fail_statement();
+            // Besides a commit whose request is outstanding, the statement may be a CANCEL
+            // RESHARDING that is on its way, or may have committed and merely not have replied.
             let may_commit = is_in_doubt || self.awaits_cancellation || self.trace.commit.is_some();
             cx.session.release_saved_variables(/* is_rolled_back */ !may_commit);
             may_commit
@@ -256,7 +264,8 @@ impl Job {
                 cx.session.txn.is_stale_read && error.state == SqlState::SerializationFailure;
             let restarts = is_too_stale || cx.session.txn.can_restart_at_oracle();
             cx.fail_statement();
-            if let Some(statement) = self.stale_retry.take().filter(|_| restarts) {
+            // Taking the statement also makes the second attempt ask the oracle.
+            if let Some(statement) = self.restartable_statement.take().filter(|_| restarts) {
                 self.state = JobState::Start(statement);
                 return self.step_statement(cx, Responses::default());
             }
@@ -308,6 +317,7 @@ impl Job {
                 cx.check_local(&self.state, self.traffic.rounds)?;
             }
             let input = core::mem::take(&mut responses);
+            // Notifications are metadata requests that wait for the next round (see `send`).
             let has_notifications = !cx.session.txn.notifications.is_empty();
             self.state = match core::mem::take(&mut self.state) {
                 JobState::Send(requests, next) if requests.is_empty() && !has_notifications => {
@@ -323,7 +333,7 @@ impl Job {
                     return Ok(JobStep::Sleep);
                 }
                 JobState::Start(statement) => {
-                    let may_skip_oracle = self.stale_retry.is_some();
+                    let may_skip_oracle = self.restartable_statement.is_some();
                     cx.start_statement(statement, may_skip_oracle)?
                 }
                 JobState::Snapshot(phase, next) => cx.advance_snapshot(phase, *next, &input)?,
@@ -410,7 +420,7 @@ impl Job {
         cx: &mut SessionContext<'_>,
         statement: &Rc<Statement>,
     ) -> SqlResult<JobState> {
-        let is_foreign_key_action = self.pending_reply.is_some();
+        let is_foreign_key_action = self.is_running_action();
         if !is_foreign_key_action && cx.session.txn.compound.is_none() {
             let Session { txn, trace, .. } = &mut *cx.session;
             *trace = TxnTrace {
@@ -473,11 +483,13 @@ impl Job {
         txn.deferred_checks
             .extend(self.foreign_key_actions.extract_if(.., |action| action.is_deferred));
         let immediate = self.script.pop().or_else(|| self.foreign_key_actions.pop());
-        immediate.or_else(|| txn.deferred_checks.pop_if(|_| !txn.in_block))
+        // COMMIT clears `in_block` before it gets here, so it passes this test too.
+        let is_about_to_commit = !txn.in_block;
+        immediate.or_else(|| txn.deferred_checks.pop_if(|_| is_about_to_commit))
     }
 
     /// Follows the statement, or one of its foreign key actions, with the next action or the
-    /// commit.
+    /// commit. `reply` is the result of whichever of them has just finished.
     fn after_result(
         &mut self,
         cx: &mut SessionContext<'_>,
@@ -487,15 +499,14 @@ impl Job {
             Some(check) => self.script.extend(check.verify(&reply.rows)?),
             None => pad_rows(&mut reply.rows, &self.column_types, &cx.session.memory)?,
         }
+        // The client gets the reply of its own statement, never that of an action.
         let reply = self.pending_reply.take().unwrap_or(reply);
-        if let Some(ForeignKeyAction { statement, check, .. }) =
-            self.next_action(&mut cx.session.txn)
-        {
-            let required_rows = check.as_ref().map(ForeignKeyCheck::expected_rows);
-            (self.pending_reply, self.foreign_key_check) = (Some(reply), check);
-            return Ok(
-                cx.take_foreign_key_snapshot(required_rows, JobState::Plan(Rc::new(statement)))
-            );
+        if let Some(action) = self.next_action(&mut cx.session.txn) {
+            let kind = action.kind();
+            self.pending_reply = Some(reply);
+            self.foreign_key_check = action.check;
+            let plan = JobState::Plan(Rc::new(action.statement));
+            return Ok(cx.take_foreign_key_snapshot(kind, plan));
         }
         let txn = &cx.session.txn;
         let autocommits = !txn.in_block && (txn.id.is_some() || txn.is_stale_read);

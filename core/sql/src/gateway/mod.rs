@@ -87,7 +87,8 @@ pub struct Gateway {
     random_seeds_issued: u64,
     /// The latest timestamp received from the oracle.
     now: Timestamp,
-    /// The timestamp of the latest reply that has updated `setval_times`.
+    /// The timestamp of the latest reply from the metadata service. Reports carry it, so that a
+    /// survey can tell what this gateway has heard.
     informed_at: Timestamp,
     /// When `setval` last moved each sequence, which invalidates the blocks reserved before.
     setval_times: Rc<BTreeMap<SequenceId, Timestamp>>,
@@ -205,19 +206,25 @@ impl Gateway {
         self.report_seq.count += 1;
         let sessions = self.sessions.values().map(Box::as_ref).chain(executing);
         let txns = sessions.map(|session| &session.txn);
-        // A transaction whose ID is still on its way from the oracle cannot be listed. All IDs from
-        // `unreported_from` on therefore count as live.
+        // The report lists the IDs that are known, and declares all from `unreported_from` on to be
+        // live as well. That bound starts after the latest timestamp that the gateway has seen, and
+        // is lowered for two reasons.
+        //
+        // First, an ID that is still on its way from the oracle cannot be listed. For example, if
+        // it was requested at 10 and `now` has since reached 15, it may turn out to be 12.
         let pending_begins = txns.clone().filter_map(|txn| txn.begins_after);
         let mut live = LiveTxns {
             unreported_from: pending_begins.fold(self.now, Ord::min).successor(),
             reported: txns.clone().filter_map(|txn| txn.id).collect(),
         };
-        // The IDs of local transactions come from a grant, so that bound must also cover every
-        // grant that is still in use.
-        let granted = live.reported.iter().filter(|id| id.is_local()).chain(&self.grant.last_id);
-        live.unreported_from =
-            granted.map(|id| id.whole_tick()).fold(live.unreported_from, Ord::min);
+        // Second, local transactions derive their IDs from a grant (see `transactions::local`), so
+        // the bound must cover the current grant and those of the running local transactions.
+        let local_ids = live.reported.iter().filter(|id| id.is_local());
+        let grants_in_use = local_ids.chain(&self.grant.last_id).map(|id| id.whole_tick());
+        live.unreported_from = grants_in_use.fold(live.unreported_from, Ord::min);
+        // An earlier grant is hereby reported as finished, and must be refused if it arrives late.
         self.grant.valid_from = self.grant.valid_from.max(live.unreported_from);
+        // Stale reads have no ID, so garbage collection must learn their oldest snapshot instead.
         let stale_snapshot = txns
             .filter(|txn| txn.is_stale_read)
             .map(|txn| txn.snapshot)

@@ -130,31 +130,39 @@ impl SessionContext<'_> {
             // DDL runs alone, so it needs no isolation level.
             self.session.txn.modes.level = None;
         }
-        let next = match &*statement {
+        match &*statement {
             Statement::Session(SessionCommand::Cursor(CursorCommand::Declare {
                 name,
                 can_scroll,
                 query,
             })) => {
                 self.session.txn.declare_cursor(name, *can_scroll)?;
-                JobState::Plan(Rc::clone(query))
+                return Ok(self.take_snapshot(JobState::Plan(Rc::clone(query))));
             }
+            // The statements of the next two cases read no table, so they need no snapshot. FETCH
+            // still goes through `Plan`, where the job learns the types of its columns.
             Statement::Session(SessionCommand::Cursor(_)) => return Ok(JobState::Plan(statement)),
             Statement::Session(_) | Statement::CancelResharding => {
                 return self.plan_statement(&statement);
             }
-            Statement::Query(query)
-                if may_skip_oracle && query.is_read_only() && self.begin_stale_read() =>
-            {
-                return Ok(JobState::Plan(statement));
-            }
-            _ if may_skip_oracle && self.begin_local(&statement) => {
-                return Ok(JobState::Plan(statement));
-            }
-            _ if statement.changes_schema() => JobState::Schema(SchemaPhase::Lock(statement)),
-            _ => JobState::Plan(statement),
+            _ => {}
+        }
+        if may_skip_oracle && self.begin_without_oracle(&statement) {
+            return Ok(JobState::Plan(statement));
+        }
+        let next = if statement.changes_schema() {
+            JobState::Schema(SchemaPhase::Lock(statement))
+        } else {
+            JobState::Plan(statement)
         };
         Ok(self.take_snapshot(next))
+    }
+
+    /// Begins a stale read if the statement qualifies, or else a local transaction. Returns whether
+    /// either has begun.
+    fn begin_without_oracle(&mut self, statement: &Statement) -> bool {
+        let is_read_only = matches!(statement, Statement::Query(query) if query.is_read_only());
+        (is_read_only && self.begin_stale_read()) || self.begin_local(statement)
     }
 
     /// Passes the statement to the planner for its kind, and returns the state that executes it.

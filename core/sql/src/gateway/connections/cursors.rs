@@ -111,14 +111,20 @@ impl Cursors {
         self.open.values().map(|cursor| cursor.bytes).sum()
     }
 
-    /// Applies ROLLBACK TO or RELEASE of the savepoint at `position`. A rollback closes the cursors
-    /// that were declared after the savepoint.
-    pub(crate) fn end_savepoint(&mut self, position: usize, roll_back: bool) {
+    /// Closes the cursors that were declared after the savepoint at `position`, including one whose
+    /// DECLARE has failed.
+    pub(crate) fn roll_back_to_savepoint(&mut self, position: usize) {
         self.pending = None;
-        self.open.retain(|_, cursor| !roll_back || cursor.savepoint_count <= position);
-        self.open
-            .values_mut()
-            .for_each(|cursor| cursor.savepoint_count = cursor.savepoint_count.min(position));
+        self.open.retain(|_, cursor| cursor.savepoint_count <= position);
+    }
+
+    /// Forgets the savepoints from `position` on. The cursors that were declared after them stay
+    /// open, and now precede any savepoint that takes their place.
+    pub(crate) fn release_savepoint(&mut self, position: usize) {
+        self.pending = None;
+        for cursor in self.open.values_mut() {
+            cursor.savepoint_count = cursor.savepoint_count.min(position);
+        }
     }
 
     /// The columns of a cursor's rows; empty if no such cursor is open.

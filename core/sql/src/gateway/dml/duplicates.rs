@@ -15,10 +15,24 @@ use crate::shard::ProbedRow;
 use alloc::collections::BTreeSet;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
+use shardlab_sql_query::catalog::Index;
 use shardlab_sql_query::executor::{Interned, KeyInterner};
 use shardlab_sql_query::storage::row_id;
 use shardlab_sql_syntax::statement::ConflictResolution;
 use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Value};
+
+/// The row's key in a unique index. `None` if the key contains a NULL, because such a key equals no
+/// other and cannot conflict.
+pub(super) fn unique_key(index: &Index, row: &Row) -> Option<Vec<Value>> {
+    Some(index.key(row)).filter(|key| !key.iter().any(Value::is_null))
+}
+
+/// The values of a key, and the position of its index among the table's indexes.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct IndexedKey {
+    pub(super) index: usize,
+    pub(super) key: Vec<Value>,
+}
 
 /// The keys that the accepted new rows of a statement have in one unique index.
 #[derive(Default)]
@@ -82,22 +96,23 @@ impl WriteExecution {
         // The accepted rows. An entry becomes `None` when a later row replaces it.
         let mut inserted: Vec<Option<Row>> = Vec::with_capacity(self.changes.inserted.len());
         'rows: for row in core::mem::take(&mut self.changes.inserted) {
-            // The row's keys by index position, without those that have a NULL and so never
-            // conflict.
-            let keys: Vec<(usize, Vec<Value>)> = self
+            let keys: Vec<IndexedKey> = self
                 .unique_indexes()
-                .map(|index_position| (index_position, table.indexes[index_position].key(&row)))
-                .filter(|(_, key)| !key.iter().any(Value::is_null))
+                .filter_map(|index| {
+                    Some(IndexedKey { index, key: unique_key(&table.indexes[index], &row)? })
+                })
                 .collect();
-            for (index_position, key) in &keys {
-                let earlier = new_keys[*index_position].find_row(key);
-                let earlier = earlier.filter(|position| inserted[*position].is_some());
-                if existing_keys[*index_position].find(key).is_none() && earlier.is_none() {
+            for IndexedKey { index, key } in &keys {
+                let is_stored = existing_keys[*index].find(key).is_some();
+                // An earlier new row no longer holds its keys once it has been replaced.
+                let earlier =
+                    new_keys[*index].find_row(key).filter(|position| inserted[*position].is_some());
+                if !is_stored && earlier.is_none() {
                     continue;
                 }
                 match self.options.default_resolution {
                     ConflictResolution::Fail => {
-                        return Err(table.unique_violation(&table.indexes[*index_position], key));
+                        return Err(table.unique_violation(&table.indexes[*index], key));
                     }
                     // A skipped row would keep its old key, which an accepted row may have taken.
                     ConflictResolution::Ignore if self.command == WriteCommand::Update => {
@@ -105,6 +120,7 @@ impl WriteExecution {
                         return Err(SqlError::new(SqlState::FeatureNotSupported, message));
                     }
                     ConflictResolution::Ignore => continue 'rows,
+                    // `surviving_keys` has already deleted any stored row with this key.
                     ConflictResolution::Replace => {
                         if let Some(earlier) = earlier {
                             inserted[earlier] = None;
@@ -113,8 +129,8 @@ impl WriteExecution {
                     }
                 }
             }
-            for (index_position, key) in &keys {
-                new_keys[*index_position].insert(key, inserted.len());
+            for IndexedKey { index, key } in &keys {
+                new_keys[*index].insert(key, inserted.len());
             }
             inserted.push(Some(row));
         }

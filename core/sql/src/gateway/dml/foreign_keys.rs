@@ -26,7 +26,8 @@ use shardlab_sql_syntax::schema::Deferral;
 use shardlab_sql_syntax::statement::{Delete, ReferentialAction, Statement};
 use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Type, Value};
 
-/// A generated statement that checks a foreign key or cascades a write.
+/// A generated statement that checks a foreign key or cascades a write. TRUNCATE runs its own
+/// generated statements in this form too.
 #[derive(Clone, Debug)]
 pub(crate) struct ForeignKeyAction {
     pub(crate) statement: Statement,
@@ -41,17 +42,48 @@ impl ForeignKeyAction {
     pub(crate) fn run(statement: Statement) -> Self {
         Self { statement, check: None, is_deferred: false }
     }
+
+    pub(crate) fn kind(&self) -> ActionKind {
+        match &self.check {
+            None => ActionKind::Cascade,
+            Some(check) => match check.expected {
+                Expected::Parents { .. } => ActionKind::ParentCheck,
+                Expected::NoChildren => ActionKind::ChildCheck,
+            },
+        }
+    }
+}
+
+/// The purpose of a `ForeignKeyAction`, which determines the snapshot that it reads.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ActionKind {
+    /// Checks that some keys have parent rows.
+    ParentCheck,
+    /// Checks that no child row refers to some keys.
+    ChildCheck,
+    /// Updates or deletes child rows. Any other statement without a check counts as this too.
+    Cascade,
 }
 
 /// The required result of a generated query, and the error to raise if the result differs.
 #[derive(Clone, Debug)]
 pub(crate) struct ForeignKeyCheck {
-    /// The keys that must each have a row. If there are none, the query must return no row.
-    keys: Vec<Vec<Value>>,
-    /// The table to search for references to a missing key. `None` if the keys are certain to be
-    /// still in use, so that a missing one is an error at once.
-    children: Option<Children>,
+    expected: Expected,
     error: SqlError,
+}
+
+/// The rows that the query of a check must return.
+#[derive(Clone, Debug)]
+enum Expected {
+    /// One parent row for each of the distinct `keys`.
+    Parents {
+        keys: Vec<Vec<Value>>,
+        /// The table to search for references to a missing key. `None` if the keys are certain to
+        /// be still in use, so that a missing one is an error at once.
+        children: Option<Children>,
+    },
+    /// No row at all, since the query searches for children of keys that are gone.
+    NoChildren,
 }
 
 /// The referencing side of a foreign key.
@@ -64,23 +96,23 @@ struct Children {
 }
 
 impl ForeignKeyCheck {
-    pub(crate) fn expected_rows(&self) -> usize {
-        self.keys.len()
-    }
-
     /// Checks the query's `rows`. If parents are missing but may no longer be needed, returns a
     /// further check that they have no children.
-    pub(crate) fn verify(mut self, rows: &[Row]) -> SqlResult<Option<ForeignKeyAction>> {
-        if rows.len() == self.keys.len() {
-            return Ok(None);
+    pub(crate) fn verify(self, rows: &[Row]) -> SqlResult<Option<ForeignKeyAction>> {
+        match self.expected {
+            Expected::NoChildren if rows.is_empty() => Ok(None),
+            // The parent's key is unique, so equal counts mean that every key was found.
+            Expected::Parents { keys, .. } if rows.len() == keys.len() => Ok(None),
+            Expected::Parents { mut keys, children: Some(children) } => {
+                let mut found = KeyInterner::default();
+                for row in rows {
+                    found.intern(row);
+                }
+                keys.retain(|key| found.find(key).is_none());
+                Ok(Some(forbid_children(children, &keys, self.error)))
+            }
+            Expected::NoChildren | Expected::Parents { children: None, .. } => Err(self.error),
         }
-        let Some(children) = self.children else { return Err(self.error) };
-        let mut found = KeyInterner::default();
-        for row in rows {
-            found.intern(row);
-        }
-        self.keys.retain(|key| found.find(key).is_none());
-        Ok(Some(forbid_children(children, &self.keys, self.error)))
     }
 }
 
@@ -89,7 +121,7 @@ fn forbid_children(children: Children, keys: &[Vec<Value>], error: SqlError) -> 
     let Children { table, columns, operands } = children;
     let filter = key_predicate(operands, keys);
     ForeignKeyAction {
-        check: Some(ForeignKeyCheck { keys: Vec::new(), children: None, error }),
+        check: Some(ForeignKeyCheck { expected: Expected::NoChildren, error }),
         ..ForeignKeyAction::run(select_for_key_share(
             &table,
             &columns,
@@ -216,7 +248,7 @@ impl Link<'_> {
         let children = may_be_unused.then(|| self.children());
         ForeignKeyAction {
             statement: select_for_key_share(self.parent, columns, filter, /* limit */ None),
-            check: Some(ForeignKeyCheck { keys, children, error }),
+            check: Some(ForeignKeyCheck { expected: Expected::Parents { keys, children }, error }),
             is_deferred: self.is_deferred,
         }
     }
@@ -264,6 +296,7 @@ impl Link<'_> {
                 vec![self.update_children(&keys, |_| ExprKind::Literal(Value::Null))]
             }
             ReferentialAction::SetDefault => {
+                // The default may itself be a removed key, so the children are checked afterwards.
                 let update = self.update_children(&keys, |_| ExprKind::Default);
                 [update].into_iter().chain(self.check_no_action(change, keys)).collect()
             }
@@ -290,6 +323,8 @@ impl Link<'_> {
         if keys.is_empty() {
             Vec::new()
         } else if self.is_deferred || self.is_compound {
+            // A later write may restore the key, so look for the parent first. Only a key that is
+            // still missing then must have no children.
             vec![self.require_parents(
                 keys,
                 /* may_be_unused */ true,
@@ -364,6 +399,22 @@ impl SessionContext<'_> {
             && self.session.txn.defers_constraints.unwrap_or(is_initially_deferred)
     }
 
+    fn link<'c>(
+        &self,
+        child: &'c Rc<Table>,
+        parent: &'c Table,
+        key: &'c ForeignKeyConstraint,
+    ) -> Link<'c> {
+        Link {
+            child,
+            parent,
+            key,
+            is_compound: self.session.txn.compound.is_some(),
+            is_deferred: self.is_deferred(key),
+            is_sqlite: self.gateway.settings.dialect.is_sqlite(),
+        }
+    }
+
     /// Runs SET CONSTRAINTS ALL. IMMEDIATE runs the deferred checks now. They also stay queued,
     /// since ROLLBACK TO may undo the writes that satisfied them.
     pub(crate) fn set_constraints(&mut self, deferred: bool) -> JobState {
@@ -381,44 +432,28 @@ impl SessionContext<'_> {
         change: &RowChanges,
         command: WriteCommand,
     ) -> Vec<ForeignKeyAction> {
-        let is_compound = self.session.txn.compound.is_some();
         // REPLACE deletes the rows that it displaces.
         let displaced = (!change.replaced.is_empty()).then(|| RowChanges {
             deleted_rows: change.replaced.clone(),
             inserted: change.inserted.clone(),
             ..RowChanges::default()
         });
-        let parents = table.foreign_keys.iter().filter_map(|key| {
-            Some(Link {
-                child: table,
-                parent: self.gateway.catalog.tables.get(&key.referenced_table)?,
-                key,
-                is_compound,
-                is_deferred: self.is_deferred(key),
-                is_sqlite: self.gateway.settings.dialect.is_sqlite(),
-            })
+        let links_to_parents = table.foreign_keys.iter().filter_map(|key| {
+            let parent = self.gateway.catalog.tables.get(&key.referenced_table)?;
+            Some(self.link(table, parent, key))
         });
-        let children =
-            self.gateway.catalog.referencing(&table.name).map(|ChildKey { child, key }| Link {
-                child,
-                parent: table,
-                key,
-                is_compound,
-                is_deferred: self.is_deferred(key),
-                is_sqlite: self.gateway.settings.dialect.is_sqlite(),
-            });
-        let mut children: Vec<_> = children.collect();
-        children.sort_by_key(|link| link.key.created_at);
+        let referencing_keys = self.gateway.catalog.referencing(&table.name);
+        let mut links_to_children: Vec<_> =
+            referencing_keys.map(|ChildKey { child, key }| self.link(child, table, key)).collect();
+        links_to_children.sort_by_key(|link| link.key.created_at);
         let mut actions = Vec::new();
-        for link in children {
-            actions.extend(
-                displaced
-                    .iter()
-                    .flat_map(|rows| link.after_parent_write(rows, /* is_delete */ true)),
-            );
+        for link in links_to_children {
+            if let Some(displaced) = &displaced {
+                actions.extend(link.after_parent_write(displaced, /* is_delete */ true));
+            }
             actions.extend(link.after_parent_write(change, command == WriteCommand::Delete));
         }
-        actions.extend(parents.flat_map(|link| link.after_child_write(change)));
+        actions.extend(links_to_parents.flat_map(|link| link.after_child_write(change)));
         actions
     }
 }

@@ -103,20 +103,16 @@ impl Gateway {
                 changes.before_update.iter().chain(&changes.deleted_rows).chain(&changes.replaced);
             let old: BTreeMap<i64, Row> = old_rows.filter_map(entry).collect();
             let new: BTreeMap<i64, Row> = changes.inserted.iter().filter_map(entry).collect();
-            for (row_id, entry) in
-                old.iter().filter(|(row_id, entry)| new.get(row_id) != Some(entry))
-            {
-                writes.push(
-                    self.shard_of(index_table, entry),
-                    index_table,
-                    *row_id,
-                    RowWrite::Delete,
-                );
+            for (row_id, entry) in &old {
+                if new.get(row_id) != Some(entry) {
+                    let shard = self.shard_of(index_table, entry);
+                    writes.push(shard, index_table, *row_id, RowWrite::Delete);
+                }
             }
-            for (_, entry) in
-                new.into_iter().filter(|(row_id, entry)| old.get(row_id) != Some(entry))
-            {
-                writes.put(self.shard_of(index_table, &entry), index_table, entry);
+            for (row_id, entry) in new {
+                if old.get(&row_id) != Some(&entry) {
+                    writes.put(self.shard_of(index_table, &entry), index_table, entry);
+                }
             }
         }
     }

@@ -65,7 +65,8 @@ impl PendingInsert {
             let start = if new.start == block.end { block.start } else { new.start };
             *block = start..new.end;
         }
-        let (mut next_id, end) = (block.start.max(self.table.min_row_id), block.end);
+        let mut next_id = block.start.max(self.table.min_row_id);
+        let end = block.end;
         // For CSV, the number of lines is an upper bound on the number of rows.
         let count = match &self.source {
             InsertSource::Rows(rows) => rows.len(),
@@ -78,8 +79,10 @@ impl PendingInsert {
             return Ok(request.send(JobState::Insert(self)));
         }
         let used_memory = cx.session.memory.used();
+        // An error is raised only below, so that the IDs are used up even by a failed statement.
         let rows = self.build_rows(&mut next_id, cx);
-        // An explicit row ID moves the counter past it, possibly out of the block.
+        // An explicit row ID moves the counter past it, possibly out of the block. Later rows may
+        // then have IDs of another gateway, so all are discarded and built again with a new block.
         if next_id > end {
             cx.session.memory.restore(used_memory);
             return Ok(self.allocate(next_id, count));
@@ -104,6 +107,7 @@ impl PendingInsert {
 
     /// The positions of the omitted columns whose defaults differ in each row.
     fn volatile_columns(&self) -> impl Iterator<Item = usize> {
+        // `is_identity` marks every such default, not only that of an identity column.
         (0..self.table.columns.len()).filter(|position| {
             self.table.columns[*position].is_identity && !self.positions.contains(position)
         })
@@ -112,6 +116,7 @@ impl PendingInsert {
     /// The request for the first sequence of which the gateway has too few values for the defaults
     /// of `row_count` rows.
     fn missing_reservation(&self, gateway: &Gateway, row_count: i64) -> Option<SequenceRequest> {
+        // A sequence appears here once for each time that a row's defaults name it.
         let names: Vec<_> = self
             .volatile_columns()
             .flat_map(|position| self.table.columns[position].sequences())
@@ -161,6 +166,7 @@ impl PendingInsert {
         let mut row = Vec::with_capacity(table.columns.len() + 1);
         row.extend_from_slice(defaults);
         for (position, value) in self.positions.iter().zip(values) {
+            // A discarded value has a position beyond the row.
             if let Some(slot) = row.get_mut(*position) {
                 *slot = value.clone();
             }

@@ -12,6 +12,7 @@
 //! New rows are checked in order, index by index, as if inserted one at a time, so a row that would
 //! be rejected or skipped anyway does not wait.
 
+use super::duplicates::{IndexedKey, unique_key};
 use super::write::{Probe, WriteExecution};
 use crate::gateway::state::{JobState, ShardRequests};
 use crate::gateway::transactions::lock_wait::{BatchedLock, LockAddress, LockBatch, LockResult};
@@ -23,13 +24,15 @@ use alloc::vec::Vec;
 use shardlab_mvcc::LockMode;
 use shardlab_sql_query::storage::{ShardingRule, row_id};
 use shardlab_sql_syntax::statement::ConflictResolution;
-use shardlab_sql_value::{Row, SqlResult, Value};
+use shardlab_sql_value::{Row, SqlResult};
 
-/// The values of a key, and the position of its index among the table's indexes.
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct IndexedKey {
-    index: usize,
-    key: Vec<Value>,
+/// Where `locks_after_probes` goes on after it has examined one key of a new row.
+enum Search {
+    NextIndex,
+    /// The new row has met its conflict, so its other keys do not matter.
+    NextRow,
+    /// Inserting row by row would wait or fail here, and never reach the later keys.
+    Stop,
 }
 
 /// Identifies the key of one new row in one unique index.
@@ -68,6 +71,7 @@ impl TentativeLocks {
 
 /// Adds the results of `base_row_probes` to the index entries in `found`.
 pub(super) fn merge_base_rows(found: &mut [Vec<ProbedRow>], base_rows: &[Vec<ProbedRow>]) {
+    // The last value of both an entry and its row is the row ID.
     let by_row_id: BTreeMap<_, _> =
         base_rows.iter().flatten().map(|base| (base.row.last(), base)).collect();
     for entry in found.iter_mut().flatten() {
@@ -79,19 +83,23 @@ pub(super) fn merge_base_rows(found: &mut [Vec<ProbedRow>], base_rows: &[Vec<Pro
 }
 
 impl WriteExecution {
-    /// The lock on a conflicting row. Removing the row or its key must block foreign key checks.
+    /// The mode in which to lock an existing row that has one of the new keys.
     fn conflict_lock_mode(&self, gateway: &Gateway) -> LockMode {
+        if !self.modifies_conflicting_rows() {
+            // The lock serves only to wait for the row's writer.
+            return LockMode::Share;
+        }
         let table = &self.table;
+        // Locks do not follow a row to another shard, so a shard key counts as a key too.
         let may_move = gateway.settings.shards > 1 && !table.is_reference();
         let is_key = |column: &usize| {
-            (may_move && table.sharding.columns.contains(column))
-                || table
-                    .indexes
-                    .iter()
-                    .any(|index| index.unique && index.references_column(*column))
+            let mut unique_indexes = table.indexes.iter().filter(|index| index.unique);
+            unique_indexes.any(|index| index.references_column(*column))
+                || (may_move && table.sharding.columns.contains(column))
         };
+        // A foreign key check needs only that the row keeps its keys, and `NoKeyUpdate` lets such
+        // checks through. REPLACE, or a DO UPDATE that assigns to a key, must block them.
         match &self.options.on_conflict {
-            _ if !self.modifies_conflicting_rows() => LockMode::Share,
             Some(clause) if !clause.assigned_columns().iter().any(is_key) => LockMode::NoKeyUpdate,
             _ => LockMode::Update,
         }
@@ -108,10 +116,7 @@ impl WriteExecution {
     fn key_lock(&self, gateway: &Gateway, position: KeyPosition) -> Option<LockAddress> {
         let row = &self.changes.inserted[position.row];
         let index = &self.table.indexes[position.index];
-        let key = index.key(row);
-        if key.iter().any(Value::is_null) {
-            return None;
-        }
+        let key = unique_key(index, row)?;
         let shard = match &index.backing_table {
             Some(index_table) => gateway.shard_of(index_table, row),
             None if self.is_shard_local_index(gateway, index) => gateway.shard_of(&self.table, row),
@@ -180,6 +185,7 @@ impl WriteExecution {
         let mut keys: BTreeMap<(usize, usize), Vec<Row>> = BTreeMap::new();
         for (probe, entries) in probes.iter().zip(found) {
             let index = &self.table.indexes[probe.index_position];
+            // In these cases `send_probes` has already asked the table instead of a global index.
             if index.backing_table.is_none() || self.modifies_conflicting_rows() {
                 continue;
             }
@@ -211,43 +217,25 @@ impl WriteExecution {
         let existing = self.existing_rows(probes, found);
         let indexes: BTreeSet<usize> = probes.iter().map(|probe| probe.index_position).collect();
         let modifies_row = self.modifies_conflicting_rows();
-        let (mut batch, mut modified) = (LockBatch::default(), Vec::new());
+        let mut batch = LockBatch::default();
+        let mut locks_of_modified_rows = Vec::new();
         'rows: for (row, new) in self.changes.inserted.iter().enumerate() {
-            for position in indexes.iter().map(|index| KeyPosition { row, index: *index }) {
-                let key = self.table.indexes[position.index].key(new);
-                let Some(old) = existing.get(&IndexedKey { index: position.index, key }) else {
-                    if let Some(address) = self.missing_key_lock(cx.gateway, position) {
-                        batch.push(cx, position, address, LockMode::Update);
-                        break 'rows;
+            for &index in &indexes {
+                let position = KeyPosition { row, index };
+                let key = self.table.indexes[index].key(new);
+                let search = match existing.get(&IndexedKey { index, key }) {
+                    None => self.lock_absent_key(cx, position, &mut batch),
+                    Some(old) => {
+                        if modifies_row {
+                            locks_of_modified_rows.push(self.row_lock(cx.gateway, &old.row));
+                        }
+                        self.lock_conflicting_row(cx, position, old, &mut batch)?
                     }
-                    continue;
                 };
-                let target = LockTarget::Row {
-                    row_id: row_id(&old.row),
-                    table: self.table.name.as_str().into(),
-                };
-                let address =
-                    LockAddress { shard: cx.gateway.shard_of(&self.table, &old.row), target };
-                if modifies_row {
-                    modified.push(address.clone());
-                }
-                if (modifies_row || old.has_writer) && !self.locks.held.contains_key(&address) {
-                    batch.push(cx, position, address, self.conflict_lock_mode(cx.gateway));
-                }
-                // Above READ COMMITTED, a conflict may not be resolved against a row version that
-                // the snapshot cannot see.
-                let fails_serialization = old.is_changed
-                    && self.tolerates_conflict()
-                    && !cx.session.txn.is_read_committed();
-                if fails_serialization && batch.is_empty() {
-                    return Err(ConcurrentChange::Updated.error());
-                }
-                if fails_serialization || !self.tolerates_conflict() {
-                    break 'rows;
-                }
-                // Only REPLACE goes on to displace the rows that have the new row's other keys.
-                if self.options.default_resolution != ConflictResolution::Replace {
-                    break;
+                match search {
+                    Search::NextIndex => {}
+                    Search::NextRow => break,
+                    Search::Stop => break 'rows,
                 }
             }
         }
@@ -255,12 +243,66 @@ impl WriteExecution {
             batch.mark_for_write();
         }
         if batch.is_empty() {
-            // These locks are no longer tentative.
-            for address in &modified {
+            // The write will go ahead, so these locks are no longer tentative. Forgetting them here
+            // keeps `release_unused_locks` from releasing them.
+            for address in &locks_of_modified_rows {
                 self.locks.held.remove(address);
             }
         }
         Ok(batch)
+    }
+
+    /// Handles a key that the probes did not find. If the write lacks the key's lock, another
+    /// transaction may be inserting that key, so the write must wait for the lock and probe again.
+    fn lock_absent_key(
+        &self,
+        cx: &mut SessionContext<'_>,
+        position: KeyPosition,
+        batch: &mut LockBatch<KeyPosition>,
+    ) -> Search {
+        let Some(address) = self.missing_key_lock(cx.gateway, position) else {
+            return Search::NextIndex;
+        };
+        batch.push(cx, position, address, LockMode::Update);
+        Search::Stop
+    }
+
+    /// Handles a key that the existing row `old` has, and adds that row's lock to `batch` if the
+    /// write needs it.
+    fn lock_conflicting_row(
+        &self,
+        cx: &mut SessionContext<'_>,
+        position: KeyPosition,
+        old: &ProbedRow,
+        batch: &mut LockBatch<KeyPosition>,
+    ) -> SqlResult<Search> {
+        let address = self.row_lock(cx.gateway, &old.row);
+        let needs_lock = self.modifies_conflicting_rows() || old.has_writer;
+        if needs_lock && !self.locks.held.contains_key(&address) {
+            batch.push(cx, position, address, self.conflict_lock_mode(cx.gateway));
+        }
+        if !self.tolerates_conflict() {
+            // The statement fails here, unless the row's writer removes the key.
+            return Ok(Search::Stop);
+        }
+        // Above READ COMMITTED, a conflict may not be resolved against a row version that the
+        // snapshot cannot see. Any locks that come before that error are still awaited first.
+        if old.is_changed && !cx.session.txn.is_read_committed() {
+            if batch.is_empty() {
+                return Err(ConcurrentChange::Updated.error());
+            }
+            return Ok(Search::Stop);
+        }
+        // Only REPLACE goes on to displace the rows that have the new row's other keys.
+        let is_replace = self.options.default_resolution == ConflictResolution::Replace;
+        Ok(if is_replace { Search::NextIndex } else { Search::NextRow })
+    }
+
+    /// The lock on a stored row of the table.
+    fn row_lock(&self, gateway: &Gateway, row: &Row) -> LockAddress {
+        let target =
+            LockTarget::Row { row_id: row_id(row), table: self.table.name.as_str().into() };
+        LockAddress { shard: gateway.shard_of(&self.table, row), target }
     }
 
     /// The probed rows that this statement does not delete.
@@ -305,6 +347,8 @@ impl WriteExecution {
             let kept: BTreeSet<LockAddress> =
                 earlier.filter_map(|position| self.key_lock(cx.gateway, position)).collect();
             let keeps_rows = self.modifies_conflicting_rows();
+            // Release the batch's later locks, and then the earlier tentative ones that are not
+            // kept. The blocked request itself stays, as the write's place in the queue.
             cx.roll_back_after(lock.request.seq);
             self.locks.release(cx, |address| match address.target {
                 LockTarget::Row { .. } => !keeps_rows,

@@ -11,16 +11,17 @@
 //! write deletes (1, 10), and inserts (1, 15) and (2, 7).
 
 use super::column_defaults;
+use super::duplicates::unique_key;
 use super::plan::column_position;
 use super::write::{Probe, RowLocation, WriteExecution, WritePhase};
 use crate::gateway::SessionContext;
 use crate::gateway::queries::read::QueryExecution;
 use crate::shard::ProbedRow;
 use alloc::collections::BTreeSet;
+use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
-use alloc::{format, vec};
 use shardlab_sql_query::bind::RowProjection;
 use shardlab_sql_query::catalog::{Index, Table};
 use shardlab_sql_query::executor::{ColumnSlot, KeyInterner, PhysicalExpr};
@@ -38,6 +39,56 @@ pub(crate) struct RowConflict {
     /// The shard of the existing row.
     shard: usize,
     existing: Row,
+}
+
+/// A stored row that a probe has found, and the shard that reported it.
+struct ExistingRow {
+    shard: usize,
+    row: Row,
+}
+
+/// The rows that the probes of one index have found, by their keys in that index.
+#[derive(Default)]
+struct ExistingRows {
+    keys: KeyInterner,
+    /// Indexed by the ID that `keys` gave to the row's key.
+    rows: Vec<ExistingRow>,
+}
+
+/// The arbiter keys of the rows that the statement has inserted or updated so far.
+struct WrittenKeys<'t> {
+    /// One entry for each arbiter.
+    arbiters: Vec<ArbiterKeys<'t>>,
+}
+
+/// A set of keys in one arbiter index.
+struct ArbiterKeys<'t> {
+    index: &'t Index,
+    keys: KeyInterner,
+}
+
+impl<'t> WrittenKeys<'t> {
+    fn new(table: &'t Table, arbiters: &[usize]) -> Self {
+        let arbiters = arbiters.iter().map(|position| ArbiterKeys {
+            index: &table.indexes[*position],
+            keys: KeyInterner::default(),
+        });
+        Self { arbiters: arbiters.collect() }
+    }
+
+    fn has_key_of(&self, row: &Row) -> bool {
+        self.arbiters.iter().any(|arbiter| {
+            unique_key(arbiter.index, row).is_some_and(|key| arbiter.keys.find(&key).is_some())
+        })
+    }
+
+    fn add_keys_of(&mut self, row: &Row) {
+        for arbiter in &mut self.arbiters {
+            if let Some(key) = unique_key(arbiter.index, row) {
+                arbiter.keys.intern(&key);
+            }
+        }
+    }
 }
 
 /// An ON CONFLICT clause whose names have been resolved against the target table.
@@ -216,36 +267,7 @@ impl WriteExecution {
     ) -> SqlResult<Option<QueryExecution>> {
         let Some(on_conflict) = self.options.on_conflict.clone() else { return Ok(None) };
         let table = Rc::clone(&self.table);
-        let mut existing_keys: Vec<KeyInterner> =
-            table.indexes.iter().map(|_| KeyInterner::default()).collect();
-        // For each index, the (shard, row) of every key in `existing_keys`, by key ID.
-        let mut existing_rows: Vec<Vec<(usize, Row)>> = vec![Vec::new(); table.indexes.len()];
-        for (Probe { shard, index_position }, rows) in probes.iter().zip(found) {
-            for ProbedRow { row, .. } in rows {
-                let key = table.indexes[*index_position].key(&row);
-                if existing_keys[*index_position].intern(&key).is_new {
-                    existing_rows[*index_position].push((*shard, row));
-                }
-            }
-        }
-        let mut conflicts = Vec::new();
-        for (new_position, row) in self.changes.inserted.iter().enumerate() {
-            let found = on_conflict.arbiters.iter().find_map(|index| {
-                let key = table.indexes[*index].key(row);
-                if key.iter().any(Value::is_null) {
-                    return None;
-                }
-                let key_id = existing_keys[*index].find(&key)?;
-                Some(&existing_rows[*index][key_id])
-            });
-            if let Some((shard, old)) = found {
-                conflicts.push(RowConflict {
-                    new_position,
-                    shard: *shard,
-                    existing: Rc::clone(old),
-                });
-            }
-        }
+        let conflicts = self.find_conflicts(&on_conflict.arbiters, probes, found);
         let Some(BoundUpdate { projection, .. }) = &on_conflict.update else {
             self.apply_on_conflict(cx, &conflicts, /* evaluated */ &[])?;
             return Ok(None);
@@ -264,8 +286,45 @@ impl WriteExecution {
         cx.plan_projection(projection, &pairs).map(Some)
     }
 
-    /// Inserts, skips or updates for each new row in order. `evaluated` holds the SET values and
-    /// WHERE result for each conflict.
+    /// The conflicts, in the order of the new rows. If a new row conflicts in several arbiters, the
+    /// first of them decides which existing row it is paired with.
+    fn find_conflicts(
+        &self,
+        arbiters: &[usize],
+        probes: &[Probe],
+        found: Vec<Vec<ProbedRow>>,
+    ) -> Vec<RowConflict> {
+        let indexes = &self.table.indexes;
+        let mut by_index: Vec<ExistingRows> =
+            indexes.iter().map(|_| ExistingRows::default()).collect();
+        for (&Probe { shard, index_position }, rows) in probes.iter().zip(found) {
+            let existing = &mut by_index[index_position];
+            for ProbedRow { row, .. } in rows {
+                if existing.keys.intern(&indexes[index_position].key(&row)).is_new {
+                    existing.rows.push(ExistingRow { shard, row });
+                }
+            }
+        }
+        let mut conflicts = Vec::new();
+        for (new_position, new_row) in self.changes.inserted.iter().enumerate() {
+            let existing = arbiters.iter().find_map(|&arbiter| {
+                let key = unique_key(&indexes[arbiter], new_row)?;
+                let key_id = by_index[arbiter].keys.find(&key)?;
+                Some(&by_index[arbiter].rows[key_id])
+            });
+            if let Some(ExistingRow { shard, row }) = existing {
+                conflicts.push(RowConflict {
+                    new_position,
+                    shard: *shard,
+                    existing: Rc::clone(row),
+                });
+            }
+        }
+        conflicts
+    }
+
+    /// Inserts, skips or updates for each new row in order. `evaluated` is parallel to `conflicts`,
+    /// and holds the SET values and the WHERE result. It is empty for DO NOTHING.
     pub(super) fn apply_on_conflict(
         &mut self,
         cx: &SessionContext<'_>,
@@ -274,24 +333,16 @@ impl WriteExecution {
     ) -> SqlResult<()> {
         let Some(on_conflict) = self.options.on_conflict.take() else { return Ok(()) };
         let table = Rc::clone(&self.table);
-        let arbiter_keys = |row: &Row| -> Vec<(usize, Vec<Value>)> {
-            let keys =
-                on_conflict.arbiters.iter().map(|index| (*index, table.indexes[*index].key(row)));
-            keys.filter(|(_, key)| !key.iter().any(Value::is_null)).collect()
-        };
-        // Keys written and row IDs updated by this statement so far.
-        let mut written_keys: Vec<KeyInterner> =
-            table.indexes.iter().map(|_| KeyInterner::default()).collect();
+        let mut written_keys = WrittenKeys::new(&table, &on_conflict.arbiters);
         let mut updated_row_ids = BTreeSet::new();
         let mut conflicts = conflicts.iter().enumerate().peekable();
         for (new_position, mut row) in
             core::mem::take(&mut self.changes.inserted).into_iter().enumerate()
         {
             let conflict = conflicts.next_if(|(_, conflict)| conflict.new_position == new_position);
-            // A statement may write each row only once.
-            let repeats_key = arbiter_keys(&row)
-                .iter()
-                .any(|(index, key)| written_keys[*index].find(key).is_some());
+            // A statement may write each row only once. The new row would break that rule if it has
+            // the key of an earlier new row, or conflicts with a row that a writing CTE wrote.
+            let repeats_key = written_keys.has_key_of(&row);
             let is_own_row = conflict.is_some_and(|(_, conflict)| {
                 cx.session.txn.statement_wrote(&table, row_id(&conflict.existing))
             });
@@ -312,14 +363,13 @@ impl WriteExecution {
                 let Some(update) =
                     on_conflict.update.as_ref().filter(|update| update.applies(values))
                 else {
+                    // DO NOTHING skips the new row, and so does a DO UPDATE whose WHERE fails.
                     continue;
                 };
                 updated_row_ids.insert(row_id(&conflict.existing));
                 row = self.update_existing_row(cx, conflict, &update.positions, values)?;
             }
-            for (index, key) in arbiter_keys(&row) {
-                written_keys[index].intern(&key);
-            }
+            written_keys.add_keys_of(&row);
             self.changes.inserted.push(row);
         }
         self.affected_rows = self.changes.inserted.len();

@@ -159,8 +159,8 @@ impl SessionContext<'_> {
         let mut bound = binder.bind(query)?;
         let deferred = binder.defer_sequence_calls(&mut bound.plan)?;
         self.session.txn.named_columns.append(&mut binder.named_columns);
-        // An asynchronous index may lag, which is acceptable only if nothing is decided by the
-        // result.
+        // An asynchronous index may lag. That would break the guarantee of SERIALIZABLE, and could
+        // mislead a foreign key action or a query that locks or writes.
         let may_be_stale = !self.is_serializable()
             && !self.session.txn.has_foreign_key_actions
             && query.is_read_only();

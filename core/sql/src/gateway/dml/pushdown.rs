@@ -106,51 +106,61 @@ impl SessionContext<'_> {
 
     /// `None` if the statement cannot be pushed down.
     fn plan_pushdown(&self, read: &QueryExecution, next: &Continuation) -> Option<PushdownPlan> {
+        // `assigned` lists the columns that an UPDATE sets, and is `None` for a DELETE.
         let (table, options, assigned) = match next {
-            Continuation::Update { table, positions, options }
-                if options.deferred_outputs.is_none()
-                    && !positions.iter().any(|position| is_constrained(table, *position)) =>
-            {
+            Continuation::Update { table, positions, options } => {
+                // Only the gateway can obtain the values of a sequence.
+                let calls_sequences = options.deferred_outputs.is_some();
+                if calls_sequences || positions.iter().any(|column| is_constrained(table, *column))
+                {
+                    return None;
+                }
                 (table, options, Some(positions.clone()))
             }
-            Continuation::Delete(table, options)
-                if self.gateway.catalog.referencing(&table.name).next().is_none()
-                    && table.indexes.iter().all(|index| index.scope != IndexScope::Global) =>
-            {
+            Continuation::Delete(table, options) => {
+                // The children of a deleted row, and its index entries, may be on other shards.
+                let is_referenced = self.gateway.catalog.referencing(&table.name).next().is_some();
+                let has_global_index =
+                    table.indexes.iter().any(|index| index.scope == IndexScope::Global);
+                if is_referenced || has_global_index {
+                    return None;
+                }
                 (table, options, None)
             }
             _ => return None,
         };
+        // A reference table is read on one shard, but must be written on all of them.
+        let is_replicated = table.is_reference();
         // Only the gateway knows which rows the other parts of a compound statement have written.
-        if table.is_reference()
-            || self.session.txn.compound.is_some()
-            || options.default_resolution != ConflictResolution::Fail
-        {
+        let is_compound = self.session.txn.compound.is_some();
+        // OR IGNORE and OR REPLACE are implemented only at the gateway.
+        let resolves_conflicts = options.default_resolution != ConflictResolution::Fail;
+        if is_replicated || is_compound || resolves_conflicts {
             return None;
         }
         let ShardQuery { fragment, shards } = as_shard_query(read.distributed_plan())?;
         let txn = &self.session.txn;
         let has_full_rows = assigned.is_some() || options.reads_full_rows;
+        // The row ID follows the columns that the fragment reads: all, or only the shard key.
+        let row_id_position =
+            if has_full_rows { table.columns.len() } else { table.sharding.columns.len() };
+        // A RETURNING list that cannot be compiled for the shards is left to the gateway.
+        let returning = match &options.returning {
+            Some(returning) => Some(returning.compile().ok()?),
+            None => None,
+        };
         let modification = Modification {
             table: Rc::clone(table),
             fragment,
-            row_id_position: if has_full_rows {
-                table.columns.len()
-            } else {
-                table.sharding.columns.len()
-            },
+            row_id_position,
             assigned,
-            returning: options
-                .returning
-                .as_ref()
-                .map(|returning| returning.compile())
-                .transpose()
-                .ok()?,
+            returning,
             returns_images: txn.is_certified,
             is_read_committed: txn.is_read_committed(),
             is_single_shard: shards.len() == 1,
             commit: matches!(shards[..], [shard] if txn.can_commit_with_write(shard)),
         };
+        // Every replica applies the command, so none may evaluate a function like `random()`.
         let is_volatile = modification.returning.iter().flatten().any(has_volatile_call);
         (!is_volatile).then(|| PushdownPlan {
             modification: Rc::new(modification),
@@ -186,8 +196,9 @@ impl Pushdown {
                     return cx.wait_for_lock(self.plan.shards[0], blockers, self.send());
                 }
                 _ => {
-                    // A single shard has locked in order and written nothing, so its locks can
-                    // stay.
+                    // The shard has met a concurrent write that it cannot handle alone. Several
+                    // shards must undo their work, whereas a single one has locked in order and
+                    // written nothing, so its locks can stay.
                     if !self.plan.modification.is_single_shard {
                         cx.roll_back_after(self.start_seq);
                     }
@@ -203,6 +214,7 @@ impl Pushdown {
             );
         }
         let mut returned: Vec<_> = receipts.iter().flat_map(|receipt| &receipt.returned).collect();
+        // Row ID order makes the result independent of the sharding.
         returned.sort_by_key(|(row_id, _)| *row_id);
         let command = if self.plan.modification.assigned.is_some() { "UPDATE" } else { "DELETE" };
         JobState::Done(Reply {

@@ -46,6 +46,21 @@ struct RowLockPurpose {
     target: usize,
 }
 
+/// The meaning of a shard's answer to one lock request. A row of a join has a lock for each target,
+/// and the outcome that is listed last here decides what becomes of the row.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum LockOutcome {
+    /// The row is locked, and is still as the query read it.
+    Unchanged,
+    /// The row is locked, but has a newer version that must be rechecked.
+    Updated,
+    Deleted,
+    /// SKIP LOCKED leaves the row to the holder of the lock.
+    Skipped,
+    /// The lock must be requested again, after a wait or on the shard that the row has moved to.
+    Retry,
+}
+
 /// An input row that another transaction has updated, and whose latest version must be read.
 #[derive(Clone, Debug)]
 struct PendingRecheck {
@@ -165,13 +180,15 @@ impl RowLocker {
                 txn.statement_wrote(&target.table, as_row_id(&row[target.row_id_position]))
             })
         });
-        if self.pending_rechecks.is_empty() {
+        let is_initial_read = self.pending_rechecks.is_empty();
+        if is_initial_read {
             if self.sort_by_row_id {
                 rows.sort_by_cached_key(|row| self.row_ids(row));
             }
             self.rows = rows;
             return;
         }
+        // A recheck reruns the whole query, but only the rows that awaited it are of interest.
         for row in rows {
             let row_ids = self.row_ids(&row);
             if let Some(recheck) =
@@ -204,24 +221,26 @@ impl RowLocker {
         cx: &mut SessionContext<'_>,
         responses: Vec<ShardResponse>,
     ) -> SqlResult<JobState> {
+        // The first poll for a release was a survey, whose result has now arrived.
         if self.release_polls > 0 && self.running.is_none() {
             self.running = cx.session.txn.surveyed.take();
         }
         if let Some(obstacle) = self.accept_locks(cx, responses)? {
             return Ok(self.retry_lock(cx, obstacle));
         }
-        // With LIMIT, recheck before going on, to avoid locking more rows than it needs.
-        if !self.pending_rechecks.is_empty()
-            && (self.limit.is_some() || self.next == self.rows.len())
-        {
+        // One recheck after the last lock serves all changed rows. With LIMIT it cannot wait that
+        // long, because its result determines how many more rows must be locked.
+        let is_recheck_due = self.limit.is_some() || self.next == self.rows.len();
+        if is_recheck_due && !self.pending_rechecks.is_empty() {
             cx.session.txn.recheck_rows = self.recheck_rows();
             return Ok(JobState::Read(self.recheck_query.clone(), Continuation::LockRows(self)));
         }
         self.upgrade_locks(cx.gateway);
         // The next batch covers as many rows as the limit still allows.
-        let locked = self.locked.iter().map(Vec::len).sum::<usize>() as u64;
-        let wanted = self.limit.unwrap_or(u64::MAX).saturating_sub(locked);
-        self.batch_end = self.next + wanted.min((self.rows.len() - self.next) as u64) as usize;
+        let output_rows = self.locked.iter().map(Vec::len).sum::<usize>() as u64;
+        let wanted_rows = self.limit.unwrap_or(u64::MAX).saturating_sub(output_rows);
+        let remaining_rows = (self.rows.len() - self.next) as u64;
+        self.batch_end = self.next + wanted_rows.min(remaining_rows) as usize;
         if self.batch_end == self.next {
             return cx.continue_with_rows(
                 self.continuation,
@@ -254,6 +273,7 @@ impl RowLocker {
             self.moved.insert(lock.request.target, shard);
             return JobState::LockRows(self);
         }
+        // The blocked request itself stays, since it may hold a place in the lock's queue.
         cx.roll_back_after(lock.request.seq);
         if self.wait_policy != LockWaitPolicy::Wait {
             return self.await_release();
@@ -343,51 +363,65 @@ impl RowLocker {
     ) -> SqlResult<Option<LockResult<RowLockPurpose>>> {
         let mut results = core::mem::take(&mut self.batch).results(responses).peekable();
         while self.next < self.batch_end {
-            // A row of a join has one lock for each target, and any of them can disqualify it.
-            let (mut is_changed, mut is_deleted, mut is_skipped) = (false, false, false);
+            let mut row_outcome = LockOutcome::Unchanged;
             while let Some(result) = results.next_if(|result| result.lock.purpose.row == self.next)
             {
-                let LockResult { lock, status } = &result;
-                let is_blocked = !status.blockers.is_empty();
-                match (status.change, self.wait_policy) {
-                    _ if is_skipped => cx.roll_back([lock.request.seq]),
-                    (Some(change), _) if !cx.session.txn.is_read_committed() => {
-                        return Err(change.error());
-                    }
-                    (_, LockWaitPolicy::SkipLocked | LockWaitPolicy::NoWait)
-                        if is_blocked && self.expects_release(cx.gateway, &status.blockers) =>
-                    {
-                        return Ok(Some(result));
-                    }
-                    (_, LockWaitPolicy::SkipLocked) if is_blocked => is_skipped = true,
-                    (_, LockWaitPolicy::NoWait) if is_blocked => {
-                        let message = format!(
-                            "could not obtain lock on row in relation \"{}\"",
-                            self.targets[lock.purpose.target].table.name
-                        );
-                        return Err(SqlError::new(SqlState::LockNotAvailable, message));
-                    }
-                    _ if is_blocked => return Ok(Some(result)),
-                    (Some(ConcurrentChange::Moved(_)), _) => return Ok(Some(result)),
-                    (Some(ConcurrentChange::Deleted), _) => is_deleted = true,
-                    (change, _) => is_changed |= change.is_some(),
+                if row_outcome == LockOutcome::Skipped {
+                    // The row will not be returned, so its remaining locks are not needed.
+                    cx.roll_back([result.lock.request.seq]);
+                    continue;
+                }
+                row_outcome = row_outcome.max(self.lock_outcome(cx, &result)?);
+                if row_outcome == LockOutcome::Retry {
+                    return Ok(Some(result));
                 }
             }
-            if !is_deleted && !is_skipped {
-                self.keep_next_row(is_changed);
+            if row_outcome == LockOutcome::Unchanged {
+                self.locked.push(vec![Rc::clone(&self.rows[self.next])]);
+            } else if row_outcome == LockOutcome::Updated {
+                self.schedule_recheck();
             }
             self.next += 1;
         }
         Ok(None)
     }
 
-    /// Adds the row at `next` to the output, or reserves its place if it must be rechecked first.
-    fn keep_next_row(&mut self, needs_recheck: bool) {
-        let row = &self.rows[self.next];
-        if !needs_recheck {
-            return self.locked.push(vec![Rc::clone(row)]);
+    /// Interprets the answer to one lock request under the isolation level and the wait policy.
+    fn lock_outcome(
+        &self,
+        cx: &SessionContext<'_>,
+        LockResult { lock, status }: &LockResult<RowLockPurpose>,
+    ) -> SqlResult<LockOutcome> {
+        // Above READ COMMITTED the first updater wins, and no wait could undo its commit.
+        if let Some(change) = status.change
+            && !cx.session.txn.is_read_committed()
+        {
+            return Err(change.error());
         }
-        let row_ids = self.row_ids(row);
+        if status.blockers.is_empty() {
+            return Ok(match status.change {
+                None => LockOutcome::Unchanged,
+                Some(ConcurrentChange::Updated) => LockOutcome::Updated,
+                Some(ConcurrentChange::Deleted) => LockOutcome::Deleted,
+                Some(ConcurrentChange::Moved(_)) => LockOutcome::Retry,
+            });
+        }
+        match self.wait_policy {
+            LockWaitPolicy::Wait => Ok(LockOutcome::Retry),
+            _ if self.expects_release(cx.gateway, &status.blockers) => Ok(LockOutcome::Retry),
+            LockWaitPolicy::SkipLocked => Ok(LockOutcome::Skipped),
+            LockWaitPolicy::NoWait => {
+                let table = &self.targets[lock.purpose.target].table.name;
+                let message = format!("could not obtain lock on row in relation \"{table}\"");
+                Err(SqlError::new(SqlState::LockNotAvailable, message))
+            }
+        }
+    }
+
+    /// Reserves the place of the row at `next` in the output until it has been rechecked. Input
+    /// rows that stem from the same stored rows share one recheck.
+    fn schedule_recheck(&mut self) {
+        let row_ids = self.row_ids(&self.rows[self.next]);
         if !self.pending_rechecks.iter().any(|recheck| recheck.row_ids == row_ids) {
             let output_position = self.locked.len();
             self.pending_rechecks.push(PendingRecheck { output_position, row_ids });

@@ -82,7 +82,8 @@ impl SequenceRequest {
             && let Some(&MetadataResponse::SequencePosition(position)) = input.answer()
         {
             let reserved_at = input.metadata.last().map_or(cx.gateway.now, |reply| reply.now);
-            // Keep the rest of the old block if the new one directly follows it.
+            // Keep the rest of the old block if the new one directly follows it. Otherwise another
+            // gateway has reserved the values in between, and the rest is never used.
             let adjacent =
                 old.filter(|block| sequence.skip(block.position, block.remaining) == position);
             let mut block =
@@ -199,8 +200,11 @@ impl SessionContext<'_> {
             match self.call_sequence(function, &args, demand)? {
                 CallStep::Done(value) => results.push(value),
                 request => {
-                    // `setval` returns its second argument, whereas `nextval` is called again.
-                    results.extend(args.get(1).cloned());
+                    // The request completes a `setval`, whose result is its second argument.
+                    // `nextval` records no result, so that it is called again with the new block.
+                    if matches!(function, SequenceFunction::Set) {
+                        results.push(args[1].clone());
+                    }
                     return Ok(request);
                 }
             }

@@ -93,12 +93,9 @@ impl SessionContext<'_> {
         let mut plan = LogicalPlan { operation: LogicalOp::Project(plan.into(), exprs), columns };
         options.deferred_outputs = binder.defer_sequence_calls(&mut plan)?;
         self.session.txn.named_columns.append(&mut binder.named_columns);
-        let read = self.plan_read_with(
-            plan,
-            &binder.columns,
-            explain.is_some(),
-            ReadMode::Locking(&input_columns[..1]),
-        )?;
+        // The target table comes first, and its first column identifies its scan.
+        let mode = ReadMode::Locking(&input_columns[..1]);
+        let read = self.plan_read_with(plan, &binder.columns, explain.is_some(), mode)?;
         if let Some(explain) = explain {
             return Ok(JobState::Done(read.explain_output(explain, /* actual */ None)));
         }
@@ -136,12 +133,9 @@ impl SessionContext<'_> {
             plan = LogicalPlan { operation: LogicalOp::Project(plan.into(), exprs), columns };
         }
         self.session.txn.named_columns.append(&mut binder.named_columns);
-        let read = self.plan_read_with(
-            plan,
-            &binder.columns,
-            explain.is_some(),
-            ReadMode::Locking(&input_columns[..1]),
-        )?;
+        // The target table comes first, and its first column identifies its scan.
+        let mode = ReadMode::Locking(&input_columns[..1]);
+        let read = self.plan_read_with(plan, &binder.columns, explain.is_some(), mode)?;
         if let Some(explain) = explain {
             return Ok(JobState::Done(read.explain_output(explain, /* actual */ None)));
         }
@@ -162,6 +156,7 @@ impl SessionContext<'_> {
             ..RowChanges::default()
         };
         let row_id_position = table.columns.len();
+        // The certifier, foreign key actions and global indexes all compare old rows with new.
         let needs_old_rows = self.is_serializable()
             || self.gateway.catalog.has_foreign_key_links(&table.name)
             || table.has_index_tables();

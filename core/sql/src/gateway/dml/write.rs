@@ -253,6 +253,9 @@ impl WriteExecution {
             &self.changes;
         let images = before_update.iter().zip(after_update);
         let changed = images.filter(|(old, new)| !Value::are_identical(old, new)).count();
+        // A row that DO UPDATE has changed counts 2, and one that it left as it was counts 0. Each
+        // row of a REPLACE counts 1, plus 1 for every row that it deleted. A superseded row is
+        // missing from `affected_rows`, so both its insertion and its deletion are added here.
         let inserted = self.affected_rows.saturating_sub(before_update.len());
         inserted + replaced.len() + 2 * (changed + superseded_count)
     }
@@ -276,6 +279,7 @@ impl WriteExecution {
         let known_images = inserted.iter().chain(before_update).chain(deleted_rows).map(Some);
         let unknown_image = lacks_before_images.then_some(None);
         cx.session.txn.certify_writes(&self.table.name, known_images.chain(unknown_image));
+        // The gateway need not check the keys if none is new, or if the shards can do it.
         self.is_optimistic &= self.has_only_local_keys(cx.gateway);
         if self.is_optimistic || !self.changes.writes_unique_keys {
             return self.begin_apply(cx);
@@ -352,7 +356,8 @@ impl WriteExecution {
         gateway.shard_of(&self.table, row)
     }
 
-    /// Whether rows with equal keys in the index are on the same shard.
+    /// Whether rows with equal keys in the index are on the same shard. That holds if one shard has
+    /// all rows, or if the index is local and its key includes the whole shard key.
     pub(super) fn is_shard_local_index(&self, gateway: &Gateway, index: &Index) -> bool {
         gateway.settings.shards == 1
             || !self.table.sharding.rule.has_key()
@@ -365,6 +370,7 @@ impl WriteExecution {
         (0..self.table.indexes.len()).filter(|position| self.table.indexes[*position].unique)
     }
 
+    /// Whether the shards can enforce every unique index of the table by themselves.
     fn has_only_local_keys(&self, gateway: &Gateway) -> bool {
         self.table
             .indexes
@@ -372,6 +378,7 @@ impl WriteExecution {
             .all(|index| !index.unique || self.is_shard_local_index(gateway, index))
     }
 
+    /// Whether a duplicate key leads to a write of the existing row: REPLACE or DO UPDATE.
     pub(super) fn modifies_conflicting_rows(&self) -> bool {
         self.options.default_resolution == ConflictResolution::Replace
             || self.options.on_conflict.as_ref().is_some_and(|clause| clause.is_do_update())
@@ -422,10 +429,15 @@ impl WriteExecution {
         self.release_unused_locks(cx);
         let actions = cx.foreign_key_actions(&self.table, &self.changes, self.command);
         cx.session.txn.has_foreign_key_actions |= !actions.is_empty();
-        let (writes, txn) = (self.write_set(cx.gateway), &cx.session.txn);
-        // After probing other shards, the commit needs a timestamp later than what the probes saw.
-        let commit = writes.only_shard().is_some_and(|shard| txn.can_commit_with_write(shard))
-            && (self.has_only_local_keys(cx.gateway) || !self.changes.writes_unique_keys);
+        let writes = self.write_set(cx.gateway);
+        let txn = &cx.session.txn;
+        // A shard that commits with the write picks the timestamp itself. After probes of other
+        // shards that is not safe, because the timestamp must be later than what those probes saw.
+        let may_have_probed_other_shards =
+            self.changes.writes_unique_keys && !self.has_only_local_keys(cx.gateway);
+        let commit = !may_have_probed_other_shards
+            && writes.only_shard().is_some_and(|shard| txn.can_commit_with_write(shard));
+        // An optimistic write has locked no keys, so it asks the shards to lock and check them.
         let claim_keys = self.is_optimistic && self.changes.writes_unique_keys;
         let requests =
             writes.into_requests(|writes| ShardRequest::Write { writes, claim_keys, commit });

@@ -213,6 +213,7 @@ impl SessionContext<'_> {
         let mut txn = core::mem::take(&mut self.session.txn);
         // A decided transaction must not be aborted. Another gateway will finish it.
         let Some(id) = txn.id.filter(|_| txn.status != TxnStatus::Decided) else { return };
+        // The service keeps state for the certifier, for lock waits and for the schema lock.
         let is_known_to_service = txn.is_certified || txn.is_waiting || txn.is_schema_change;
         txn.notifications =
             is_known_to_service.then_some(MetadataRequest::Abort(id)).into_iter().collect();
@@ -263,6 +264,8 @@ impl Gateway {
     /// A background job that ends another gateway's abandoned transaction on `shard`.
     #[must_use]
     pub fn resolver(&self, shard: usize, txn: &TxnRef) -> Job {
+        // The planted bug takes the shard for the primary, and so aborts there without consulting
+        // the real record.
         let ignores_record = self.settings.bugs.abort_without_record;
         let stub = Transaction {
             id: Some(txn.id),

@@ -25,7 +25,8 @@ impl SessionContext<'_> {
         let (in_block, failed) = (txn.in_block, txn.status == TxnStatus::Failed);
         let then = |phase, tag| JobState::Commit(phase, command_complete(tag).into());
         let tag = match control {
-            // The checks and the commit follow as they do after a statement outside a block.
+            // With deferred checks, COMMIT only ends the block. The job then runs the checks and
+            // commits, as it does after any statement outside a block.
             Control::Commit if !failed && !txn.deferred_checks.is_empty() => {
                 txn.in_block = false;
                 self.session.trace.txn = txn.id;
@@ -63,7 +64,7 @@ impl SessionContext<'_> {
                 return Err(no_transaction_error("ROLLBACK TO SAVEPOINT"));
             }
             Control::RollbackTo(name) => {
-                self.end_savepoint(&name.text, /* roll_back */ true).map(|()| "ROLLBACK")?
+                self.roll_back_to_savepoint(&name.text).map(|()| "ROLLBACK")?
             }
             _ if failed => {
                 return Err(SqlError::new(SqlState::InFailedSqlTransaction, TXN_ABORTED_MESSAGE));
@@ -80,9 +81,7 @@ impl SessionContext<'_> {
                 txn.add_savepoint(name.text.clone());
                 "SAVEPOINT"
             }
-            Control::Release(name) => {
-                self.end_savepoint(&name.text, /* roll_back */ false).map(|()| "RELEASE")?
-            }
+            Control::Release(name) => txn.release_savepoint(&name.text).map(|()| "RELEASE")?,
             Control::FinishPrepared { .. } if in_block => {
                 return Err(in_transaction_error("COMMIT PREPARED and ROLLBACK PREPARED"));
             }
@@ -107,6 +106,8 @@ impl SessionContext<'_> {
         if txn.status == TxnStatus::Failed {
             return Err(SqlError::new(SqlState::InFailedSqlTransaction, TXN_ABORTED_MESSAGE));
         }
+        // The statements that return from this match are allowed or refused outright. The others
+        // write or lock, and yield their name for the error of a read-only transaction.
         let command = match statement {
             _ if !txn.in_block => return Ok(()),
             _ if statement.changes_schema() => {

@@ -56,11 +56,16 @@ impl SessionContext<'_> {
         let is_eligible = matches!(statement, Query(_) | Insert(_) | Update(_) | Delete(_))
             && !txn.in_block
             && txn.is_read_committed();
-        let is_usable = |id: &TxnId| *id > self.gateway.catalog.version && id.logical < u32::MAX;
-        let Some(last) = self.gateway.grant.last_id.filter(|id| is_eligible && is_usable(id))
-        else {
+        if !is_eligible {
             return false;
-        };
+        }
+        let Some(last) = self.gateway.grant.last_id else { return false };
+        // A snapshot from before the latest schema change cannot be read with the current catalog.
+        let is_outdated = last <= self.gateway.catalog.version;
+        let is_exhausted = last.logical == u32::MAX;
+        if is_outdated || is_exhausted {
+            return false;
+        }
         let id = last.successor();
         self.gateway.grant.last_id = Some(id);
         txn.id = Some(id);
@@ -72,17 +77,22 @@ impl SessionContext<'_> {
 
     /// Fails if entering `state` would take a local transaction beyond its one request.
     pub(crate) fn check_local(&self, state: &JobState, rounds_sent: u64) -> SqlResult<()> {
+        if !self.session.txn.can_restart_at_oracle() {
+            return Ok(());
+        }
         let is_allowed = match state {
-            _ if !self.session.txn.can_restart_at_oracle() => true,
             JobState::Ask(..) => false,
             JobState::Send(requests, next) => match &requests[..] {
                 [] => true,
+                // The one request must be all that the statement needs: a write that commits, or a
+                // query whose rows go straight to the client.
                 [(_, request)] if rounds_sent == 0 => {
                     request.commits_in_one_phase()
                         || matches!(**next, JobState::Read(_, Continuation::Return(_)))
                 }
                 _ => false,
             },
+            // The other states send nothing themselves.
             _ => true,
         };
         if is_allowed { Ok(()) } else { Err(restart_error("it needs a global snapshot")) }

@@ -9,6 +9,7 @@
 //! There are two exceptions. Some foreign key actions read at a fresh timestamp at every isolation
 //! level, and a stale read uses a timestamp that the gateway already has.
 
+use crate::gateway::dml::foreign_keys::ActionKind;
 use crate::gateway::state::JobState;
 use crate::gateway::{Responses, SessionContext};
 use crate::metadata::{MetadataRequest, SerializableMode};
@@ -60,26 +61,28 @@ impl SessionContext<'_> {
                 ask(MetadataRequest::Timestamp, SnapshotPhase::AwaitTimestamp, next)
             }
             Some(_) => {
+                // Return to the first snapshot, in case a foreign key action has read a later one.
                 txn.snapshot = txn.conflict_snapshot;
                 next
             }
         }
     }
 
-    /// Takes the snapshot for a foreign key action. `required_rows` is the number of parents that a
-    /// check must find, 0 for a check that no child exists, and `None` for a cascade.
+    /// Takes the snapshot for a foreign key action, then enters `next`.
     ///
     /// A check for parents reads like a statement. Any other action needs the latest snapshot,
     /// since it also covers child rows that the transaction cannot see.
     pub(crate) fn take_foreign_key_snapshot(
         &mut self,
-        required_rows: Option<usize>,
+        kind: ActionKind,
         next: JobState,
     ) -> JobState {
-        self.session.txn.is_checking_children = required_rows == Some(0);
-        match required_rows {
-            Some(1..) => self.take_snapshot(next),
-            _ => ask(MetadataRequest::Timestamp, SnapshotPhase::AwaitTimestamp, next),
+        self.session.txn.is_checking_children = kind == ActionKind::ChildCheck;
+        match kind {
+            ActionKind::ParentCheck => self.take_snapshot(next),
+            ActionKind::ChildCheck | ActionKind::Cascade => {
+                ask(MetadataRequest::Timestamp, SnapshotPhase::AwaitTimestamp, next)
+            }
         }
     }
 
@@ -118,7 +121,8 @@ impl SessionContext<'_> {
                 txn.begins_after = Some(self.gateway.now);
                 ask(MetadataRequest::Begin(mode), SnapshotPhase::AwaitBegin, next)
             }
-            // The reply may also have been overtaken by one with a newer catalog.
+            // Begin again if the service has deferred the request, or if its reply was overtaken by
+            // one with a newer catalog. A snapshot must not be older than the catalog.
             SnapshotPhase::AwaitBegin
                 if input.must_retry() || input.timestamp()? < self.gateway.catalog.version =>
             {

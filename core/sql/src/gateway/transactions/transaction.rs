@@ -84,7 +84,8 @@ pub(crate) struct Transaction {
     pub(crate) cursors: Cursors,
     /// The live transactions according to the survey that has just finished.
     pub(crate) surveyed: Option<LiveTxns>,
-    /// Requests to send along with the next round. Only their errors matter.
+    /// Metadata requests to send along with the next round. Only their errors matter, except that
+    /// `JobState::Ask` appends a request whose answer it needs.
     pub(crate) notifications: Vec<MetadataRequest>,
 }
 
@@ -122,6 +123,22 @@ impl Transaction {
         self.savepoints.push(Savepoint { name, last_seq, defers_constraints });
     }
 
+    /// The position of the latest savepoint with this name.
+    fn savepoint_position(&self, name: &str) -> SqlResult<usize> {
+        self.savepoints.iter().rposition(|savepoint| savepoint.name == name).ok_or_else(|| {
+            let message = format!("savepoint \"{name}\" does not exist");
+            SqlError::new(SqlState::InvalidSavepointSpecification, message)
+        })
+    }
+
+    /// Runs RELEASE SAVEPOINT, which forgets the savepoint and all later ones, and undoes nothing.
+    pub(super) fn release_savepoint(&mut self, name: &str) -> SqlResult<()> {
+        let position = self.savepoint_position(name)?;
+        self.cursors.release_savepoint(position);
+        self.savepoints.truncate(position);
+        Ok(())
+    }
+
     pub(super) fn next_seq(&mut self) -> u32 {
         self.last_seq += 1;
         self.last_seq
@@ -145,11 +162,13 @@ impl Transaction {
 
     /// Whether a write to `shard` can commit the transaction in the same command.
     pub(crate) fn can_commit_with_write(&self, shard: usize) -> bool {
-        !self.in_block
-            && !self.is_certified
-            && !self.has_foreign_key_actions
-            && self.compound.is_none()
-            && self.participants.all.iter().all(|participant| *participant == shard)
+        // A block, a foreign key action or another part of the statement may have more to do.
+        let is_last_command =
+            !self.in_block && !self.has_foreign_key_actions && self.compound.is_none();
+        let is_only_participant =
+            self.participants.all.iter().all(|participant| *participant == shard);
+        // A serializable transaction needs the certifier's consent before it commits.
+        is_last_command && is_only_participant && !self.is_certified
     }
 
     /// Records a round of requests, of which each shard gets at most one command. Shards that get
@@ -263,25 +282,16 @@ impl SessionContext<'_> {
         }
     }
 
-    /// ROLLBACK TO SAVEPOINT if `roll_back`, otherwise RELEASE SAVEPOINT.
-    pub(crate) fn end_savepoint(&mut self, name: &str, roll_back: bool) -> SqlResult<()> {
+    /// Runs ROLLBACK TO SAVEPOINT, which keeps the savepoint itself and revives a failed block.
+    pub(super) fn roll_back_to_savepoint(&mut self, name: &str) -> SqlResult<()> {
         let txn = &mut self.session.txn;
-        let Some(position) = txn.savepoints.iter().rposition(|savepoint| savepoint.name == name)
-        else {
-            return Err(SqlError::new(
-                SqlState::InvalidSavepointSpecification,
-                format!("savepoint \"{name}\" does not exist"),
-            ));
-        };
-        let Savepoint { last_seq: seq, defers_constraints, .. } = txn.savepoints[position];
-        txn.cursors.end_savepoint(position, roll_back);
-        // ROLLBACK TO keeps the savepoint itself, whereas RELEASE removes it.
-        txn.savepoints.truncate(position + usize::from(roll_back));
-        if roll_back {
-            txn.status = TxnStatus::Running;
-            txn.defers_constraints = defers_constraints;
-            self.roll_back_after(seq);
-        }
+        let position = txn.savepoint_position(name)?;
+        let Savepoint { last_seq, defers_constraints, .. } = txn.savepoints[position];
+        txn.cursors.roll_back_to_savepoint(position);
+        txn.savepoints.truncate(position + 1);
+        txn.status = TxnStatus::Running;
+        txn.defers_constraints = defers_constraints;
+        self.roll_back_after(last_seq);
         Ok(())
     }
 
