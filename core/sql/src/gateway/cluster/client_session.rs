@@ -96,19 +96,19 @@ impl Cluster {
         let temporary = self.session(session).temporaries.clone();
         self.gateway.close_session(session);
         self.run_background_jobs();
-        self.orphaned_tables.extend(temporary);
-        self.drop_orphaned_tables();
+        self.orphaned_relations.extend(temporary);
+        self.drop_orphaned_relations();
     }
 
     /// Drops the temporary relations of closed sessions. Does nothing while a transaction is open,
     /// because DDL would have to wait for it.
-    pub(super) fn drop_orphaned_tables(&mut self) {
-        if self.orphaned_tables.is_empty()
+    pub(super) fn drop_orphaned_relations(&mut self) {
+        if self.orphaned_relations.is_empty()
             || self.gateway.sessions.values().any(|session| session.txn.id.is_some())
         {
             return;
         }
-        let orphaned = core::mem::take(&mut self.orphaned_tables);
+        let orphaned = core::mem::take(&mut self.orphaned_relations);
         let catalog = Rc::clone(self.gateway.catalog());
         let is_orphaned =
             |name: &&String| catalog.temporary_id(name).is_some_and(|id| orphaned.contains(&id));
@@ -132,6 +132,6 @@ impl Cluster {
             self.close_session(CLEANUP_SESSION);
         }
         // The next call retries any relation that remains.
-        self.orphaned_tables = orphaned;
+        self.orphaned_relations = orphaned;
     }
 }

@@ -37,10 +37,10 @@ pub struct Cluster {
     pub(super) gateway: Gateway,
     service: MetadataService,
     pub(super) shards: Vec<ShardStore>,
-    /// The blocked statements with their sessions, oldest first.
-    blocked: Vec<(u32, Task)>,
+    /// The statements that wait for another session, oldest first.
+    blocked: Vec<BlockedStatement>,
     /// The creation times of closed sessions' temporary relations.
-    pub(super) orphaned_tables: Vec<Timestamp>,
+    pub(super) orphaned_relations: Vec<Timestamp>,
     /// A shard has applied a command since garbage was last collected.
     may_have_garbage: bool,
     /// Total rows processed by the shards.
@@ -52,6 +52,13 @@ pub struct Cluster {
 struct Task {
     job: Job,
     round: Option<Round>,
+}
+
+/// A statement that has been set aside until another session lets it go on.
+#[derive(Clone, Debug)]
+struct BlockedStatement {
+    session: u32,
+    task: Task,
 }
 
 /// The result of running a statement as far as possible.
@@ -113,7 +120,7 @@ impl Cluster {
             service,
             shards,
             blocked: Vec::new(),
-            orphaned_tables: Vec::new(),
+            orphaned_relations: Vec::new(),
             may_have_garbage: false,
             rows_processed: 0,
         }
@@ -179,7 +186,7 @@ impl Cluster {
     }
 
     fn start_owned(&mut self, session: u32, statement: Statement) -> Progress {
-        self.drop_orphaned_tables();
+        self.drop_orphaned_relations();
         self.start_job(session, Job::new(session, Rc::new(statement)))
     }
 
@@ -187,7 +194,7 @@ impl Cluster {
         let mut task = Task { job, round: None };
         let progress = self.drive(&mut task);
         if matches!(progress, Progress::Blocked) {
-            self.blocked.push((session, task));
+            self.blocked.push(BlockedStatement { session, task });
         }
         self.collect_garbage();
         progress
@@ -197,13 +204,14 @@ impl Cluster {
     pub fn resume_next_blocked(&mut self) -> Option<Resumed> {
         let mut index = 0;
         while index < self.blocked.len() {
-            let (session, mut task) = self.blocked.remove(index);
+            let BlockedStatement { session, mut task } = self.blocked.remove(index);
             let is_woken = task.round.as_ref().is_some_and(|round| !self.must_wait(round));
             if let Progress::Done(result) = self.drive(&mut task) {
                 return Some(Resumed { session, result });
             }
-            self.blocked.insert(index, (session, task));
-            // Before it blocked again, the statement may have released a lock to an earlier one.
+            self.blocked.insert(index, BlockedStatement { session, task });
+            // A woken statement has made progress before it blocked again, and may have released a
+            // lock that an earlier one waits for. The search therefore starts over.
             index = if is_woken { 0 } else { index + 1 };
         }
         None
@@ -211,13 +219,13 @@ impl Cluster {
 
     #[must_use]
     pub fn is_blocked(&self, session: u32) -> bool {
-        self.blocked.iter().any(|(other, _)| *other == session)
+        self.blocked.iter().any(|blocked| blocked.session == session)
     }
 
     /// Cancels the session's blocked statement.
     pub fn cancel(&mut self, session: u32) {
-        if let Some(index) = self.blocked.iter().position(|(other, _)| *other == session) {
-            let (_, mut task) = self.blocked.remove(index);
+        if let Some(index) = self.blocked.iter().position(|blocked| blocked.session == session) {
+            let mut task = self.blocked.remove(index).task;
             task.job.cancel(&mut self.gateway);
             self.run_background_jobs();
         }

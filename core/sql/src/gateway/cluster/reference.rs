@@ -39,7 +39,8 @@ impl Cluster {
             // With one shard, any shard key will do.
             table.sharding = Sharding::by_column(0, ShardingRule::Hash);
             table.min_row_id = MIN_ROW_ID;
-            // One partition accepts the same rows, and does not repeat a mistake in pruning.
+            // A single time partition over the whole window accepts the same rows. Nothing can be
+            // pruned then, so a bug in pruning cannot affect the reference as well.
             if let Some(partitions) = &mut table.time_partitions {
                 partitions.width = partitions.end - partitions.start;
             }

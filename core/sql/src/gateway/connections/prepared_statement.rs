@@ -104,9 +104,10 @@ impl SessionContext<'_> {
     /// Fails if a schema change has invalidated the statement or altered its result columns.
     pub(crate) fn revalidate(&mut self, name: &str) -> SqlResult<Rc<PreparedStatement>> {
         let prepared = self.session.statements.get(name)?;
-        if prepared.schema_version == self.gateway.catalog.version
-            || prepared.schema_version == Timestamp::ZERO
-        {
+        let is_current = prepared.schema_version == self.gateway.catalog.version;
+        // A statement that was prepared before the first schema change can refer to no table.
+        let uses_no_table = prepared.schema_version == Timestamp::ZERO;
+        if is_current || uses_no_table {
             return Ok(prepared);
         }
         let current = Rc::new(self.describe(&prepared.text, &prepared.parameter_types)?);

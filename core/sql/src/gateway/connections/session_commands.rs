@@ -138,25 +138,31 @@ impl SessionContext<'_> {
     }
 
     /// Runs a transaction control statement, and saves or restores the variables accordingly.
+    ///
+    /// Entry 0 of `saved_variables` is from BEGIN, and entry n from the nth savepoint that still
+    /// exists. A rollback therefore restores the entry for the savepoints that it leaves. For
+    /// example, after `BEGIN; SAVEPOINT a; SAVEPOINT b`, ROLLBACK TO `a` leaves one savepoint and
+    /// restores entry 1, whereas a plain ROLLBACK leaves none and restores entry 0.
     pub(crate) fn control_transaction(
         &mut self,
         control: &TransactionControl,
     ) -> SqlResult<JobState> {
+        // In a failed block, any statement that is accepted rolls back, even COMMIT.
         let rolls_back = self.session.txn.status == TxnStatus::Failed
             || matches!(control, TransactionControl::Rollback | TransactionControl::RollbackTo(_));
         let state = self.run_transaction_control(control)?;
         let Session { txn, variables, saved_variables, .. } = &mut *self.session;
-        // Entry 0 is from BEGIN, and entry n from the nth savepoint that still exists.
         if let Some(saved) = saved_variables.get(txn.savepoints.len()).filter(|_| rolls_back) {
             Rc::make_mut(variables).restore(saved);
         }
         if !txn.in_block {
             return Ok(state);
         }
-        // Nothing is saved yet if the block has just begun.
-        if saved_variables.is_empty() {
+        let has_just_begun = saved_variables.is_empty();
+        if has_just_begun {
             txn.modes.level = txn.modes.level.or(variables.default_isolation());
         }
+        // BEGIN and SAVEPOINT add an entry. RELEASE and ROLLBACK TO drop those of ended savepoints.
         saved_variables.resize(txn.savepoints.len() + 1, Rc::clone(variables));
         self.session.publish_modes();
         Ok(state)

@@ -129,6 +129,7 @@ impl SessionContext<'_> {
             }
             SchemaPhase::AwaitSnapshot(next) => {
                 let snapshot = input.timestamp()?;
+                // A new controller does not know of the drain, and may have begun transactions.
                 if snapshot.term != txn.snapshot.term {
                     return Err(restart_error(
                         "the controller failed over during the schema change",
@@ -172,6 +173,7 @@ impl SessionContext<'_> {
     fn plan_schema_change(&mut self, statement: &Statement) -> SqlResult<JobState> {
         self.session.trace.txn = self.session.txn.id;
         Ok(match self.plan_statement(statement)? {
+            // The statement changes nothing, as with IF NOT EXISTS, so only the lock must go.
             no_op @ JobState::Done(_) => {
                 self.abort_txn();
                 no_op

@@ -27,11 +27,14 @@ const MAX_POSITION: u64 = 1 << 62;
 /// Refuses an index that would have to span partitions, as PostgreSQL does. A unique index must
 /// include the partitioning columns, and a table with time partitions cannot have a global index.
 pub(super) fn check_partitioned_index(table: &Table, index: &Index) -> SqlResult<()> {
-    let mut keys = table.partitions.keys.values().flat_map(|key| &key.exprs);
     let is_indexed = |key: &PhysicalExpr| match key {
         PhysicalExpr::Column(ColumnSlot::Local(column)) => index.columns.contains(column),
         _ => false,
     };
+    // The rule for unique indexes also applies to declarative partitions (`schema_edit`), unless
+    // the index belongs to one partition only.
+    let mut declarative_keys = table.partitions.keys.values().flat_map(|key| &key.exprs);
+    let spans_partitions = !table.partitions.owns_index(&index.name);
     let message = match table.time_partitions {
         Some(_) if index.scope != IndexScope::Local => {
             "a partitioned table cannot have a global index"
@@ -39,7 +42,7 @@ pub(super) fn check_partitioned_index(table: &Table, index: &Index) -> SqlResult
         Some(partitions) if index.unique && !index.columns.contains(&partitions.column) => {
             "unique constraint on partitioned table must include the partitioning column"
         }
-        _ if index.unique && !table.partitions.owns_index(&index.name) && !keys.all(is_indexed) => {
+        _ if index.unique && spans_partitions && !declarative_keys.all(is_indexed) => {
             "unique constraint on partitioned table must include all partitioning columns"
         }
         _ => return Ok(()),
@@ -136,6 +139,7 @@ impl SessionContext<'_> {
                     format!("cannot drop partitions that table \"{}\" may reference", child.name);
                 return Err(SqlError::at(SqlState::DependentObjectsStillExist, name.span, message));
             }
+            // The window slides forward, which makes room for as many partitions as were dropped.
             (new.start, new.end) = (boundary, boundary + MAX_PARTITIONS * old.width);
         }
         if new == old {

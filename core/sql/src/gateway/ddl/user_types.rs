@@ -53,7 +53,8 @@ impl SessionContext<'_> {
         let tables = definition
             .map(|user_type| install_type(&mut catalog, user_type.into()))
             .unwrap_or_default();
-        if verb == "ALTER"
+        // Views keep their syntax trees, so they still use any old name of a type or label.
+        if matches!(statement.action, TypeAction::Alter(..))
             && let Some(view) = self.view_broken_by(&catalog)
         {
             return Err(unsupported(format_args!(

@@ -176,11 +176,18 @@ impl SessionContext<'_> {
             || choose_name(&self.gateway.catalog, table, &columns, "idx"),
             |name| name.text.clone(),
         );
-        // Unless the index is unique, its leading columns are all that matters.
+        // An index is stored by its columns if they can do its job. A unique index needs all of its
+        // keys. Any other merely speeds up searches, for which its leading columns are enough:
+        // `(a, lower(b))` becomes an index on `a`.
         let required_columns = if create.unique { key_exprs.len() } else { 1 };
-        if create.is_searchable && columns.len() >= required_columns {
+        let is_column_index = create.is_searchable && columns.len() >= required_columns;
+        let supports_expressions =
+            create.scope == IndexScope::Local && !self.gateway.settings.dialect.is_sqlite();
+        if is_column_index {
             key_exprs.clear();
-        } else if create.scope == IndexScope::Local && !self.gateway.settings.dialect.is_sqlite() {
+        } else if supports_expressions {
+            // The planner does not search an index without columns. That also suits access methods
+            // such as GIN, which are accepted but not implemented.
             columns.clear();
         } else {
             return Err(unsupported("an expression index that is global or in the SQLite dialect"));

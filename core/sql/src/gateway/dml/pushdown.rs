@@ -160,7 +160,7 @@ impl SessionContext<'_> {
             is_single_shard: shards.len() == 1,
             commit: matches!(shards[..], [shard] if txn.can_commit_with_write(shard)),
         };
-        // Every replica applies the command, so none may evaluate a function like `random()`.
+        // A function such as `random()` must run at the gateway, which seeds it.
         let is_volatile = modification.returning.iter().flatten().any(has_volatile_call);
         (!is_volatile).then(|| PushdownPlan {
             modification: Rc::new(modification),

@@ -85,13 +85,15 @@ fn merge_feeds(responses: impl IntoIterator<Item = ShardResponse>) -> Vec<FeedEn
         for change in changes {
             // A row that one transaction inserted and deleted again has neither image.
             let has_image = change.images().next().is_some();
-            // Every shard reports the same change to a reference table.
+            // Every shard reports the same change to a reference table, and one report is kept. The
+            // two halves of a move share their timestamp and row ID, and differ in the last part.
             let identity = (change.timestamp, change.row_id, change.after.row().is_some());
             if has_image && seen.insert(identity) {
                 merged.push(FeedEntry { shard, change });
             }
         }
     }
+    // A deletion has no after image, and `false` sorts first.
     merged.sort_by_key(|FeedEntry { change, .. }| (change.timestamp, change.after.row().is_some()));
     merged
 }
@@ -261,6 +263,7 @@ impl FeedRead {
                         format!("the changes up to {cursor} were already acknowledged"),
                     ));
                 }
+                // The reply has just advanced `now`, so this snapshot is not behind the cursor.
                 cx.session.txn.set_snapshot(cx.gateway.now);
                 // Even a reference table may have changes from a time when it was sharded.
                 let shards = cx.gateway.settings.shards;
@@ -301,7 +304,8 @@ impl FeedRead {
                     return done;
                 }
                 // There is work to do, so take the lock and read the changes again under it.
-                if !core::mem::replace(is_locked, true) {
+                if !*is_locked {
+                    *is_locked = true;
                     return self.request_lock(cx);
                 }
                 let requests = writes.into_requests(|writes| ShardRequest::Write {

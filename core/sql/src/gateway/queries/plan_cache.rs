@@ -139,9 +139,65 @@ fn are_columns(exprs: &[PhysicalExpr]) -> bool {
     exprs.iter().all(|expr| matches!(expr, Expr::Column(_)))
 }
 
+/// Whether the gateway does no more than select columns from the output of the first stage.
+fn is_passthrough(root: &PhysicalPlan) -> bool {
+    match root {
+        PhysicalPlan::StageOutput(0) => true,
+        PhysicalPlan::Project(input, exprs) => {
+            matches!(**input, PhysicalPlan::StageOutput(0)) && are_columns(exprs)
+        }
+        _ => false,
+    }
+}
+
+/// The two places at which the plan of a point lookup holds its parameter.
+struct ParameterSlots<'p> {
+    /// The position of the column that is compared with the parameter.
+    column: usize,
+    in_filter: &'p mut Value,
+    /// The key to look up in the index.
+    in_index_scan: &'p mut Value,
+}
+
+/// Finds the parameter in a plan of the form `Filter(column = 7)` over `Scan(index, key 7)`. `None`
+/// if the plan has any other form, or would be wrong for another value.
+fn parameter_slots<'p>(plan: &'p mut PhysicalPlan, table: &Table) -> Option<ParameterSlots<'p>> {
+    let PhysicalPlan::Filter(input, exprs) = plan else { return None };
+    let PhysicalPlan::Scan(scanned, AccessPath::Index { index: index_position, ranges }, _) =
+        &mut **input
+    else {
+        return None;
+    };
+    // A covering global index is a table of its own, which is not sharded like `table`.
+    if *scanned != table.name {
+        return None;
+    }
+    // A partial index may cover one parameter value but not another.
+    if table.indexes.get(*index_position)?.predicate.is_some() {
+        return None;
+    }
+    // The scan must be for a single key, without further bounds.
+    let [range] = &mut ranges[..] else { return None };
+    if !range.low.is_empty() || !range.high.is_empty() {
+        return None;
+    }
+    let [Expr::Literal(in_index_scan)] = &mut range.prefix[..] else { return None };
+    let [Expr::Compare(Comparison::Equal, operands)] = &mut exprs[..] else { return None };
+    let (Expr::Column(ColumnSlot::Local(column)), Expr::Literal(in_filter)) = &mut **operands
+    else {
+        return None;
+    };
+    // If the binder has converted the literal to another type, a new one would need that too.
+    if !matches!((&*in_filter, &*in_index_scan), (Value::Integer(_), Value::Integer(_))) {
+        return None;
+    }
+    Some(ParameterSlots { column: *column, in_filter, in_index_scan })
+}
+
 impl CachedPlan {
-    /// Substitutes the parameter. Returns `None` unless the plan has one stage, which consists of
-    /// an index scan for one key, a filter on that key and at most a selection of columns.
+    /// Substitutes the parameter, and routes the plan to the shard of the new value. Returns `None`
+    /// unless the plan has one stage, which consists of an index scan for one key, a filter on that
+    /// key and at most a selection of columns.
     fn rebind(&mut self, parameter: i32, shard_count: usize) -> Option<()> {
         let [stage] = &mut self.plan.stages[..] else { return None };
         let StageKind::Remote { physical_plan: fragment, shards: target_shards, exchanges, .. } =
@@ -149,14 +205,9 @@ impl CachedPlan {
         else {
             return None;
         };
-        // The gateway must do no more than select columns from the output of the only stage.
-        let is_passthrough = match &self.plan.root {
-            PhysicalPlan::StageOutput(0) => true,
-            PhysicalPlan::Project(input, exprs) => {
-                matches!(**input, PhysicalPlan::StageOutput(0)) && are_columns(exprs)
-            }
-            _ => false,
-        };
+        if !is_passthrough(&self.plan.root) || !exchanges.is_empty() {
+            return None;
+        }
         let mut fragment = Rc::make_mut(fragment);
         if let PhysicalPlan::Project(input, exprs) = fragment {
             if !are_columns(exprs) {
@@ -164,49 +215,18 @@ impl CachedPlan {
             }
             fragment = input;
         }
-        let PhysicalPlan::Filter(input, exprs) = fragment else { return None };
-        let PhysicalPlan::Scan(scanned, AccessPath::Index { index: index_position, ranges }, _) =
-            &mut **input
-        else {
-            return None;
-        };
-        // A covering global index is a table of its own, which is not sharded like `self.table`.
-        if *scanned != self.table.name {
-            return None;
-        }
-        // A partial index may cover one parameter value but not another.
-        if self.table.indexes.get(*index_position)?.predicate.is_some() {
-            return None;
-        }
-        let ([Expr::Compare(Comparison::Equal, operands)], [range]) =
-            (&mut exprs[..], &mut ranges[..])
-        else {
-            return None;
-        };
-        // The parameter occurs twice: in the filter, and as the index key to look up (`prefix`).
-        let (
-            (Expr::Column(ColumnSlot::Local(column)), Expr::Literal(filter_literal)),
-            [Expr::Literal(index_literal)],
-        ) = (&mut **operands, &mut range.prefix[..])
-        else {
-            return None;
-        };
-        let is_integer = |value: &Value| matches!(value, Value::Integer(_));
-        let is_point = range.low.is_empty() && range.high.is_empty() && exchanges.is_empty();
-        if !is_passthrough || !is_point || !is_integer(filter_literal) || !is_integer(index_literal)
-        {
-            return None;
-        }
-        *filter_literal = Value::Integer(parameter.into());
-        *index_literal = filter_literal.clone();
+        let slots = parameter_slots(fragment, &self.table)?;
+        let value = Value::Integer(parameter.into());
+        slots.in_filter.clone_from(&value);
+        slots.in_index_scan.clone_from(&value);
+        // Unless the column is in the shard key, the plan's shards do not depend on the value.
         let sharding = &self.table.sharding;
-        if sharding.rule != ShardingRule::Reference && sharding.columns.contains(column) {
+        if sharding.rule != ShardingRule::Reference && sharding.columns.contains(&slots.column) {
             // Part of a composite shard key does not determine the shard.
             if sharding.columns.len() > 1 {
                 return None;
             }
-            *target_shards =
-                vec![sharding.rule.shard(core::slice::from_ref(filter_literal), shard_count)];
+            *target_shards = vec![sharding.rule.shard(core::slice::from_ref(&value), shard_count)];
         }
         Some(())
     }

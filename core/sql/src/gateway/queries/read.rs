@@ -52,13 +52,21 @@ pub(crate) struct QueryExecution {
     outstanding: SmallVec<[StageRequest; 1]>,
     /// Collected only for EXPLAIN ANALYZE.
     pub(crate) stage_stats: Option<Vec<StageStats>>,
-    /// Stack of running recursive CTEs, each with the index of its `Iterate` stage.
-    recursions: Vec<(usize, RecursionState)>,
+    /// The running recursive CTEs, innermost last.
+    recursions: Vec<RunningRecursion>,
     settings: Settings,
-    /// Rows processed at the gateway that have not been charged yet.
+    /// The rows processed at the gateway since the job last took this count.
     pub(crate) rows_processed: Cell<u64>,
     /// The predicates of the query's scans, for the certifier. Collected only under SERIALIZABLE.
     pub(crate) predicate_locks: Vec<PredicateLock>,
+}
+
+/// A recursive CTE whose loop has started and not finished.
+#[derive(Clone, Debug)]
+struct RunningRecursion {
+    /// The `Iterate` stage that closes the loop.
+    stage: usize,
+    state: RecursionState,
 }
 
 /// Identifies the request that runs one stage on one shard.
@@ -66,6 +74,23 @@ pub(crate) struct QueryExecution {
 struct StageRequest {
     stage: usize,
     shard: usize,
+}
+
+/// The rows that an exchange delivers.
+enum ExchangedRows {
+    /// Every shard receives all rows.
+    Broadcast(Rc<StageOutput>),
+    /// Each shard receives the rows whose keys belong on it.
+    ByShard(Vec<Rc<StageOutput>>),
+}
+
+impl ExchangedRows {
+    fn for_shard(&self, shard: usize) -> &Rc<StageOutput> {
+        match self {
+            Self::Broadcast(rows) => rows,
+            Self::ByShard(rows) => &rows[shard],
+        }
+    }
 }
 
 /// The outcome of advancing a query: another round of requests, or its complete result.
@@ -202,8 +227,10 @@ impl QueryExecution {
 
     /// Finishes one iteration of a recursive CTE and returns the stage to run next.
     ///
-    /// `work_table` is the stage whose output holds the previous iteration's rows. The stages from
-    /// there to `stage_index` are the loop body; those in `loop_invariant_stages` run only once.
+    /// The output of `work_table_stage` holds the previous iteration's rows. The stages between it
+    /// and `stage_index` are the loop body, of which the `loop_invariant_stages` run only once. For
+    /// example, if stage 0 is the work table, 1 joins it with a table on the shards and 2 is the
+    /// `Iterate` stage, then the stages run in the order 0, 1, 2, 1, 2 until no row is new.
     fn iterate_recursion(&mut self, stage_index: usize, memory: &MemoryBudget) -> SqlResult<usize> {
         let StageKind::Iterate {
             physical_plan: fragment,
@@ -215,20 +242,21 @@ impl QueryExecution {
         else {
             return Ok(stage_index + 1);
         };
-        let (work_table, work_table_output) =
-            (*work_table_stage, self.stage_outputs[*work_table_stage].clone());
-        // On the first visit, the work table holds the rows of the non-recursive term.
-        if self.recursions.last().is_none_or(|(stage, _)| *stage != stage_index) {
-            let recursion = RecursionState::new(
-                work_table_output.as_ref().map_or(&[], |output| output.rows()),
-                *union_all,
-            );
-            self.recursions.push((stage_index, recursion));
+        let work_table = *work_table_stage;
+        let is_first_visit = self.recursions.last().is_none_or(|last| last.stage != stage_index);
+        if is_first_visit {
+            // At this point the work table holds the rows of the non-recursive term.
+            let base = self.stage_outputs[work_table].as_ref();
+            let state = RecursionState::new(base.map_or(&[], |output| output.rows()), *union_all);
+            self.recursions.push(RunningRecursion { stage: stage_index, state });
         }
-        let Some((_, recursion)) = self.recursions.last_mut() else { return Ok(stage_index + 1) };
+        let Some(RunningRecursion { state: recursion, .. }) = self.recursions.last_mut() else {
+            return Ok(stage_index + 1);
+        };
         let limit_reached = |recursion: &RecursionState| {
             limit.is_some_and(|limit| recursion.rows.len() as u64 >= limit)
         };
+        // Evaluate the recursive term once, unless the query's LIMIT is already satisfied.
         let mut new_rows = Vec::new();
         if !limit_reached(recursion) {
             let meter = recursion
@@ -307,24 +335,20 @@ impl QueryExecution {
             else {
                 continue;
             };
-            let partitions: Vec<_> =
-                exchanges.iter().map(|exchange| self.partitions(exchange)).collect();
+            let exchanged: Vec<_> =
+                exchanges.iter().map(|exchange| self.exchanged_rows(exchange)).collect();
             for shard in shards {
-                let partitioned_inputs = exchanges.iter().zip(&partitions);
-                let is_empty = |partitions: &[Rc<StageOutput>]| {
-                    partitions.get(*shard).is_some_and(|output| output.rows().is_empty())
-                };
+                let inputs = exchanges.iter().zip(&exchanged);
                 // Skip a shard that gets no input rows if the fragment would then return nothing.
-                if partitioned_inputs.clone().any(|(exchange, partitions)| {
-                    is_empty(partitions) && exchange.prunes_shards(fragment)
-                }) {
+                let is_pruned = inputs.clone().any(|(exchange, rows)| {
+                    rows.for_shard(*shard).rows().is_empty() && exchange.prunes_shards(fragment)
+                });
+                if is_pruned {
                     continue;
                 }
                 self.outstanding.push(StageRequest { stage: stage_index, shard: *shard });
-                let shard_inputs = partitioned_inputs.map(|(exchange, partitions)| {
-                    let is_broadcast = partitions.len() == 1;
-                    let rows = &partitions[if is_broadcast { 0 } else { *shard }];
-                    (exchange.source_stage, Rc::clone(rows))
+                let shard_inputs = inputs.map(|(exchange, rows)| {
+                    (exchange.source_stage, Rc::clone(rows.for_shard(*shard)))
                 });
                 requests.push((
                     *shard,
@@ -339,19 +363,21 @@ impl QueryExecution {
         requests
     }
 
-    /// Splits an earlier stage's output by destination shard. A one-element result is broadcast.
-    fn partitions(&self, exchange: &Exchange) -> Vec<Rc<StageOutput>> {
+    /// Prepares the output of an earlier stage for the shards of a later one.
+    fn exchanged_rows(&self, exchange: &Exchange) -> ExchangedRows {
         let Some(results) = &self.stage_outputs[exchange.source_stage] else {
-            return vec![Rc::new(StageOutput::new(Vec::new(), NO_HASH_SET))];
+            return ExchangedRows::Broadcast(Rc::new(StageOutput::new(Vec::new(), NO_HASH_SET)));
         };
         let Some(Repartition { sharding, shard_count }) = &exchange.repartition else {
-            return vec![Rc::clone(results)];
+            return ExchangedRows::Broadcast(Rc::clone(results));
         };
         let mut partitions: Vec<Vec<Row>> = vec![Vec::new(); *shard_count];
         for row in results.rows() {
             partitions[sharding.shard(row, *shard_count)].push(Rc::clone(row));
         }
-        partitions.into_iter().map(|rows| Rc::new(StageOutput::new(rows, NO_HASH_SET))).collect()
+        let outputs =
+            partitions.into_iter().map(|rows| Rc::new(StageOutput::new(rows, NO_HASH_SET)));
+        ExchangedRows::ByShard(outputs.collect())
     }
 
     fn run_locally(&self, fragment: &PhysicalPlan, memory: &MemoryBudget) -> SqlResult<Vec<Row>> {

@@ -111,7 +111,8 @@ impl Reshard {
         Ok(match self.step {
             Step::Start => {
                 self.start_scans(cx.gateway, progress);
-                // Waits for a new shard to exist, so that the cut-over does not have to.
+                // The last shard may be new. An empty import is answered only once it is running,
+                // so that the cut-over does not have to wait for that.
                 let probe = vec![(shard_count - 1, ShardRequest::Import(Vec::new()))];
                 JobState::ask(check_in, JobState::send(probe, self.then(Step::Export)))
             }
@@ -152,6 +153,7 @@ impl Reshard {
                 let is_caught_up =
                     count <= CUTOVER_LAG_CHANGES || self.catch_up_rounds >= MAX_CATCH_UP_ROUNDS;
                 match progress.phase {
+                    // The planted bug drops the last imports, and with them the latest commits.
                     ReshardPhase::CutOver if cx.gateway.settings.bugs.skip_final_catch_up => {
                         self.cut_over(&cx.gateway.catalog)
                     }
@@ -237,6 +239,7 @@ impl Reshard {
         let mut ops = SchemaOps::new(shard_count);
         // An unchanged shard count means a new shard key, which replaces the old index tables.
         if shard_count == old_catalog.layout.shard_count() {
+            // The relocation without an `index` is that of the table itself.
             let rekeyed = self.relocations.iter().filter(|relocation| relocation.index.is_none());
             for index_table in rekeyed.flat_map(|relocation| relocation.source.index_tables()) {
                 ops.push_to_all(&SchemaOp::Drop(index_table.name.clone()));
@@ -256,8 +259,12 @@ impl Reshard {
     }
 }
 
-/// Each shard reports the checksum of its exported rows minus that of its imported rows, so the
-/// reports add up to zero if every copy arrived intact.
+/// Checks that every copy has arrived intact, without sending the rows again.
+///
+/// Each shard adds up the hashes of the copies that its rows require, and subtracts those of the
+/// copies that it has imported. For example, a row that moves from s0 to s4 counts positively on s0
+/// and negatively on s4. The sum over all shards is therefore zero, unless a copy is missing, stale
+/// or superfluous.
 fn verify_checksums(responses: &[ShardResponse]) -> SqlResult<()> {
     let sum = responses.iter().try_fold(0_u64, |sum, response| match response {
         ShardResponse::Checksum(checksum) => Ok(sum.wrapping_add(*checksum)),

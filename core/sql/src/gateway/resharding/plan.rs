@@ -94,11 +94,12 @@ impl SessionContext<'_> {
         let mut new =
             Table { sharding: self.resolve_sharding(&old, Some(clause))?, ..(*old).clone() };
         for (position, index) in old.indexes.iter().enumerate() {
-            if new.is_reference()
-                && index.unique
+            // A reference table's indexes are local, and enforce uniqueness at once. That cannot
+            // work for an index that has so far been filled after the fact.
+            let may_have_duplicates = index.unique
                 && index.scope == IndexScope::GlobalAsync
-                && index.backing_table.is_some()
-            {
+                && index.backing_table.is_some();
+            if new.is_reference() && may_have_duplicates {
                 let message = format!(
                     "asynchronous unique index \"{}\" may have admitted duplicates",
                     index.name
@@ -138,13 +139,11 @@ fn add_split(catalog: &mut Catalog, split: Split) -> SqlResult<Vec<Relocation>> 
     catalog.layout.splits.push(split);
     let sources: Vec<Rc<Table>> = catalog.stored_tables().cloned().collect();
     for table in catalog.tables.values_mut().map(Rc::make_mut) {
-        let index_tables =
-            table.indexes.iter_mut().filter_map(|index| index.backing_table.as_mut());
-        for sharding in index_tables
-            .map(|backing| &mut Rc::make_mut(backing).sharding)
-            .chain([&mut table.sharding])
-        {
-            sharding.rule = catalog.layout.apply(&sharding.rule);
+        table.sharding.rule = catalog.layout.apply(&table.sharding.rule);
+        for index in &mut table.indexes {
+            if let Some(backing_table) = index.backing_table.as_mut().map(Rc::make_mut) {
+                backing_table.sharding.rule = catalog.layout.apply(&backing_table.sharding.rule);
+            }
         }
     }
     let mut relocations = Vec::new();

@@ -126,14 +126,17 @@ impl SchemaEdit<'_, '_> {
         }
         let (position, settings) = (table.columns.len(), self.cx.settings());
         self.add_columns(table, &element.columns)?;
+        // The shards can append the column themselves if nothing else needs the new rows: no other
+        // action, no constraint to validate and no global index to rebuild.
         let is_simple = is_only_action && !element.has_constraints() && !table.has_index_tables();
         if is_simple && let Some(value) = self.uniform_default(table, position) {
-            self.shard_ops.push(SchemaOp::AddColumns(Rc::new(table.clone()), vec![value]));
+            self.add_column_ops.push(SchemaOp::AddColumns(Rc::new(table.clone()), vec![value]));
             return Ok(());
         }
         let mut rows = self.read(table);
         for row in &mut rows {
             let mut values = row.to_vec();
+            // The new value goes before the row ID, which stays last.
             values.insert(position, self.next_default(&table.columns[position])?);
             *row = table.coerce_and_validate(values, &settings, &self.cx.session.memory)?;
         }
@@ -161,12 +164,13 @@ impl SchemaEdit<'_, '_> {
     ) -> SqlResult<()> {
         self.add_element(table, element, is_only_action)?;
         // Only a column that the shards add by themselves can be reserved.
-        if self.shard_ops.is_empty() {
+        if self.add_column_ops.is_empty() {
             let message =
                 "cannot reserve a column in a table with a global index, or among other actions";
             return Err(SqlError::at(SqlState::FeatureNotSupported, element.name.span, message));
         }
-        self.shard_ops.push(SchemaOp::Reserve(ColumnName::new(table, table.columns.len() - 1)));
+        self.add_column_ops
+            .push(SchemaOp::Reserve(ColumnName::new(table, table.columns.len() - 1)));
         Ok(())
     }
 
@@ -176,26 +180,22 @@ impl SchemaEdit<'_, '_> {
         table.columns[position].name.clone_from(&new.text);
         for partition in Rc::make_mut(&mut table.partitions).partitions.values_mut() {
             let names = &mut partition.columns_without_default;
+            // A dropped column may have left its name in the list.
             names.retain(|name| *name != new.text);
             names
                 .iter_mut()
                 .filter(|name| **name == old.text)
                 .for_each(|name| name.clone_from(&new.text));
         }
-        let owner =
-            Some(SequenceOwner { table_created_at: table.created_at, column: old.text.clone() });
-        for sequence in self
-            .cx
-            .gateway
-            .catalog
-            .sequences
-            .values_mut()
-            .filter(|sequence| sequence.owner == owner)
-        {
-            Rc::make_mut(sequence).owner = Some(SequenceOwner {
-                table_created_at: table.created_at,
-                column: new.text.clone(),
-            });
+        // A sequence refers to the column that owns it by name.
+        let owner_named = |name: &Ident| {
+            Some(SequenceOwner { table_created_at: table.created_at, column: name.text.clone() })
+        };
+        let old_owner = owner_named(old);
+        for sequence in self.cx.gateway.catalog.sequences.values_mut() {
+            if sequence.owner == old_owner {
+                Rc::make_mut(sequence).owner = owner_named(new);
+            }
         }
         // The backing table of a global index has a copy of the column definitions.
         if table.has_index_tables() {

@@ -63,21 +63,22 @@ fn has_constraint(table: &Table, name: &str) -> bool {
         || table.indexes.iter().any(|index| index.is_constraint && index.name == name)
 }
 
-/// Fails unless the existence of the named constraint equals `must_exist`.
-fn require_constraint(table: &Table, name: &Ident, must_exist: bool) -> SqlResult<()> {
-    if has_constraint(table, &name.text) == must_exist {
+fn require_constraint(table: &Table, name: &Ident) -> SqlResult<()> {
+    if has_constraint(table, &name.text) {
         return Ok(());
     }
-    let (state, problem) = if must_exist {
-        (SqlState::UndefinedObject, "does not exist")
-    } else {
-        (SqlState::DuplicateObject, "already exists")
-    };
-    Err(SqlError::at(
-        state,
-        name.span,
-        format!("constraint \"{}\" of relation \"{}\" {problem}", name.text, table.name),
-    ))
+    let message =
+        format!("constraint \"{}\" of relation \"{}\" does not exist", name.text, table.name);
+    Err(SqlError::at(SqlState::UndefinedObject, name.span, message))
+}
+
+fn require_unused_name(table: &Table, name: &Ident) -> SqlResult<()> {
+    if !has_constraint(table, &name.text) {
+        return Ok(());
+    }
+    let message =
+        format!("constraint \"{}\" of relation \"{}\" already exists", name.text, table.name);
+    Err(SqlError::at(SqlState::DuplicateObject, name.span, message))
 }
 
 /// Whether a unique key consists of exactly these columns, in any order.
@@ -95,7 +96,7 @@ pub(super) fn drop_constraint(
     options: DropOptions,
 ) -> SqlResult<()> {
     if !options.if_exists {
-        require_constraint(table, name, /* must_exist */ true)?;
+        require_constraint(table, name)?;
     }
     table.checks.retain(|check| check.name != name.text);
     table.foreign_keys.retain(|key| key.name != name.text);
@@ -150,9 +151,7 @@ impl SchemaEdit<'_, '_> {
         suffix: &str,
     ) -> SqlResult<String> {
         match name.filter(|_| !self.cx.gateway.settings.dialect.is_sqlite()) {
-            Some(name) => {
-                require_constraint(table, name, /* must_exist */ false).map(|()| name.text.clone())
-            }
+            Some(name) => require_unused_name(table, name).map(|()| name.text.clone()),
             None => Ok(choose_name(&self.cx.gateway.catalog, table, columns, suffix)),
         }
     }
@@ -288,19 +287,22 @@ impl SchemaEdit<'_, '_> {
         for (column, referenced) in key.columns.iter().zip(&key.referenced_columns) {
             let source = child.columns[*column].data_type;
             let target = parent.columns[*referenced].data_type;
-            // `converts` holds if the pair is valid SQL. Of those pairs, the engine supports the
-            // ones whose keys it can compare without a conversion.
-            let converts =
+            // As in PostgreSQL, the types must be comparable, and only an integer may reference an
+            // integer.
+            let is_valid_sql =
                 source.is_comparable_with(target) && (source.is_integer() || !target.is_integer());
+            // A check looks up the child's values in the parent without converting them. That works
+            // for an integer among numbers, for a string, and for types that are stored alike.
+            let needs_no_conversion = source.has_same_representation(target) || source.is_string();
             let is_supported = source == target
                 || (source.is_integer() && target.is_number())
-                || (converts && (source.has_same_representation(target) || source.is_string()));
+                || (is_valid_sql && needs_no_conversion);
             if is_supported {
                 continue;
             }
             let subject =
                 format!("foreign key \"{}\" from {} to {}", key.name, source.name(), target.name());
-            return Err(if converts {
+            return Err(if is_valid_sql {
                 unsupported(subject)
             } else {
                 SqlError::new(
@@ -346,7 +348,7 @@ impl SchemaEdit<'_, '_> {
     }
 
     pub(super) fn validate_constraint(&mut self, table: &Table, name: &Ident) -> SqlResult<()> {
-        require_constraint(table, name, /* must_exist */ true)?;
+        require_constraint(table, name)?;
         for check in table.checks.iter().filter(|check| check.name == name.text) {
             self.validate_check(table, check)?;
         }
@@ -362,17 +364,17 @@ impl SchemaEdit<'_, '_> {
         old: &Ident,
         new: &Ident,
     ) -> SqlResult<()> {
-        require_constraint(table, old, /* must_exist */ true)?;
+        require_constraint(table, old)?;
         // This result is checked later, so that a clash with a relation is reported first.
-        let is_free = require_constraint(table, new, /* must_exist */ false);
+        let name_check = require_unused_name(table, new);
         if let Some(index) =
             table.indexes.iter_mut().find(|index| index.is_constraint && index.name == old.text)
         {
             // The constraint's index is a relation, so its name must be free in the schema too.
             self.cx.gateway.check_name_conflict(new, /* if_not_exists */ false)?;
-            return is_free.map(|()| index.name.clone_from(&new.text));
+            return name_check.map(|()| index.name.clone_from(&new.text));
         }
-        is_free?;
+        name_check?;
         let check_names = table.checks.iter_mut().map(|check| &mut check.name);
         let key_names = table.foreign_keys.iter_mut().map(|key| &mut key.name);
         for name in check_names.chain(key_names).filter(|name| **name == old.text) {

@@ -7,6 +7,7 @@ use crate::gateway::reply::command_complete;
 use crate::gateway::state::JobState;
 use alloc::{format, rc::Rc};
 use shardlab_sql_query::catalog::{Column, Table};
+use shardlab_sql_query::sequence::SequenceOwner;
 use shardlab_sql_syntax::ast::Ident;
 use shardlab_sql_syntax::statement::DropStatement;
 use shardlab_sql_value::{SqlError, SqlResult, SqlState};
@@ -26,6 +27,8 @@ impl SchemaEdit<'_, '_> {
         let DropStatement { kind, options, .. } = *statement;
         for name @ Ident { text, span } in &statement.names {
             let is_visible = self.cx.check_visible(text).is_ok();
+            // Look in the catalog from before the statement, since an earlier name may have taken
+            // this object with it, as a table takes its partitions.
             match self.cx.gateway.committed_catalog.relation_kind(text).filter(|_| is_visible) {
                 Some(actual) if actual == kind => self.drop_object(name, options.cascade)?,
                 Some(actual) => {
@@ -82,14 +85,14 @@ impl SchemaEdit<'_, '_> {
     /// Drops the sequences that have lost their owners and, under CASCADE, whatever else is broken.
     pub(super) fn drop_dependents(&mut self, cascade: bool) -> SqlResult<()> {
         let catalog = &mut self.cx.gateway.catalog;
-        catalog.sequences.retain(|_, sequence| {
-            sequence.owner.as_ref().is_none_or(|owner| {
-                catalog.tables.values().any(|table| {
-                    table.created_at == owner.table_created_at
-                        && table.column_position(&owner.column).is_some()
-                })
+        let tables = &catalog.tables;
+        let column_exists = |owner: &SequenceOwner| {
+            tables.values().any(|table| {
+                table.created_at == owner.table_created_at
+                    && table.column_position(&owner.column).is_some()
             })
-        });
+        };
+        catalog.sequences.retain(|_, sequence| sequence.owner.as_ref().is_none_or(column_exists));
         self.drop_dangling_keys(cascade)?;
         self.update_dangling_defaults(|edit, column| {
             // An identity column cannot do without its sequence, even under CASCADE.

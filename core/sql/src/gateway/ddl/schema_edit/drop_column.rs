@@ -151,10 +151,13 @@ impl SchemaEdit<'_, '_> {
             table.min_row_id = next_row_id(rows);
         }
         // A shard key that the user did not choose is replaced.
+        // `has_default_sharding` dates from CREATE TABLE, so the key is also compared with the
+        // default, in case the user has changed it since.
         let reshards = table.has_default_sharding
             && table.sharding.columns == [position]
             && table.sharding == self.cx.resolve_sharding(table, None)?;
         if reshards {
+            // Without this, `drop_column` would refuse to drop the shard key.
             table.sharding.columns.clear();
         }
         drop_column(&mut self.cx.gateway.catalog, table, name, options.cascade)?;

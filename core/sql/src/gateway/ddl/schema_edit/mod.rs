@@ -68,8 +68,16 @@ pub(crate) struct EditInputs {
 pub(crate) struct PendingEdit {
     statement: Statement,
     inputs: EditInputs,
-    /// The table being read, or `None` for the statement's query.
-    awaited: Option<Timestamp>,
+    awaited: AwaitedRows,
+}
+
+/// The input that a `PendingEdit` is reading.
+#[derive(Clone, Copy, Debug)]
+enum AwaitedRows {
+    /// All rows of the table with this `Table::created_at`.
+    Table(Timestamp),
+    /// The result of the query of CREATE TABLE AS.
+    Query,
 }
 
 impl PendingEdit {
@@ -79,12 +87,13 @@ impl PendingEdit {
         cx: &mut SessionContext<'_>,
         mut rows: Vec<Row>,
     ) -> SqlResult<JobState> {
-        if let Some(table) = self.awaited {
-            // Sort by row ID, the last value, so that the order does not depend on the sharding.
-            rows.sort_by_key(row_id);
-            self.inputs.tables.insert(table, rows);
-        } else {
-            self.inputs.query_rows = Some(rows);
+        match self.awaited {
+            AwaitedRows::Table(created_at) => {
+                // Sort by row ID, so that the order does not depend on the sharding.
+                rows.sort_by_key(row_id);
+                self.inputs.tables.insert(created_at, rows);
+            }
+            AwaitedRows::Query => self.inputs.query_rows = Some(rows),
         }
         cx.edit_schema(&self.statement, self.inputs)
     }
@@ -102,8 +111,8 @@ struct SchemaEdit<'e, 'g> {
     unread: Option<Rc<Table>>,
     /// The tables that the shards must drop and load again from `rows`.
     rewritten: BTreeSet<Timestamp>,
-    /// Steps with which the shards add a column themselves.
-    shard_ops: Vec<SchemaOp>,
+    /// The steps with which the shards add a column themselves, which spares a rewrite.
+    add_column_ops: Vec<SchemaOp>,
 }
 
 impl SessionContext<'_> {
@@ -141,7 +150,7 @@ impl SessionContext<'_> {
             unread_query: None,
             unread: None,
             rewritten: BTreeSet::new(),
-            shard_ops: Vec::new(),
+            add_column_ops: Vec::new(),
         };
         let next = edit.run(statement);
         let (unread, unread_query) = (edit.unread.take(), edit.unread_query.take());
@@ -157,10 +166,10 @@ impl SessionContext<'_> {
             Continuation::EditSchema(pending.into())
         };
         match (unread_query, unread) {
-            (Some(query), _) => self.plan_source_query(&query, resume(None)),
+            (Some(query), _) => self.plan_source_query(&query, resume(AwaitedRows::Query)),
             (None, Some(table)) => {
                 let read = self.plan_full_scan(&table)?;
-                Ok(JobState::Read(read.into(), resume(Some(table.created_at))))
+                Ok(JobState::Read(read.into(), resume(AwaitedRows::Table(table.created_at))))
             }
             (None, None) => Ok(next),
         }
@@ -191,7 +200,11 @@ impl SchemaEdit<'_, '_> {
         self.rows.entry(table.created_at).or_insert_with(|| {
             let mut committed = self.cx.gateway.committed_catalog.tables.values();
             let old = committed.find(|old| old.created_at == table.created_at);
-            self.unread = self.unread.take().or(old.cloned());
+            // A table that this statement creates has no rows to read. Of the others, one is read
+            // after each run, so only the first is noted.
+            if self.unread.is_none() {
+                self.unread = old.cloned();
+            }
             Vec::new()
         })
     }
@@ -221,9 +234,10 @@ impl SchemaEdit<'_, '_> {
     /// Derives the shards' steps: drop the tables that are gone or rewritten, load the rewritten
     /// ones again, and redefine those whose definition alone has changed.
     fn into_ops(mut self) -> SchemaOps {
-        // Those steps install the table's new definition too, so it needs no `Define`.
-        let adds_column = !self.shard_ops.is_empty();
-        let mut ops = self.cx.gateway.schema_ops(self.shard_ops);
+        // The step that adds a column is a statement's only action, and installs the table's new
+        // definition too, so no `Define` is needed.
+        let adds_column = !self.add_column_ops.is_empty();
+        let mut ops = self.cx.gateway.schema_ops(self.add_column_ops);
         let (new, old) = (&mut self.cx.gateway.catalog, &self.cx.gateway.committed_catalog);
         let kept: BTreeSet<_> = new
             .stored_tables()
@@ -245,9 +259,11 @@ impl SchemaEdit<'_, '_> {
                 // Rebuilt asynchronous indexes get new feeds, without the changes in the old
                 // layout.
                 new.feeds.retain(|_, feed| !feed.is_for_index || feed.table != table.name);
-            } else if !adds_column
-                && old.tables.get(&table.name).is_none_or(|previous| !Rc::ptr_eq(previous, table))
-            {
+                continue;
+            }
+            let previous = old.tables.get(&table.name);
+            let is_unchanged = previous.is_some_and(|previous| Rc::ptr_eq(previous, table));
+            if !is_unchanged && !adds_column {
                 ops.push_to_all(&SchemaOp::Define(Rc::clone(table)));
             }
         }

@@ -278,8 +278,10 @@ impl SchemaEdit<'_, '_> {
         // Generated row IDs are positive, so the attached rows get negative ones.
         let mut merged = core::mem::take(self.rewrite(&root));
         let memory = &self.cx.session.memory;
-        let lowest = merged.iter().map(row_id).fold(0, i64::min);
-        for (row, row_id) in rows.iter().zip(lowest.saturating_sub(rows.len() as i64)..) {
+        // Those end just below the lowest ID in use, which an earlier ATTACH may have assigned.
+        let lowest_id = merged.iter().map(row_id).fold(0, i64::min);
+        let first_id = lowest_id.saturating_sub(rows.len() as i64);
+        for (row, row_id) in rows.iter().zip(first_id..) {
             let values = row[..root.columns.len()].iter().cloned().chain([Value::Integer(row_id)]);
             merged.push(root.coerce_and_validate(values.collect(), &settings, memory)?);
         }
@@ -313,6 +315,8 @@ impl SchemaEdit<'_, '_> {
         if columns.clone().any(|(own, inherited)| own.name != inherited.name) {
             return Err(unsupported("attaching a table whose columns are in a different order"));
         }
+        // The child's indexes are discarded. That is harmless unless one enforces a key that the
+        // root does not.
         let is_implied = |index: &Index| {
             !index.unique
                 || root
@@ -320,6 +324,7 @@ impl SchemaEdit<'_, '_> {
                     .iter()
                     .any(|key| key.is_unique_key() && key.columns == index.columns)
         };
+        // Two foreign keys are the same if they differ only in their creation time.
         let is_inherited = |key: &ForeignKeyConstraint| {
             let mut inherited = root.foreign_keys.iter().cloned();
             inherited
@@ -334,12 +339,14 @@ impl SchemaEdit<'_, '_> {
             .checks
             .iter()
             .all(|own| root.checks.iter().any(|inherited| inherited.condition == own.condition));
+        // The child ceases to exist as a table, so no foreign key or feed may depend on it.
+        let has_dependents = catalog.referencing(&child.name).next().is_some()
+            || catalog.feeds.values().any(|feed| feed.table == child.name);
         let adds_nothing = has_same_columns
             && has_inherited_checks
             && child.indexes.iter().all(is_implied)
             && child.foreign_keys.iter().all(is_inherited)
-            && catalog.referencing(&child.name).next().is_none()
-            && catalog.feeds.values().all(|feed| feed.table != child.name);
+            && !has_dependents;
         if adds_nothing {
             Ok(())
         } else {
@@ -385,6 +392,7 @@ impl SchemaEdit<'_, '_> {
         if partition.indexes.iter().any(|index| index.unique && subtree.owns_index(&index.name)) {
             return Err(unsupported("detaching a partition with its own unique index"));
         }
+        // The partition becomes the root of its own tree, and its descendants stay partitions.
         subtree.partitions.remove(&name.text);
         subtree.rename(&name.text, ROOT);
         let min_row_id = next_row_id(&rows);
@@ -398,6 +406,7 @@ impl SchemaEdit<'_, '_> {
         };
         self.cx.claim_if(table.is_temporary);
         self.copy_indexes(&mut table, &partition);
+        // The sequence of an identity column stays with the root.
         for column in table.columns.iter_mut().filter(|column| column.identity.is_some()) {
             column.identity = None;
             self.set_default_expr(column, None)?;

@@ -8,6 +8,7 @@ use crate::gateway::reply::command_complete;
 use crate::gateway::state::JobState;
 use alloc::format;
 use alloc::rc::Rc;
+use alloc::string::String;
 use shardlab_sql_query::catalog::{Column, Table};
 use shardlab_sql_query::executor::Executor;
 use shardlab_sql_query::plan::{Expr, Function};
@@ -35,6 +36,12 @@ fn require_plain_nextval(column: &Column) -> SqlResult<()> {
             column.name
         ))),
     }
+}
+
+/// The name of the sequence behind an identity column, or any other whose default is a plain call
+/// of `nextval`. Such a default names exactly one.
+fn only_sequence(column: &Column) -> String {
+    column.sequences().into_iter().next().unwrap_or_default()
 }
 
 impl SchemaEdit<'_, '_> {
@@ -134,10 +141,8 @@ impl SchemaEdit<'_, '_> {
         position: usize,
         source: &Table,
     ) -> SqlResult<()> {
-        // The default of an identity column names exactly one sequence, which `concat` yields.
-        let mut sequence = Sequence::clone(
-            self.cx.gateway.catalog.sequence(&source.columns[position].sequences().concat())?,
-        );
+        let source_name = only_sequence(&source.columns[position]);
+        let mut sequence = Sequence::clone(self.cx.gateway.catalog.sequence(&source_name)?);
         sequence.id = SequenceId {
             created_at: self.cx.txn_id(),
             original_name: choose_name(&self.cx.gateway.catalog, table, &[position], "seq"),
@@ -196,7 +201,7 @@ impl SchemaEdit<'_, '_> {
         }
         require_plain_nextval(column)?;
         let txn = self.cx.txn_id();
-        let sequence = self.cx.gateway.catalog.sequences.get_mut(&column.sequences().concat());
+        let sequence = self.cx.gateway.catalog.sequences.get_mut(&only_sequence(column));
         let Some(sequence) = sequence.filter(|sequence| sequence.id.created_at == txn) else {
             return Err(unsupported("filling a new column from an existing sequence"));
         };
