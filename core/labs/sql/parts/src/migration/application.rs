@@ -19,6 +19,7 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use shardlab_base::{NodeId, Time};
 use shardlab_sql::catalog::Catalog;
+use shardlab_sql::parse::statement::{Statement, TransactionControl};
 use shardlab_sql::shard::MISSING_ON_SHARD;
 use shardlab_sql::{SqlError, SqlState};
 
@@ -69,6 +70,17 @@ impl Application {
     }
 }
 
+/// Whether the session is in a transaction block after `call` has succeeded. The command tag cannot
+/// tell, because ROLLBACK TO SAVEPOINT has the tag of ROLLBACK although its transaction goes on.
+fn leaves_block_open(call: &Call) -> bool {
+    use TransactionControl::{Begin, Commit, Prepare, Rollback};
+    match call.sql.statement() {
+        Some(Statement::Transaction(Begin(_))) => true,
+        Some(Statement::Transaction(Commit | Rollback | Prepare(_))) => false,
+        _ => call.in_block,
+    }
+}
+
 impl Part for Application {
     fn intercepted_table(&self) -> Option<&str> {
         Some(&self.spec.table)
@@ -96,12 +108,8 @@ impl Part for Application {
     fn on_result(&mut self, token: u64, result: PartResult, cx: &mut PartContext<'_>) {
         let Some(call) = self.calls.remove(&token) else { return };
         // The session keeps its release only while a block is open. An error counts as the end of
-        // the block.
-        let stays_open = result.as_ref().is_ok_and(|reply| match reply.command_tag.as_str() {
-            "BEGIN" => true,
-            "COMMIT" | "ROLLBACK" | "PREPARE TRANSACTION" => false,
-            _ => call.in_block,
-        });
+        // the block, because the workload and the parts then roll back the whole transaction.
+        let stays_open = result.is_ok() && leaves_block_open(&call);
         let ended = if stays_open { None } else { self.transactions.remove(&call.session) };
         if let (Some(release), Err(error)) = (ended, &result) {
             if error.state == SqlState::StatementCompletionUnknown {
