@@ -95,6 +95,15 @@ pub(super) struct Execution {
     statements: VecDeque<String>,
 }
 
+/// The reason why a polled row cannot be run as a saga.
+#[derive(Debug)]
+pub(super) enum InvalidRow {
+    /// The table lacks this column, so no other row can run either.
+    MissingColumn(String),
+    /// The step is NULL or out of range in the row that the condition `key` selects.
+    InvalidStep { key: String },
+}
+
 /// The values of a row by their column names.
 fn by_name(columns: &[String], row: &[Value]) -> Equalities {
     columns.iter().cloned().zip(row.iter().cloned()).collect()
@@ -113,7 +122,7 @@ impl Execution {
         session: u32,
         columns: &[String],
         row: &[Value],
-    ) -> Result<Self, String> {
+    ) -> Result<Self, InvalidRow> {
         let mut row = by_name(columns, row);
         let templates = spec.steps.iter().flat_map(|step| step.action.iter().chain(&step.undo));
         let mut required = templates
@@ -121,17 +130,18 @@ impl Execution {
             .chain(["step", "state"])
             .chain(spec.shard_key.as_deref());
         if let Some(missing) = required.find(|name| !row.contains_key(*name)) {
-            return Err(format!("the table has no column `{missing}`"));
+            return Err(InvalidRow::MissingColumn(missing.into()));
         }
         let progress = Progress::from_values(&row["step"], &row["state"])
             .filter(|found| *found == Progress::CANCELLED_EARLY || spec.next(*found).is_some());
-        let progress = progress.ok_or("a row has an invalid step; declare `step int default 0`")?;
         // With the shard key in the condition, each claim goes to a single shard.
         row.retain(|name, _| name == "id" || Some(name) == spec.shard_key.as_ref());
+        let key = predicate(&row);
+        let Some(progress) = progress else { return Err(InvalidRow::InvalidStep { key }) };
         Ok(Self {
             spec: Rc::clone(spec),
             session,
-            key: predicate(&row),
+            key,
             progress,
             target: progress,
             phase: Phase::Waiting,

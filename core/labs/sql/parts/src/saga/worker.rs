@@ -6,13 +6,14 @@
 //! The parent module explains sagas, and the crate root defines *worker* and *token*.
 
 use super::SagaSpec;
-use super::execution::Execution;
+use super::execution::{Execution, InvalidRow};
 use crate::padding::stored_rows;
 use crate::shape::identifier;
 use crate::{Part, PartContext, PartResult};
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
+use alloc::vec::Vec;
 use shardlab_sql::{Reply, SqlState};
 
 /// The token of the poll and its timer. All other tokens are session numbers.
@@ -24,12 +25,15 @@ pub(super) struct Worker {
     spec: Rc<SagaSpec>,
     /// The sagas in progress, by session number.
     executions: BTreeMap<u64, Execution>,
+    /// The number of rows with an invalid step that the last poll skipped. Every poll returns them
+    /// again, so the next one asks for that many more rows, lest they crowd out the valid sagas.
+    skipped_rows: usize,
 }
 
 impl Worker {
     pub(super) fn start(spec: Rc<SagaSpec>, cx: &mut PartContext<'_>) -> Self {
         cx.set_timer(POLL, spec.poll);
-        Self { spec, executions: BTreeMap::new() }
+        Self { spec, executions: BTreeMap::new(), skipped_rows: 0 }
     }
 
     fn free_session(&self) -> Option<u32> {
@@ -42,22 +46,33 @@ impl Worker {
     }
 
     /// Starts an execution for each polled saga that has none, while sessions are free. The rows
-    /// may be outdated, in which case their executions fail to claim a step and end.
+    /// may be outdated, in which case their executions fail to claim a step and end. A row with an
+    /// invalid step is reported and skipped, so that it does not hold up the sagas after it.
     fn admit(&mut self, reply: &Reply, cx: &mut PartContext<'_>) {
+        let table = &self.spec.table;
+        let mut skipped_keys = Vec::new();
         for row in &stored_rows(reply) {
-            let Some(session) = self.free_session() else { return };
+            let Some(session) = self.free_session() else { break };
             match Execution::new(&self.spec, session, &reply.columns, row) {
                 Ok(execution) if self.is_running(&execution.key) => {}
                 Ok(mut execution) => {
                     execution.schedule(cx);
                     self.executions.insert(session.into(), execution);
                 }
-                // The cause is usually the table's definition, so one report suffices. The sagas
-                // with higher IDs wait until this row has been corrected.
-                Err(message) => {
-                    return cx.report_error(format!("saga {}: {message}", self.spec.table));
+                Err(InvalidRow::InvalidStep { key }) => skipped_keys.push(key),
+                Err(InvalidRow::MissingColumn(column)) => {
+                    let message = format!("saga {table}: the table has no column `{column}`");
+                    return cx.report_error(message);
                 }
             }
+        }
+        self.skipped_rows = skipped_keys.len();
+        // The rows usually have a common cause, such as a missing default, so one report suffices.
+        if let Some(key) = skipped_keys.first() {
+            cx.report_error(format!(
+                "saga {table}: a row has an invalid step; declare `step int default 0`, \
+                 or correct the row with {key}"
+            ));
         }
     }
 
@@ -68,7 +83,8 @@ impl Worker {
         }
         let filter = self.spec.filter.as_ref().map(|condition| format!(" and ({condition})"));
         let filter = filter.unwrap_or_default();
-        let (table, limit) = (identifier(&self.spec.table), self.spec.concurrency);
+        let table = identifier(&self.spec.table);
+        let limit = self.spec.concurrency as usize + self.skipped_rows;
         let sql = format!(
             "select * from {table} where state in ('running', 'undoing'){filter} \
              order by id limit {limit}"
