@@ -12,7 +12,7 @@
 //! When the keys are repartitioned, a shard that receives none usually has nothing to return, and
 //! the gateway skips it. The parent module defines *stage*, *exchange* and *fragment*.
 
-use super::scan::implies_index_predicate;
+use super::index_match::implies_index_predicate;
 use super::{
     DistributedPlan, Exchange, ExplainNode, Fragment, Location, Planner, Repartition, StageKind,
 };

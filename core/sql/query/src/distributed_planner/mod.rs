@@ -29,8 +29,12 @@
 mod aggregate;
 mod compile;
 mod cost;
+mod distinct_on;
 mod eager_aggregate;
 mod explain;
+mod filter;
+mod function_scan;
+mod index_match;
 mod join;
 mod join_movement;
 mod join_order;
@@ -42,19 +46,20 @@ mod recursive;
 mod scan;
 mod selectivity;
 mod semi_join;
-mod sort_limit_set;
+mod set_operation;
+mod sort_limit;
 mod window;
 
 pub use explain::ExplainNode;
 pub use join::JoinStrategy;
 pub use scan::SEQ_SCAN_MAX_ROWS;
 
-use crate::executor::{ColumnSlot, PhysicalExpr, PhysicalPlan, SubqueryProbe};
+use crate::executor::{ColumnSlot, PhysicalExpr, PhysicalPlan};
 use crate::optimizer::{has_subquery, has_volatile_call};
 use crate::plan::{
     ColumnId, ColumnInfo, ColumnSet, Expr, LogicalOp, LogicalPlan, PlanExpr, format_expr,
 };
-use crate::statistics::{Statistics, row_count};
+use crate::statistics::Statistics;
 use crate::storage::Sharding;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
@@ -321,86 +326,6 @@ impl<'p> Planner<'p> {
             exchanges,
             explain,
         })
-    }
-
-    fn plan_filter(
-        &mut self,
-        input: &LogicalPlan,
-        conditions: &[PlanExpr],
-        needed: &ColumnSet,
-    ) -> SqlResult<Fragment> {
-        let required = Self::required_columns(needed, conditions);
-        // A scan uses the conditions directly above it to select shards and indexes.
-        let fragment = match &input.operation {
-            LogicalOp::Scan(table) if !conditions.iter().any(has_volatile_call) => {
-                self.plan_scan(table, &input.columns, conditions, &required)?
-            }
-            _ => self.plan_node(input, &required)?,
-        };
-        let input_rows = fragment.estimated_rows;
-        let mut fragment = self.add_filter(fragment, conditions.iter().collect(), &required)?;
-        // Distributions describe the whole table, not just the shards that pruning has left.
-        if let LogicalOp::Scan(table) = &input.operation
-            && self.distribution(input.columns[0]).is_some()
-        {
-            let rows = self.estimate_filtered_rows(row_count(self.row_counts, table), conditions);
-            fragment.estimated_rows = rows.min(input_rows);
-        }
-        Ok(fragment)
-    }
-
-    /// Evaluates predicates in place where possible. The rest become semi joins if that rewrite is
-    /// enabled and applies, or else run after gathering. `required` must include their columns.
-    fn add_filter(
-        &mut self,
-        fragment: Fragment,
-        conditions: Vec<&PlanExpr>,
-        required: &ColumnSet,
-    ) -> SqlResult<Fragment> {
-        let (in_place, mut at_gateway): (Vec<_>, Vec<_>) = conditions
-            .into_iter()
-            .partition(|condition| self.can_evaluate_at(condition, &fragment));
-        let mut fragment = self.filter_in_place(fragment, &in_place)?;
-        if self.rewrites.semi_join && self.outer_scopes.is_empty() {
-            for condition in core::mem::take(&mut at_gateway) {
-                match semi_join::SemiJoin::from_predicate(condition, &fragment) {
-                    Some(semi) => fragment = self.plan_semi_join(fragment, &semi, required)?,
-                    None => at_gateway.push(condition),
-                }
-            }
-        }
-        if at_gateway.is_empty() {
-            return Ok(fragment);
-        }
-        let fragment = self.gather(fragment, required);
-        self.filter_in_place(fragment, &at_gateway)
-    }
-
-    /// Adds a filter at the fragment's present location.
-    fn filter_in_place(
-        &mut self,
-        mut fragment: Fragment,
-        conditions: &[&PlanExpr],
-    ) -> SqlResult<Fragment> {
-        if conditions.is_empty() {
-            return Ok(fragment);
-        }
-        let compiled = self.compile_all_for_fragment(conditions.iter().copied(), &mut fragment)?;
-        // In a correlated subquery, equalities with the outer row become a hash table lookup
-        // instead of a scan per outer row. The lookup may return extra rows, so the filter stays.
-        if !compiled.iter().any(has_volatile_call)
-            && let Some(probe) = SubqueryProbe::from_predicates(&fragment.physical_plan, &compiled)
-        {
-            fragment.physical_plan = PhysicalPlan::Probe(probe.into());
-            let label = || "Hash Lookup (hash table built once)".into();
-            fragment.explain = self.explain_node(label, vec![fragment.explain]);
-        }
-        fragment.estimated_rows =
-            self.estimate_filtered_rows(fragment.estimated_rows, conditions.iter().copied());
-        let label = || format!("Filter: {}", self.format_conjunction(conditions));
-        fragment.explain = self.explain_node(label, vec![fragment.explain]);
-        fragment.physical_plan = PhysicalPlan::Filter(fragment.physical_plan.into(), compiled);
-        Ok(fragment)
     }
 
     fn plan_project(
