@@ -131,6 +131,7 @@ impl Planner<'_> {
         let width = aggregation.keys.len() + aggregation.state_width();
         // Placeholder column IDs suffice: the final aggregate reads by position.
         partial.columns = (0..width as ColumnId).collect();
+        // Each shard may send a state for every group, but no more states than it has input rows.
         partial.estimated_rows =
             estimated_rows.saturating_mul(self.shard_count as u64).min(partial.estimated_rows);
         let all_columns = ColumnSet::from_columns(&partial.columns);
@@ -182,7 +183,8 @@ impl Planner<'_> {
         required: &ColumnSet,
         row_id: Option<ColumnId>,
     ) -> SqlResult<Fragment> {
-        // If duplicates cannot affect any result, each shard drops its own before sending.
+        // If duplicates cannot affect any result, each shard drops its own before sending. That
+        // holds for `min` and `max`, and for DISTINCT unless the input's order must be restored.
         let needs_order = depends_on_input_order(aggregation);
         let ignores_duplicates = |call: &AggregateCall| {
             (call.distinct && !needs_order)

@@ -142,7 +142,9 @@ impl Planner<'_> {
     ) -> SqlResult<PhysicalExpr> {
         let on_shards = self.in_shard_subquery
             || matches!(fragment.location, Location::Replicated | Location::Shards(..));
-        // Subqueries, outer references and volatile calls pin the fragment to the gateway.
+        // An `Anywhere` fragment may later be placed on every shard without another check. A shard
+        // might be unable to evaluate a subquery or an outer reference, and each shard would get
+        // its own result from a volatile call, so these pin the fragment to the gateway.
         if fragment.location == Location::Anywhere
             && !on_shards
             && (self.has_subquery_or_outer_ref(expr) || has_volatile_call(expr))
@@ -203,6 +205,7 @@ impl Planner<'_> {
 
     /// Whether `expr` can be evaluated at the fragment's location, without moving its rows.
     pub(super) fn can_evaluate_at(&self, expr: &PlanExpr, fragment: &Fragment) -> bool {
+        // A subquery that runs on a shard was checked as a whole before it was placed there.
         if self.in_shard_subquery
             || matches!(fragment.location, Location::Gateway | Location::Anywhere)
         {
@@ -260,6 +263,7 @@ impl Planner<'_> {
         is_colocated
     }
 
+    /// Whether the rows of `scan` that satisfy `conditions` are on the shard of the outer row.
     fn is_scan_colocated(
         &self,
         sharding: &Sharding,
@@ -295,6 +299,8 @@ impl Planner<'_> {
         })
     }
 
+    /// Checks an expression within a subquery that is to run on the shards. This errs on the safe
+    /// side by also demanding co-location of the uncorrelated subqueries in it.
     fn are_all_subqueries_colocated(&self, expr: &PlanExpr, fragment: &Fragment) -> bool {
         let mut is_colocated =
             expr.subquery().is_none_or(|query| self.is_subquery_colocated(query, &[], fragment));

@@ -58,10 +58,14 @@ impl Planner<'_> {
             aggregation.keys.iter().filter_map(as_column).collect();
         let join_and_group_columns =
             Self::required_columns(&ColumnSet::from_columns(&output_columns), on);
+        // An input needs a column to group by. An aggregate without keys returns a row even for an
+        // empty input, and the join would treat that row as a match.
         let is_candidate = |source: &LogicalPlan| {
             join_and_group_columns.contains_any(&source.columns)
                 && can_preaggregate(aggregation, source)
         };
+        // Grouping merges values that are equal but distinguishable, such as 1.0 and 1.00. A key or
+        // a condition with an expression might tell them apart, so only bare columns are allowed.
         let groups_by_columns = output_columns.len() == aggregation.keys.len();
         if !groups_by_columns
             || !on.iter().all(compares_two_columns)
@@ -85,7 +89,8 @@ impl Planner<'_> {
         if let Location::Shards(_, Some(partitioning)) = &mut partial.location {
             partitioning.retain_columns(&|id| partial_columns.contains(&id));
         }
-        // Allocate fresh column IDs for the partial states.
+        // The partial states need column IDs to pass through the join. The statement uses no ID
+        // beyond `column_info`, so those are free.
         let first_state_id = self.column_info.len() as ColumnId;
         for id in first_state_id..first_state_id + aggregation.state_width() as ColumnId {
             partial_columns.push(id);

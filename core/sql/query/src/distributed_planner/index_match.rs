@@ -33,8 +33,8 @@ const IN_LIST_SCORE: u32 = 3;
 #[derive(Default)]
 struct KeyRange {
     prefix: Vec<PlanExpr>,
-    low: Vec<PlanExpr>,
-    high: Vec<PlanExpr>,
+    low: Option<PlanExpr>,
+    high: Option<PlanExpr>,
 }
 
 impl KeyRange {
@@ -56,8 +56,8 @@ struct IndexMatch {
 enum Bounds {
     /// The column equals one of these values.
     Equal(Vec<PlanExpr>),
-    /// Each bound holds one expression, or none if that end is unbounded.
-    Between { low: Vec<PlanExpr>, high: Vec<PlanExpr> },
+    /// Inclusive bounds; `None` leaves that side open.
+    Between { low: Option<PlanExpr>, high: Option<PlanExpr> },
 }
 
 /// What all conditions together say about a column.
@@ -65,8 +65,8 @@ enum Bounds {
 struct CombinedBounds {
     /// The shortest list of values that the column must be in.
     values: Option<Vec<PlanExpr>>,
-    low: Vec<PlanExpr>,
-    high: Vec<PlanExpr>,
+    low: Option<PlanExpr>,
+    high: Option<PlanExpr>,
 }
 
 /// The values that a key list allows for some consecutive columns of an index.
@@ -97,6 +97,7 @@ fn listed_prefixes(
 ) -> Option<ListedPrefixes> {
     let Expr::InKeys(operands, keys) = condition else { return None };
     let positions = operand_positions(key, operands);
+    // A short list is always worth looking up, even where the row estimate is low.
     let is_selective = keys.len() as u64 <= max_lookups.max(MAX_UNHASHED_KEYS as u64);
     (is_selective && !positions.is_empty()).then(|| ListedPrefixes {
         column_count: positions.len(),
@@ -148,13 +149,15 @@ impl Planner<'_> {
             };
             compiled.push(IndexRange {
                 prefix: compile(&prefix)?,
-                low: compile(&low)?,
-                high: compile(&high)?,
+                low: compile(low.as_slice())?,
+                high: compile(high.as_slice())?,
             });
         }
         Ok(AccessPath::Index { index: best_index, ranges: compiled })
     }
 
+    /// The ranges of `index` that contain all rows satisfying `conditions`. `columns` are the IDs
+    /// of all the table's columns.
     fn match_index(
         &self,
         index: &Index,
@@ -171,9 +174,8 @@ impl Planner<'_> {
 
             // A key list can cover several columns at once, so it beats anything but one value.
             let key_list = |condition| listed_prefixes(&key[position..], condition, max_lookups);
-            if values.as_ref().is_none_or(|values| values.len() > 1)
-                && let Some(listed) = conditions.iter().find_map(key_list)
-            {
+            let allows_several_values = values.as_ref().is_none_or(|values| values.len() > 1);
+            if allows_several_values && let Some(listed) = conditions.iter().find_map(key_list) {
                 let ranges = listed.prefixes.keys().map(|values| {
                     KeyRange::starting_with(&prefix, values.iter().cloned().map(Expr::Literal))
                 });
@@ -189,8 +191,7 @@ impl Planner<'_> {
                     return IndexMatch { score, ranges: ranges.collect() };
                 }
                 None => {
-                    let score =
-                        prefix_score + u32::from(!low.is_empty()) + u32::from(!high.is_empty());
+                    let score = prefix_score + u32::from(low.is_some()) + u32::from(high.is_some());
                     return IndexMatch { score, ranges: vec![KeyRange { prefix, low, high }] };
                 }
             }
@@ -216,12 +217,8 @@ impl Planner<'_> {
                     combined.values = shorter.or(Some(list));
                 }
                 Some(Bounds::Between { low, high }) => {
-                    if !low.is_empty() {
-                        combined.low = low;
-                    }
-                    if !high.is_empty() {
-                        combined.high = high;
-                    }
+                    combined.low = low.or(combined.low);
+                    combined.high = high.or(combined.high);
                 }
                 None => {}
             }
@@ -256,20 +253,22 @@ impl Planner<'_> {
                 } else {
                     return None;
                 };
-                let value = vec![value.clone()];
+                let value = value.clone();
                 match op {
-                    Comparison::Equal => Some(Bounds::Equal(value)),
+                    Comparison::Equal => Some(Bounds::Equal(vec![value])),
                     Comparison::NotEqual => None,
                     Comparison::Less | Comparison::LessEqual => {
-                        Some(Bounds::Between { low: Vec::new(), high: value })
+                        Some(Bounds::Between { low: None, high: Some(value) })
                     }
-                    _ => Some(Bounds::Between { low: value, high: Vec::new() }),
+                    Comparison::Greater | Comparison::GreaterEqual => {
+                        Some(Bounds::Between { low: Some(value), high: None })
+                    }
                 }
             }
             Expr::Between { operands, negated: false } => {
                 let (tested, low, high) = &**operands;
                 (is_column(tested) && is_constant(low) && is_constant(high))
-                    .then(|| Bounds::Between { low: vec![low.clone()], high: vec![high.clone()] })
+                    .then(|| Bounds::Between { low: Some(low.clone()), high: Some(high.clone()) })
             }
             Expr::In { operand, list, negated: false }
                 if is_column(operand) && list.iter().all(is_constant) =>

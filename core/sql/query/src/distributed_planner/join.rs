@@ -77,6 +77,18 @@ pub(super) struct JoinSpec<'e> {
     pub(super) equi_keys: Vec<EquiKey<'e>>,
 }
 
+impl JoinSpec<'_> {
+    /// Whether left rows without a match are returned, padded with NULLs.
+    pub(super) fn preserves_left(&self) -> bool {
+        self.join_type != JoinType::Inner
+    }
+
+    /// Whether right rows without a match are returned, padded with NULLs.
+    pub(super) fn preserves_right(&self) -> bool {
+        self.join_type == JoinType::Full
+    }
+}
+
 impl JoinSides {
     /// The columns of a joined row.
     fn columns(&self) -> Vec<ColumnId> {
@@ -143,7 +155,8 @@ impl Planner<'_> {
         let explain =
             self.explain_node(|| self.describe_join(&location, &spec, estimated_rows), children);
 
-        // The hash table is built from the right input, so make that the smaller one.
+        // The hash table is built from the right input, so make that the smaller one. The sides
+        // of an outer join are not interchangeable, and a join without keys has nothing to hash.
         if join_type == JoinType::Inner
             && !spec.equi_keys.is_empty()
             && sides.left.estimated_rows < sides.right.estimated_rows
@@ -288,19 +301,18 @@ fn equi_key<'e>(condition: &'e PlanExpr, sides: &JoinSides) -> Option<EquiKey<'e
 /// Where the inputs can be joined without moving either; `None` if they are not co-located.
 fn colocation(sides: &JoinSides, spec: &JoinSpec<'_>) -> Option<Location> {
     use Location::{Anywhere, Gateway, Replicated, Shards};
-    let preserves_left = spec.join_type != JoinType::Inner;
-    let preserves_right = spec.join_type == JoinType::Full;
     match (&sides.left.location, &sides.right.location) {
         (Anywhere, Anywhere) => Some(Anywhere),
         (Gateway | Anywhere, Gateway | Anywhere) => Some(Gateway),
         (Gateway, _) | (_, Gateway) => None,
         (Replicated | Anywhere, Replicated | Anywhere) => Some(Replicated),
         (Shards(shards, partitioning), Replicated | Anywhere) => {
-            colocation_with_replicated(shards, partitioning.as_ref(), preserves_right)
+            colocation_with_replicated(shards, partitioning.as_ref(), spec.preserves_right())
         }
         (Replicated | Anywhere, Shards(shards, partitioning)) => {
-            colocation_with_replicated(shards, partitioning.as_ref(), preserves_left)
+            colocation_with_replicated(shards, partitioning.as_ref(), spec.preserves_left())
         }
+        // All rows are on one shard, so it does not matter how they are partitioned.
         (Shards(left_shards, _), Shards(right_shards, _))
             if left_shards.len() == 1 && left_shards == right_shards =>
         {

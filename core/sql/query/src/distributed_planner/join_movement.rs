@@ -20,13 +20,13 @@ use super::{
     Exchange, ExplainNode, Fragment, JoinStrategy, Location, Partitioning, Planner, Repartition,
     StageKind,
 };
-use crate::executor::{JoinType, PhysicalPlan};
+use crate::executor::PhysicalPlan;
 use crate::plan::{ColumnId, ColumnSet, Expr};
 use crate::storage::{Sharding, ShardingRule};
 use alloc::vec::Vec;
 use alloc::{format, vec};
 
-/// The cost of one index lookup, in sequentially scanned rows.
+/// One index lookup is assumed to cost as much as scanning this many rows sequentially.
 const LOOKUP_COST: u64 = 16;
 
 /// A way to bring the matching rows of a join's inputs to the same node.
@@ -195,7 +195,8 @@ impl Planner<'_> {
         if let Location::Shards(shards, _) = &left.location
             && is_movable(right)
         {
-            let (is_preserved, count) = (spec.join_type == JoinType::Full, shards.len());
+            let is_preserved = spec.preserves_right();
+            let count = shards.len();
             if !is_preserved {
                 let copies = volumes.right.scale_volume(count);
                 offer(JoinMovement::BroadcastRight, gather_right, copies, count);
@@ -207,7 +208,8 @@ impl Planner<'_> {
         if let Location::Shards(shards, _) = &right.location
             && is_movable(left)
         {
-            let (is_preserved, count) = (spec.join_type != JoinType::Inner, shards.len());
+            let is_preserved = spec.preserves_left();
+            let count = shards.len();
             if !is_preserved {
                 let copies = volumes.left.scale_volume(count);
                 offer(JoinMovement::BroadcastLeft, gather_left, copies, count);
@@ -217,6 +219,8 @@ impl Planner<'_> {
             }
         }
 
+        // Hashing both inputs on one equated pair of columns brings all matches together. Each row
+        // goes to exactly one shard and every shard takes part, so this also suits outer joins.
         let dual_repartition = spec.equi_keys.iter().find_map(|key| match (key.left, key.right) {
             (&Expr::Column(left_key), &Expr::Column(right_key)) => {
                 Some(JoinMovement::RepartitionBoth { left_key, right_key })
@@ -243,12 +247,8 @@ impl Planner<'_> {
     ) -> Option<IndexLookup> {
         // Lookups find only rows with a match, so the stationary side must not be preserved.
         let is_possible = match movement {
-            JoinMovement::BroadcastLeft | JoinMovement::RepartitionLeft => {
-                spec.join_type != JoinType::Full
-            }
-            JoinMovement::BroadcastRight | JoinMovement::RepartitionRight => {
-                spec.join_type == JoinType::Inner
-            }
+            JoinMovement::BroadcastLeft | JoinMovement::RepartitionLeft => !spec.preserves_right(),
+            JoinMovement::BroadcastRight | JoinMovement::RepartitionRight => !spec.preserves_left(),
             JoinMovement::Gather | JoinMovement::RepartitionBoth { .. } => false,
         };
         if !is_possible {

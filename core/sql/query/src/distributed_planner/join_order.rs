@@ -83,7 +83,8 @@ impl Planner<'_> {
         Ok(planned)
     }
 
-    /// Joins `remaining`, which holds the planned form of each of `inputs`, in any order.
+    /// Joins `remaining`, which holds the planned form of each of `inputs`. The two lists may be
+    /// ordered differently, since `JoinInput::bit` gives the position in `inputs`.
     pub(super) fn join_greedily(
         &mut self,
         mut remaining: Vec<JoinInput>,
@@ -148,6 +149,9 @@ impl Planner<'_> {
 
     /// Divides the cross product by the larger distinct count of an equality's operands, as in
     /// System R. Any other condition is assumed to keep one pair in `INEQUALITY_REDUCTION`.
+    ///
+    /// The operand that is written first is taken to belong to the left input. If it does not,
+    /// only the estimate for computed values suffers, since a table's column has its own count.
     pub(super) fn estimate_join_rows(
         &self,
         left_rows: u64,

@@ -62,9 +62,11 @@ fn is_empty_without_keys(plan: &PhysicalPlan, key_stage: usize) -> bool {
     }
 }
 
-/// Whether an index-only scan suffices. Only synchronous global indexes with INCLUDE columns
-/// qualify; an asynchronous one may be stale. For writes and locking reads, `needed` includes the
-/// row ID column, which no index covers.
+/// Whether the index holds all `needed` columns, so that the table's rows need not be fetched.
+///
+/// Besides its own columns, each entry holds the table's shard key. Only a synchronous index
+/// qualifies, since an asynchronous one may be stale, and only if it declares INCLUDE columns.
+/// Writes and locking reads never qualify, because they need the row ID, which no index covers.
 fn is_covering(table: &Table, index: &Index, columns: &[ColumnId], needed: &ColumnSet) -> bool {
     let is_in_index = |position: usize| {
         index.references_column(position) || table.sharding.columns.contains(&position)
@@ -194,6 +196,8 @@ impl Planner<'_> {
             plan => plan,
         };
         let PhysicalPlan::Scan(table_name, AccessPath::FullScan, _) = plan else { return None };
+        // The input must be a scan of the very table from which the column comes. Comparing IDs
+        // tells apart two scans of one table, as in a self-join.
         if *table_name != source.table.name || side.columns.get(source.position) != Some(&indexed) {
             return None;
         }

@@ -29,7 +29,8 @@ pub(super) struct Partitioning {
     /// Number of columns in the key.
     width: usize,
     /// The partitioning key, followed by any keys that equi-joins have made equivalent to it.
-    /// Each key has `width` columns.
+    /// Each key has `width` columns: after a join on `a = x AND b = y`, the key `(a, b)` gives
+    /// `[a, b, x, y]`. A *part* is a position within a key, so part 1 is either `b` or `y`.
     pub(super) columns: Vec<ColumnId>,
 }
 
@@ -56,7 +57,8 @@ impl Partitioning {
         (0..self.width).all(|part| self.any_key_column(part, includes_column))
     }
 
-    /// Forgets the key columns that an operator does not pass on.
+    /// Forgets the key columns that an operator does not pass on. They are overwritten rather than
+    /// removed, so that the others keep their positions.
     pub(super) fn retain_columns(&mut self, is_retained: &dyn Fn(ColumnId) -> bool) {
         self.columns.iter_mut().filter(|id| !is_retained(**id)).for_each(|id| *id = DROPPED_COLUMN);
     }
@@ -75,6 +77,7 @@ impl Partitioning {
     /// The partitioning that would co-locate the other join input with this one. `None` unless each
     /// part of the key is equated with a bare column of that input.
     pub(super) fn matching_partitioning(&self, equi_keys: &[EquiKey<'_>]) -> Option<Self> {
+        // This input may be either side of the join, so try each equality both ways.
         let equated_column = |part: usize| {
             equi_keys.iter().find_map(|key| match (key.left, key.right) {
                 (ours, Expr::Column(theirs)) | (Expr::Column(theirs), ours)

@@ -21,8 +21,11 @@ use core::cell::Cell;
 use shardlab_sql_value::Value;
 use shardlab_sql_value::operator::Comparison;
 
-/// Sorted shard indexes; `None` means all shards.
+/// Sorted shard indexes, or `None` if the conditions exclude no shard.
 type ShardSet = Option<Vec<usize>>;
+
+const ALL_SHARDS: ShardSet = None;
+const NO_SHARDS: ShardSet = Some(Vec::new());
 
 /// Bounds the work, since IN lists on several key columns multiply the prefixes. Beyond this many,
 /// a prefix keeps all of its shards, whatever the predicates on later key columns.
@@ -90,7 +93,7 @@ struct Pruner<'p> {
 
 impl Pruner<'_> {
     fn prune_conjunction(&self, prefix: &[Value], conditions: &[PlanExpr]) -> ShardSet {
-        let mut candidates: ShardSet = None;
+        let mut candidates = ALL_SHARDS;
         for condition in conditions {
             candidates = intersect(candidates, self.prune_predicate(prefix, condition, conditions));
         }
@@ -102,9 +105,13 @@ impl Pruner<'_> {
         if prefix.len() == self.key.len() {
             return Some(alloc::vec![self.rule.shard(prefix, self.shard_count)]);
         }
-        let prefix_budget = self.prefix_budget.replace(self.prefix_budget.get().saturating_sub(1));
-        let narrowed =
-            if prefix_budget > 0 { self.prune_conjunction(prefix, conditions) } else { None };
+        let narrowed = match self.prefix_budget.get().checked_sub(1) {
+            Some(remaining) => {
+                self.prefix_budget.set(remaining);
+                self.prune_conjunction(prefix, conditions)
+            }
+            None => ALL_SHARDS,
+        };
         // The inclusive range from `prefix` to itself covers every key that starts with it.
         intersect(
             narrowed,
@@ -123,15 +130,16 @@ impl Pruner<'_> {
     ) -> ShardSet {
         let positions = operand_positions(&self.key[prefix.len()..], operands);
         if positions.is_empty() {
-            return None;
+            return ALL_SHARDS;
         }
         let mut candidates = Vec::new();
         for values in keys.project(&positions).keys() {
             let shards = self.prune_prefix(&[prefix, values].concat(), conjuncts);
-            candidates = union(Some(candidates), shards)?;
+            let Some(united) = union(Some(candidates), shards) else { return ALL_SHARDS };
+            candidates = united;
             // A long list soon reaches every shard, and the remaining keys cannot change that.
             if candidates.len() >= self.shard_count {
-                return None;
+                return ALL_SHARDS;
             }
         }
         Some(candidates)
@@ -157,62 +165,58 @@ impl Pruner<'_> {
         };
         let equal_to = |value: &Value| {
             if value.is_null() {
-                Some(Vec::new())
+                NO_SHARDS
             } else {
                 self.prune_prefix(&extend_prefix(value), conjuncts)
+            }
+        };
+        let compared_to = |op: Comparison, value: &Value| match op {
+            Comparison::Equal => equal_to(value),
+            Comparison::NotEqual => ALL_SHARDS,
+            Comparison::Less => between(prefix, &extend_prefix(value), EXCLUDE_HIGH),
+            Comparison::LessEqual => between(prefix, &extend_prefix(value), INCLUDE_HIGH),
+            // `>` is treated as `>=`, which at worst keeps a shard too many.
+            Comparison::Greater | Comparison::GreaterEqual => {
+                between(&extend_prefix(value), prefix, INCLUDE_HIGH)
             }
         };
         match condition {
             Expr::Literal(value) => {
                 let is_false =
                     matches!(value, Value::Null | Value::Boolean(false) | Value::Integer(0));
-                is_false.then(Vec::new)
+                if is_false { NO_SHARDS } else { ALL_SHARDS }
             }
-            Expr::Compare(op, operands) => {
-                let (op, value) = match &**operands {
-                    (left, Expr::Literal(value)) if is_next_key_column(left) => (*op, value),
-                    (Expr::Literal(value), right) if is_next_key_column(right) => {
-                        (op.commuted(), value)
-                    }
-                    // A comparison with NULL never holds.
-                    (left, right) => {
-                        let is_null = |expr: &PlanExpr| expr.literal().is_some_and(Value::is_null);
-                        return (is_null(left) || is_null(right)).then(Vec::new);
-                    }
-                };
-                if value.is_null() {
-                    return Some(Vec::new());
+            Expr::Compare(op, operands) => match &**operands {
+                // A comparison with NULL never holds, whichever column it tests.
+                (left, right) if is_null_literal(left) || is_null_literal(right) => NO_SHARDS,
+                (left, Expr::Literal(value)) if is_next_key_column(left) => compared_to(*op, value),
+                (Expr::Literal(value), right) if is_next_key_column(right) => {
+                    compared_to(op.commuted(), value)
                 }
-                match op {
-                    Comparison::Equal => equal_to(value),
-                    Comparison::NotEqual => None,
-                    Comparison::Less => between(prefix, &extend_prefix(value), EXCLUDE_HIGH),
-                    Comparison::LessEqual => between(prefix, &extend_prefix(value), INCLUDE_HIGH),
-                    // `>` is treated as `>=`, which at worst keeps a shard too many.
-                    _ => between(&extend_prefix(value), prefix, INCLUDE_HIGH),
-                }
-            }
+                _ => ALL_SHARDS,
+            },
             Expr::Between { operands, negated: false } => {
                 let (tested, low, high) = &**operands;
                 if !is_next_key_column(tested) {
-                    return None;
+                    return ALL_SHARDS;
                 }
                 match (low, high) {
                     (Expr::Literal(low), Expr::Literal(high))
                         if low.is_null() || high.is_null() || low > high =>
                     {
-                        Some(Vec::new())
+                        NO_SHARDS
                     }
                     (Expr::Literal(low), Expr::Literal(high)) => {
                         between(&extend_prefix(low), &extend_prefix(high), INCLUDE_HIGH)
                     }
-                    _ => None,
+                    _ => ALL_SHARDS,
                 }
             }
             Expr::In { operand, list, negated: false } if is_next_key_column(operand) => {
-                let mut candidates = Some(Vec::new());
+                let mut candidates = NO_SHARDS;
                 for item in list {
-                    candidates = union(candidates, item.literal().and_then(equal_to));
+                    // An item that is not a literal could have any value.
+                    candidates = union(candidates, item.literal().map_or(ALL_SHARDS, equal_to));
                 }
                 candidates
             }
@@ -222,13 +226,13 @@ impl Pruner<'_> {
             }
             Expr::And(terms) => self.prune_conjunction(prefix, terms),
             Expr::Or(terms) => {
-                let mut candidates = Some(Vec::new());
+                let mut candidates = NO_SHARDS;
                 for term in terms {
                     candidates = union(candidates, self.prune_predicate(prefix, term, conjuncts));
                 }
                 candidates
             }
-            _ => None,
+            _ => ALL_SHARDS,
         }
     }
 }
@@ -238,6 +242,10 @@ pub(super) fn operand_positions(key: &[ColumnId], operands: &[PlanExpr]) -> Vec<
     let position =
         |id: &ColumnId| operands.iter().position(|operand| *operand == Expr::Column(*id));
     key.iter().map_while(position).collect()
+}
+
+fn is_null_literal(expr: &PlanExpr) -> bool {
+    expr.literal().is_some_and(Value::is_null)
 }
 
 fn intersect(left: ShardSet, right: ShardSet) -> ShardSet {

@@ -121,6 +121,9 @@ impl Planner<'_> {
         let mut loop_invariant = Vec::new();
         for (index, stage) in self.stages.iter().enumerate().skip(work_table + 1) {
             let StageKind::Remote { exchanges, .. } = &stage.kind else { continue };
+            // A remote stage can see the work table only through its exchanges. One that receives
+            // only rows from before the loop, or from invariant stages, gives the same result each
+            // time. Local stages cost no round trip, and are simply repeated.
             let is_invariant = |exchange: &Exchange| {
                 exchange.source_stage < work_table
                     || loop_invariant.contains(&exchange.source_stage)

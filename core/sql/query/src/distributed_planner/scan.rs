@@ -96,9 +96,10 @@ impl Planner<'_> {
             (Location::Shards(shards, Some(Partitioning::new(rule, shard_key))), rows)
         };
 
-        // A small table is scanned sequentially, but it may only seem small. Row counts are not
-        // kept for the hidden table that stores a global index. Nor do they include uncommitted
-        // rows, which the key list of a foreign key check often refers to.
+        // A small table is scanned sequentially, but in two cases it may only seem small. The
+        // hidden table that stores a global index has no row counts at all. And the counts omit
+        // uncommitted rows, to which the key list of a foreign key check often refers. In both
+        // cases the true size is unknown, so no key list counts as too long.
         let has_key_list = conditions.iter().any(|condition| matches!(condition, Expr::InKeys(..)));
         let access = if total_rows > SEQ_SCAN_MAX_ROWS {
             let max_lookups = estimated_rows / MIN_ROWS_PER_LOOKUP;

@@ -144,6 +144,7 @@ impl Planner<'_> {
         };
         let remaining = match condition {
             Expr::Literal(_) => rows,
+            // Use the left operand if it is a column, and otherwise the right one.
             Expr::Compare(Comparison::Equal, operands) => match &**operands {
                 (operand @ Expr::Column(_), _) | (_, operand) => rows_per_value(rows, operand),
             },
@@ -154,6 +155,7 @@ impl Planner<'_> {
                 (rows / DEFAULT_ROWS_PER_VALUE).saturating_mul(list.len() as u64)
             }
             Expr::InKeys(operands, keys) => {
+                // The key's columns count as independent, so each divides the rows in turn.
                 let rows_per_key = operands.iter().fold(rows, rows_per_value).max(1);
                 rows_per_key.saturating_mul(keys.len() as u64)
             }

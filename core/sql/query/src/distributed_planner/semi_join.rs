@@ -44,7 +44,12 @@ impl<'e> SemiJoin<'e> {
         // EXISTS ignores the select list.
         let query = if let LogicalOp::Project(input, _) = &query.operation { input } else { query };
         let LogicalOp::Filter(input, terms) = &query.operation else { return None };
-        let (mut on, mut columns, mut uncorrelated) = (Vec::new(), Vec::new(), Vec::new());
+
+        // Separate the terms that mention the outer row from those that do not. Each of the former
+        // must equate an outer column with a column of the subquery, which becomes a join key.
+        let mut on = Vec::new();
+        let mut columns = Vec::new();
+        let mut uncorrelated = Vec::new();
         for term in terms {
             if !ColumnSet::from_expr(term).contains_any(&outer.columns) {
                 uncorrelated.push(term.clone());
@@ -57,6 +62,7 @@ impl<'e> SemiJoin<'e> {
         }
         let key_plan =
             LogicalPlan { operation: LogicalOp::Filter(input.clone(), uncorrelated), columns };
+        // The join needs a key, and no outer reference may remain below the filter.
         let is_decorrelated =
             !on.is_empty() && !ColumnSet::from_plan(&key_plan).contains_any(&outer.columns);
         is_decorrelated.then_some(Self { key_plan, on, is_anti })

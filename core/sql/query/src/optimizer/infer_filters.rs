@@ -97,7 +97,8 @@ fn stated_values(plan: &LogicalPlan, outer: &KnownValues) -> KnownValues {
 
 /// A condition for each column whose list of values the equalities of `plan` shorten.
 fn implied_by_equalities(plan: &LogicalPlan, outer: &KnownValues) -> Vec<PlanExpr> {
-    // An outer join keeps the rows of a preserved side even if they fail its conditions.
+    // An outer join keeps the rows of a preserved side even if they fail its conditions, so only
+    // the columns of the other side may be filtered.
     let columns: &[ColumnId] = match &plan.operation {
         LogicalOp::OuterJoin(join) if join.full => &[],
         LogicalOp::OuterJoin(join) => &join.right.columns,
@@ -105,13 +106,15 @@ fn implied_by_equalities(plan: &LogicalPlan, outer: &KnownValues) -> Vec<PlanExp
     };
     let mut stated = stated_values(plan, outer);
     let mut implied = stated.clone();
-    // Each column that this narrows is the operand of an equality, and therefore not NULL.
+    // A list of known values also allows NULL, which the added condition rejects. That loses no
+    // row, because each column that this narrows is the operand of an equality, which rejects NULL.
     implied.assume_equalities(plan.conditions());
     let mut conditions = Vec::new();
     for &column in columns {
         if let Some(values) = implied.get(column)
             && stated.narrow(column, Some(values.clone()))
         {
+            // `narrow` has succeeded, so this list is shorter than any that is already enforced.
             conditions.push(membership(column, values));
         }
     }

@@ -202,7 +202,7 @@ fn push_into_inner_join(inputs: Vec<LogicalPlan>, on: Vec<PlanExpr>) -> LogicalO
     let mut pushed: Vec<Vec<PlanExpr>> = inputs.iter().map(|_| Vec::new()).collect();
     let mut join_filters = Vec::new();
     for condition in on {
-        // A constant that rejects all rows prunes every shard of every input.
+        // A constant is copied to every input. If it rejects all rows, it prunes all their shards.
         if condition.literal().is_some() {
             pushed.iter_mut().for_each(|filter| filter.push(condition.clone()));
             continue;
@@ -210,15 +210,14 @@ fn push_into_inner_join(inputs: Vec<LogicalPlan>, on: Vec<PlanExpr>) -> LogicalO
         let referenced = ColumnSet::from_expr(&condition);
         let mut referenced_inputs =
             (0..inputs.len()).filter(|index| referenced.contains_any(&inputs[*index].columns));
-        match (referenced_inputs.next(), referenced_inputs.next()) {
-            // Push a predicate that references exactly one input. A correlated subquery runs once
-            // per row, so it stays at the join, which is expected to leave fewer rows.
-            (Some(index), None)
-                if inputs.len() == 1 || !is_correlated_with(&condition, &inputs[index]) =>
-            {
-                pushed[index].push(condition);
-            }
-            _ => join_filters.push(condition),
+        let sole_input = referenced_inputs.next().filter(|_| referenced_inputs.next().is_none());
+        // A correlated subquery runs once per row, so it stays at the join, which is expected to
+        // leave fewer rows. A join of a single input removes none.
+        let should_wait_for_join =
+            |index: usize| inputs.len() > 1 && is_correlated_with(&condition, &inputs[index]);
+        match sole_input.filter(|index| !should_wait_for_join(*index)) {
+            Some(index) => pushed[index].push(condition),
+            None => join_filters.push(condition),
         }
     }
     let inputs =

@@ -70,7 +70,7 @@ pub struct Estimates {
     pub schema_version: Timestamp,
     /// For each table name, the number of rows on each shard.
     pub row_counts: BTreeMap<String, Vec<u64>>,
-    /// The `RowCounts::version` of each entry of `row_counts`.
+    /// For each table name and shard, the `RowCounts::version` that reported its count.
     count_versions: BTreeMap<(Rc<str>, usize), u64>,
     /// The column statistics for each table name.
     pub sketches: BTreeMap<String, Statistics>,
@@ -125,6 +125,7 @@ impl Estimates {
         if other.schema_version > this.schema_version {
             *this = Rc::clone(other);
         }
+        // There is nothing to add if `other` is outdated, or if it has just replaced `this`.
         if other.schema_version < this.schema_version || Rc::ptr_eq(this, other) {
             return;
         }
@@ -132,8 +133,8 @@ impl Estimates {
         for ((table, shard), version) in &other.count_versions {
             this.record_count(table, *shard, *version, other.row_counts[&**table][*shard]);
         }
-        for (table, sketch) in &other.sketches {
-            this.sketches.entry(table.clone()).or_default().merge(sketch);
+        for (table, statistics) in &other.sketches {
+            this.sketches.entry(table.clone()).or_default().merge(statistics);
         }
     }
 }
@@ -182,7 +183,7 @@ impl Statistics {
         }
     }
 
-    /// Estimates how many distinct values `column` has ever held.
+    /// Estimates how many distinct values `column` has ever held; `None` if none was observed.
     #[must_use]
     pub fn distinct_count(&self, column: usize) -> Option<u64> {
         let min_hashes = self.sketches.get(column)?;

@@ -91,7 +91,8 @@ impl ChunkCache {
         let after = self.chunks.partition_point(|chunk| chunk.first_row_id() <= row_id);
         let Some(position) = after.checked_sub(1) else { return };
         let chunk = &self.chunks[position];
-        // Rebuild a partly filled chunk so that it absorbs appended rows.
+        // The row lies in this chunk or in the gap after it. In the latter case, a partly filled
+        // chunk is dropped too, so that it absorbs the row instead of leaving many tiny chunks.
         if row_id <= chunk.last_row_id() || chunk.rows.len() < MAX_CHUNK_ROWS {
             self.chunks.remove(position);
         }
@@ -121,29 +122,33 @@ impl ChunkCache {
         if rows.len() < MIN_TABLE_ROWS as u64 {
             return;
         }
-        let old_chunks = core::mem::take(&mut self.chunks);
-        // `None` once a chunk ends with the largest possible row ID.
+        // `None` once a chunk ends with the largest possible row ID, so that no gap can follow.
         let mut gap_start = Some(i64::MIN);
-        let mut new_chunks = Vec::new();
-        // Each iteration fills the gap before `chunk`. The final `None` stands for the table's end.
-        for chunk in old_chunks.into_iter().map(Some).chain([None]) {
-            let gap_end = chunk.as_ref().map(|chunk| chunk.first_row_id());
-            let mut gap = gap_start
-                .into_iter()
-                .flat_map(|gap_start| rows.iter_from(Bound::Included(&gap_start)))
-                .map(|(_, row)| row)
-                .take_while(|row| gap_end.is_none_or(|end| super::row_id(row) < end));
-            loop {
-                let rows: Rc<[Row]> = gap.by_ref().take(MAX_CHUNK_ROWS).cloned().collect();
-                if rows.is_empty() {
-                    break;
-                }
-                new_chunks.push(Rc::new(Chunk { rows, columns: Vec::new() }));
+        for chunk in core::mem::take(&mut self.chunks) {
+            if let Some(start) = gap_start {
+                self.append_chunks(rows, start, Some(chunk.first_row_id()));
             }
-            gap_start = chunk.as_ref().and_then(|chunk| chunk.last_row_id().checked_add(1));
-            new_chunks.extend(chunk);
+            gap_start = chunk.last_row_id().checked_add(1);
+            self.chunks.push(chunk);
         }
-        self.chunks = new_chunks;
+        if let Some(start) = gap_start {
+            self.append_chunks(rows, start, /* end */ None);
+        }
         self.is_complete = true;
+    }
+
+    /// Appends chunks for the row IDs from `start` until before `end`, or until the table's end.
+    fn append_chunks(&mut self, rows: &CowTree<i64, Row>, start: i64, end: Option<i64>) {
+        let mut gap = rows
+            .iter_from(Bound::Included(&start))
+            .map(|(_, row)| row)
+            .take_while(|row| end.is_none_or(|end| super::row_id(row) < end));
+        loop {
+            let rows: Rc<[Row]> = gap.by_ref().take(MAX_CHUNK_ROWS).cloned().collect();
+            if rows.is_empty() {
+                return;
+            }
+            self.chunks.push(Rc::new(Chunk { rows, columns: Vec::new() }));
+        }
     }
 }

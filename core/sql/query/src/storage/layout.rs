@@ -108,19 +108,18 @@ impl SplitRule {
         low: Option<&Value>,
         high: Option<&Value>,
     ) -> Vec<usize> {
-        let reaches = |value| high.is_none_or(|high| high >= value);
-        // In the comparisons with `low`, `None` is less than every value, as an open bound should
-        // be.
+        let starts_at_or_below = |value: &Value| low.is_none_or(|low| low <= value);
+        let ends_at_or_above = |value: &Value| high.is_none_or(|high| high >= value);
         for (new_shard, split) in self.splits() {
             let gains_keys = match split {
                 Split::Rebalance => !shards.is_empty(),
                 Split::Half(source) => shards.contains(source),
-                Split::At { shard, value, .. } => shards.contains(shard) && reaches(value),
-                Split::Tenant { value, .. } => low <= Some(value) && reaches(value),
+                Split::At { shard, value, .. } => shards.contains(shard) && ends_at_or_above(value),
+                Split::Tenant { value, .. } => starts_at_or_below(value) && ends_at_or_above(value),
             };
             // Drop the shards that have given up every key within the bounds.
             match split {
-                Split::At { shard, value, .. } if low >= Some(value) => {
+                Split::At { shard, value, .. } if low.is_some_and(|low| low >= value) => {
                     shards.retain(|candidate| candidate != shard);
                 }
                 Split::Tenant { value, .. } if low == Some(value) && high == low => shards.clear(),
