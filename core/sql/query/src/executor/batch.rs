@@ -15,14 +15,12 @@
 
 use super::column_vector::{ColumnVector, PrimitiveVector, gather};
 use super::vectorized_expr::TRUE;
-use super::vectorized_join::SideColumns;
 use super::{
     ColumnSlot, Executor, HashAggregate, PhysicalExpr, PhysicalPlan, RowFlow, RowRef, SubPlan,
 };
 use crate::plan::Expr;
 use crate::storage::{AccessPath, Chunk};
 use alloc::rc::Rc;
-use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
 use shardlab_sql_value::{Row, SqlResult, Value};
@@ -180,7 +178,8 @@ pub(super) fn collect_columns(expr: &PhysicalExpr, columns: &mut Vec<usize>) {
     expr.for_each_child(&mut |child| collect_columns(child, columns));
 }
 
-fn with_referenced_columns(required: &[usize], exprs: &[PhysicalExpr]) -> Vec<usize> {
+/// The columns in `required`, and those that `exprs` read.
+pub(super) fn with_referenced_columns(required: &[usize], exprs: &[PhysicalExpr]) -> Vec<usize> {
     let mut required = required.to_vec();
     exprs.iter().for_each(|expr| collect_columns(expr, &mut required));
     required
@@ -213,81 +212,6 @@ pub(super) fn has_join(plan: &PhysicalPlan) -> bool {
         PhysicalPlan::Filter(input, _) | PhysicalPlan::Project(input, _) => has_join(input),
         plan => matches!(plan, PhysicalPlan::Join(_)),
     }
-}
-
-type ScanVisitor<'t> = dyn FnMut(&String, &[usize]) + 't;
-
-/// Finds the column vectors that a shard should build before it runs `plan`.
-///
-/// Calls `visit` with the table of each full scan and the columns worth caching as vectors.
-/// `required` lists the columns that the parent operator reads in batches; it is `None` if the
-/// parent consumes one row at a time.
-pub fn visit_scanned_columns(
-    plan: &PhysicalPlan,
-    required: Option<&[usize]>,
-    visit: &mut ScanVisitor<'_>,
-) {
-    match plan {
-        PhysicalPlan::Scan(table, AccessPath::FullScan, _) => {
-            if let Some(required) = required {
-                visit(table, required);
-            }
-        }
-        PhysicalPlan::Filter(input, exprs) => {
-            // A filter reads batches even if its parent does not, except from an index scan.
-            if !matches!(**input, PhysicalPlan::Scan(_, AccessPath::Index { .. }, _)) {
-                let required = with_referenced_columns(required.unwrap_or_default(), exprs);
-                visit_scanned_columns(input, Some(&required), visit);
-            }
-            exprs.iter().for_each(|expr| visit_subquery_scans(expr, visit));
-        }
-        PhysicalPlan::Project(input, exprs) => {
-            let required = (required.is_some() || has_join(input))
-                .then(|| with_referenced_columns(&[], exprs));
-            visit_scanned_columns(input, required.as_deref(), visit);
-            exprs.iter().for_each(|expr| visit_subquery_scans(expr, visit));
-        }
-        PhysicalPlan::Aggregate(aggregate) => {
-            visit_scanned_columns(&aggregate.input, Some(&aggregate_columns(aggregate)), visit);
-        }
-        PhysicalPlan::Join(join) => {
-            let SideColumns { mut left, mut right } =
-                join.required_columns_by_side(required.unwrap_or_default());
-            for key in &join.keys {
-                collect_columns(&key.probe, &mut left);
-                collect_columns(&key.build, &mut right);
-            }
-            visit_scanned_columns(&join.left, join.is_vectorizable().then_some(&left), visit);
-            visit_scanned_columns(&join.right, join.is_vectorizable().then_some(&right), visit);
-            join.residual.iter().for_each(|expr| visit_subquery_scans(expr, visit));
-        }
-        // A probe looks up the rows that match the outer row of a correlated subquery.
-        PhysicalPlan::Probe(probe) => {
-            let mut required = with_referenced_columns(&[], &probe.filters);
-            probe.keys.iter().for_each(|key| collect_columns(&key.build, &mut required));
-            visit_scanned_columns(&probe.input, Some(&required), visit);
-        }
-        // A top-N sort reads only its first sort key as a vector.
-        PhysicalPlan::Sort { input, keys, limit: Some(_) } => {
-            let first_key = keys.first().map(|key| core::slice::from_ref(&key.position));
-            visit_scanned_columns(input, first_key, visit);
-        }
-        PhysicalPlan::Sort { input, .. }
-        | PhysicalPlan::Limit { input, .. }
-        | PhysicalPlan::Distinct(input)
-        | PhysicalPlan::DistinctOn(input, _)
-        | PhysicalPlan::Window(input, _) => {
-            visit_scanned_columns(input, /* required */ None, visit);
-        }
-        _ => {}
-    }
-}
-
-fn visit_subquery_scans(expr: &PhysicalExpr, visit: &mut ScanVisitor<'_>) {
-    if let Some(SubPlan::Correlated { plan, .. }) = expr.subquery() {
-        visit_scanned_columns(plan, /* required */ None, visit);
-    }
-    expr.for_each_child(&mut |child| visit_subquery_scans(child, visit));
 }
 
 impl Executor<'_> {

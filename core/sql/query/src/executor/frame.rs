@@ -11,7 +11,7 @@
 //! Aggregating each frame from scratch would take quadratic time. Frames usually move forward by a
 //! little, so [`SlidingAggregate`] adds the rows that enter and subtracts those that leave.
 
-use super::aggregate::Accumulator;
+use super::accumulator::Accumulator;
 use super::window::KeyedRow;
 use super::{Executor, KeyInterner, PhysicalAggregate};
 use crate::plan::WindowFrame;

@@ -15,6 +15,7 @@
 //! that they process count against the *work limit*, and the bytes that they keep against the
 //! *memory budget* (see `memory`). Exceeding either fails the statement.
 
+mod accumulator;
 mod aggregate;
 mod batch;
 mod batch_interner;
@@ -33,12 +34,14 @@ mod memory;
 mod probe;
 mod random;
 mod regression;
+mod scanned_columns;
 mod scans;
 mod sequence_calls;
 mod set;
 mod sketch;
 mod sort;
 mod stage_output;
+mod table_scan;
 mod variance;
 mod vectorized_expr;
 mod vectorized_join;
@@ -46,7 +49,6 @@ mod vectorized_ops;
 mod window;
 
 pub use aggregate::{AggregateMode, HashAggregate, PhysicalAggregate};
-pub use batch::visit_scanned_columns;
 pub use column_vector::ColumnVector;
 pub use evaluate::evaluate_constant;
 pub(crate) use evaluate::evaluate_for_folding;
@@ -54,6 +56,7 @@ pub(crate) use function::call as call_function;
 pub use join::{HashJoin, JoinKey, JoinType};
 pub use key_interner::{Interned, KeyInterner};
 pub use probe::SubqueryProbe;
+pub use scanned_columns::visit_scanned_columns;
 pub use scans::{has_subquery, may_satisfy};
 pub use sequence_calls::Evaluation;
 pub use sort::SortColumn;
@@ -61,8 +64,7 @@ pub use stage_output::{RowBlock, StageOutput};
 pub use window::PhysicalWindow;
 
 use crate::plan::Expr;
-use crate::storage::{AccessPath, IndexRange, ScanRole};
-use crate::storage::{RowSource, RowVisitor, TableScan};
+use crate::storage::{AccessPath, RowSource, ScanRole};
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::rc::Rc;
@@ -562,89 +564,4 @@ impl<'r> Executor<'r> {
             )
         })
     }
-
-    /// Reads a local table. `conditions` only let the store skip time partitions, so the caller
-    /// must still apply them.
-    fn scan(
-        &self,
-        table: &str,
-        access: &AccessPath,
-        role: ScanRole,
-        conditions: &[PhysicalExpr],
-        sink: &mut RowSink<'_>,
-    ) -> SqlResult<RowFlow> {
-        let opened = self.store.and_then(|store| store.open_table(table, role, conditions));
-        let Some(opened) = opened else {
-            return Err(SqlError::new(
-                SqlState::UndefinedTable,
-                format!("relation \"{table}\" does not exist on this node"),
-            ));
-        };
-        // Opening a time partition costs as much as reading a row.
-        self.charge_rows(opened.time_partition_count())?;
-        let log = self.meter.scan_log.as_ref().map(|log| (log, Rc::<str>::from(table)));
-        let mut emit = |row: &Row| {
-            self.charge_rows(1)?;
-            if let Some((log, table)) = &log {
-                log.borrow_mut().push(ScannedRow { table: Rc::clone(table), row: Rc::clone(row) });
-            }
-            sink(RowRef::shared(row))
-        };
-        match access {
-            AccessPath::FullScan => opened.scan(&mut emit),
-            AccessPath::Index { index, ranges } => {
-                self.scan_index_ranges(&*opened, *index, ranges, &mut emit)
-            }
-            AccessPath::BatchedIndexLookup { index, stage, key_positions } => {
-                let key_rows = self.stage_output(*stage)?.rows();
-                look_up_keys(&*opened, *index, key_rows, key_positions, &mut emit)
-            }
-        }
-    }
-
-    fn scan_index_ranges(
-        &self,
-        table: &dyn TableScan,
-        index: usize,
-        ranges: &[IndexRange],
-        emit: RowVisitor<'_>,
-    ) -> SqlResult<RowFlow> {
-        let evaluate_all = |exprs: &[PhysicalExpr]| -> SqlResult<Vec<Value>> {
-            exprs.iter().map(|expr| self.evaluate(expr, &[])).collect()
-        };
-        for range in ranges {
-            let prefix = evaluate_all(&range.prefix)?;
-            // Each bound has one value, or none if that end is unbounded.
-            let (low, high) = (evaluate_all(&range.low)?, evaluate_all(&range.high)?);
-            // A NULL bound matches nothing.
-            if prefix.iter().chain(&low).chain(&high).any(Value::is_null) {
-                continue;
-            }
-            if table.scan_index(index, &prefix, low.first(), high.first(), emit)? == RowFlow::Stop {
-                return Ok(RowFlow::Stop);
-            }
-        }
-        Ok(RowFlow::Continue)
-    }
-}
-
-/// Probes an index once for each distinct key in `key_rows`, so that no row is emitted twice.
-fn look_up_keys(
-    table: &dyn TableScan,
-    index: usize,
-    key_rows: &[Row],
-    key_positions: &[usize],
-    emit: RowVisitor<'_>,
-) -> SqlResult<RowFlow> {
-    let mut seen = KeyInterner::default();
-    for row in key_rows {
-        let key: Vec<Value> = key_positions.iter().map(|position| row[*position].clone()).collect();
-        if seen.intern(&key).is_new
-            && table.scan_index(index, &key, /* low */ None, /* high */ None, emit)?
-                == RowFlow::Stop
-        {
-            return Ok(RowFlow::Stop);
-        }
-    }
-    Ok(RowFlow::Continue)
 }

@@ -10,7 +10,8 @@
 //! **Top-k** reads only the first sort key, as raw `i64`s (see `column_vector`), and assembles just
 //! those rows whose key can still be among the first k.
 
-use super::aggregate::{Accumulator, GroupStates, add_float};
+use super::accumulator::{Accumulator, add_float};
+use super::aggregate::GroupStates;
 use super::batch::{Batch, aggregate_columns, columns_for_whole_rows, has_correlated_subquery};
 use super::batch_interner::{BatchInterner, KeyEncoding, OnMissing};
 use super::column_vector::{ColumnVector, PrimitiveType, PrimitiveVector, gather, is_null};
