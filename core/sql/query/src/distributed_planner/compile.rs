@@ -34,7 +34,8 @@ struct ExprCompiler<'a, 'p> {
     on_shards: bool,
     /// Receives the exchanges that bring the results of subqueries to the shards.
     exchanges: &'a mut Vec<Exchange>,
-    /// Whether the next subquery is the operand of IN, so that its result should be hashed.
+    /// Set on entering an IN, so that the result of the next subquery is hashed. If the left side
+    /// has a subquery too, that one takes the flag, and the IN compares its rows one by one.
     builds_hash_set: bool,
 }
 

@@ -80,8 +80,8 @@ impl Accumulator {
     ) -> SqlResult<()> {
         // Every sum starts as `Sum`, and switches when it sees another type.
         if let Self::Sum { count, int_sum, float_sum: None } = self {
-            // REAL values are summed in single precision, as in PostgreSQL.
             match &value {
+                // REAL values are summed in single precision, as in PostgreSQL.
                 Value::Float4(_) => *self = Self::Selected(None),
                 Value::Interval(_) if *count == 0 => {
                     *self = Self::IntervalSum { count: 0, total: Interval::default() };
@@ -207,6 +207,7 @@ impl Accumulator {
         dialect: Dialect,
     ) -> SqlResult<()> {
         let Some(value) = partial.last() else { return Err(truncated_state_error()) };
+        // Only a state of two columns carries a count.
         let partial_count = match partial {
             [Value::Integer(count), _] => Some(*count),
             _ => None,
@@ -245,6 +246,7 @@ impl Accumulator {
                 }
             }
             Self::Selected(_) => {
+                // `First` may have selected a NULL, so its count decides.
                 let has_value = partial_count.map_or(!value.is_null(), |count| count == 1);
                 if has_value {
                     return self.add(function, value.clone(), dialect);
@@ -275,7 +277,7 @@ impl Accumulator {
                     }
                     Aggregate::BigIntSum => Value::Numeric(Decimal::new(*int_sum, 0)?),
                     Aggregate::Avg => Value::Real(total / *count as f64),
-                    // Adding the integer 0 would turn a sum of -0 into 0.
+                    // Only doubles were added. `total` would turn their sum of -0 into 0.
                     _ if let (Some(sum), 0) = (float_sum, int_sum) => Value::Real(*sum),
                     _ if float_sum.is_some() => Value::Real(total),
                     _ => match i64::try_from(*int_sum) {

@@ -202,6 +202,7 @@ impl Executor<'_> {
         let mut key = Vec::with_capacity(aggregate.keys.len());
         self.execute(&aggregate.input, &mut |row| {
             // Find the row's group. In the final phase, the keys are the row's leading values.
+            // `state_offset` is the position in `groups.states` of that group's first accumulator.
             let mut state_offset = 0;
             if !aggregate.keys.is_empty() {
                 let group = if aggregate.mode == AggregateMode::Final {

@@ -86,18 +86,31 @@ struct Level {
 #[derive(Clone, Copy, Debug)]
 struct Bucket {
     code: i64,
-    /// Twice the prefix ID, plus one if the value is NULL, since no code is free to stand for NULL.
-    /// Parameters named `prefix` have this form too.
-    prefix: u32,
+    prefix: Prefix,
     id: u32,
+}
+
+/// The ID of a key's earlier columns, and whether the next column is NULL, since no code is free to
+/// stand for NULL. The flag takes the lowest bit, which keeps a `Bucket` at 16 bytes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Prefix(u32);
+
+impl Prefix {
+    /// The ID 0 before a value that is not NULL. Only such keys can be in `Level::direct`.
+    const DIRECT: Self = Self(0);
+
+    #[inline(always)]
+    fn new(id: u32, is_next_null: bool) -> Self {
+        Self(id * 2 + u32::from(is_next_null))
+    }
 }
 
 impl Level {
     /// The position of the bucket that holds the key, or of the empty one where it belongs.
     #[inline(always)]
-    fn find_bucket(buckets: &[Bucket], code: i64, prefix: u32) -> usize {
+    fn find_bucket(buckets: &[Bucket], code: i64, prefix: Prefix) -> usize {
         let hash =
-            (code as u64 ^ (u64::from(prefix) << PREFIX_SHIFT)).wrapping_mul(HASH_MULTIPLIER);
+            (code as u64 ^ (u64::from(prefix.0) << PREFIX_SHIFT)).wrapping_mul(HASH_MULTIPLIER);
         let mask = buckets.len() - 1;
         // The top bits of the product are the best mixed, so start at its top log2(len) bits. The
         // table has fewer than 2^32 buckets, which makes this the same on 32-bit targets.
@@ -113,14 +126,14 @@ impl Level {
     }
 
     /// Assigns the next ID. The batch size `rows` estimates the key count, to size `direct`.
-    fn insert(&mut self, code: i64, prefix: u32, rows: usize) -> u32 {
+    fn insert(&mut self, code: i64, prefix: Prefix, rows: usize) -> u32 {
         let id = self.id_count;
         self.id_count += 1;
         let expected_keys = u64::from(id).max(rows as u64);
         let max_direct_slots =
             (expected_keys * MAX_DIRECT_SLOTS_PER_KEY).clamp(CACHED_DIRECT_SLOTS, MAX_DIRECT_SLOTS);
         // A negative code becomes huge as a `u64`, and so is hashed.
-        if prefix == 0 && (code as u64) < max_direct_slots {
+        if prefix == Prefix::DIRECT && (code as u64) < max_direct_slots {
             if self.direct.len() <= code as usize {
                 self.direct.resize(code as usize + 1, NO_ENTRY);
             }
@@ -138,7 +151,8 @@ impl Level {
     }
 
     fn rehash(&mut self, bucket_count: usize) {
-        let empty_buckets = vec![Bucket { code: 0, prefix: 0, id: NO_ENTRY }; bucket_count];
+        let empty_buckets =
+            vec![Bucket { code: 0, prefix: Prefix::DIRECT, id: NO_ENTRY }; bucket_count];
         for bucket in core::mem::replace(&mut self.buckets, empty_buckets) {
             if bucket.id != NO_ENTRY {
                 let pos = Self::find_bucket(&self.buckets, bucket.code, bucket.prefix);
@@ -181,8 +195,7 @@ impl Level {
             if resolved_count == ids.len() || !insert_missing || self.hashed_count > 0 {
                 return resolved_count;
             }
-            ids[resolved_count] =
-                self.insert(codes[resolved_count], /* prefix */ 0, ids.len());
+            ids[resolved_count] = self.insert(codes[resolved_count], Prefix::DIRECT, ids.len());
             resolved_count += 1;
         }
     }
@@ -201,12 +214,13 @@ impl Level {
             if ids[pos] == NO_ENTRY {
                 continue;
             }
-            let (mut code, mut prefix) = (codes[pos], ids[pos] * 2);
-            if is_null(nulls, pos) {
-                (code, prefix) = (0, prefix + 1);
-            }
-            let is_direct = prefix == 0 && (code as u64) < self.direct.len() as u64;
+            let is_null_value = is_null(nulls, pos);
+            let prefix = Prefix::new(ids[pos], is_null_value);
+            // The raw value of a NULL is arbitrary, but all NULLs must get the same ID.
+            let code = if is_null_value { 0 } else { codes[pos] };
+            let is_direct = prefix == Prefix::DIRECT && (code as u64) < self.direct.len() as u64;
             let mut id = if is_direct { self.direct[code as usize] } else { NO_ENTRY };
+            // A small code may be in `buckets`, if `direct` had a lower limit when it was inserted.
             if self.hashed_count > 0 && id == NO_ENTRY {
                 id = self.buckets[Self::find_bucket(&self.buckets, code, prefix)].id;
             }

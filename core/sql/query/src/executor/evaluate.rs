@@ -59,6 +59,8 @@ pub(crate) fn evaluate_for_folding(expr: &PhysicalExpr, dialect: Dialect) -> Sql
     let input_bytes = literal_bytes(expr);
     let working_memory = MemoryBudget::new(FOLDING_MEMORY + MAX_CAST_EXPANSION * input_bytes);
     let value = evaluate_within(expr, dialect, working_memory)?;
+    // Casting a literal, as in `'{1,2,3}'::int[]`, is only a way to write a typed constant. It is
+    // folded even though the parsed value is larger than its text.
     let is_cast = matches!(expr, Expr::Cast(operand, _) | Expr::Convert(operand, _)
         if operand.literal().is_some());
     let expansion = if is_cast { MAX_CAST_EXPANSION } else { 1 };

@@ -54,6 +54,13 @@ enum Edge {
     End,
 }
 
+/// The side of the current row on which a bound lies, in sort order.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Direction {
+    Preceding,
+    Following,
+}
+
 /// The sorted rows of one window partition, indexed for finding frames.
 pub(super) struct WindowPartition<'p> {
     rows: &'p [KeyedRow],
@@ -132,12 +139,12 @@ impl<'p> WindowPartition<'p> {
     ) -> usize {
         let is_end = edge == Edge::End;
         let len = self.rows.len();
-        let (offset, is_preceding) = match bound {
+        let (offset, direction) = match bound {
             FrameBound::UnboundedPreceding => return 0,
             FrameBound::UnboundedFollowing => return len,
-            FrameBound::CurrentRow => (&Value::Integer(0), true),
-            FrameBound::Preceding(offset) => (offset, true),
-            FrameBound::Following(offset) => (offset, false),
+            FrameBound::CurrentRow => (&Value::Integer(0), Direction::Preceding),
+            FrameBound::Preceding(offset) => (offset, Direction::Preceding),
+            FrameBound::Following(offset) => (offset, Direction::Following),
         };
         let offset_in_rows_or_groups = match offset {
             Value::Integer(offset) => usize::try_from(*offset).unwrap_or(usize::MAX),
@@ -147,10 +154,9 @@ impl<'p> WindowPartition<'p> {
         // Moves a row's or group's number by the offset. An end lies one further, being exclusive.
         let shift = |start: usize| {
             let start = start + usize::from(is_end);
-            if is_preceding {
-                start.saturating_sub(offset_in_rows_or_groups)
-            } else {
-                start.saturating_add(offset_in_rows_or_groups)
+            match direction {
+                Direction::Preceding => start.saturating_sub(offset_in_rows_or_groups),
+                Direction::Following => start.saturating_add(offset_in_rows_or_groups),
             }
         };
         match unit {
@@ -164,26 +170,39 @@ impl<'p> WindowPartition<'p> {
                 if *bound == FrameBound::CurrentRow || !self.non_null.contains(&pos) {
                     return if is_end { peers.end } else { peers.start };
                 }
-                self.range_boundary(pos, offset, is_preceding, edge)
+                self.range_boundary(pos, offset, direction, edge)
             }
         }
     }
 
     /// Binary search for the boundary of a RANGE frame with an offset.
-    fn range_boundary(&self, pos: usize, offset: &Value, is_preceding: bool, edge: Edge) -> usize {
+    fn range_boundary(
+        &self,
+        pos: usize,
+        offset: &Value,
+        direction: Direction,
+        edge: Edge,
+    ) -> usize {
         let is_end = edge == Edge::End;
         let key = |row: &KeyedRow| row.keys[self.partition_key_count].clone();
         // In descending order, the preceding rows have the larger keys.
-        let subtract = is_preceding != self.descending;
+        let subtract = match direction {
+            Direction::Preceding => !self.descending,
+            Direction::Following => self.descending,
+        };
         let current = key(&self.rows[pos]);
         let bound = match RangeBound::new(&current, offset, subtract) {
             // As in PostgreSQL, infinity minus infinity admits every number.
             RangeBound::Real(bound) if bound.is_nan() && current != Value::Real(f64::NAN) => {
-                let is_lower_bound = is_end == self.descending;
+                let is_lower_bound = match edge {
+                    Edge::Start => !self.descending,
+                    Edge::End => self.descending,
+                };
                 RangeBound::Real(if is_lower_bound { f64::NEG_INFINITY } else { f64::INFINITY })
             }
             bound => bound,
         };
+        // Rows that equal the bound are in the frame: after its start, but before its end.
         let comes_before = |row: &KeyedRow| {
             let order = bound.compare_key(&key(row));
             let order = if self.descending { order.reverse() } else { order };
@@ -341,6 +360,9 @@ impl<'c> SlidingAggregate<'c> {
         row_at: &dyn Fn(usize) -> &'r Row,
     ) -> SqlResult<bool> {
         let (old, new) = (&self.ranges.before, &ranges.before);
+        // The state can be reused if neither frame has a hole, the new one starts within the old
+        // one or at its end, and no row leaves at the back. From 2..5 to 3..6, for example, row 2
+        // is subtracted here, and the caller adds row 5.
         let slides_forward = self.ranges.is_contiguous()
             && ranges.is_contiguous()
             && (old.start..=old.end).contains(&new.start)

@@ -199,10 +199,12 @@ fn substr(text: &str, args: &[Value], dialect: Dialect) -> SqlResult<Value> {
             "negative substring length not allowed",
         ));
     }
-    // Positions before the first character use up `count`, but select nothing.
+    // The result covers the positions `start..end`. Those before 1 use up `count`, but select
+    // nothing: `substr('abc', -1, 3)` covers -1, 0 and 1, and so returns 'a' in PostgreSQL.
     let end = count.map_or(i64::MAX, |count| start.saturating_add(count));
-    let (skip, end) = (start.max(1) - 1, end.max(1) - 1);
-    let count = usize::try_from((end - skip).max(0)).unwrap_or(usize::MAX);
-    let skip = usize::try_from(skip).unwrap_or(usize::MAX);
+    let first_position = start.max(1);
+    let selected = end.max(first_position) - first_position;
+    let count = usize::try_from(selected).unwrap_or(usize::MAX);
+    let skip = usize::try_from(first_position - 1).unwrap_or(usize::MAX);
     Ok(Value::Text(text.chars().skip(skip).take(count).collect::<String>().into()))
 }

@@ -151,6 +151,7 @@ impl Executor<'_> {
                 bytes += payload_bytes(argument);
             }
         }
+        // Small arguments cannot exhaust the process, so the common case skips the check.
         if bytes < MIN_SWEEP_BYTES { Ok(()) } else { self.require_memory(bytes * EXPANSION_FACTOR) }
     }
 

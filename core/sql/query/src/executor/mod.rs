@@ -369,6 +369,7 @@ impl<'r> Executor<'r> {
                 (0..batch.len).try_for_each(|pos| keep(&mut rows, batch.row(pos, &mut scratch)))
             })
         };
+        // Only a join gains from batches here, since a filter over a scan uses them by itself.
         if batch::has_join(plan)
             && self.is_vectorizable(plan)
             && self.try_vectorized(&mut collect_batches)

@@ -111,7 +111,8 @@ impl Executor<'_> {
         sink: &mut RowSink<'_>,
     ) -> SqlResult<RowFlow> {
         // The resource meter also caches the hash tables.
-        let (table_index, tables) = (self.ensure_probe_table(probe)?, &self.meter.probe_tables);
+        let tables = &self.meter.probe_tables;
+        let table_index = self.ensure_probe_table(probe)?;
         // The outer expressions read only the enclosing query's row, so the local row is empty.
         let key = probe.keys.iter().map(|key| self.evaluate(&key.probe, &[]));
         let key = key.collect::<SqlResult<Vec<_>>>()?;
@@ -131,7 +132,8 @@ impl Executor<'_> {
         while next_match != NO_ENTRY {
             self.charge_rows(1)?;
             // Release the borrow before emitting: the sink may build another table.
-            let (row_index, guard) = (next_match as usize, tables.borrow());
+            let guard = tables.borrow();
+            let row_index = next_match as usize;
             let flow = match &guard[table_index].table {
                 ProbeTable::Rows(table) => {
                     let row = Rc::clone(&table.rows[row_index]);

@@ -140,25 +140,36 @@ impl<'k> TopK<'k> {
         {
             return Ok(());
         }
-        // Amortize sorting by letting the buffer reach twice the limit.
-        let capacity = self
-            .limit
-            .map_or(usize::MAX, |limit| limit.saturating_mul(2).max(MIN_TOP_K_BUFFER_ROWS));
-        // Wide rows are discarded sooner, so that a small limit needs little memory.
-        let is_short_of_memory = self.limit.is_some_and(|limit| self.rows.len() / 2 >= limit)
-            && executor.require_memory(HEADROOM_ROWS * row_bytes(row.values)).is_err();
-        if self.rows.len() >= capacity || is_short_of_memory {
-            sort_rows(&mut self.rows, self.keys);
-            let kept_count = self.limit.unwrap_or(0).min(self.rows.len());
-            for dropped in self.rows.drain(kept_count..) {
-                executor.meter.memory.release(row_bytes(&dropped.row));
-            }
-            self.cutoff = self.rows.last().map(|last| Rc::clone(&last.row));
+        if let Some(limit) = self.limit
+            && self.should_truncate(executor, limit, row)
+        {
+            self.truncate(executor, limit);
         }
         executor.charge_memory(row_bytes(row.values))?;
         self.rows.push(BufferedRow { sequence: self.next_sequence, row: row.materialize() });
         self.next_sequence += 1;
         Ok(())
+    }
+
+    /// Sorting is amortized by letting the buffer reach twice the limit. A very small limit gets a
+    /// larger buffer, unless its rows are so wide that more like `next` would exhaust the memory.
+    fn should_truncate(&self, executor: &Executor<'_>, limit: usize, next: RowRef<'_>) -> bool {
+        if self.rows.len() / 2 < limit {
+            return false;
+        }
+        let is_short_of_memory =
+            executor.require_memory(HEADROOM_ROWS * row_bytes(next.values)).is_err();
+        is_short_of_memory || self.rows.len() >= MIN_TOP_K_BUFFER_ROWS
+    }
+
+    /// Keeps the first `limit` rows in sort order, and makes the last of them the cutoff.
+    fn truncate(&mut self, executor: &Executor<'_>, limit: usize) {
+        sort_rows(&mut self.rows, self.keys);
+        let kept_count = limit.min(self.rows.len());
+        for dropped in self.rows.drain(kept_count..) {
+            executor.meter.memory.release(row_bytes(&dropped.row));
+        }
+        self.cutoff = self.rows.last().map(|last| Rc::clone(&last.row));
     }
 }
 
@@ -182,6 +193,7 @@ impl Executor<'_> {
             }
         }
         let mut top_k = TopK::new(keys, limit);
+        // Batches pay off if a cutoff can skip rows, or if a join runs faster on them.
         let should_vectorize = (limit.is_some() || has_join(input)) && self.is_vectorizable(input);
         if !should_vectorize
             || !self.try_vectorized(&mut || self.top_k_batches(input, keys.first(), &mut top_k))

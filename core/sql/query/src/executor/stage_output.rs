@@ -94,7 +94,9 @@ impl StageOutput {
         let Some(first) = self.rows.first() else { return without_comparing(false) };
         let operands = in_operands(value, first.len());
         let has_null = operands.iter().any(Value::is_null);
-        // If no candidate can be equal to the value, the first UNKNOWN settles the result.
+        // A comparison that involves a NULL is false or UNKNOWN, but never true. If the value has a
+        // NULL, or if only the rows with NULLs are left to compare, no candidate can therefore be
+        // equal to it, and the first UNKNOWN settles the result.
         let (candidates, may_be_equal) = match &self.hash_set {
             Some(set) if !has_null => {
                 if set.without_nulls.find(operands).is_some() {

@@ -94,6 +94,8 @@ impl Moments {
                 let inputs = [*total, *squared_deviations, *sum, *partial_squared_deviations];
                 let (own_count, other_count) = (self.count as f64, *count as f64);
                 *squared_deviations += partial_squared_deviations;
+                // Each side measured its deviations from its own mean. Measuring them from the
+                // common mean adds n1 × n2 × (mean1 - mean2)² / (n1 + n2) (Chan et al., 1979).
                 if self.count > 0 {
                     let mean_gap = *total / own_count - sum / other_count;
                     *squared_deviations +=

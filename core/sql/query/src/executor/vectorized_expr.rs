@@ -163,6 +163,15 @@ fn combine_truths(truths: &mut [u8], other: &[u8], is_and: bool) {
     }
 }
 
+/// What a fallback to the row-at-a-time evaluator has produced one result for.
+enum Visited {
+    Rows,
+    /// The entries of a dictionary. `codes` holds the index of each row's entry.
+    DictionaryEntries {
+        codes: Vec<u32>,
+    },
+}
+
 impl Executor<'_> {
     pub(super) fn evaluate_vector<'b>(
         &self,
@@ -172,18 +181,19 @@ impl Executor<'_> {
         if let Expr::Column(ColumnSlot::Local(pos)) = expr {
             return Ok(batch.column(*pos));
         }
+        // A constant comes back with a single value, but the caller needs one for each row.
         if let Some(primitives) =
             self.evaluate_primitive(expr, batch).filter(|vector| vector.values.len() == batch.len)
         {
             return Ok(ColumnVector::Primitive(primitives));
         }
         let mut values = Vec::new();
-        let codes = self.for_each_input_row(expr, batch, &mut |row| {
+        let visited = self.for_each_input_row(expr, batch, &mut |row| {
             values.push(self.evaluate(expr, row)?);
             Ok(())
         })?;
         let (vector, mut owned) = (ColumnVector::from_values(values), ColumnVector::default());
-        let Some(codes) = codes else { return Ok(vector) };
+        let Visited::DictionaryEntries { codes } = visited else { return Ok(vector) };
         // Expand the results from one per dictionary entry to one per row. The selection borrows
         // from the local `vector`, so it is copied into `owned`.
         owned.append(&vector.select(Some(&codes)));
@@ -202,30 +212,34 @@ impl Executor<'_> {
         Ok(vectors)
     }
 
-    /// Visits each row and returns `None`. If `expr` reads only one column with a small dictionary,
-    /// visits each dictionary entry instead and returns every row's index into the dictionary (its
-    /// code). A constant `expr` is treated as a dictionary with one entry.
-    /// Neither shortcut applies if `expr` has a correlated subquery.
+    /// Visits the inputs on which `expr` must be evaluated, which are usually the batch's rows.
+    ///
+    /// If `expr` reads only one column with a small dictionary, its entries suffice. An `expr` that
+    /// reads no column is treated as reading a dictionary with one entry. Neither shortcut applies
+    /// to a correlated subquery, which must run only for the rows that are really in the batch.
     fn for_each_input_row(
         &self,
         expr: &PhysicalExpr,
         batch: &Batch<'_>,
         visit: &mut dyn FnMut(&[Value]) -> SqlResult<()>,
-    ) -> SqlResult<Option<Vec<u32>>> {
+    ) -> SqlResult<Visited> {
         let mut columns = Vec::new();
         collect_columns(expr, &mut columns);
         let vectors: Vec<ColumnVector<'_>> = columns.iter().map(|pos| batch.column(*pos)).collect();
         let mut row = vec![Value::Null; batch.width()];
         match &vectors[..] {
             _ if has_correlated_subquery(expr) => {}
-            [] => return visit(&row).map(|()| Some(vec![0; batch.len])),
+            [] => {
+                visit(&row)?;
+                return Ok(Visited::DictionaryEntries { codes: vec![0; batch.len] });
+            }
             [vector] => {
                 if let Some(dictionary) = vector.small_dictionary() {
                     for value in dictionary.entries {
                         row[columns[0]] = value.clone();
                         visit(&row)?;
                     }
-                    return Ok(Some(dictionary.codes.to_vec()));
+                    return Ok(Visited::DictionaryEntries { codes: dictionary.codes.to_vec() });
                 }
             }
             _ => {}
@@ -236,7 +250,7 @@ impl Executor<'_> {
             }
             visit(&row)?;
         }
-        Ok(None)
+        Ok(Visited::Rows)
     }
 
     /// The fast path for values stored as `i64`s. Never fails or counts against the work limit.
@@ -325,11 +339,13 @@ impl Executor<'_> {
             return Ok(truths);
         }
         let mut truths = Vec::new();
-        let codes = self.for_each_input_row(expr, batch, &mut |row| {
+        let visited = self.for_each_input_row(expr, batch, &mut |row| {
             truths.push(encode_truth(self.evaluate_predicate(expr, row)?));
             Ok(())
         })?;
-        // With `codes`, expand the results from one per dictionary entry to one per row.
-        Ok(gather(&truths, codes.as_deref()).into_owned())
+        Ok(match visited {
+            Visited::Rows => truths,
+            Visited::DictionaryEntries { codes } => gather(&truths, Some(&codes)).into_owned(),
+        })
     }
 }

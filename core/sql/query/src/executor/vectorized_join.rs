@@ -70,6 +70,7 @@ impl JoinIndex {
             *self = Self::new(keys, self.row_count(), KeyEncoding::Untyped);
         }
         let mut ids = self.interner.key_ids(vectors, len, OnMissing::Skip);
+        // Turn key IDs into rows. `NO_ENTRY` is out of bounds, and so stays what it is.
         if !self.is_unique {
             for id in &mut ids {
                 *id = self.chain_heads.get(*id as usize).copied().unwrap_or(NO_ENTRY);
@@ -221,12 +222,16 @@ impl Executor<'_> {
             return emit(batch.select(&matched_rows), right_rows);
         }
 
+        // Otherwise follow each chain. `join_batches` has appended an all-NULL row to the build
+        // side of an outer join, which pairs with the rows that have no match.
         let null_row = index.row_count() as u32;
         let emitted_rows = if is_outer { (0..batch.len as u32).collect() } else { matched_rows };
         let (mut left_rows, mut right_rows) = (Vec::new(), Vec::new());
         for row in emitted_rows {
-            // `NO_ENTRY` exceeds every row index, so `min` maps it to the all-NULL row.
-            let mut build_row = first_matches[row as usize].min(null_row);
+            let mut build_row = match first_matches[row as usize] {
+                NO_ENTRY => null_row,
+                first_match => first_match,
+            };
             loop {
                 left_rows.push(row);
                 right_rows.push(build_row);
@@ -234,6 +239,7 @@ impl Executor<'_> {
                     emit(batch.select(&left_rows), core::mem::take(&mut right_rows))?;
                     left_rows.clear();
                 }
+                // The all-NULL row lies beyond `next_in_chain`, and has no successor.
                 build_row =
                     index.next_in_chain.get(build_row as usize).copied().unwrap_or(NO_ENTRY);
                 if build_row == NO_ENTRY {

@@ -108,7 +108,9 @@ impl Executor<'_> {
         aggregate: &HashAggregate,
         groups: &mut GroupStates,
     ) -> SqlResult<()> {
-        let (mut interner, mut state_offsets) = (BatchInterner::default(), Vec::new());
+        let mut interner = BatchInterner::default();
+        // The state offset of each group so far, by group ID. Its length is thus the next ID.
+        let mut state_offsets = Vec::new();
         self.for_each_batch(&aggregate.input, &aggregate_columns(aggregate), &mut |batch| {
             // Find each row's group.
             let vectors = self.evaluate_vectors(&mut aggregate.keys.iter(), batch)?;
@@ -175,9 +177,9 @@ impl Executor<'_> {
         // These calls need more than the argument's non-NULL values, so they go row by row.
         if call.distinct || call.function == Aggregate::First || call.function.is_buffered() {
             let mut scratch = Vec::new();
-            for (row, state_offset) in state_offsets.iter().enumerate() {
-                let (row, state_offset) =
-                    (batch.row(row, &mut scratch).values, *state_offset as usize);
+            for (pos, state_offset) in state_offsets.iter().enumerate() {
+                let row = batch.row(pos, &mut scratch).values;
+                let state_offset = *state_offset as usize;
                 self.accumulate(
                     call,
                     row,
@@ -205,7 +207,10 @@ impl Executor<'_> {
             return Ok(());
         };
         let vector = self.evaluate_vector(argument, batch)?;
-        if !matches!(&vector, ColumnVector::Primitive(primitives) if primitives.nulls.is_empty()) {
+        // Rows with a NULL argument are skipped too.
+        let is_free_of_nulls =
+            matches!(&vector, ColumnVector::Primitive(primitives) if primitives.nulls.is_empty());
+        if !is_free_of_nulls {
             skipped =
                 (0..batch.len).map(|row| is_null(&skipped, row) || vector.is_null(row)).collect();
         }
@@ -299,11 +304,10 @@ impl Executor<'_> {
             // Charge only for rows up to where the consumer stops.
             let mut charged = 0;
             for pos in 0..batch.len {
-                // Map the position among the matching rows to the position in the chunk.
-                let pos = batch.inputs[0].row_index(pos);
-                self.charge_rows(pos + 1 - charged)?;
-                charged = pos + 1;
-                if sink(RowRef::shared(&rows[pos]))? == RowFlow::Stop {
+                let row_index = batch.inputs[0].row_index(pos);
+                self.charge_rows(row_index + 1 - charged)?;
+                charged = row_index + 1;
+                if sink(RowRef::shared(&rows[row_index]))? == RowFlow::Stop {
                     return Ok(RowFlow::Stop);
                 }
             }
@@ -333,7 +337,8 @@ impl Executor<'_> {
             };
             let (values, nulls) = (&raw_keys.values[..], &raw_keys.nulls[..]);
             let mut range = cutoff_range(top_k, &raw_keys, key);
-            // Until there is a cutoff, derive a range from this batch.
+            // Until there is a cutoff, derive a range from this batch: a row that is not among its
+            // first k is not among the first k overall. The raw values of NULLs would distort it.
             if range.is_none()
                 && nulls.is_empty()
                 && let Some(limit @ 1..=MAX_INSERTION_TOP_K) = top_k.limit

@@ -165,6 +165,7 @@ impl Executor<'_> {
                     };
                     let is_lag = window.function == WindowFunction::Lag;
                     let offset = if is_lag { offset.saturating_neg() } else { offset };
+                    // An offset too large for `isize`, of either sign, lies outside the partition.
                     let target =
                         pos.checked_add_signed(isize::try_from(offset).unwrap_or(isize::MAX));
                     match target.filter(|target| *target < keyed_rows.len()) {
