@@ -333,7 +333,8 @@ impl Aggregate {
     #[must_use]
     pub fn name(self) -> &'static str {
         let canonical = if self == Self::BigIntSum { Self::Sum } else { self };
-        // `First` is missing from the table, because SQL cannot call it by name.
+        // `First` is missing from the table, because SQL cannot call it by name. The fallback also
+        // catches a variant whose details the binder has changed, such as `ArrayAgg` of a type.
         AGGREGATES
             .iter()
             .find(|(_, function, _)| *function == canonical)
