@@ -103,8 +103,13 @@ impl WriteHistory {
         self.rewrites.last().is_some_and(|rewrite| *rewrite > time)
     }
 
-    pub(super) fn has_writes(&self, key: &Key) -> bool {
-        self.latest.contains_key(key)
+    /// Whether any write to `key` has changed a column of `fill`, or added or removed a row. No
+    /// other write can make the fill stale.
+    pub(super) fn has_relevant_write(&self, key: &Key, fill: &Fill) -> bool {
+        self.writes_to(key).any(|write| {
+            let Images { before, after } = write.change.project(&fill.reply.columns);
+            before != after
+        })
     }
 
     /// The writes to `key`, newest first.

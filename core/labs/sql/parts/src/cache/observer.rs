@@ -86,7 +86,7 @@ struct Totals {
     coalesced: u64,
     /// The hits that cache nodes have sent, including those that were lost or came too late.
     hits: u64,
-    /// The checked hits on a key that had been written. No other hit can be stale.
+    /// The checked hits on columns that a write to their key had changed. No other hit can be stale.
     hits_after_write: u64,
     /// The hits on a value from before a rewrite of the table, or on one that no column of a table
     /// stores.
@@ -276,7 +276,8 @@ impl CacheObserver {
             self.totals.unchecked_hits += 1;
             return;
         }
-        self.totals.hits_after_write += u64::from(self.history.has_writes(&fetch.key));
+        self.totals.hits_after_write +=
+            u64::from(self.history.has_relevant_write(&fetch.key, fill));
         let Some(since) = since else { return };
 
         // The hit is stale. If the entry itself is young enough, an index may be at fault instead.
@@ -355,7 +356,7 @@ impl Observer for CacheObserver {
                 "a view, partition, schema change or whole-row value left the hits unchecked",
             ),
             None if hits_after_write == 0 => {
-                Verdict::Untested("no hit followed a change to its row, so none could be stale")
+                Verdict::Untested("no hit followed a change to its row in the cached columns")
             }
             None => {
                 let checked = pluralize(hits - unchecked_hits, "hit");
