@@ -5,7 +5,7 @@
 //!
 //! A table may reference itself with ON DELETE CASCADE, so that an expired comment takes its
 //! younger replies with it. The shards do not say why they deleted a row, so a young row with such
-//! a reference is left unchecked.
+//! a reference is left unchecked. The same goes for a cascade that returns through other tables.
 //!
 //! `expiry-lag` includes the rows that are still waiting for their deletion. It would otherwise
 //! stay low for as long as the worker is down.
@@ -16,24 +16,42 @@ use super::expiry::ExpirySpec;
 use super::{age_of, is_unreadable_time};
 use crate::tables::is_repeated_report;
 use crate::{Observation, Observer, Status, Tables, Verdict};
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
+use alloc::string::String;
 use alloc::{format, vec};
 use shardlab_base::number::{Number, pluralize};
 use shardlab_base::{Duration, Time};
 use shardlab_runtime::lab::EventMeta;
 use shardlab_sql::Value;
-use shardlab_sql::catalog::Table;
+use shardlab_sql::catalog::{Catalog, Table};
 use shardlab_sql::parse::statement::ReferentialAction;
 use shardlab_sql::shard::{Change, RowWrite};
 use shardlab_sql::txn::TxnId;
 use shardlab_sql::value::Row;
 
-/// Whether deleting another row of `table` can delete `row`.
-fn has_cascading_parent(table: &Table, row: &Row) -> bool {
+/// The names of `origin` and of all tables to which a deletion from it can cascade.
+fn cascade_targets(catalog: &Catalog, origin: &Table) -> BTreeSet<String> {
+    let mut targets = BTreeSet::from([origin.name.clone()]);
+    let mut unvisited = vec![origin.name.clone()];
+    while let Some(parent) = unvisited.pop() {
+        for table in catalog.tables.values() {
+            let is_child = table.foreign_keys.iter().any(|key| {
+                key.referenced_table == parent && key.on_delete == ReferentialAction::Cascade
+            });
+            if is_child && targets.insert(table.name.clone()) {
+                unvisited.push(table.name.clone());
+            }
+        }
+    }
+    targets
+}
+
+/// Whether deleting a row from one of the tables `parents` can delete this `row` of `table`.
+fn has_cascading_parent(table: &Table, row: &Row, parents: &BTreeSet<String>) -> bool {
     let is_set = |position: &usize| row.get(*position).is_some_and(|value| !value.is_null());
     table.foreign_keys.iter().any(|key| {
-        key.referenced_table == table.name
+        parents.contains(&key.referenced_table)
             && key.on_delete == ReferentialAction::Cascade
             && key.columns.iter().all(is_set)
     })
@@ -45,6 +63,8 @@ pub(super) struct ExpiryObserver {
     spec: Rc<ExpirySpec>,
     /// The table that stores the rows, which differs if the part names one of its partitions.
     table: Option<Rc<Table>>,
+    /// The tables from which the expiry of a row can delete rows, including `table` itself.
+    cascade_targets: Rc<BTreeSet<String>>,
     /// The position of the time column in the current schema.
     column: Option<usize>,
     /// The number of stored rows with each time that can expire.
@@ -64,6 +84,7 @@ impl ExpiryObserver {
         Self {
             spec,
             table: None,
+            cascade_targets: Rc::default(),
             column: None,
             rows_by_time: Rc::default(),
             has_lost_track: false,
@@ -117,6 +138,8 @@ impl Observer for ExpiryObserver {
         if let Observation::Catalog(catalog) = observation {
             let table = catalog.table(&self.spec.table);
             self.column = table.as_ref().and_then(|table| table.column_position(&self.spec.column));
+            let targets = table.as_deref().map(|table| cascade_targets(catalog, table));
+            self.cascade_targets = Rc::new(targets.unwrap_or_default());
             self.table = table;
         } else if let Observation::Committed { shard, changes, .. } = observation {
             self.on_committed(shard, changes);
@@ -141,7 +164,8 @@ impl Observer for ExpiryObserver {
             self.deleted += 1;
             let age = age_of(time, meta.at);
             let is_young = age < self.spec.ttl;
-            if is_unreadable_time(time) || (is_young && has_cascading_parent(table, row)) {
+            let may_have_cascaded = has_cascading_parent(table, row, &self.cascade_targets);
+            if is_unreadable_time(time) || (is_young && may_have_cascaded) {
                 self.unchecked += 1;
                 continue;
             }
