@@ -57,6 +57,10 @@ fn is_target_fetching(record: &MigrationRecord) -> bool {
 /// Whether the end of the run interrupted a recent change, while all earlier ones were complete.
 /// The planner splits, merges and moves regions by itself, so a scenario cannot always avoid this.
 fn ended_while_settling(input: CheckerInput<'_>) -> bool {
+    // Excusing a recent change during the run would hide a missed `eventually` deadline.
+    if !input.monitor.has_ended {
+        return false;
+    }
     let metrics = input.metrics;
     let mut newest_first = metrics.configurations.iter().rev();
     // The newest configuration that is old enough to have taken effect.

@@ -107,7 +107,7 @@ pub struct ShardCheckers {
     pub(super) has_lost_configurations: bool,
     /// When each group last received a shard, whose keys its followers must store like new writes.
     installed_at: BTreeMap<GroupId, Time>,
-    has_ended: bool,
+    pub(super) has_ended: bool,
     pub(super) final_state: FinalState,
 }
 

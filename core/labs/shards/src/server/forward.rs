@@ -176,7 +176,12 @@ impl KvHandler {
                 );
             }
             None => {
-                Self::forward_or_queue(server, routed, Some(PreviousHop { group: via, epoch }), ctx);
+                Self::forward_or_queue(
+                    server,
+                    routed,
+                    Some(PreviousHop { group: via, epoch }),
+                    ctx,
+                );
             }
         }
     }
