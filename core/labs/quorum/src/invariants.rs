@@ -25,7 +25,7 @@ mod state;
 mod verdict;
 
 use super::message::QuorumEvent;
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -37,7 +37,7 @@ use shardlab_base::number::pluralize;
 use shardlab_base::{NodeId, Time};
 use shardlab_runtime::metric::ledger::SiblingStatus;
 use shardlab_storage::{CowMap, Key};
-use state::{KeyState, PendingOp, StoredHint};
+use state::{KeyState, MAX_REPLICATION_LAG, PendingOp, StoredHint};
 
 /// A guarantee that a scenario can assert with `expect`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -97,6 +97,8 @@ pub struct QuorumChecker {
     pending: BTreeMap<OpId, PendingOp>,
     coverage: InvariantCoverage,
     divergent_count: u64,
+    /// The divergent keys, ordered by the time at which they diverged.
+    divergences: BTreeSet<(Time, Key)>,
     violations: Vec<Violation>,
     /// Includes the violations that `MAX_VIOLATIONS` kept out of `violations`.
     violation_count: u64,
@@ -127,6 +129,12 @@ impl QuorumChecker {
     #[must_use]
     pub fn divergent_count(&self) -> u64 {
         self.divergent_count
+    }
+
+    /// Whether some keys are divergent, but none for longer than ordinary replication takes.
+    fn has_only_recent_divergences(&self, now: Time) -> bool {
+        let oldest = self.divergences.first();
+        oldest.is_some_and(|(since, _)| now.since(*since) < MAX_REPLICATION_LAG)
     }
 
     /// Event sequence number of the first `ReadsLatestWrite` violation.

@@ -136,6 +136,16 @@ impl KeyValueHooks<Process> for Hooks {
         })
     }
 
+    fn is_replicating(
+        &self,
+        monitor: &QuorumMonitor,
+        cluster: ClusterView<'_, Process>,
+        ledger: &ReplicaLedger,
+        replicas: usize,
+    ) -> bool {
+        monitor.is_replicating(cluster, ledger.under_replicated_keys(replicas))
+    }
+
     fn ended_while_replicating(
         &self,
         monitor: &QuorumMonitor,

@@ -90,6 +90,16 @@ impl KeyValueHooks<Process> for Hooks {
         super::replication::under_replicated(cluster, ledger).map(|keys| keys.len() as u64)
     }
 
+    fn is_replicating(
+        &self,
+        monitor: &super::invariants::ShardCheckers,
+        cluster: ClusterView<'_, Process>,
+        ledger: &ReplicaLedger,
+        _: usize,
+    ) -> bool {
+        monitor.is_replicating(cluster, ledger)
+    }
+
     fn ended_while_replicating(
         &self,
         monitor: &super::invariants::ShardCheckers,

@@ -121,6 +121,11 @@ pub trait Invariant<L: Lab>: Copy + Debug {
     }
     /// Whether the invariant holds so far.
     fn holds(self, cluster: Observed<'_, L>) -> bool;
+    /// Whether the invariant is false only because ordinary work, such as the replication of a new
+    /// write, has yet to finish. Such a state violates neither `always` nor a deadline.
+    fn awaits_work_in_flight(self, _cluster: Observed<'_, L>) -> bool {
+        false
+    }
     /// The reason why the run has not exercised the invariant, if it has not.
     fn vacuous_reason(self, cluster: Observed<'_, L>) -> Option<&'static str>;
     /// The particulars of `vacuous_reason`, such as the error that made an audit fail.

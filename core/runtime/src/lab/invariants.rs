@@ -95,6 +95,11 @@ impl ErasedCheckInput<'_> {
         lacking_replicas.max(self.metrics.common.ledger.lost())
     }
 
+    /// Whether keys are under-replicated only because their writes are still being replicated.
+    pub(crate) fn is_replicating(&self) -> bool {
+        self.metrics.common.ledger.lost() == 0 && self.monitor.is_replicating(self)
+    }
+
     /// Whether keys are under-replicated only because the end of the run interrupted replication.
     pub(crate) fn ended_while_replicating(&self) -> bool {
         self.metrics.common.ledger.lost() == 0 && self.monitor.ended_while_replicating(self)

@@ -217,6 +217,14 @@ impl ExpectationChecker {
         if !is_evidence(source, operator, assertion, resolved, holds) {
             return;
         }
+        let is_in_flight =
+            !holds && resolved.is_some_and(|invariant| invariant.awaits_work_in_flight(source));
+        // Work in flight is no violation, but neither does it show a recovery. The monitor
+        // therefore keeps its previous value wherever a false one would decide the verdict.
+        if is_in_flight && must_hold_at(monitor, source.now) {
+            self.optimistic_monitors[index].observe(source.now, seq, /* holds */ true);
+            return;
+        }
         if operator == TemporalOperator::Always && !holds {
             let measured = format_measurement(source, assertion, resolved);
             self.first_violations.entry(index).or_insert_with(|| measured.into());
@@ -225,6 +233,7 @@ impl ExpectationChecker {
         if let TemporalOperator::Eventually(within) = operator {
             let deadline = monitor.last_fault() + within.unwrap_or(Duration::ZERO);
             let may_hold = holds
+                || is_in_flight
                 || resolved.is_some_and(|invariant| invariant.may_have_recovered(source, deadline));
             self.optimistic_monitors[index].observe(source.now, seq, may_hold);
         }
@@ -337,6 +346,17 @@ impl ExpectationChecker {
 
 fn has_temporal_operator(expectation: &Expectation) -> bool {
     expectation.quantifier != scenario::TemporalQuantifier::AtEnd
+}
+
+/// Whether the monitor's temporal operator requires its assertion to hold at the time `now`.
+fn must_hold_at(monitor: &PropertyMonitor, now: Time) -> bool {
+    match monitor.operator() {
+        TemporalOperator::Always => true,
+        TemporalOperator::Eventually(Some(within)) => now > monitor.last_fault() + within,
+        TemporalOperator::Eventually(None)
+        | TemporalOperator::Sometimes
+        | TemporalOperator::AtEnd => false,
+    }
 }
 
 /// Whether a state in which the assertion evaluated to `holds` counts for the temporal operator.

@@ -280,14 +280,14 @@ impl QuorumChecker {
     /// Tracks since when the key's replicas have disagreed.
     pub(super) fn update_divergence(&mut self, key: &Key, at: Time) {
         let state = self.key_state(key);
-        let was_divergent = state.divergent_since.is_some();
         let is_divergent = !state.is_converged();
-        if is_divergent && !was_divergent {
+        if is_divergent && state.divergent_since.is_none() {
             state.divergent_since = Some(at);
             self.divergent_count += 1;
-        } else if was_divergent && !is_divergent {
-            state.divergent_since = None;
+            self.divergences.insert((at, key.clone()));
+        } else if !is_divergent && let Some(since) = state.divergent_since.take() {
             self.divergent_count -= 1;
+            self.divergences.remove(&(since, key.clone()));
         }
     }
 }

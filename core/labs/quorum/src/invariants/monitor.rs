@@ -39,7 +39,7 @@ pub struct QuorumMonitor {
     pub(super) checker: QuorumChecker,
     /// Scans have no trace events of their own, so they are followed by their clients' events.
     scans: BTreeMap<OpId, PendingScan>,
-    has_ended: bool,
+    pub(super) has_ended: bool,
     /// The run ended with divergent replicas, but only because writes were still on their way.
     ended_while_converging: bool,
     /// Set once a run with gossip has ended.
@@ -102,8 +102,17 @@ impl QuorumMonitor {
         cluster: ClusterView<'_, Process>,
         under_replicated: impl Iterator<Item = &'k Key>,
     ) -> bool {
+        self.has_ended && self.is_replicating(cluster, under_replicated)
+    }
+
+    /// Whether there are `under_replicated` keys, and all their missing copies are on their way.
+    pub(crate) fn is_replicating<'k>(
+        &self,
+        cluster: ClusterView<'_, Process>,
+        under_replicated: impl Iterator<Item = &'k Key>,
+    ) -> bool {
         let mut keys = under_replicated.peekable();
-        if !self.has_ended || keys.peek().is_none() {
+        if keys.peek().is_none() {
             return false;
         }
         let deliveries = Deliveries::new(cluster);

@@ -49,6 +49,13 @@ impl Invariant<Process> for QuorumInvariant {
         input.monitor.checker.holds(self) || input.monitor.interruption(self, input.now).is_some()
     }
 
+    /// At the end of the run, `holds` has already excused the writes that are really on their way.
+    fn awaits_work_in_flight(self, input: CheckInput<'_, QuorumMonitor, QuorumMetrics>) -> bool {
+        self == Self::Converged
+            && !input.monitor.has_ended
+            && input.monitor.checker.has_only_recent_divergences(input.now)
+    }
+
     fn vacuous_reason(
         self,
         input: CheckInput<'_, QuorumMonitor, QuorumMetrics>,

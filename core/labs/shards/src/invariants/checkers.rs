@@ -141,9 +141,15 @@ impl ShardCheckers {
         cluster: ClusterView<'_, Process>,
         ledger: &ReplicaLedger,
     ) -> bool {
-        if !self.has_ended {
-            return false;
-        }
+        self.has_ended && self.is_replicating(cluster, ledger)
+    }
+
+    /// Whether some keys lack copies, but only of recent writes that are still being replicated.
+    pub(crate) fn is_replicating(
+        &self,
+        cluster: ClusterView<'_, Process>,
+        ledger: &ReplicaLedger,
+    ) -> bool {
         let is_recent = |time: &Time| cluster.now().since(*time) <= MAX_REPLICATION_DELAY;
         let keys = under_replicated(cluster, ledger).unwrap_or_default();
         !keys.is_empty()

@@ -77,6 +77,9 @@ pub trait DynMonitor: Any + Debug + DynClone {
     /// See [`crate::lab::KeyValueHooks::under_replicated`].
     fn under_replicated(&self, cluster: &ErasedCheckInput<'_>) -> Option<u64>;
 
+    /// See [`crate::lab::KeyValueHooks::is_replicating`].
+    fn is_replicating(&self, cluster: &ErasedCheckInput<'_>) -> bool;
+
     /// See [`crate::lab::KeyValueHooks::ended_while_replicating`].
     fn ended_while_replicating(&self, cluster: &ErasedCheckInput<'_>) -> bool;
 
@@ -139,6 +142,13 @@ impl<L: Lab> DynMonitor for Typed<L, L::Monitor> {
         L::KEY_VALUE?.under_replicated(view, &cluster.metrics.common.ledger)
     }
 
+    fn is_replicating(&self, cluster: &ErasedCheckInput<'_>) -> bool {
+        let view = ClusterView::<L>::new(cluster.world, cluster.nodes, cluster.cluster_index);
+        let ledger = &cluster.metrics.common.ledger;
+        L::KEY_VALUE
+            .is_some_and(|store| store.is_replicating(&self.0, view, ledger, cluster.replicas))
+    }
+
     fn ended_while_replicating(&self, cluster: &ErasedCheckInput<'_>) -> bool {
         let view = ClusterView::<L>::new(cluster.world, cluster.nodes, cluster.cluster_index);
         let ledger = &cluster.metrics.common.ledger;
@@ -199,6 +209,8 @@ pub trait DynInvariant: Any + Debug {
     fn may_have_recovered(&self, _cluster: &ErasedCheckInput<'_>, _deadline: Time) -> bool {
         false
     }
+    /// See [`Invariant::awaits_work_in_flight`].
+    fn awaits_work_in_flight(&self, cluster: &ErasedCheckInput<'_>) -> bool;
     /// The reason why the run has not exercised the invariant, if it has not.
     fn vacuous_reason(&self, cluster: &ErasedCheckInput<'_>) -> Option<&'static str>;
     /// See [`Invariant::vacuous_detail`].
@@ -230,6 +242,10 @@ impl<L: Lab> DynInvariant for Typed<L, L::Invariant> {
 
     fn holds(&self, cluster: &ErasedCheckInput<'_>) -> bool {
         downcast_input::<L>(cluster).is_none_or(|cluster| self.0.holds(cluster))
+    }
+
+    fn awaits_work_in_flight(&self, cluster: &ErasedCheckInput<'_>) -> bool {
+        downcast_input::<L>(cluster).is_some_and(|cluster| self.0.awaits_work_in_flight(cluster))
     }
 
     fn vacuous_reason(&self, cluster: &ErasedCheckInput<'_>) -> Option<&'static str> {
@@ -280,6 +296,10 @@ impl DynInvariant for ClientInvariant {
 
     fn may_have_recovered(&self, cluster: &ErasedCheckInput<'_>, deadline: Time) -> bool {
         Self::may_have_recovered(*self, &cluster.client(), deadline)
+    }
+
+    fn awaits_work_in_flight(&self, cluster: &ErasedCheckInput<'_>) -> bool {
+        *self == Self::Replicated && cluster.is_replicating()
     }
 
     fn vacuous_reason(&self, cluster: &ErasedCheckInput<'_>) -> Option<&'static str> {

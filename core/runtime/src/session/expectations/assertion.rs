@@ -103,6 +103,14 @@ impl ResolvedInvariant {
         self.inputs(source).all(|cluster| self.invariant.may_have_recovered(&cluster, deadline))
     }
 
+    /// Whether some clusters only await work in flight, and all others satisfy the invariant.
+    pub(super) fn awaits_work_in_flight(&self, source: &MetricSource<'_>) -> bool {
+        let invariant = &self.invariant;
+        let (waiting, others): (Vec<_>, Vec<_>) =
+            self.inputs(source).partition(|cluster| invariant.awaits_work_in_flight(cluster));
+        !waiting.is_empty() && others.iter().all(|cluster| invariant.holds(cluster))
+    }
+
     /// Whether an earlier violation still counts against the invariant in some cluster.
     pub(super) fn was_violated(&self, source: &MetricSource<'_>) -> bool {
         self.inputs(source).any(|cluster| !self.invariant.holds(&cluster))
