@@ -6,7 +6,8 @@
 //!
 //! - `store` defines the state. The committed rows are in `partition` and `time_partitions`, and
 //!   the uncommitted ones in `intents`.
-//! - `reads` serves snapshot reads, through the views of `read_view`.
+//! - `reads` serves snapshot reads, through the views of `read_view`. `waiting` holds back the
+//!   requests that depend on another transaction.
 //! - `commands` locks, writes and commits. `modify` runs a whole UPDATE or DELETE.
 //! - `transfer` copies a whole shard to another Raft group, whereas `relocation` copies some rows
 //!   to other shards. `local_schema` lets the columns of one shard differ from the catalog.
@@ -25,6 +26,7 @@ mod relocation;
 mod store;
 mod time_partitions;
 mod transfer;
+mod waiting;
 mod wire;
 
 pub use commands::{AppliedCommand, Effects, RowLock};

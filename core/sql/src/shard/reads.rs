@@ -1,24 +1,19 @@
-//! Serves snapshot reads, and decides when a request must wait for another transaction.
+//! Serves snapshot reads.
 //!
 //! The tables hold the latest committed rows, and the version history holds the before image of
 //! each recent change. To read at a snapshot, the shard undoes the later changes in an overlay (see
 //! `read_view`), and adds the transaction's own write intents. If a row went from a to b at
 //! timestamp 12 and to c at 15, a read at 10 sees a, the before image of the first later change.
 //!
-//! The intents of other transactions are normally ignored, because they will commit after the
-//! snapshot. A prepared transaction is the exception. If it prepared here when the closed timestamp
-//! was 8, it may already have committed at 9 on its primary shard, and a read at 10 must see that.
-//! `must_wait` therefore holds back the reads that its writes could affect until the outcome
-//! arrives.
-//!
-//! The crate root defines the terms.
+//! The intents of other transactions are ignored. That is safe because `waiting` has held the read
+//! back until none of those that matter can commit into its snapshot. The crate root defines the
+//! terms.
 
-use super::intents::ShardTxn;
 use super::read_view::{Overlays, ReadView, RowOverrides};
 use super::store::unknown_table;
 use super::{
-    ConcurrentChange, LockTarget, ProbedRow, RowWrite, ShardRequest, ShardResponse, ShardStore,
-    TablePartition, TableReadView,
+    ConcurrentChange, ProbedRow, RowWrite, ShardRequest, ShardResponse, ShardStore, TablePartition,
+    TableReadView,
 };
 use crate::txn::{Timestamp, TxnContext, TxnId, TxnRef, restart_error};
 use alloc::borrow::Cow;
@@ -26,7 +21,7 @@ use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
 use shardlab_sql_query::executor::{
-    AggregateMode, Executor, PhysicalPlan, ResourceMeter, ScannedRow, StageOutput, may_satisfy,
+    AggregateMode, Executor, PhysicalPlan, ResourceMeter, ScannedRow, StageOutput,
     visit_scanned_columns,
 };
 use shardlab_sql_query::storage::{ScanRole, row_id};
@@ -43,98 +38,6 @@ pub struct ServedRead {
 }
 
 impl ShardStore {
-    /// Whether the request depends on another transaction's next command. The caller must hold it
-    /// back until this is false.
-    #[must_use]
-    pub fn must_wait(&self, context: &TxnContext, request: &ShardRequest) -> bool {
-        if let ShardRequest::AwaitLock(blockers) = request {
-            // The gateway must hear of any change of blockers, to update the deadlock detector.
-            let current_blockers = self.state.locks.waits_for(context.txn.id);
-            return current_blockers.iter().eq(blockers.iter().map(|blocker| &blocker.id));
-        }
-        self.other_txns(context).any(|other| self.depends_on(other, context, request))
-    }
-
-    pub(super) fn other_txns(&self, context: &TxnContext) -> impl Iterator<Item = &ShardTxn> {
-        self.state.active.values().filter(|other| other.txn.id != context.txn.id)
-    }
-
-    /// Whether the result of the request depends on how the transaction `other` ends.
-    fn depends_on(&self, other: &ShardTxn, context: &TxnContext, request: &ShardRequest) -> bool {
-        // The request was planned with a catalog whose commit has not reached this shard yet.
-        if other
-            .staged_schema
-            .as_ref()
-            .is_some_and(|staged| staged.version == context.schema_version)
-        {
-            return true;
-        }
-        // A prepared transaction may already have committed at its primary. Local transactions and
-        // rechecks read the latest rows, so they would see that commit whatever its timestamp.
-        let is_prepared = other.prepared_at.is_some();
-        let reads_latest = context.txn.id.is_local() || !context.recheck_rows.is_empty();
-        let may_be_visible = other
-            .prepared_at
-            .is_some_and(|prepared_at| prepared_at < context.snapshot || reads_latest)
-            && !context.settings.bugs.read_past_prepared;
-        match request {
-            ShardRequest::Run { fragment, .. } => {
-                may_be_visible && self.scans_writes_of(other, fragment, context)
-            }
-            ShardRequest::Modify(modification) => {
-                may_be_visible && self.scans_writes_of(other, &modification.fragment, context)
-            }
-            ShardRequest::Changes { table, .. } => {
-                may_be_visible && other.writes(table).next().is_some()
-            }
-            ShardRequest::Export { .. } | ShardRequest::Verify { .. } => may_be_visible,
-            ShardRequest::Probe { table, index, keys } if is_prepared => {
-                let Some(partition) = self.partition(table) else { return false };
-                let Some(index) = partition.table().indexes.get(*index) else { return false };
-                self.images(other, table).any(|row| keys.contains(&index.key(row).into()))
-            }
-            // A row that is moving here is locked only on the shard that it left.
-            ShardRequest::Lock { locks, .. } if is_prepared => locks.iter().any(|lock| {
-                let LockTarget::Row { row_id, table } = &lock.target else { return false };
-                other.has_written(table, *row_id)
-                    && self.state.locks.holders(&lock.target).all(|holder| holder != other.txn.id)
-            }),
-            // Index entries and copies of reference rows are also locked on another shard, where
-            // the previous writer may have finished earlier than here.
-            ShardRequest::Write { writes, .. } if is_prepared => writes.iter().any(|write| {
-                write.rows.iter().any(|(row_id, _)| other.has_written(&write.table, *row_id))
-            }),
-            ShardRequest::Fence(timestamp) => other.txn.id < *timestamp,
-            _ => false,
-        }
-    }
-
-    /// The before and after images of a transaction's writes to a table.
-    fn images<'s>(&'s self, txn: &'s ShardTxn, table: &str) -> impl Iterator<Item = &'s Row> {
-        let partition = self.partition(table);
-        txn.writes(table).flat_map(move |(row_id, write)| {
-            partition.and_then(|partition| partition.row(row_id)).into_iter().chain(write.row())
-        })
-    }
-
-    /// Whether a row that `txn` has written may match a scan of `fragment`, before or after the
-    /// write.
-    fn scans_writes_of(
-        &self,
-        txn: &ShardTxn,
-        fragment: &PhysicalPlan,
-        context: &TxnContext,
-    ) -> bool {
-        let mut overlaps = false;
-        fragment.for_each_scan(&mut |table, conditions| {
-            overlaps = overlaps
-                || self
-                    .images(txn, table)
-                    .any(|row| may_satisfy(row, conditions, context.settings.dialect));
-        });
-        overlaps
-    }
-
     /// Moves a local transaction's snapshot to the closed timestamp, which covers every commit
     /// here.
     pub(super) fn resolve_snapshot<'c>(&self, context: &'c TxnContext) -> Cow<'c, TxnContext> {
