@@ -45,6 +45,8 @@ impl MetadataService {
         // A grant begins like a transaction, so a schema change holds it back too.
         let is_grant = report.wants_grant
             && matches!(self.begin(/* mode */ None, now), Ok(MetadataResponse::Timestamp(_)));
+        // The live gateway with the lowest number is the worker. Comparing pointers also rules out
+        // a report that was overtaken, since that was not stored.
         let first_report = self.current_reports(now).next();
         MetadataResponse::Gossip {
             is_grant,
@@ -76,13 +78,19 @@ impl MetadataService {
     /// certifier and the schema lock. Within a Raft term, a transaction that has stopped being live
     /// never becomes live again.
     pub(super) fn expire_txns(&mut self, now: Time) {
-        let unreported_from =
-            self.current_reports(now).map(|report| report.live.unreported_from).min();
-        let reported =
+        // The slowest gateway's report decides which IDs are covered. Without any, all are.
+        let covered_below = self
+            .current_reports(now)
+            .map(|report| report.live.unreported_from)
+            .min()
+            .unwrap_or(self.clock);
+        let listed =
             self.current_reports(now).flat_map(|report| report.live.reported.iter().copied());
+        // A gateway that has lost its lease may report again. Both fields are limited by their old
+        // values, so that it cannot revive a transaction that may have been rolled back.
         self.live = LiveTxns {
-            unreported_from: unreported_from.unwrap_or(self.clock).max(self.live.unreported_from),
-            reported: reported
+            unreported_from: covered_below.max(self.live.unreported_from),
+            reported: listed
                 .chain(self.prepared_ids())
                 .filter(|id| self.live.contains(*id))
                 .collect(),

@@ -121,10 +121,12 @@ impl MetadataService {
     pub(super) fn drain(&mut self, txn: TxnId, now: Time) -> SqlResult<MetadataResponse> {
         self.check_schema_lock(txn)?;
         // Whether all transactions up to the ID `last` have ended, apart from the change itself.
+        // The gateways' reports must cover all those IDs, and list none of them.
         let have_ended = |last: TxnId| {
             self.live.unreported_from > last
                 && self.live.reported.range(..=last).all(|id| *id == txn)
         };
+        // The drain is complete as soon as nobody else runs, whether or not it had to wait.
         self.drain = match self.drain {
             Drain::Complete(_) => self.drain,
             _ if have_ended(self.last_txn) => Drain::Complete(self.clock),

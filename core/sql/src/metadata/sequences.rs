@@ -37,6 +37,7 @@ impl MetadataService {
         update: SequenceUpdate,
     ) -> SqlResult<MetadataResponse> {
         if !self.durable.catalog.sequences.values().any(|current| **current == *sequence) {
+            // Giving values back is optional, so it need not fail for an altered sequence.
             return if matches!(update, SequenceUpdate::Release { .. }) {
                 Ok(MetadataResponse::Done)
             } else {

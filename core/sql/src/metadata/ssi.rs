@@ -142,6 +142,58 @@ impl SsiTxn {
     }
 }
 
+/// One of the three transactions of a `Structure`.
+#[derive(Clone, Copy)]
+struct Member<'t> {
+    id: TxnId,
+    txn: &'t SsiTxn,
+}
+
+/// Two consecutive rw-conflicts, `reader -> pivot -> writer`. The papers call the ends `in` and
+/// `out`. Both ends may be the same transaction.
+struct Structure<'t> {
+    reader: Member<'t>,
+    pivot: Member<'t>,
+    writer: Member<'t>,
+}
+
+impl Structure<'_> {
+    /// Whether the order of the commits allows the two edges to be part of a cycle.
+    fn is_dangerous(&self) -> bool {
+        let (reader, pivot) = (self.reader.txn, self.pivot.txn);
+        // If the writer is uncommitted, `MAX` orders it after every committed transaction but ties
+        // with the uncommitted ones, which it may still precede.
+        let writer_commit = self.writer.txn.earliest_commit().unwrap_or(Timestamp::MAX);
+        let precedes_writer =
+            |txn: &SsiTxn| txn.commit_ts.is_some_and(|commit| commit < writer_commit);
+        let writer_may_commit_first = !precedes_writer(pivot) && !precedes_writer(reader);
+        // A cycle can enter a read-only transaction only through a commit that it sees. It is
+        // therefore safe unless the writer committed before its snapshot, which is its ID.
+        let has_committed_without_writes = reader.commit_ts.is_some() && reader.writes.is_empty();
+        let is_read_only = reader.read_only || has_committed_without_writes;
+        let is_safe_reader = is_read_only && writer_commit > self.reader.id;
+        writer_may_commit_first && !is_safe_reader
+    }
+
+    /// The transaction to abort now, if any. The pivot is preferred, because its retry will see the
+    /// writer's commit and so cannot meet the same conflict again.
+    fn victim(&self) -> Option<TxnId> {
+        let (reader, pivot, writer) = (self.reader, self.pivot, self.writer);
+        if writer.txn.is_abortable() {
+            // The structure is harmless until the writer commits, so normally wait. But prepared
+            // transactions cannot be aborted. If the pivot is prepared, and the reader is too or is
+            // the writer itself, no victim would be left by then.
+            let is_last_chance =
+                pivot.txn.prepared && (reader.txn.prepared || reader.id == writer.id);
+            return is_last_chance.then_some(writer.id);
+        }
+        if pivot.txn.is_abortable() {
+            return Some(pivot.id);
+        }
+        reader.txn.is_abortable().then_some(reader.id)
+    }
+}
+
 impl PredicateLock {
     pub(crate) fn visit_values(&self, visit: ValueVisitor<'_>) {
         self.conditions.iter().for_each(|condition| visit_expr(condition, visit));
@@ -294,47 +346,22 @@ impl SsiTracker {
     }
 
     /// The transaction with this ID, unless it is doomed and so can be part of no anomaly.
-    fn undoomed(&self, txn_id: TxnId) -> Option<&SsiTxn> {
-        self.txns.get(&txn_id).filter(|txn| !txn.doomed)
+    fn undoomed(&self, txn_id: TxnId) -> Option<Member<'_>> {
+        let txn = self.txns.get(&txn_id)?;
+        (!txn.doomed).then_some(Member { id: txn_id, txn })
     }
 
-    /// Finds a dangerous structure and returns the transaction to abort, preferring the pivot.
+    /// Returns a transaction that must be aborted to break a dangerous structure.
     fn find_victim(&self) -> Option<TxnId> {
-        for (pivot_id, pivot) in self.txns.iter().filter(|(_, txn)| !txn.doomed) {
-            for out_id in &pivot.out_conflicts {
-                let Some(out_txn) = self.undoomed(*out_id) else { continue };
-                // If `out_txn` is uncommitted, `MAX` orders it after every committed transaction
-                // but ties with the uncommitted ones, which it may still precede.
-                let out_commit = out_txn.earliest_commit().unwrap_or(Timestamp::MAX);
-                let commits_before_out =
-                    |txn: &SsiTxn| txn.commit_ts.is_some_and(|commit| commit < out_commit);
-                if commits_before_out(pivot) {
-                    continue;
-                }
-                for in_id in &pivot.in_conflicts {
-                    let Some(in_txn) = self.undoomed(*in_id) else { continue };
-                    // A read-only transaction is safe unless `out_txn` committed before its
-                    // snapshot.
-                    let is_read_only = in_txn.read_only
-                        || (in_txn.commit_ts.is_some() && in_txn.writes.is_empty());
-                    let is_safe_reader = is_read_only && out_commit > *in_id;
-                    if commits_before_out(in_txn) || is_safe_reader {
-                        continue;
-                    }
-                    if out_txn.is_abortable() {
-                        // The structure is harmless until `out_txn` commits, so normally wait. But
-                        // prepared transactions cannot be aborted. If the pivot is prepared, and
-                        // `in_txn` is too or is `out_txn` itself, no victim would be left by then.
-                        if pivot.prepared && (in_txn.prepared || in_id == out_id) {
-                            return Some(*out_id);
-                        }
-                        continue;
-                    }
-                    if pivot.is_abortable() {
-                        return Some(*pivot_id);
-                    }
-                    if in_txn.is_abortable() {
-                        return Some(*in_id);
+        for (pivot_id, pivot_txn) in self.txns.iter().filter(|(_, txn)| !txn.doomed) {
+            let pivot = Member { id: *pivot_id, txn: pivot_txn };
+            for writer in pivot_txn.out_conflicts.iter().filter_map(|id| self.undoomed(*id)) {
+                for reader in pivot_txn.in_conflicts.iter().filter_map(|id| self.undoomed(*id)) {
+                    let structure = Structure { reader, pivot, writer };
+                    if structure.is_dangerous()
+                        && let Some(victim) = structure.victim()
+                    {
+                        return Some(victim);
                     }
                 }
             }

@@ -86,6 +86,7 @@ impl ShardStore {
         effects: &mut Effects,
     ) -> ShardResponse {
         self.state.applied_commands += 1;
+        // The command may read at its snapshot, so no later commit may fall into it.
         self.close(context.snapshot);
         let context = &*self.resolve_snapshot(context);
         self.apply_once(context, request, effects).unwrap_or_else(ShardResponse::Failed)
@@ -100,8 +101,8 @@ impl ShardStore {
     ) -> SqlResult<ShardResponse> {
         let id = context.txn.id;
         let is_finish = matches!(request, ShardRequest::Finish(_) | ShardRequest::AbortUnprepared);
-        // An ended transaction is answered from its record. After an abort, that applies only to
-        // requests for the outcome, and `check_context` below fails all others.
+        // A committed transaction is always answered from its record. An aborted one gets the
+        // record only if it asks to finish. Its other commands must fail, in `check_context`.
         if let Some(record) = self.state.records.get(&id)
             && (is_finish || record.receipt.outcome != Some(Outcome::Aborted))
         {
@@ -111,6 +112,7 @@ impl ShardStore {
             return Ok(self.finish(id, *outcome, Receipt::default(), effects));
         }
         if matches!(request, ShardRequest::AbortUnprepared) {
+            // A shard may abort on its own only while the commit still needs its vote.
             if !self.state.active.get(&id).is_some_and(ShardTxn::has_yet_to_vote) {
                 return Ok(ShardResponse::Done);
             }
@@ -131,8 +133,8 @@ impl ShardStore {
         let txn = self.txn_mut(context);
         txn.was_sent_writes |= request.is_write();
         // Refuse a delayed command, and answer a retransmitted one with the stored response.
-        let last_seq = txn.last_command.as_ref().map_or(0, |last| last.seq);
-        if context.seq < last_seq || txn.rolled_back.contains(context.seq) {
+        let is_overtaken = txn.last_command.as_ref().is_some_and(|last| context.seq < last.seq);
+        if is_overtaken || txn.rolled_back.contains(context.seq) {
             return Err(restart_error("the command was superseded"));
         }
         if let Some(last) = &txn.last_command
@@ -210,20 +212,17 @@ impl ShardStore {
             ShardRequest::Commit { timestamp, one_phase, deadline, forget } => {
                 forget.iter().for_each(|id| self.pin_record(*id, /* is_pinned */ false));
                 self.close(*timestamp);
+                // The certifier assumes that the commit, if it happens, precedes the deadline.
                 if deadline.is_some_and(|deadline| self.state.closed >= deadline) {
                     return Err(restart_error("its SSI certification expired"));
                 }
                 // No prepare phase has made readers wait for a one-phase commit, so it must come
                 // after every snapshot that the shard has served.
                 let timestamp = if *one_phase { self.state.closed.successor() } else { *timestamp };
-                let response = self.finish(
-                    context.txn.id,
-                    Outcome::Committed(timestamp),
-                    Receipt::default(),
-                    effects,
-                );
+                let outcome = Outcome::Committed(timestamp);
+                let response = self.finish(context.txn.id, outcome, Receipt::default(), effects);
                 // After two phases, the other participants depend on this record.
-                self.pin_record(context.txn.id, !one_phase);
+                self.pin_record(context.txn.id, /* is_pinned */ !one_phase);
                 return Ok(response);
             }
             ShardRequest::Fence(timestamp) => {
@@ -248,6 +247,8 @@ impl ShardStore {
         self.state.records.entry(id).and_modify(|record| record.is_pinned = is_pinned);
     }
 
+    /// Attempts the locks in order. With `wait`, it stops at the first that is held, because taking
+    /// later ones meanwhile would break the lock order that prevents deadlocks.
     fn lock_all(
         &mut self,
         context: &TxnContext,
@@ -304,8 +305,8 @@ impl ShardStore {
         self.cache_own_writes(context, &write.table);
         let deletions = write.rows.iter().filter(|(_, new)| new.row().is_none());
         let deleted: BTreeSet<i64> = deletions.map(|(id, _)| *id).collect();
-        for (position, index) in table.indexes.iter().enumerate().filter(|(_, index)| index.unique)
-        {
+        let unique_indexes = table.indexes.iter().enumerate().filter(|(_, index)| index.unique);
+        for (index_position, index) in unique_indexes {
             let new_rows = write.rows.iter().filter_map(|(_, new)| new.row());
             // A key with a NULL never conflicts.
             let mut keys: Vec<Vec<Value>> = new_rows
@@ -317,7 +318,8 @@ impl ShardStore {
             let exists = self.with_table(context, &write.table, Timestamp::MAX, |view| {
                 for (count, key) in keys.iter().enumerate() {
                     report_write_progress(context.settings.budget, count)?;
-                    let rows_with_key = view.look_up(position, key)?;
+                    // A row that this write deletes gives up its key.
+                    let rows_with_key = view.look_up(index_position, key)?;
                     if rows_with_key.iter().any(|row| !deleted.contains(&row_id(row))) {
                         return Ok(true);
                     }
@@ -330,7 +332,7 @@ impl ShardStore {
             }
             for key in keys {
                 let target =
-                    LockTarget::Key { key, index: position, table: Rc::clone(&write.table) };
+                    LockTarget::Key { key, index: index_position, table: Rc::clone(&write.table) };
                 let locks = &mut self.state.locks;
                 if locks
                     .try_acquire(context.txn.id, &target, LockMode::Update, context.seq)
@@ -377,6 +379,7 @@ impl ShardStore {
             for (row_id, write) in txn.writes(table) {
                 let exists =
                     self.partition(table).is_some_and(|partition| partition.row(row_id).is_some());
+                // An insert adds one, a delete subtracts one, and an update does both.
                 *count = *count + u64::from(write.row().is_some()) - u64::from(exists);
             }
         }
@@ -408,6 +411,7 @@ impl ShardStore {
                 self.commit_schema(&txn, effects);
             }
             effects.ended = Some(outcome);
+            // A schema change can load or prune any table, without writing intents to it.
             receipt.row_counts = match txn.staged_schema {
                 Some(_) => self.row_counts(self.partitions.keys()),
                 None => self.row_counts(txn.tables()),

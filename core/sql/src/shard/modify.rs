@@ -100,6 +100,7 @@ impl ShardStore {
         effects: &mut Effects,
     ) -> SqlResult<ShardResponse> {
         let table: Rc<str> = modification.table.name.as_str().into();
+        // A pushed-down UPDATE changes no key, so the weaker lock suffices.
         let mode =
             if modification.assigned.is_some() { LockMode::NoKeyUpdate } else { LockMode::Update };
         let mut rows = self.target_rows(context, modification, effects)?;
@@ -114,18 +115,30 @@ impl ShardStore {
                 effects,
             );
             let is_blocked = !status.blockers.is_empty();
-            match status.change {
-                None if !is_blocked => {}
-                _ if !modification.is_single_shard => return Ok(ShardResponse::Conflict),
-                Some(change) if !modification.is_read_committed => return Err(change.error()),
-                _ if is_blocked => return Ok(ShardResponse::Blocked(status.blockers)),
-                // Only the gateway can follow a row to another shard.
-                Some(ConcurrentChange::Moved(_)) => return Ok(ShardResponse::Conflict),
-                _ => changed.push(row_id),
+            if !is_blocked && status.change.is_none() {
+                continue;
             }
+            if !modification.is_single_shard {
+                return Ok(ShardResponse::Conflict);
+            }
+            // Above READ COMMITTED the first updater wins, so waiting for the lock would not help.
+            if let Some(change) = status.change
+                && !modification.is_read_committed
+            {
+                return Err(change.error());
+            }
+            if is_blocked {
+                return Ok(ShardResponse::Blocked(status.blockers));
+            }
+            // Only the gateway can follow a row to another shard.
+            if matches!(status.change, Some(ConcurrentChange::Moved(_))) {
+                return Ok(ShardResponse::Conflict);
+            }
+            changed.push(row_id);
         }
         // Recheck the changed rows. Those that no longer match the query drop out.
         if !changed.is_empty() {
+            // `changed` is sorted, because the rows were locked in row ID order.
             let is_changed = |row: &Row| changed.binary_search(&modification.row_id(row)).is_ok();
             let recheck = TxnContext {
                 recheck_rows: vec![(Rc::clone(&table), changed.clone())],

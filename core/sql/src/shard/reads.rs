@@ -120,9 +120,10 @@ impl ShardStore {
         request: &ShardRequest,
     ) -> SqlResult<()> {
         let (state, id) = (&self.state, context.txn.id);
+        // An old transaction that is not active may have been aborted, and its record collected.
         // Stale reads all have the ID zero, so only their snapshot can be too old.
-        let is_expired =
-            id < state.oldest_txn && id != TxnId::ZERO && !state.active.contains_key(&id);
+        let is_stale_read = id == TxnId::ZERO;
+        let is_expired = id < state.oldest_txn && !state.active.contains_key(&id) && !is_stale_read;
         let has_ended = state.records.contains_key(&id);
         let lacks_versions = context.conflict_snapshot < state.oldest_snapshot;
         if is_expired || has_ended || lacks_versions {
@@ -255,6 +256,7 @@ impl ShardStore {
         let Some(partition) = self.partition(table).filter(|_| !overlays.contains(table)) else {
             return;
         };
+        // The snapshot sees the before image of each row's first later change.
         let mut overrides = RowOverrides::new();
         for change in self.changes_after(table, snapshot) {
             overrides.entry(change.row_id).or_insert(change.before.as_ref());
@@ -271,8 +273,12 @@ impl ShardStore {
         let mut cached = None;
         if let Some(txn) = self.state.active.get(&context.txn.id) {
             let mut hidden = context.rolled_back.clone();
-            // Uniqueness checks, which read at `MAX`, do see the running statement's writes.
-            if let Some(seq) = context.read_seq.filter(|_| snapshot != Timestamp::MAX) {
+            // A statement must not see its own writes, which follow `read_seq`. Uniqueness checks
+            // are the exception, since two new rows can conflict with each other.
+            let is_uniqueness_check = snapshot == Timestamp::MAX;
+            if let Some(seq) = context.read_seq
+                && !is_uniqueness_check
+            {
                 hidden.insert(seq + 1..u32::MAX);
             }
             cached = txn.overlay(table, &hidden);

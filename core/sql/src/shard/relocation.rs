@@ -58,8 +58,9 @@ impl Relocation {
     /// The copies to make of a source row. A shard that already holds the row needs none, and a row
     /// that a partial index excludes has no entry to copy.
     pub(crate) fn copies(&self, row: &Row) -> impl Iterator<Item = RowCopy> {
+        const NO_SHARDS: core::ops::Range<usize> = 0..0;
         let (copy, current_shards) = match &self.index {
-            Some(IndexOfTable { table, index }) => (index.global_entry(table, row), 0..0),
+            Some(IndexOfTable { table, index }) => (index.global_entry(table, row), NO_SHARDS),
             None => (Some(Rc::clone(row)), self.source.shards_holding(row, self.source_shards)),
         };
         let shards = self.target.shards_holding(row, self.target_shards);

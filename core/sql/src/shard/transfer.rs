@@ -109,9 +109,11 @@ impl ShardStore {
         let mut batch = TransferBatch::default();
         let mut cursor = cursor.clone();
         let copied_seq = cursor.scan_seq.max(cursor.sent_seq);
+        // The cursor may come from another replica, which had applied more of the log.
         if copied_seq > state.last_seq || cursor.schema_version > Some(state.schema_version) {
             return None;
         }
+        // Start, or start over. The empty table name precedes all others.
         let has_current_schema = cursor.schema_version == Some(state.schema_version);
         let has_missed_changes = state.collected_seq > copied_seq;
         if !has_current_schema || has_missed_changes {
@@ -128,11 +130,14 @@ impl ShardStore {
         batch.scan_seq = cursor.scan_seq;
         if let Some(position) = cursor.scan_position.take() {
             cursor.scan_position = self.scan_into(&mut batch, &position, max_bytes);
-            cursor.round += u32::from(cursor.scan_position.is_none());
+            let has_completed_scan = cursor.scan_position.is_none();
+            cursor.round += u32::from(has_completed_scan);
         }
+        // Changes follow the scan, but never share a batch with its last rows.
         if cursor.scan_position.is_none() && batch.rows.is_empty() {
             cursor.sent_seq = self.changes_into(&mut batch, cursor.sent_seq, max_bytes);
-            cursor.round += u32::from(cursor.sent_seq == state.last_seq);
+            let has_caught_up = cursor.sent_seq == state.last_seq;
+            cursor.round += u32::from(has_caught_up);
         }
         Some(TransferStep { batch, cursor })
     }

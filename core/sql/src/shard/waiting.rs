@@ -60,6 +60,7 @@ impl ShardStore {
                 may_be_visible && other.writes(table).next().is_some()
             }
             ShardRequest::Export { .. } | ShardRequest::Verify { .. } => may_be_visible,
+            // A probe reads the latest rows, so any prepared write to one of its keys matters.
             ShardRequest::Probe { table, index, keys } if is_prepared => {
                 let Some(partition) = self.partition(table) else { return false };
                 let Some(index) = partition.table().indexes.get(*index) else { return false };
@@ -76,6 +77,7 @@ impl ShardStore {
             ShardRequest::Write { writes, .. } if is_prepared => writes.iter().any(|write| {
                 write.rows.iter().any(|(row_id, _)| other.has_written(&write.table, *row_id))
             }),
+            // A fence promises that the transactions from before its timestamp have ended.
             ShardRequest::Fence(timestamp) => other.txn.id < *timestamp,
             _ => false,
         }

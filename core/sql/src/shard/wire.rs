@@ -66,7 +66,7 @@ pub enum ShardRequest {
     Finish(Outcome),
     /// Aborts the transaction if it was sent writes and has not prepared. Returns any outcome.
     AbortUnprepared,
-    /// Waits for all other transactions to end, then rejects those that began before the timestamp.
+    /// Waits for the other transactions that began before the timestamp, and then admits no more.
     Fence(Timestamp),
     /// Stores copied rows out of sight, until the schema change commits.
     Import(Vec<TableWrite>),

@@ -112,10 +112,11 @@ impl Gateway {
     /// Takes back the connections of finished transactions, and gives them to waiting statements.
     pub(super) fn serve_pool_queue(&mut self, ctx: &mut ProcessContext<'_>) {
         while let Some(pools) = &mut self.admission.pools {
+            let releases_early = self.config.has_bug(Bug::Part(PartBug::EarlyPoolRelease));
             pools.release_unless(|session| {
-                !self.config.has_bug(Bug::Part(PartBug::EarlyPoolRelease))
-                    && (self.connections.is_running(session)
-                        || self.engine.in_transaction_block(session))
+                let is_in_transaction = self.connections.is_running(session)
+                    || self.engine.in_transaction_block(session);
+                is_in_transaction && !releases_early
             });
             let Some(task) = pools.next_ready(|task| self.tasks.contains_key(&task), ctx) else {
                 return;

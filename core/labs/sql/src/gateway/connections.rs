@@ -74,6 +74,7 @@ impl Connections {
 }
 
 impl Ping {
+    /// Whether the node had opened the connection before this keep-alive, and no longer lists it.
     fn has_closed(&self, connection: u32) -> bool {
         connection < self.next_connection && !self.open.contains(&connection)
     }
@@ -129,6 +130,7 @@ impl Gateway {
         }
         peer.last_heard = ctx.now;
         match connections.open.get(&id) {
+            // A copy of the latest statement, which has completed.
             Some(Connection { request: last, outcome: Some(outcome) })
                 if last.seq == request.seq =>
             {
@@ -137,6 +139,7 @@ impl Gateway {
                     Message::Result { connection: id, seq: last.seq, outcome: Rc::clone(outcome) },
                 );
             }
+            // A copy of the running statement, or of an older one.
             Some(connection) if connection.request.seq >= request.seq => return,
             Some(_) => {}
             None => self.engine.open_session(id, Rc::clone(&request.client)),

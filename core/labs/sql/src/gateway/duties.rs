@@ -43,7 +43,7 @@ pub(super) struct Duties {
     finish_at: BTreeMap<TxnId, Time>,
     /// The number of groups when a user cancelled the automatic ADD SHARD. It is not tried again
     /// while that number stays the same.
-    cancelled_at_groups: usize,
+    cancelled_at_groups: Option<usize>,
     /// The number of duties so far, which gives each a session of its own.
     started: u32,
 }
@@ -175,12 +175,12 @@ impl Gateway {
         }
         // A new group would stay empty if there were no logical shard to spare.
         let groups = self.router.ready_groups();
+        let lacks_shard = groups > catalog.layout.shard_count();
         // A user's resharding may be about to provide one.
-        let is_idle = self.resharding().is_none_or(|running| running.statement == ADD_SHARD);
-        if is_idle
-            && groups > catalog.layout.shard_count()
-            && groups != self.duties.cancelled_at_groups
-        {
+        let is_user_resharding =
+            self.resharding().is_some_and(|running| running.statement != ADD_SHARD);
+        let was_cancelled = self.duties.cancelled_at_groups == Some(groups);
+        if lacks_shard && !is_user_resharding && !was_cancelled {
             needed.insert(ADD_SHARD.into(), self.config.tick());
         }
         needed
@@ -218,7 +218,7 @@ impl Gateway {
             if let StatementResult::Error(error) = &outcome.result
                 && error.state == SqlState::QueryCanceled
             {
-                self.duties.cancelled_at_groups = self.router.ready_groups();
+                self.duties.cancelled_at_groups = Some(self.router.ready_groups());
             }
             ctx.trace(SqlEvent::Completed(Rc::new(outcome)));
         }

@@ -128,6 +128,7 @@ impl RequestSlot {
         if matches!(self.call.request, ShardRequest::AwaitLock(_)) {
             timeout = timeout.scaled(LOCK_WAIT_PERCENT);
         }
+        // Only the first attempt of a follower read is hedged. Otherwise, silence means broadcast.
         self.next = Some(match router.hedge_delay().filter(|_| attempt == Attempt::Nearest) {
             Some(delay) => NextAttempt { attempt: Attempt::Hedge, due_at: ctx.now + delay },
             None => NextAttempt { attempt: Attempt::Broadcast, due_at: ctx.now + timeout },
@@ -231,6 +232,8 @@ impl PendingRound {
     ) {
         let latency = ctx.now.since(self.started_at);
         let Some(slot) = self.unanswered(reply.id) else { return };
+        // Any replica answers a follower read, and a read of reference tables may have changed its
+        // shard since it was sent. Only the other replies reveal a shard's leader.
         if slot.call.is_stale_read() {
             router.read_latencies.add(latency);
         } else if !matches!(slot.call.request, ShardRequest::Run { any_shard: true, .. }) {

@@ -94,9 +94,12 @@ fn relocate(
     let is_there = |node: &NodeId| geography.region_of(*node) == Some(region);
     let replica_there = server.machines(group).iter().copied().find(is_there);
     match (replica_there, shard) {
+        // The region dominates the group's total, and has a replica that can lead.
         (Some(replica), None) => {
             ctx.send(ctx.id, ShardingMessage::TransferLeader(group, replica).into());
         }
+        // The region dominates one shard, which is not moving yet. It goes to the group there that
+        // has the fewest shards.
         (None, Some(shard)) if configuration.owner(shard) == Some(group) => {
             let shard_count =
                 |id| configuration.owners.iter().filter(|owner| **owner == Some(id)).count();

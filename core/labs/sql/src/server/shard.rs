@@ -95,6 +95,7 @@ pub(super) struct Requests {
     /// The latest query results. An overloaded node has retransmissions in its queue, and would
     /// collapse if it executed them again.
     recent_reads: VecDeque<AddressedReply>,
+    /// The one-phase commits in the Raft log, for which reads may have to wait.
     committing: BTreeMap<CallKey, ProposedCommit>,
     /// Replies that wait for their CPU time. Applying another node's proposal takes time too, but
     /// has no reply.
@@ -103,8 +104,14 @@ pub(super) struct Requests {
 
 impl Requests {
     pub(super) fn new() -> Self {
-        let (floor, unanswered, parked, committing, recent_reads) = Default::default();
-        Self { floor, unanswered, parked, committing, recent_reads, work: WorkQueue::new() }
+        Self {
+            floor: Timestamp::default(),
+            unanswered: BTreeSet::new(),
+            parked: Vec::new(),
+            recent_reads: VecDeque::new(),
+            committing: BTreeMap::new(),
+            work: WorkQueue::new(),
+        }
     }
 
     pub(super) fn len(&self) -> usize {
@@ -202,6 +209,7 @@ pub(super) fn on_call(
         return handler.requests.answer(pending.key(), message, ctx);
     }
 
+    // Raise the floor before the call is served, so that later commits land above it.
     let seen = match call.request {
         ShardRequest::Commit { timestamp, .. } => timestamp,
         _ => call.context.snapshot,
@@ -216,12 +224,15 @@ pub(super) fn on_call(
     // Only the planted bug `ReadAfterHandover` retains groups.
     let is_retained = server.handler.regional_load.retained_groups.contains(&group);
     if (call.is_stale_read() && is_closed) || (is_retained && call.request.is_read()) {
+        // Without a term, the call does not depend on this node's leadership.
         advance(server, PendingCall { term: None, ..pending }, ctx);
     } else if pending.term.is_none() {
         reject_as_follower(server, &pending, ctx);
     } else if call.request.is_read() && !is_lock_wait {
+        // A deposed leader would miss newer commits, so the read waits for confirmation.
         server.read(group, /* lease */ true, Token::Shard(pending), ctx);
     } else {
+        // Raft confirms a command by committing it, and a lock wait returns no data.
         advance(server, pending, ctx);
     }
 }
@@ -271,20 +282,24 @@ pub(super) fn advance(server: &mut SqlServer, pending: PendingCall, ctx: &mut Pr
             ctx,
         );
     };
-    // Partitions in the cold tier arrive a fixed time after the call.
+    let is_read = call.request.is_read();
     let fetched_at = pending.received_at + server.handler.config.spec.cold_read;
     if ctx.now < fetched_at && store.reads_cold_tier(&call.request) {
+        // Partitions in the cold tier arrive a fixed time after the call.
         ctx.set_timer(crate::Timer::ColdRead(pending.received_at), fetched_at.since(ctx.now));
         server.handler.requests.parked.push(pending);
     } else if store.must_wait(&call.context, &call.request)
-        || (call.request.is_read() && server.handler.requests.may_commit_below(call))
+        || (is_read && server.handler.requests.may_commit_below(call))
     {
+        // The answer depends on another transaction: one that the store knows of, or a one-phase
+        // commit that is still in the log. Commands follow that commit in the log anyway.
         server.handler.requests.parked.push(pending);
-    } else if call.request.is_read() {
+    } else if is_read {
         serve_read(server, &pending, ctx);
     } else if call.request.commits_in_one_phase()
         && !maintenance::has_fresh_floor(server, group, call.shard)
     {
+        // The floor may still be below a snapshot that the shard's previous leader has served.
         maintenance::request_retention(server, ctx);
         server.handler.requests.parked.push(pending);
     } else {
