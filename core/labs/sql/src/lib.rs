@@ -53,6 +53,7 @@ pub mod clients;
 pub mod command;
 pub mod config;
 pub mod cost;
+mod dispatch;
 pub mod display;
 pub mod dry_run;
 pub mod event;

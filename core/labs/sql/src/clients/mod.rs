@@ -5,30 +5,28 @@
 //! first passes through the parts, so that a cache can answer it, for example. Scripts, and the
 //! workload's set-up and audits, bypass the parts and so see the database itself.
 //!
-//! `pool` manages the connections, and `status` tracks whether a script is inside a block.
+//! `pool` manages the connections. `scripts` runs the scripts, and `status` tracks whether each is
+//! inside a block.
 
 mod pool;
+mod scripts;
 mod status;
 
 pub use status::TRANSACTION_LOST;
 
-use crate::command::SqlCommand;
 use crate::config::ClusterConfig;
-use crate::event::{StatementOutcome, StatementResult};
+use crate::event::StatementOutcome;
 use crate::machine::ProcessContext;
 use crate::parts::{Call, Caller, ClientId, Host, Output};
 use crate::{Message, Process, Request, SqlEvent, Timer};
-use alloc::collections::{BTreeMap, VecDeque};
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use pool::{Completion, Pool};
-use shardlab_base::Time;
+use scripts::Script;
 use shardlab_base::machine::Input;
-use shardlab_sql::Dialect;
-use shardlab_sql::parse::parse;
 use shardlab_workload::ADMIN_CLIENT;
 use shardlab_workload::{Action, Traffic, TrafficSpec};
-use status::{BlockEffect, ClientStatus};
 
 /// The state of an application node.
 #[derive(Clone, Debug)]
@@ -40,22 +38,6 @@ pub struct Clients {
     parts: Host,
     /// The recipient of each outstanding statement that is not scripted.
     callers: BTreeMap<ClientId, Caller>,
-}
-
-/// A scripted client. It runs one statement at a time, and an error skips the rest of that `run`.
-#[derive(Clone, Debug, Default)]
-struct Script {
-    status: ClientStatus,
-    queue: VecDeque<QueuedStatement>,
-    is_running: bool,
-}
-
-#[derive(Clone, Debug)]
-struct QueuedStatement {
-    text: Rc<str>,
-    /// The time of the `run` command; `None` unless the statement is its first.
-    submitted_at: Option<Time>,
-    effect: BlockEffect,
 }
 
 impl Clients {
@@ -186,79 +168,9 @@ impl Clients {
         }
     }
 
-    /// The number of scripted statements that wait behind earlier ones of their clients.
-    #[must_use]
-    pub fn queued_statements(&self) -> usize {
-        self.scripts.values().map(|script| script.queue.len()).sum()
-    }
-
     #[must_use]
     pub fn workload(&self) -> Option<&Traffic> {
         self.workload.as_ref()
-    }
-
-    /// Splits a `run` command into statements, and queues them for its client.
-    fn run(&mut self, command: &SqlCommand, ctx: &mut ProcessContext<'_>) {
-        let script = self.scripts.entry(Rc::clone(&command.client)).or_default();
-        let statements = parse(&command.text, Dialect::Postgres).unwrap_or_default();
-        for (position, (statement, span)) in statements.iter().enumerate() {
-            let text = command.text.get(span.start as usize..span.end as usize);
-            script.queue.push_back(QueuedStatement {
-                text: text.unwrap_or_default().into(),
-                submitted_at: (position == 0).then_some(ctx.now),
-                effect: BlockEffect::of(statement),
-            });
-        }
-        self.start_next(&command.client, ctx);
-    }
-
-    /// Starts the script's next statement, unless one is running.
-    fn start_next(&mut self, name: &Rc<str>, ctx: &mut ProcessContext<'_>) {
-        let Some(script) = self.scripts.get_mut(name).filter(|script| !script.is_running) else {
-            return;
-        };
-        let Some(next) = script.queue.pop_front() else { return };
-        script.is_running = true;
-        let expects_block = script.status.in_txn_block;
-        script.status.record_attempted(next.effect);
-        let client = ClientId::Scripted(Rc::clone(name));
-        let submitted_at = next.submitted_at.unwrap_or(ctx.now);
-        ctx.trace(SqlEvent::Started { client: Rc::clone(name), text: Rc::clone(&next.text) });
-        let refusal = if self.pool.in_block(&client) {
-            None
-        } else if expects_block {
-            // The block is lost, and its statements must not run in autocommit mode.
-            (next.effect != BlockEffect::Rollback)
-                .then(|| StatementResult::Error(status::transaction_lost()))
-        } else if ctx.now.since(submitted_at) > self.config.statement_timeout() {
-            Some(StatementResult::TimedOut(Vec::new()))
-        } else {
-            self.parts.resharding_error(&next.text).map(StatementResult::Error)
-        };
-        self.pool.enqueue(&client, next.text, submitted_at);
-        match refusal {
-            Some(result) => self.pool.fail(&client, result, ctx.now),
-            None => self.pool.send(&client, ctx),
-        }
-    }
-
-    fn on_scripted_result(
-        &mut self,
-        name: &Rc<str>,
-        outcome: StatementOutcome,
-        ctx: &mut ProcessContext<'_>,
-    ) {
-        let Some(script) = self.scripts.get_mut(name) else { return };
-        script.is_running = false;
-        if outcome.result.reply().is_none() {
-            // The failure skips the queued statements up to the first one of the next `run`.
-            while let Some(skipped) = script.queue.pop_front_if(|next| next.submitted_at.is_none())
-            {
-                script.status.record_skipped(skipped.effect);
-            }
-        }
-        ctx.trace(SqlEvent::Completed(Rc::new(outcome)));
-        self.start_next(name, ctx);
     }
 
     /// Starts or replaces the workload, or stops it if `spec` is `None`.

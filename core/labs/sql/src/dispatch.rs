@@ -1,0 +1,162 @@
+//! Parses a scenario's commands, such as `run` or `drain`, and turns each into a [`Request`] for
+//! every node that must act on it.
+//!
+//! An operator's command goes to the controllers. If none of them is running, it would leave no
+//! event in the trace, and the checkers would not know of it. Another node, the *reporter*, is then
+//! asked to record that the command was lost or is waiting.
+
+use crate::command::{self, Command};
+use crate::config::ClusterConfig;
+use crate::event::NO_CONTROLLER;
+use crate::hosting::admission;
+use crate::parts::Deployment;
+use crate::{Process, Request, Spec};
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec;
+use alloc::vec::Vec;
+use shardlab_base::text::reader::{ParseResult, Reader};
+use shardlab_base::{Duration, NodeId};
+use shardlab_runtime::lab::ClusterView;
+use shardlab_runtime::lab::hooks::{CommandHooks, ReferencedNodes};
+use shardlab_runtime::lab::setup::CommonConfig;
+use shardlab_sharding::admin::{self, ShardAdminCommand};
+use shardlab_workload::TrafficSpec;
+
+/// A running node that can report an operator's command in place of the controllers. Returns `None`
+/// if a controller is running.
+pub(crate) fn command_reporter(
+    config: &ClusterConfig,
+    mut is_running: impl FnMut(NodeId) -> bool,
+) -> Option<NodeId> {
+    if config.layout.controllers.iter().any(|node| is_running(*node)) {
+        return None;
+    }
+    let servers = config.gateways.iter().chain(config.layout.storage_nodes.iter());
+    config.application_nodes().chain(servers.copied()).find(|node| is_running(*node))
+}
+
+/// The request for the reporter. A command is lost if all controllers are down, whereas a paused
+/// one receives it when it resumes.
+pub(crate) fn command_report(
+    config: &ClusterConfig,
+    command_id: u64,
+    is_down: impl FnMut(NodeId) -> bool,
+) -> Request {
+    if config.layout.controllers.iter().copied().all(is_down) {
+        Request::Refuse(NO_CONTROLLER.into())
+    } else {
+        Request::ReportDeferred(command_id)
+    }
+}
+
+/// The request that `node` receives for an operator's command, as a controller or as the reporter.
+fn admin_request(
+    command: &ShardAdminCommand,
+    config: &ClusterConfig,
+    cluster: ClusterView<'_, Process>,
+    node: NodeId,
+) -> Option<Request> {
+    let is_running = |other: NodeId| cluster.running_machine(other).is_some();
+    if command_reporter(config, is_running) == Some(node) {
+        // A command has the ID of its request to the first controller. The nodes receive their
+        // requests in the order of their IDs, so the controllers' requests come either right after
+        // the reporter's or right before it.
+        let controllers = &config.layout.controllers;
+        let next_id = u64::from(cluster.next_request_id().0);
+        let command_id = if node < controllers[0] {
+            next_id + 1
+        } else {
+            next_id.saturating_sub(controllers.len() as u64)
+        };
+        let is_down = |other: NodeId| cluster.machine(other).is_none();
+        return Some(command_report(config, command_id, is_down));
+    }
+    let new_request = match command {
+        ShardAdminCommand::Drain { drained: true, .. } => admission::placement_request(config),
+        _ => Request::Controller,
+    };
+    let issued = config.layout.admin_command(command, &cluster, node)?;
+    Some(new_request(issued.id, issued.command))
+}
+
+impl CommandHooks for Spec {
+    fn parse_command(
+        keyword: &str,
+        reader: &mut Reader<'_, '_>,
+    ) -> ParseResult<(Vec<String>, Command)> {
+        let command = match keyword {
+            "run" => Command::Run(command::parse_command(reader)?),
+            "workload" => Command::Workload(TrafficSpec::parse(reader)?.map(Rc::new)),
+            _ if let Some(part) = Deployment::parse(keyword, reader)? => {
+                Command::Deploy(Rc::new(part))
+            }
+            _ => Command::Admin(admin::parse(keyword, reader)?),
+        };
+        // An empty target list means all nodes, among which `command_request` selects.
+        Ok((Vec::new(), command))
+    }
+
+    fn unsupported_command(&self, command: &Command) -> Option<String> {
+        if let Command::Deploy(part) = command {
+            part.spec.misconfiguration(&self.options_for_parts())
+        } else {
+            None
+        }
+    }
+
+    fn declared_objects(command: &Command) -> Vec<&str> {
+        match command {
+            Command::Deploy(part) => vec![&part.name],
+            Command::Workload(Some(spec)) => spec.workload.template_names(),
+            _ => Vec::new(),
+        }
+    }
+
+    fn duration(command: &Command) -> Option<Duration> {
+        let Command::Workload(Some(spec)) = command else { return None };
+        Some(spec.duration? + Duration(spec.start.map_or(0, |start| start.0)))
+    }
+
+    fn session(command: &Command) -> Option<&str> {
+        if let Command::Run(run) = command { Some(&run.client) } else { None }
+    }
+
+    fn set_session(command: &mut Command, client: &str) {
+        if let Command::Run(run) = command {
+            run.client = client.into();
+        }
+    }
+
+    fn command_request(
+        command: &Command,
+        config: &mut Rc<ClusterConfig>,
+        cluster: ClusterView<'_, Process>,
+        node: NodeId,
+    ) -> Option<Request> {
+        match command {
+            Command::Admin(command) => admin_request(command, config, cluster, node),
+            Command::Deploy(part) => admission::deployment_request(part, config, cluster, node),
+            _ if node != config.clients => None,
+            Command::Run(run) => Some(Request::Run(run.clone())),
+            Command::Workload(spec) => {
+                Some(admission::after_recovery(Request::Workload(spec.clone()), config, cluster))
+            }
+        }
+    }
+
+    fn referenced_nodes(command: &Command) -> ReferencedNodes<'_> {
+        match command {
+            Command::Admin(ShardAdminCommand::Drain { node, .. }) => ReferencedNodes::single(node),
+            _ => ReferencedNodes::default(),
+        }
+    }
+
+    fn restores_initial_state(
+        command: &Command,
+        _: &CommonConfig,
+        _: &dyn Fn(&str) -> Vec<String>,
+    ) -> Option<bool> {
+        if let Command::Admin(command) = command { command.restores_default() } else { None }
+    }
+}
