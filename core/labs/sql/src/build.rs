@@ -123,10 +123,12 @@ impl Spec {
         placement_error: &mut Option<String>,
     ) -> Configuration {
         let mut groups = place_groups(self.groups(), self.replicas, machines, &domains);
-        let (count, replicas) = (groups.len(), self.replicas as usize);
+        let (group_count, replicas) = (groups.len(), self.replicas as usize);
         for (index, group) in groups.iter_mut().enumerate() {
             if domains.0.is_empty() {
-                let stride = count.min(machines.len() / replicas);
+                // The distance between a group's replicas. It shrinks on few machines, so that the
+                // replicas never wrap around onto the same one.
+                let stride = group_count.min(machines.len() / replicas);
                 group.machines = (0..replicas)
                     .map(|replica| machines[(index + replica * stride) % machines.len()])
                     .collect();
@@ -140,7 +142,7 @@ impl Spec {
             }
         }
         let owners =
-            (0..self.shards as usize).map(|shard| Some(groups[shard % count].id)).collect();
+            (0..self.shards as usize).map(|shard| Some(groups[shard % group_count].id)).collect();
         Configuration { owners, ..Configuration::initial(groups, self.shards as usize, domains) }
     }
 
@@ -243,6 +245,7 @@ impl Setup for Spec {
         let command_id = u64::from(builder.world().next_request_id().0);
         config.layout.apply_change(change, self.replicas, builder, &|_| Rc::clone(config), request);
         let was_sent = u64::from(builder.world().next_request_id().0) > command_id;
+        // If no controller is running, another node reports the command (see `dispatch`).
         let reporter =
             command_reporter(config, |node| builder.world().power(node) == PowerState::Up);
         if let Some(node) = reporter.filter(|_| was_sent) {

@@ -33,9 +33,10 @@ pub fn run_on_copy(
     cluster.set_budget(Some(budget));
     for (statement, _) in parse(sql, Dialect::Postgres).ok()? {
         let Progress::Done(result) = cluster.start(session, &statement) else { return None };
-        if last_result.insert(result).is_err() {
-            break;
+        if result.is_err() {
+            return Some(result);
         }
+        last_result = Some(result);
     }
     last_result
 }
@@ -65,8 +66,10 @@ pub(crate) fn copy_cluster(view: LabView<'_, Process>, client: &str) -> Option<C
     let metadata = state.metadata().cloned().or_else(initial_metadata)?;
 
     let copy_shard = |id: usize| {
-        // A shard that its group has yet to create is empty.
-        let may_be_missing = metadata.revision == 0 || id >= metadata.catalog.layout.shard_count();
+        // A group may have yet to create the shard, which is then empty: either nothing has been
+        // stored anywhere, or resharding is only adding it. Any other missing shard is down.
+        let is_being_added = id >= metadata.catalog.layout.shard_count();
+        let may_be_missing = metadata.revision == 0 || is_being_added;
         let store = state.shard(ShardId(id as u16)).cloned();
         store.or_else(|| may_be_missing.then(ShardStore::default))
     };

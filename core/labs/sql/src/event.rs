@@ -176,16 +176,15 @@ impl StatementResult {
 impl StatementOutcome {
     /// An outcome without measurements.
     pub(crate) fn new(client: Rc<str>, text: Rc<str>, result: StatementResult) -> Self {
-        let (trace, cost, hedge_stats) = Default::default();
         Self {
             client,
             text,
             latency: Duration::ZERO,
             result,
             in_block: false,
-            trace,
-            cost,
-            hedge_stats,
+            trace: TxnTrace::default(),
+            cost: StatementCost::default(),
+            hedge_stats: HedgeStats::default(),
             plan: None,
             catalog: None,
         }
@@ -199,7 +198,10 @@ impl StatementOutcome {
             StatementResult::TimedOut(_) => true,
             StatementResult::Unknown(_) | StatementResult::Partial { .. } => false,
         };
-        self.trace.txn.filter(|_| is_rollback && !self.in_block && self.trace.commit.is_none())
+        // Inside a block, ROLLBACK TO SAVEPOINT may still rescue the transaction.
+        let has_ended = !self.in_block;
+        let has_committed = self.trace.commit.is_some();
+        self.trace.txn.filter(|_| is_rollback && has_ended && !has_committed)
     }
 
     /// The result as a database driver would report it.

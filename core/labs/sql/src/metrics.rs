@@ -135,6 +135,7 @@ impl SqlMetrics {
             _ => self.statements.get(keyword, now),
         };
         let from_workload = self.workload_metric(keyword, /* template */ None, now);
+        // Most keywords have only one source, and the others yield `None`.
         let summands = scripted.into_iter().chain(from_workload).chain(self.hedges.get(keyword));
         summands.reduce(|sum, next| Number {
             millionths: sum.millionths.saturating_add(next.millionths),
@@ -368,6 +369,7 @@ impl MetricsCollector for SqlMetrics {
                 if self.workload.has_started()
                     && self.workload.active_time(now) == Duration::ZERO =>
             {
+                // The workload is still in its set-up. A nonzero count comes from a script.
                 let count = self.get(keyword, now)?;
                 (count.millionths == 0).then_some("the workload never began")
             }

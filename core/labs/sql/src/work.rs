@@ -50,7 +50,8 @@ impl<T> WorkQueue<T> {
     ) -> Option<T> {
         // The remainder from before a change of cost is negligible, but would not be at the new
         // cost.
-        if core::mem::replace(&mut self.row_cost, ctx.entry_cost) != ctx.entry_cost {
+        if self.row_cost != ctx.entry_cost {
+            self.row_cost = ctx.entry_cost;
             self.uncharged_rows = 0;
         }
         self.uncharged_rows += rows;

@@ -95,6 +95,17 @@ struct PendingStatement {
     sent_at: Option<Time>,
 }
 
+/// What a client is told about the statement `text` when its connection breaks.
+fn result_after_break(text: &str, connection: Connection) -> StatementResult {
+    if may_commit(text, connection.in_block) {
+        StatementResult::Unknown(vec![Peer::Gateway])
+    } else if connection.in_block {
+        StatementResult::Error(transaction_lost())
+    } else {
+        StatementResult::TimedOut(vec![Peer::Gateway])
+    }
+}
+
 impl Pool {
     pub(super) fn new(config: &Rc<ClusterConfig>, node: NodeId, now: Time) -> Self {
         let index = config.application_nodes().position(|other| other == node).unwrap_or_default();
@@ -179,6 +190,7 @@ impl Pool {
             return Some(number % count);
         }
         let up: Vec<usize> = (0..count).filter(|gateway| self.is_up(*gateway, now)).collect();
+        // The gateway's sessions all have the same remainder, so the quotient tells them apart.
         up.get((number / count).checked_rem(up.len())?).copied()
     }
 
@@ -230,6 +242,7 @@ impl Pool {
         };
         statement.sent_at = Some(ctx.now);
         let is_scripted = matches!(client, ClientId::Scripted(_));
+        // Scripts, and the workload's set-up and audits, are exempt from pools and throttles.
         let is_limited = !is_scripted && *client != ClientId::Workload(ADMIN_CLIENT);
         let request = StatementRequest {
             limits: is_limited.then(|| Rc::clone(&self.limits)),
@@ -317,32 +330,30 @@ impl Pool {
             !self.is_up(connection.gateway, ctx.now)
                 || Some(connection.epoch) != self.gateways[connection.gateway].epoch
         });
-        // A part that is idle in a block must get an error, or it would continue in autocommit
-        // mode.
-        let is_idle_part = statement.is_none() && matches!(client, ClientId::Part(..));
-        if broken.is_some_and(|connection| !(connection.in_block && is_idle_part)) {
-            self.disconnect(client);
+        if let Some(connection) = broken {
+            // A part that is idle in a block keeps its broken connection until its next statement
+            // has failed on it. On a new connection, it would continue in autocommit mode.
+            let is_idle_part = statement.is_none() && matches!(client, ClientId::Part(..));
+            let must_learn_of_loss = is_idle_part && connection.in_block;
+            if !must_learn_of_loss {
+                self.disconnect(client);
+            }
+            if let Some(statement) = statement {
+                let result = result_after_break(&statement.text, connection);
+                self.fail(client, result, ctx.now);
+            }
+            return;
         }
         let Some(statement) = statement else { return };
-        let result = match broken {
-            Some(connection) if may_commit(&statement.text, connection.in_block) => {
-                StatementResult::Unknown(vec![Peer::Gateway])
+        if let Some(sent_at) = statement.sent_at {
+            // Once a statement has been sent, its timeout is the gateway's business.
+            if ctx.now.since(sent_at) >= self.config.retransmit_timeout() {
+                self.send(client, ctx);
             }
-            Some(connection) if connection.in_block => StatementResult::Error(transaction_lost()),
-            Some(_) => StatementResult::TimedOut(vec![Peer::Gateway]),
-            None => {
-                // Once a statement has been sent, its timeout is the gateway's business.
-                let is_expired =
-                    ctx.now.since(statement.submitted_at) >= self.config.statement_timeout();
-                match statement.sent_at {
-                    Some(sent_at) if ctx.now.since(sent_at) < self.config.retransmit_timeout() => {
-                        return;
-                    }
-                    None if is_expired => StatementResult::TimedOut(vec![Peer::Gateway]),
-                    _ => return self.send(client, ctx),
-                }
-            }
-        };
-        self.fail(client, result, ctx.now);
+        } else if ctx.now.since(statement.submitted_at) >= self.config.statement_timeout() {
+            self.fail(client, StatementResult::TimedOut(vec![Peer::Gateway]), ctx.now);
+        } else {
+            self.send(client, ctx);
+        }
     }
 }

@@ -28,9 +28,17 @@ pub(super) struct Script {
 #[derive(Clone, Debug)]
 struct QueuedStatement {
     text: Rc<str>,
-    /// The time of the `run` command; `None` unless the statement is its first.
-    submitted_at: Option<Time>,
+    place: PlaceInRun,
     effect: BlockEffect,
+}
+
+/// Where a statement stands in its `run` command.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum PlaceInRun {
+    /// The latency counts from the time of the command, and so includes any wait in the queue.
+    First { submitted_at: Time },
+    /// The statement is submitted when its predecessor succeeds, and skipped otherwise.
+    Later,
 }
 
 impl Clients {
@@ -46,9 +54,13 @@ impl Clients {
         let statements = parse(&command.text, Dialect::Postgres).unwrap_or_default();
         for (position, (statement, span)) in statements.iter().enumerate() {
             let text = command.text.get(span.start as usize..span.end as usize);
+            let place = match position {
+                0 => PlaceInRun::First { submitted_at: ctx.now },
+                _ => PlaceInRun::Later,
+            };
             script.queue.push_back(QueuedStatement {
                 text: text.unwrap_or_default().into(),
-                submitted_at: (position == 0).then_some(ctx.now),
+                place,
                 effect: BlockEffect::of(statement),
             });
         }
@@ -65,15 +77,20 @@ impl Clients {
         let expects_block = script.status.in_txn_block;
         script.status.record_attempted(next.effect);
         let client = ClientId::Scripted(Rc::clone(name));
-        let submitted_at = next.submitted_at.unwrap_or(ctx.now);
+        let submitted_at = match next.place {
+            PlaceInRun::First { submitted_at } => submitted_at,
+            PlaceInRun::Later => ctx.now,
+        };
         ctx.trace(SqlEvent::Started { client: Rc::clone(name), text: Rc::clone(&next.text) });
         let refusal = if self.pool.in_block(&client) {
+            // Only the gateway can fail a statement of an open block, since that aborts the block.
             None
         } else if expects_block {
             // The block is lost, and its statements must not run in autocommit mode.
             (next.effect != BlockEffect::Rollback)
                 .then(|| StatementResult::Error(status::transaction_lost()))
         } else if ctx.now.since(submitted_at) > self.config.statement_timeout() {
+            // The statement has expired in the queue, so no peer is to blame.
             Some(StatementResult::TimedOut(Vec::new()))
         } else {
             self.parts.resharding_error(&next.text).map(StatementResult::Error)
@@ -95,7 +112,8 @@ impl Clients {
         script.is_running = false;
         if outcome.result.reply().is_none() {
             // The failure skips the queued statements up to the first one of the next `run`.
-            while let Some(skipped) = script.queue.pop_front_if(|next| next.submitted_at.is_none())
+            while let Some(skipped) =
+                script.queue.pop_front_if(|next| next.place == PlaceInRun::Later)
             {
                 script.status.record_skipped(skipped.effect);
             }

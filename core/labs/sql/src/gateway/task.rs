@@ -165,10 +165,12 @@ impl Gateway {
 
         // Resharding takes many rounds, so each of its steps extends the deadline.
         if let Some((progress, request)) = task.job.progress().zip(task.origin.statement()) {
-            let patience =
-                if progress.phase == ReshardPhase::CutOver { 0 } else { RESHARD_PATIENCE_TICKS };
-            task.deadline =
-                ctx.now + self.config.statement_timeout().max(self.config.ticks(patience));
+            let mut timeout = self.config.statement_timeout();
+            let holds_back_others = progress.phase == ReshardPhase::CutOver;
+            if !holds_back_others {
+                timeout = timeout.max(self.config.ticks(RESHARD_PATIENCE_TICKS));
+            }
+            task.deadline = ctx.now + timeout;
             if Some(progress) != old_progress {
                 ctx.trace(SqlEvent::Resharding { text: request.text.clone(), progress });
             }
@@ -176,8 +178,8 @@ impl Gateway {
 
         // The step has been computed, but takes effect only when its CPU time has passed.
         let rows = received_rows + task.job.take_rows_processed();
-        let is_charged = self.work.charge(rows, task.id.task, ctx).is_some();
-        if is_charged {
+        let is_negligible = self.work.charge(rows, task.id.task, ctx).is_some();
+        if is_negligible {
             return self.perform(task, step, ctx);
         }
         ctx.cancel_timer(Timer::Task(task.id.task));
@@ -230,7 +232,11 @@ impl Gateway {
         // Polls often at first, because a cut-over is usually short.
         task.sleeps += 1;
         let delay = Duration::millis(task.sleeps).clamp(MIN_SLEEP, self.config.tick());
-        if ctx.now.since(task.started_at) > self.config.tick() && delay > MIN_SLEEP {
+        // A short wait is not worth an event. Age alone does not show a long one, since the task
+        // may have spent its time working. A sleeping job does not know who holds it back.
+        let is_old = ctx.now.since(task.started_at) > self.config.tick();
+        let has_slept_often = delay > MIN_SLEEP;
+        if is_old && has_slept_often {
             task.report_blocked(/* blockers */ Rc::default(), ctx);
         }
         task.deadline = ctx.now + delay + self.config.statement_timeout();
@@ -266,6 +272,8 @@ impl Gateway {
 
     fn send_round(&mut self, mut task: Box<Task>, round: Round, ctx: &mut ProcessContext<'_>) {
         if let [(_, ShardRequest::AwaitLock(blockers))] = &round.shards[..] {
+            // The shard answers a lock wait at the latest when it is retransmitted, so only the
+            // silence after that counts towards the timeout.
             task.deadline = ctx.now
                 + self.config.retransmit_timeout().scaled(LOCK_WAIT_PERCENT)
                 + self.config.statement_timeout();
@@ -345,6 +353,7 @@ impl Gateway {
             .origin
             .statement()
             .is_some_and(|request| !self.engine.in_transaction_block(request.connection));
+        // Inside a block, later writes could be based on the incomplete result.
         if allows_partial && is_autocommit && task.job.is_plain_query() {
             task.skipped.extend(unresponsive);
             task.deadline = ctx.now + self.config.statement_timeout();

@@ -61,7 +61,8 @@ pub(super) struct Advisor<'a> {
 /// Whether the rows that share the first column of the shard key are on many shards.
 fn spreads_keys(table: &Table) -> bool {
     let is_hashed = *table.sharding.rule.declared() == ShardingRule::Hash;
-    table.is_reference() || is_hashed && table.sharding.columns.len() > 1
+    let hashes_further_columns = is_hashed && table.sharding.columns.len() > 1;
+    table.is_reference() || hashes_further_columns
 }
 
 impl Advisor<'_> {
@@ -135,13 +136,14 @@ impl Advisor<'_> {
         trade_off: &'static str,
     ) -> Option<Cure> {
         let kind = KINDS.iter().find(|kind| kind.command.keyword.eq_ignore_ascii_case(label))?;
-        let is_new = self
+        let is_deployed = self
             .parts
             .iter()
-            .all(|(part, _)| part.kind().command != kind.command || *part.name != *table);
+            .any(|(part, _)| part.kind().command == kind.command && *part.name == *table);
+        let needs_quotes = identifier(table) != table;
         let command =
             self.cluster.scoped_command(&format!("{} {table}{options}", kind.command.keyword));
-        (is_new && identifier(table) == table).then(|| Cure {
+        (!is_deployed && !needs_quotes).then(|| Cure {
             label,
             trade_off,
             commands: vec![command],

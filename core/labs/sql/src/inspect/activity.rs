@@ -8,7 +8,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::vec::Vec;
 use serde::Serialize;
-use shardlab_base::Time;
+use shardlab_base::{NodeId, Time};
 use shardlab_runtime::session::Session;
 use shardlab_sharding::display::group_name;
 use shardlab_sim::SimEventKind;
@@ -35,6 +35,14 @@ pub struct RowCopyView {
     pub target: Option<(usize, String)>,
 }
 
+/// A `RowCopyView` whose nodes have yet to be named.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct RowCopy {
+    from: NodeId,
+    to: NodeId,
+    target: Option<(usize, String)>,
+}
+
 /// The activity of the last second.
 #[must_use]
 pub fn activity_view(session: &Session, cluster: usize) -> ActivityView {
@@ -45,7 +53,7 @@ pub fn activity_view(session: &Session, cluster: usize) -> ActivityView {
     let start = window_start.max(end.saturating_sub(MAX_SCANNED_EVENTS));
     let is_shortened = start > window_start;
     let oldest = trace.get(start).filter(|_| is_shortened);
-    let micros = oldest.map_or(WINDOW_MICROS, |event| now.since(event.at).0.max(1));
+    let covered_micros = oldest.map_or(WINDOW_MICROS, |event| now.since(event.at).0.max(1));
 
     let nodes = session.cluster_nodes::<Process>(cluster);
     let (mut counts, mut copies) = (BTreeMap::<usize, u64>::new(), BTreeSet::new());
@@ -57,18 +65,20 @@ pub fn activity_view(session: &Session, cluster: usize) -> ActivityView {
         // Retransmissions and lock waits are not further load.
         let is_new = !matches!(call.request, ShardRequest::AwaitLock(_)) && seen.insert(call.id);
         *counts.entry(call.shard.index()).or_default() += u64::from(is_new);
-        // Each copy is a source, a destination and a target shard. Exported rows flow against the
-        // direction of the request.
         copies.extend(match call.request {
-            ShardRequest::Export { .. } => Some((*to, event.node, None)),
+            // Exported rows flow against the direction of the request.
+            ShardRequest::Export { .. } => {
+                Some(RowCopy { from: *to, to: event.node, target: None })
+            }
             ShardRequest::Import(_) => {
-                Some((event.node, *to, Some((call.shard.index(), group_name(*group)))))
+                let target = Some((call.shard.index(), group_name(*group)));
+                Some(RowCopy { from: event.node, to: *to, target })
             }
             _ => None,
         });
     }
-    counts.values_mut().for_each(|count| *count = *count * 1_000_000 / micros);
-    let row_copies = copies.into_iter().map(|(from, to, target)| RowCopyView {
+    counts.values_mut().for_each(|count| *count = *count * 1_000_000 / covered_micros);
+    let row_copies = copies.into_iter().map(|RowCopy { from, to, target }| RowCopyView {
         from: session.node_name(from),
         to: session.node_name(to),
         target,

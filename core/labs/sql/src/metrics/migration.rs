@@ -116,6 +116,7 @@ impl MigrationMetrics {
         // Each resharding reports zero rows first.
         self.add_migrated(progress.copied_rows.saturating_sub(self.reported_rows));
         self.reported_rows = progress.copied_rows;
+        // A gateway may report a cut-over that has been cancelled, whose pause would never end.
         if progress.phase == ReshardPhase::CutOver && self.is_changing_schema {
             self.cut_overs.begin((), at);
         }
@@ -124,6 +125,7 @@ impl MigrationMetrics {
     fn add_migrated(&mut self, rows: u64) {
         let stored = self.row_counts.values().flat_map(BTreeMap::values).sum();
         self.migrated_rows += rows;
+        // The counts may lag, so the maximum keeps one copy's share at or below 100 %.
         self.migrated_millionths += fraction_millionths(rows, rows.max(stored));
     }
 

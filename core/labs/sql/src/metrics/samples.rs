@@ -11,6 +11,8 @@ pub(super) fn missing_reason(
     value_of: &dyn Fn(&str) -> Option<Number>,
 ) -> Option<&'static str> {
     let if_absent = |reason: &'static str| value_of(keyword).is_none().then_some(reason);
+    // Gives the reason if all of these metrics are zero. A list that includes `keyword` itself
+    // never dismisses a nonzero value, which proves that there was a sample.
     let if_zero = |keywords: &[&str], reason: &'static str| {
         let is_zero = |other: &&str| value_of(other).is_some_and(|value| value.millionths == 0);
         keywords.iter().all(is_zero).then_some(reason)
@@ -39,6 +41,7 @@ pub(super) fn missing_reason(
         }
         "cache-hit-rate" => if_zero(&[keyword, "cache-fetches"], "no read reached the cache"),
         "stale-hits" | "cache-staleness" => {
+            // Either there was no hit, or there is a cache whose hits could not be checked.
             let has_cache = value_of("cache-hit-rate").is_some();
             let unchecked = if_absent("no cache hit could be compared with the committed writes");
             if_zero(&[keyword, "cache-hit-rate"], "no read hit the cache")

@@ -18,8 +18,10 @@ pub(crate) struct ShardLoad {
     pub(super) rows_written: u64,
     /// The reads and writes of rows that each shard was sent. Locks and commits do not count.
     requests: BTreeMap<u16, u64>,
-    /// The latest call of each recent task, in the young and the old generation.
-    latest_calls: [BTreeMap<u64, CallId>; 2],
+    /// The latest call of each task in the young generation, by task ID.
+    young_tasks: BTreeMap<u64, CallId>,
+    /// The same for the old generation.
+    old_tasks: BTreeMap<u64, CallId>,
     /// Whether a workload has finished its set-up.
     has_traffic: bool,
     memory_lookups: u64,
@@ -35,11 +37,10 @@ impl ShardLoad {
     }
 
     pub(super) fn on_sent(&mut self, call: &ShardCall) {
-        let [young, old] = &mut self.latest_calls;
+        let (young, old) = (&mut self.young_tasks, &mut self.old_tasks);
         let latest = young.get(&call.id.task).or(old.get(&call.id.task)).copied();
-        if latest < Some(call.id)
-            && matches!(call.request, Run { .. } | Probe { .. } | Write { .. } | Modify(_))
-        {
+        let is_new = latest.is_none_or(|latest| latest < call.id);
+        if is_new && matches!(call.request, Run { .. } | Probe { .. } | Write { .. } | Modify(_)) {
             *self.requests.entry(call.shard.0).or_default() += 1;
         }
         young.insert(call.id.task, call.id.max(latest.unwrap_or_default()));

@@ -23,6 +23,8 @@ pub(super) fn spans(
     request: &Event,
     applied: &Event,
 ) -> Vec<Span> {
+    // Walk back from the commit, skip everything up to and including the fsync that decided it, and
+    // take the first event on the leader that is not the sending of the append.
     let causes = window.ancestors(applied).take_while(|cause| cause.seq > request.seq);
     let mut before_write = causes.skip_while(|cause| !is_write(cause)).skip(1);
     let leader_step =

@@ -88,6 +88,9 @@ pub(super) fn of_task<'s>(
 }
 
 /// Recognizes the task by its transaction, or else by the request that its arrival caused.
+///
+/// The transaction is the better clue, because metadata calls are batched with those of other
+/// tasks. Of such a batch, the last call is the one that the arrival has just queued.
 fn find_task(
     window: &Window<'_>,
     outcome: &StatementOutcome,
@@ -146,6 +149,7 @@ fn record_progress<'s>(
     {
         call.applied.get_or_insert(Applied { group: *group, event });
     }
+    // `end` shrinks with each reply, so that the one that arrives first wins.
     let mut answer = |id, applied| {
         if let Some(call) = calls.get_mut(&id)
             && let Some(delivery) =
