@@ -121,13 +121,25 @@ impl Session {
             // `view` is the simulation state at the playback position.
             When::On { .. } => !self.view.has_fired(&self.script, *index),
         });
-        let lines: Vec<u32> = future_statements.map(|(_, statement)| statement.line).collect();
+        // Indented continuation lines must go too, or they would join the statement above.
+        let lines: Vec<u32> = future_statements
+            .flat_map(|(_, statement)| {
+                let (_start, end) = statement.span;
+                statement.line..=self.line_at(end)
+            })
+            .collect();
         let numbered_lines = (1..).zip(self.text.lines());
         let retained = numbered_lines.filter(|(number, _)| !lines.contains(number));
         let text: String = retained.flat_map(|(_, line)| [line, "\n"]).collect();
         if !lines.is_empty() {
             self.edit(&text);
         }
+    }
+
+    /// The one-based line that contains this byte of the source.
+    pub(super) fn line_at(&self, offset: u32) -> u32 {
+        let before = self.text.bytes().take(offset as usize);
+        before.filter(|byte| *byte == b'\n').count() as u32 + 1
     }
 
     pub fn undo(&mut self) {

@@ -89,12 +89,6 @@ impl Session {
         self.timeline.alerts()
     }
 
-    /// The one-based line that contains this byte of the source.
-    fn line_at(&self, offset: u32) -> u32 {
-        let before = self.text.bytes().take(offset as usize);
-        before.filter(|byte| *byte == b'\n').count() as u32 + 1
-    }
-
     fn warn_unit_mismatches(&self, warnings: &mut Vec<Diagnostic>) {
         let source = self.metric_source(self.timeline.frontier());
         for expectation in &self.script.scenario.expectations {

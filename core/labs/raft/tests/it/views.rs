@@ -180,6 +180,15 @@ fn series_extend_through_idle_time() {
 }
 
 #[test]
+fn discarding_a_future_statement_removes_its_continuation_lines() {
+    let past = "end 3s\nraft 5 nodes\nat 1s crash n1\n";
+    let mut session = run_to_end(&format!("{past}at 2s crash n2\n  n3\n"));
+    session.seek(Time(1_500_000));
+    session.discard_future_statements();
+    assert_eq!(session.text(), past);
+}
+
+#[test]
 fn discarding_future_statements_keeps_past_ones_and_is_undoable() {
     let mut session = run_to_end(CRASH_SCENARIO);
     session.seek(Time(2_000_000));
