@@ -22,6 +22,8 @@ mod durable_logs;
 mod entry;
 mod memory;
 mod read;
+mod tombstones;
+mod transfers;
 mod unavailability;
 mod values;
 
@@ -332,22 +334,6 @@ impl ReplicaLedger {
         is_new
     }
 
-    /// Like `record_replica`, for a store in which only a tombstone shields a deleted key from the
-    /// older values on other replicas.
-    pub fn record_versioned_replica(&mut self, node: NodeId, item: &Item, now: Time) {
-        self.record_replica(node, item, now);
-        self.require_tombstone(item, now);
-    }
-
-    /// If `item` is a delete, records that only its tombstone shields the key from older values.
-    pub fn require_tombstone(&mut self, item: &Item, now: Time) {
-        if item.value == Value::Tombstone {
-            self.update_entry(&item.key, now, |entry, _| {
-                entry.required_tombstone = entry.required_tombstone.max(item.version);
-            });
-        }
-    }
-
     /// Like `record_versioned_replica`, but `item` replaces the node's copy even if it is older, as
     /// after a faulty repair.
     pub fn overwrite_replica(&mut self, node: NodeId, item: &Item, now: Time) {
@@ -361,37 +347,6 @@ impl ReplicaLedger {
     /// Records what the store's checker knows about the siblings of `key`.
     pub fn set_sibling_status(&mut self, key: &Key, status: SiblingStatus, now: Time) {
         self.update_entry(key, now, |entry, _| entry.siblings = status);
-    }
-
-    /// Records that `node` has purged a tombstone that the store no longer needs. The delete has
-    /// then taken effect on all replicas, even if its client never received an acknowledgement.
-    pub fn purge_tombstone(&mut self, node: NodeId, key: &Key, now: Time) {
-        self.update_entry(key, now, |entry, _| {
-            entry.required_tombstone = Version(0);
-            let purged = entry.replicas.iter().find(|copy| copy.node == node);
-            let version = purged.map_or(Version(0), |copy| copy.version);
-            if entry.is_live() && version >= entry.highest_acked_version {
-                (entry.highest_acked_version, entry.is_tombstone) = (version, true);
-            }
-        });
-        self.drop_key(node, key, now);
-    }
-
-    /// Makes a deleted key live again if the acknowledged `item` is stored and the key's tombstone
-    /// has been purged. A slow clock can give `item` a lower version than that tombstone had.
-    pub fn revive_purged_key(&mut self, item: &Item, now: Time) {
-        let is_revived = self.entries.get(&item.key).is_some_and(|entry| {
-            let is_purged = entry.is_tombstone
-                && entry.required_tombstone < entry.highest_acked_version
-                && entry.replicas.iter().all(|copy| copy.version < entry.highest_acked_version);
-            let is_item = |copy: &KeyReplica| copy.version == item.version && !copy.is_tombstone;
-            is_purged && entry.replicas.iter().any(is_item)
-        });
-        if is_revived {
-            self.update_entry(&item.key, now, |entry, _| {
-                (entry.highest_acked_version, entry.is_tombstone) = (item.version, false);
-            });
-        }
     }
 
     /// Records the acknowledgement of a write invoked at `started_at`.
@@ -433,50 +388,6 @@ impl ReplicaLedger {
             .map(|entry| entry.key.clone())
             .take_while(predicate)
             .collect()
-    }
-
-    /// Starts a placement change. A key counts as moved once per change, however many replicas
-    /// move.
-    pub fn begin_rebalance(&mut self) {
-        self.rebalance_epoch += 1;
-    }
-
-    /// Records a streamed item. Its key counts as moved only in a rebalance (not a repair), at most
-    /// once per rebalance, and only if it has an acknowledged write and is new to `to`.
-    pub fn record_transfer(
-        &mut self,
-        from: NodeId,
-        to: NodeId,
-        item: &Item,
-        is_rebalance: bool,
-        now: Time,
-    ) {
-        let is_new = self.record_replica(to, item, now);
-        let bytes = item.bytes();
-        let transfer = self.transfers.entry((from, to)).or_default();
-        transfer.keys += 1;
-        transfer.bytes += bytes;
-        self.total_transferred.keys += 1;
-        self.total_transferred.bytes += bytes;
-        if is_new && is_rebalance {
-            self.count_move(&item.key);
-        }
-    }
-
-    /// Counts `key` as moved, unless no write of it is acknowledged or this rebalance has already
-    /// moved it.
-    fn count_move(&mut self, key: &Key) {
-        // `moved_in_epoch` stores `rebalance_epoch + 1`, so that zero can mean never moved.
-        let epoch = self.rebalance_epoch + 1;
-        let Some(entry) = self.entries.get_mut(key) else { return };
-        if entry.moved_in_epoch == epoch || entry.highest_acked_version == Version(0) {
-            return;
-        }
-        entry.moved_in_epoch = epoch;
-        self.moved_keys += 1;
-        if entry.is_live() {
-            self.moved_share += WHOLE_SHARE.div_ceil(u128::from(self.live_keys.max(1)));
-        }
     }
 
     /// Records that `node` no longer holds `key`, on disk or in memory.

@@ -17,6 +17,7 @@ mod per_cluster;
 mod stalled;
 mod unanswered;
 mod unmeasured;
+mod vacuous;
 
 use super::view_model::Role;
 use crate::client;
@@ -29,40 +30,12 @@ use crate::scenario::{MetricName, Scenario};
 use alloc::vec::Vec;
 use core::ops::Range;
 use shardlab_base::NodeTable;
-use shardlab_base::number::{
-    Imbalance, MAX_MILLIONTHS, fraction_millionths, peak_to_mean_and_cv, to_millionths,
-};
+use shardlab_base::number::{Imbalance, MAX_MILLIONTHS, fraction_millionths, peak_to_mean_and_cv};
 use shardlab_base::text::contains_keyword;
 use shardlab_base::{NodeId, Time};
 use shardlab_sim::{CpuLoad, World};
 
 pub use shardlab_base::number::{DisplayUnit, Number};
-
-/// The time after which a utilization no longer depends on the first few messages.
-const START_UP: Time = Time(100_000);
-
-const NO_KEYS: &str = "no key was loaded or written";
-
-/// The metrics that are vacuous in a cluster without keys.
-const KEY_METRICS: [&str; 9] = [
-    "lost",
-    "balance",
-    "load-cv",
-    "moved",
-    "moved-keys",
-    "unavailable",
-    "unavailable-now",
-    "unavailable-time",
-    "size-variance",
-];
-
-/// The first of the reasons, provided that none of them is missing.
-fn unanimous_reason(
-    mut reasons: impl Iterator<Item = Option<&'static str>>,
-) -> Option<&'static str> {
-    let first = reasons.next()??;
-    reasons.all(|reason| reason.is_some()).then_some(first)
-}
 
 /// The run state from which metrics and invariants are evaluated.
 #[derive(Clone, Copy, Debug)]
@@ -77,190 +50,6 @@ pub struct MetricSource<'r> {
 }
 
 impl MetricSource<'_> {
-    /// The reason an existing metric has no samples. `None` if any targeted cluster has samples.
-    #[must_use]
-    pub fn vacuous_reason(&self, name: &MetricName) -> Option<&'static str> {
-        self.reason_of_clusters(name)
-            .or_else(|| self.awaits_first_outcome(name).then_some("no request has ended"))
-    }
-
-    /// The reason why the targeted clusters have no samples, according to their own collectors.
-    fn reason_of_clusters(&self, name: &MetricName) -> Option<&'static str> {
-        let keyword = name.keyword.as_str();
-        let subject = name.subject.as_deref();
-        if keyword == "share" && subject.is_some_and(|nodes| self.names_nodes_without_keys(nodes)) {
-            return Some(NO_KEYS);
-        }
-        if keyword == "share" && subject.is_some_and(|nodes| self.names_empty_analysis(nodes)) {
-            return Some("no key was placed");
-        }
-        let indexes = self.reporting_clusters(name);
-        if subject.is_none() && indexes.len() > 1 {
-            // Labs keep their samples in different places, so each cluster is asked separately.
-            return unanimous_reason(indexes.iter().map(|index| {
-                let subject = Some(self.scenario.cluster(*index)?.name.clone());
-                self.vacuous_reason(&MetricName { keyword: keyword.into(), subject })
-            }));
-        }
-        let per_cluster: Vec<&ClusterMetrics> =
-            indexes.iter().filter_map(|index| self.metrics.clusters().get(*index)).collect();
-        if per_cluster.is_empty() {
-            return None;
-        }
-        let client_reason = || {
-            if indexes.iter().any(|index| self.has_other_client_samples(*index, keyword)) {
-                return None;
-            }
-            client::metrics::vacuous_reason(
-                keyword,
-                &per_cluster.iter().map(|metrics| &metrics.client),
-            )
-        };
-        let lab_reason = || {
-            unanimous_reason(per_cluster.iter().map(|metrics| metrics.lab.vacuous_reason(keyword)))
-        };
-        let key_reason = || {
-            let lacks_keys = KEY_METRICS.contains(&keyword)
-                && !indexes.iter().any(|index| self.has_held_keys(*index, keyword));
-            lacks_keys.then_some(NO_KEYS)
-        };
-        client_reason().or_else(lab_reason).or_else(key_reason)
-    }
-
-    /// The indexes of the clusters that the metric's subject selects and that report the metric.
-    fn reporting_clusters(&self, name: &MetricName) -> Vec<usize> {
-        let keyword = name.keyword.as_str();
-        let mut indexes = Vec::new();
-        for (index, spec) in self.scenario.clusters.iter().enumerate() {
-            if name.subject.as_ref().is_some_and(|subject| *subject != spec.name) {
-                continue;
-            }
-            let lab = spec.lab_spec.lab();
-            let reports_metric = if lab.is_analysis() {
-                self.metrics.clusters().get(index).is_some_and(|metrics| {
-                    self.scenario
-                        .labs
-                        .metric(keyword, core::iter::once(&metrics.lab), self.now)
-                        .is_some()
-                })
-            } else {
-                lab.simulates_nodes() && self.scenario.has_metric(index, keyword)
-            };
-            if reports_metric {
-                indexes.push(index);
-            }
-        }
-        indexes
-    }
-
-    /// Whether a client metric may have samples although the shared client has completed nothing.
-    fn has_other_client_samples(&self, cluster: usize, keyword: &str) -> bool {
-        // A lab with a built-in workload measures the metric itself.
-        let spec = self.scenario.cluster(cluster);
-        let is_measured_by_lab =
-            spec.is_some_and(|spec| spec.lab_spec.capabilities().reports_client_metric(keyword));
-        // An overdue operation has not completed, but already counts against availability.
-        is_measured_by_lab || (keyword == "available" && self.overdue_op_count(cluster) > 0)
-    }
-
-    /// Whether the cluster has had keys to which the metric `keyword` could apply.
-    fn has_held_keys(&self, cluster: usize, keyword: &str) -> bool {
-        let Some(metrics) = self.metrics.clusters().get(cluster) else { return false };
-        let spec = self.scenario.cluster(cluster);
-        if spec.is_some_and(|spec| spec.lab_spec.lab().is_analysis()) {
-            // A placement analysis writes no keys, so the ledger knows nothing of them.
-            metrics.lab.vacuous_reason(keyword).is_none()
-        } else {
-            metrics.common.ledger.has_acked_writes()
-        }
-    }
-
-    /// Whether the metric's value only stands in for a missing measurement. A count without samples
-    /// really is zero, whereas a latency or a ratio without samples is unknown.
-    pub(super) fn is_placeholder(&self, name: &MetricName) -> bool {
-        self.vacuous_reason(name).is_some()
-            && self.evaluate(name).is_none_or(|number| number.unit != DisplayUnit::Count)
-    }
-
-    /// Whether the metric is a utilization of a run that has just begun. It is an average since
-    /// time zero, so an overloaded cluster starts at 0 %, and one message takes an idle one to 50
-    /// %.
-    pub(super) fn is_starting_up(&self, name: &MetricName) -> bool {
-        name.keyword == "busy" && self.now < START_UP
-    }
-
-    /// Whether the metric is a throughput that rests on too few answers.
-    pub(super) fn is_early_throughput(&self, name: &MetricName) -> bool {
-        if name.keyword != "throughput" {
-            return false;
-        }
-        let subject = name.subject.as_deref();
-        let clusters = self.scenario.clusters.iter().zip(self.metrics.clusters());
-        let mut clusters = clusters
-            .filter(|(spec, _)| subject.is_none_or(|subject| subject == spec.name))
-            .peekable();
-        let has_only_shared_clients = clusters.peek().is_some()
-            && clusters.clone().all(|(spec, _)| spec.lab_spec.lab().has_clients());
-        if has_only_shared_clients {
-            return clusters.all(|(_, metrics)| !metrics.client.has_stable_throughput(self.now));
-        }
-        // Labs start their clocks at different times. In any of them, a rate per second exceeds the
-        // number of answers only during the first second.
-        let answered = self.answered_count(name);
-        (1..client::metrics::MIN_THROUGHPUT_ANSWERS).contains(&answered)
-            && self.evaluate(name).is_some_and(|rate| rate.millionths > to_millionths(answered))
-    }
-
-    /// For a metric of all clusters, a cluster that is missing from it because all its operations
-    /// failed or are still waiting.
-    pub(super) fn cluster_without_answers(&self, name: &MetricName) -> Option<&str> {
-        if name.subject.is_some() {
-            return None;
-        }
-        self.scenario.cluster_names().enumerate().find_map(|(index, cluster)| {
-            let of_cluster = |keyword: &str| MetricName {
-                keyword: keyword.into(),
-                subject: Some(cluster.into()),
-            };
-            let lacks_samples = |keyword: &str| self.vacuous_reason(&of_cluster(keyword)).is_some();
-            let failed = self.evaluate(&of_cluster("failed")).map_or(0, |count| count.millionths);
-            let was_asked = failed > 0 || self.overdue_op_count(index) > 0;
-            let is_missing = match lacks_samples(&name.keyword) {
-                true => was_asked && lacks_samples("latency"),
-                false => self.is_unfinished_latency(&of_cluster(&name.keyword)),
-            };
-            is_missing.then_some(cluster)
-        })
-    }
-
-    /// Whether `name` stands for nodes whose clusters have never held a key.
-    fn names_nodes_without_keys(&self, name: &str) -> bool {
-        let has_keys = |node: &NodeId| {
-            let entry = self.nodes.get(*node);
-            let metrics = entry.and_then(|entry| self.metrics.clusters().get(entry.cluster));
-            metrics.is_some_and(|metrics| metrics.common.ledger.has_acked_writes())
-        };
-        let nodes = self.nodes.resolve(name);
-        !nodes.is_empty() && !nodes.iter().any(has_keys)
-    }
-
-    /// Whether `name` can only stand for nodes of placement analyses without keys. Such nodes are
-    /// not simulated, so their cluster is found by the prefix of a name such as `a.n1`.
-    fn names_empty_analysis(&self, name: &str) -> bool {
-        let prefix = name.split_once('.').map(|(cluster, _)| cluster);
-        let is_empty_analysis = |(index, cluster): (usize, &str)| {
-            let keys = MetricName { keyword: "keys".into(), subject: Some(cluster.into()) };
-            let spec = self.scenario.cluster(index);
-            spec.is_some_and(|spec| spec.lab_spec.lab().is_analysis())
-                && self.evaluate(&keys).is_some_and(|count| count.millionths == 0)
-        };
-        let clusters = self.scenario.cluster_names().enumerate();
-        let mut clusters = clusters
-            .filter(|(_, cluster)| prefix.is_none_or(|prefix| prefix == *cluster))
-            .peekable();
-        clusters.peek().is_some() && clusters.all(is_empty_analysis)
-    }
-
     /// The metric's value; `None` if it is undefined for its subject.
     #[must_use]
     pub fn evaluate(&self, name: &MetricName) -> Option<Number> {

@@ -10,7 +10,7 @@
 use super::run::Run;
 use super::{MetricView, Number, SeriesView, Session};
 use crate::metric::series::SERIES_BUCKETS;
-use crate::scenario::{self, Assertion, Comparison, Expected, MetricName};
+use crate::scenario::{self, Assertion, Command, Comparison, Expected, MetricName};
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -36,6 +36,34 @@ impl MetricView {
 }
 
 impl Session {
+    /// Whether the scenario is mainly a comparison of metrics rather than a narrated walkthrough.
+    /// That is the case if any of these holds:
+    ///
+    /// - It has a parameter sweep (`vary`).
+    /// - One of its labs (the kinds of simulated system) asks for metrics to be shown first.
+    /// - It has several key-value clusters, and more of them than captions, which are the lines of
+    ///   narration. The clusters must also yield something to compare: either they receive traffic,
+    ///   or they all only compute which node each key belongs to.
+    #[must_use]
+    pub fn is_comparison(&self) -> bool {
+        let scenario = &self.script.scenario;
+        let count = |predicate: fn(&Command) -> bool| {
+            scenario.statements.iter().filter(|statement| predicate(&statement.command)).count()
+        };
+        let captions = count(|command| matches!(command, Command::Caption(_)));
+        let has_traffic = count(|command| matches!(command, Command::Traffic(_))) > 0;
+        let has_measurements = has_traffic
+            || scenario.key_holding_clusters().all(|spec| spec.lab_spec.lab().is_analysis());
+        let is_only_cluster = scenario.clusters.len() == 1;
+        let metrics_first = scenario
+            .clusters
+            .iter()
+            .any(|spec| spec.lab_spec.capabilities().shows_metrics_first(is_only_cluster));
+        scenario.vary.is_some()
+            || metrics_first
+            || (scenario.key_holding_clusters().count() > captions.max(1) && has_measurements)
+    }
+
     /// All metrics at the playback position.
     #[must_use]
     pub fn metrics(&self) -> Vec<MetricView> {

@@ -18,7 +18,6 @@ use crate::client::{ClientEvent, OpKind};
 use crate::lab::{AttemptOutcome, Process, TraceEvent};
 use crate::metric::Histogram;
 use crate::metric::peaks::CHART_BUCKETS;
-use crate::scenario::Command;
 use alloc::collections::BTreeMap;
 use alloc::string::ToString;
 use alloc::vec::Vec;
@@ -220,34 +219,6 @@ impl ClusterLatency {
 const TIMEOUT_MARGIN_DIVISOR: u64 = 8;
 
 impl Session {
-    /// Whether the scenario is mainly a comparison of metrics rather than a narrated walkthrough.
-    /// That is the case if any of these holds:
-    ///
-    /// - It has a parameter sweep (`vary`).
-    /// - One of its labs (the kinds of simulated system) asks for metrics to be shown first.
-    /// - It has several key-value clusters, and more of them than captions, which are the lines of
-    ///   narration. The clusters must also yield something to compare: either they receive traffic,
-    ///   or they all only compute which node each key belongs to.
-    #[must_use]
-    pub fn is_comparison(&self) -> bool {
-        let scenario = &self.script.scenario;
-        let count = |predicate: fn(&Command) -> bool| {
-            scenario.statements.iter().filter(|statement| predicate(&statement.command)).count()
-        };
-        let captions = count(|command| matches!(command, Command::Caption(_)));
-        let has_traffic = count(|command| matches!(command, Command::Traffic(_))) > 0;
-        let has_measurements = has_traffic
-            || scenario.key_holding_clusters().all(|spec| spec.lab_spec.lab().is_analysis());
-        let is_only_cluster = scenario.clusters.len() == 1;
-        let metrics_first = scenario
-            .clusters
-            .iter()
-            .any(|spec| spec.lab_spec.capabilities().shows_metrics_first(is_only_cluster));
-        scenario.vary.is_some()
-            || metrics_first
-            || (scenario.key_holding_clusters().count() > captions.max(1) && has_measurements)
-    }
-
     /// Reads up to `max_events` events into the chart data. Returns true once caught up with the
     /// trace.
     pub fn update_time_series(&mut self, max_events: u32) -> bool {

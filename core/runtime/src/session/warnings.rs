@@ -6,45 +6,28 @@
 //!
 //! - A statement ran, but each of its executions was a *no-op*, which changed nothing.
 //! - A fault never ran, for example because its trigger did not fire.
-//! - A cluster rejected an administrative command, or had not completed it by the end.
-//! - An expectation compares a metric with a bound in the wrong unit.
+//! - A cluster rejected an administrative command, or had not completed it by the end (see
+//!   `commands`).
+//! - An expectation compares a metric with a bound in the wrong unit (see `units`).
 //!
 //! The random faults of a *nemesis* statement all share its source line. The [crate root](crate)
 //! and the [`session`](crate::session) module define the other terms.
 
-use super::execute::select_clusters;
-use super::metric_source::{DisplayUnit, MetricSource};
-use super::name::resolve_prefix;
+mod commands;
+mod units;
+
 use super::run::ExecutionCounts;
 use super::{MarkerView, Session};
-use crate::lab::{CommandGoal, CommandKind};
 use crate::scenario::check::{leader_qualifier, referenced_names};
 use crate::scenario::replica_groups::group_misuse_warning;
-use crate::scenario::{
-    Assertion, Command, Diagnostic, Expectation, Expected, MessageTarget, Statement, When,
-};
+use crate::scenario::{Command, Diagnostic, MessageTarget, Statement, When};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::ops::Range;
-use shardlab_base::{Duration, NodeId, Time};
-use shardlab_sim::{MessageFault, SimEventKind};
+use shardlab_sim::MessageFault;
 
 const MAX_WARNINGS: usize = 100;
-
-/// A metric value of 1, or 100 %. Bounds are in millionths.
-const ONE: i64 = 1_000_000;
-
-/// A rejection is assumed to follow its command within this time.
-const MAX_REJECTION_DELAY: Duration = Duration::seconds(1);
-
-/// An administrative command to one cluster.
-struct IssuedCommand<'s> {
-    statement: &'s Statement,
-    cluster: usize,
-    /// The change that the command should bring about; `None` if its target node does not exist.
-    goal: Option<CommandGoal>,
-}
 
 /// The statements that share a source line and a keyword. Only a nemesis generates several.
 struct StatementGroup<'s> {
@@ -87,16 +70,6 @@ impl Session {
     #[must_use]
     pub fn alerts(&self) -> Vec<MarkerView> {
         self.timeline.alerts()
-    }
-
-    fn warn_unit_mismatches(&self, warnings: &mut Vec<Diagnostic>) {
-        let source = self.metric_source(self.timeline.frontier());
-        for expectation in &self.script.scenario.expectations {
-            if let Some(message) = unit_mismatch(&source, expectation) {
-                let (start, end) = expectation.span;
-                push_warning(warnings, self.line_at(start), start..end, message);
-            }
-        }
     }
 
     /// Warns about statements that ran but never had an effect, if `no_op_keyword` covers them.
@@ -169,267 +142,6 @@ impl Session {
         let nemeses =
             statements.filter(|statement| matches!(statement.command, Command::Nemesis(_)));
         nemeses.map(|statement| statement.line).collect()
-    }
-
-    /// Warns about rejected commands. A rejection carries no source line, so the line is guessed.
-    /// Of the statements executed in the preceding second, the one that shares the most node and
-    /// group names with the rejected command is blamed. If none shares any, the most recently
-    /// executed statement is, however old.
-    fn warn_rejected(&self, warnings: &mut Vec<Diagnostic>) {
-        let rejections = self.timeline.rejected_commands();
-        if rejections.is_empty() {
-            return;
-        }
-        // Rejections of nemesis commands are expected and not the author's error.
-        let generated_lines = self.nemesis_lines();
-        let is_explicit =
-            |issued: &&IssuedCommand<'_>| !generated_lines.contains(&issued.statement.line);
-        let commands = self.issued_commands();
-        let nodes = &self.timeline.frontier().nodes;
-        let mut reported = Vec::new();
-        for rejection in rejections {
-            let event = rejection.seq.and_then(|seq| self.timeline.trace().get(seq));
-            let Some(event) = event else { continue };
-            let SimEventKind::Traced(traced) = &event.kind else { continue };
-            let (node, description) = (nodes.get(event.node), traced.describe(nodes));
-            let is_candidate = |issued: &&IssuedCommand<'_>| {
-                node.is_none_or(|node| node.cluster == issued.cluster)
-                    && self.last_executed_at(issued.statement, rejection.at).is_some()
-            };
-            let rejected_command_text = description.rejected_command.unwrap_or_default();
-            let best_match = commands.iter().filter(is_candidate).max_by_key(|issued| {
-                let executed_at = self.last_executed_at(issued.statement, rejection.at);
-                let is_recent =
-                    executed_at.is_some_and(|time| rejection.at.since(time) < MAX_REJECTION_DELAY);
-                let shared_names = match is_recent {
-                    true => self.count_shared_names(issued.statement, &rejected_command_text),
-                    false => 0,
-                };
-                (shared_names, executed_at)
-            });
-            let Some(issued) = best_match.filter(is_explicit) else { continue };
-            // Several nodes may reject the same command for the same reason.
-            let line_and_reason = (issued.statement.line, description.text);
-            if !reported.contains(&line_and_reason) {
-                reported.push(line_and_reason);
-                warn(warnings, issued.statement, format!("command failed: {}", rejection.text));
-            }
-        }
-    }
-
-    /// Counts the node and group names in the source of `statement` that also occur in `text`.
-    fn count_shared_names(&self, statement: &Statement, text: &str) -> usize {
-        let (start, end) = statement.span;
-        let source = self.text.get(start as usize..end as usize).unwrap_or_default();
-        // Node and group names end in a digit, as in `n3`.
-        let is_name = |word: &&str| word.ends_with(|last: char| last.is_ascii_digit());
-        let names = source.split_whitespace().filter(is_name);
-        names.filter(|name| text.split(' ').any(|word| word == *name)).count()
-    }
-
-    /// Warns about commands still pending at the end of the run.
-    fn warn_incomplete(&self, warnings: &mut Vec<Diagnostic>) {
-        let run = self.timeline.frontier();
-        let commands = self.issued_commands();
-        let reported_lines: Vec<u32> = warnings.iter().map(|warning| warning.line).collect();
-        for (index, issued) in commands.iter().enumerate() {
-            let Some(issued_at) = self.last_executed_at(issued.statement, run.now()) else {
-                continue;
-            };
-            let Some(goal) = &issued.goal else { continue };
-            let affected_node = membership_node(goal);
-            // Skip commands that were superseded, or already reported as rejected or as no-ops.
-            let already_reported = reported_lines.contains(&issued.statement.line);
-            let superseded = commands.iter().enumerate().any(|(later_index, later)| {
-                let time = self.last_executed_at(later.statement, run.now());
-                time.is_some_and(|time| (time, later_index) > (issued_at, index))
-                    && later.cluster == issued.cluster
-                    && later.goal.as_ref().is_some_and(|later| supersedes(later, goal))
-            });
-            if superseded || already_reported {
-                continue;
-            }
-            let state = run.clusters.get(issued.cluster);
-            let reason = state.and_then(|state| {
-                state.pending_reason(&run.world, &run.nodes, issued.cluster, goal)
-            });
-            if let Some(reason) = reason {
-                let prefix = affected_node.map(|node| format!("{}: ", run.nodes.name(node)));
-                let prefix = prefix.unwrap_or_default();
-                warn(
-                    warnings,
-                    issued.statement,
-                    format!("command did not complete by the end of the run: {prefix}{reason}"),
-                );
-            }
-        }
-    }
-
-    /// The commands whose completion is observable, in source order.
-    fn issued_commands(&self) -> Vec<IssuedCommand<'_>> {
-        let (scenario, run) = (&self.script.scenario, self.timeline.frontier());
-        let mut commands = Vec::new();
-        for statement in &scenario.statements {
-            let mut add = |cluster, goal| commands.push(IssuedCommand { statement, cluster, goal });
-            let mut add_per_node = |names: &[String], goal: &dyn Fn(NodeId) -> CommandGoal| {
-                // The name of a node set, rack or geographic region expands to all its nodes.
-                let names = names.iter().flat_map(|name| scenario.resolve_nodes(name));
-                for name in names {
-                    // A name such as `a.n1` selects its cluster by the prefix.
-                    let (clusters, short_name) = resolve_prefix(scenario, name);
-                    for cluster in clusters {
-                        add(cluster, run.nodes.find(cluster, short_name).map(goal));
-                    }
-                }
-            };
-            match &statement.command {
-                command if let Some(names) = command.joining_nodes() => {
-                    add_per_node(names, &CommandGoal::Join);
-                }
-                Command::Leave(names) => add_per_node(names, &CommandGoal::Leave),
-                Command::Weight { nodes: names, weight } => {
-                    add_per_node(names, &|node| CommandGoal::Weight { node, weight: *weight });
-                }
-                Command::Split { cluster: cluster_name, key } => {
-                    for cluster in select_clusters(scenario, cluster_name.as_deref()) {
-                        add(cluster, Some(CommandGoal::Split(key.as_str().into())));
-                    }
-                }
-                Command::Merge { cluster: cluster_name, key } => {
-                    for cluster in select_clusters(scenario, cluster_name.as_deref()) {
-                        add(cluster, Some(CommandGoal::Merge(key.as_str().into())));
-                    }
-                }
-                Command::Move { cluster: cluster_name, key, destination: to } => {
-                    for cluster in select_clusters(scenario, cluster_name.as_deref()) {
-                        let is_in_cluster = |node: &NodeId| {
-                            run.nodes.get(*node).is_some_and(|entry| entry.cluster == cluster)
-                        };
-                        let nodes: Vec<NodeId> =
-                            run.nodes.resolve(to).into_iter().filter(is_in_cluster).collect();
-                        if nodes.is_empty() {
-                            add(cluster, None);
-                        }
-                        for node in nodes {
-                            add(
-                                cluster,
-                                Some(CommandGoal::Move { key: key.as_str().into(), to: node }),
-                            );
-                        }
-                    }
-                }
-                Command::Lab(targeted)
-                    if matches!(targeted.command.kind(), CommandKind::Request) =>
-                {
-                    for cluster in select_clusters(scenario, targeted.cluster.as_deref()) {
-                        add(cluster, Some(CommandGoal::Lab(targeted.command.clone())));
-                    }
-                }
-                _ => {}
-            }
-        }
-        commands
-    }
-
-    /// The statement's last execution time up to `cutoff`. Fired triggers report zero, because
-    /// their time is not recorded.
-    fn last_executed_at(&self, statement: &Statement, cutoff: Time) -> Option<Time> {
-        match &statement.when {
-            When::Start => Some(Time::ZERO),
-            When::At(at) => (*at <= cutoff).then_some(*at),
-            When::Every { interval, from, until } => {
-                let last = until.unwrap_or(cutoff).min(cutoff);
-                let since = last.0.checked_sub(from.0)?;
-                Some(Time(last.0 - since % interval.0.max(1)))
-            }
-            When::On { .. } => {
-                let statements = &self.script.scenario.statements;
-                let statement_index =
-                    statements.iter().position(|other| core::ptr::eq(other, statement))?;
-                let fired =
-                    self.timeline.frontier().has_fired(&self.script, statement_index as u32);
-                fired.then_some(Time::ZERO)
-            }
-        }
-    }
-}
-
-/// Describes a comparison whose two sides have different units. For example, `failed` is a count,
-/// so `failed < 100%` means `failed < 1`.
-fn unit_mismatch(source: &MetricSource<'_>, expectation: &Expectation) -> Option<String> {
-    let Assertion::Metric { metric, expected, .. } = &expectation.assertion else { return None };
-    let (keyword, unit) = (&metric.keyword, source.evaluate(metric)?.unit);
-    let bound = match expected {
-        Expected::Metric(other) => {
-            let (other_keyword, other_unit) = (&other.keyword, source.evaluate(other)?.unit);
-            let has_one_duration = (unit == DisplayUnit::Time) != (other_unit == DisplayUnit::Time);
-            return has_one_duration.then(|| {
-                format!(
-                    "only one of `{keyword}` and `{other_keyword}` is a duration, so comparing \
-                     them is meaningless"
-                )
-            });
-        }
-        Expected::Number(bound) | Expected::Range(_, bound) => *bound,
-    };
-    // The parsed bound has no unit, so look at the text. Splitting at `.` separates the ends of a
-    // range such as `1%..5%`.
-    let mut tokens = expectation.text.split([' ', '.']);
-    let is_written_as_share = tokens.any(|token| token.ends_with('%') || token.ends_with("ppm"));
-    if !is_written_as_share {
-        // A share of 200% or more almost certainly lacks its `%`.
-        let lacks_percent_sign = unit == DisplayUnit::Percent && bound >= 2 * ONE;
-        let bound = bound / ONE;
-        return lacks_percent_sign.then(|| {
-            format!(
-                "`{keyword}` is a fraction, so {bound} means {bound}00%; did you mean `{bound}%`?"
-            )
-        });
-    }
-    let quantity = match unit {
-        DisplayUnit::Count => "a count",
-        DisplayUnit::Bytes => "a number of bytes",
-        DisplayUnit::Rate => "a rate",
-        DisplayUnit::Percent | DisplayUnit::Ratio | DisplayUnit::Time => return None,
-    };
-    Some(format!(
-        "`{keyword}` is {quantity}, not a fraction, so 100% means 1; write the bound without `%`"
-    ))
-}
-
-/// The node that is to join or leave, if any.
-fn membership_node(goal: &CommandGoal) -> Option<NodeId> {
-    match goal {
-        CommandGoal::Join(node) | CommandGoal::Leave(node) => Some(*node),
-        CommandGoal::Weight { .. }
-        | CommandGoal::Split(_)
-        | CommandGoal::Merge(_)
-        | CommandGoal::Move { .. }
-        | CommandGoal::Lab(_) => None,
-    }
-}
-
-/// Whether `later` makes `earlier` obsolete.
-fn supersedes(later: &CommandGoal, earlier: &CommandGoal) -> bool {
-    match (later, earlier) {
-        (
-            CommandGoal::Weight { node: later, .. } | CommandGoal::Leave(later),
-            CommandGoal::Weight { node: earlier, .. },
-        ) => later == earlier,
-        // Only the latest change at the same key is checked.
-        (
-            CommandGoal::Split(later)
-            | CommandGoal::Merge(later)
-            | CommandGoal::Move { key: later, .. },
-            CommandGoal::Split(earlier)
-            | CommandGoal::Merge(earlier)
-            | CommandGoal::Move { key: earlier, .. },
-        ) => later == earlier,
-        // A cluster tracks one lab-specific command at a time.
-        (CommandGoal::Lab(_), CommandGoal::Lab(_)) => true,
-        _ => {
-            membership_node(earlier).is_some() && membership_node(later) == membership_node(earlier)
-        }
     }
 }
 

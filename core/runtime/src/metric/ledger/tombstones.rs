@@ -1,0 +1,59 @@
+//! Tracks deletes in stores where a *tombstone* is all that hides a key's older values.
+//!
+//! For example, n1 and n2 hold x = 1, and only n1 receives the delete of x. If n1 is then wiped,
+//! n2's value comes back, so the delete is lost. The ledger therefore marks such a tombstone as
+//! *required*. A store may also *purge* a tombstone on purpose, which ends that requirement.
+
+use super::ReplicaLedger;
+use super::entry::KeyReplica;
+use shardlab_base::{NodeId, Time};
+use shardlab_storage::{Item, Key, Value, Version};
+
+impl ReplicaLedger {
+    /// Like `record_replica`, for a store in which only a tombstone shields a deleted key from the
+    /// older values on other replicas.
+    pub fn record_versioned_replica(&mut self, node: NodeId, item: &Item, now: Time) {
+        self.record_replica(node, item, now);
+        self.require_tombstone(item, now);
+    }
+
+    /// If `item` is a delete, records that only its tombstone shields the key from older values.
+    pub fn require_tombstone(&mut self, item: &Item, now: Time) {
+        if item.value == Value::Tombstone {
+            self.update_entry(&item.key, now, |entry, _| {
+                entry.required_tombstone = entry.required_tombstone.max(item.version);
+            });
+        }
+    }
+
+    /// Records that `node` has purged a tombstone that the store no longer needs. The delete has
+    /// then taken effect on all replicas, even if its client never received an acknowledgement.
+    pub fn purge_tombstone(&mut self, node: NodeId, key: &Key, now: Time) {
+        self.update_entry(key, now, |entry, _| {
+            entry.required_tombstone = Version(0);
+            let purged = entry.replicas.iter().find(|copy| copy.node == node);
+            let version = purged.map_or(Version(0), |copy| copy.version);
+            if entry.is_live() && version >= entry.highest_acked_version {
+                (entry.highest_acked_version, entry.is_tombstone) = (version, true);
+            }
+        });
+        self.drop_key(node, key, now);
+    }
+
+    /// Makes a deleted key live again if the acknowledged `item` is stored and the key's tombstone
+    /// has been purged. A slow clock can give `item` a lower version than that tombstone had.
+    pub fn revive_purged_key(&mut self, item: &Item, now: Time) {
+        let is_revived = self.entries.get(&item.key).is_some_and(|entry| {
+            let is_purged = entry.is_tombstone
+                && entry.required_tombstone < entry.highest_acked_version
+                && entry.replicas.iter().all(|copy| copy.version < entry.highest_acked_version);
+            let is_item = |copy: &KeyReplica| copy.version == item.version && !copy.is_tombstone;
+            is_purged && entry.replicas.iter().any(is_item)
+        });
+        if is_revived {
+            self.update_entry(&item.key, now, |entry, _| {
+                (entry.highest_acked_version, entry.is_tombstone) = (item.version, false);
+            });
+        }
+    }
+}
