@@ -149,6 +149,7 @@ impl ReplicaLedger {
     ) -> KeyStatus {
         let is_live = entry.is_live();
         let has_lost_sibling = entry.siblings == SiblingStatus::Lost;
+        // A deleted key needs no copy, unless an older value would come back without its tombstone.
         if !is_live && !entry.depends_on_tombstone() {
             return KeyStatus { lost: has_lost_sibling, ..KeyStatus::default() };
         }
@@ -359,6 +360,7 @@ impl ReplicaLedger {
             entry.last_write_start = entry.last_write_start.max(started_at);
             if item.version >= entry.highest_acked_version {
                 entry.highest_acked_version = item.version;
+                // The digest of any other write comes later, from `record_acked_value`.
                 let is_preloaded = item.version.0 == PRELOADED_VERSION;
                 entry.acked_value_digest = is_preloaded.then(|| StableHasher::of(&item.value));
                 entry.is_tombstone = item.value == Value::Tombstone;
@@ -434,7 +436,10 @@ impl ReplicaLedger {
         let usage = self.node_usage.entry(node).or_default();
         if usage.running != running {
             usage.running = running;
-            if usage.keys > 0 || self.logs.is_some() || self.memory_copies.contains_key(&node) {
+            // A recount visits every key, so skip it for a node that serves none, such as a client.
+            let may_serve_keys =
+                usage.keys > 0 || self.logs.is_some() || self.memory_copies.contains_key(&node);
+            if may_serve_keys {
                 self.recount(now);
             }
         }

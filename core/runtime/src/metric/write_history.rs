@@ -167,7 +167,8 @@ impl WriteHistory {
             return is_older_version.then_some(Time::ZERO);
         };
         // An unacknowledged delete counts once its tombstone is purged, but only the ledger learns
-        // of that.
+        // of that. `newest` is then missing from the history and has no time of acknowledgement,
+        // so the start of the last known write stands in for it.
         let is_newest_unlisted =
             history.writes.last().is_some_and(|write| write.version < newest.version);
         if is_older_version && is_newest_unlisted && newest.last_write_start <= read_start {

@@ -16,7 +16,7 @@ mod network;
 use super::build::{ClusterBuilder, EventBuffer};
 use super::key_source::sample_file_keys;
 use super::name::resolve_prefix;
-use super::run::Run;
+use super::run::{GroupLeader, Run};
 use super::script::Script;
 use crate::client::workload::{ClientSlot, DEFAULT_VALUE_BYTES, KeyGenerator, Workload};
 use crate::lab::{
@@ -159,8 +159,8 @@ impl NameResolver<'_> {
             return run
                 .resolved_group_leaders
                 .iter()
-                .filter(|(leader_name, _)| leader_name == name)
-                .map(|(_, node)| *node)
+                .filter(|leader| leader.name == name)
+                .map(|leader| leader.node)
                 .collect();
         }
         let clusters =
@@ -247,7 +247,7 @@ fn current_leaders(run: &Run) -> Vec<NodeId> {
 /// Binds `name` to the leader of `group` in each cluster that the group's prefix selects.
 fn resolve_group_leaders(run: &mut Run, scenario: &Scenario, name: &str, group: &str) {
     let (clusters, group) = resolve_prefix(scenario, group);
-    run.resolved_group_leaders.retain(|(leader_name, _)| leader_name != name);
+    run.resolved_group_leaders.retain(|leader| leader.name != name);
     for cluster in clusters {
         let nodes = (0..).map(NodeId).zip(run.nodes.all());
         let members = nodes.filter(|(_, entry)| entry.cluster == cluster);
@@ -256,7 +256,7 @@ fn resolve_group_leaders(run: &mut Run, scenario: &Scenario, name: &str, group: 
             Some((term, node))
         });
         if let Some((_highest_term, leader)) = leaders.max() {
-            run.resolved_group_leaders.push((String::from(name), leader));
+            run.resolved_group_leaders.push(GroupLeader { name: String::from(name), node: leader });
         }
     }
 }

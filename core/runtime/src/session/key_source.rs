@@ -122,10 +122,14 @@ impl LoadCursor {
                     self.key_buffer.clear();
                     let mut rest = &bytes[*offset..];
                     let cell = column.next(&mut rest, IS_LAST_CHUNK);
-                    let found = cell.map(|cell| self.key_buffer.extend_from_slice(cell)).is_some();
+                    let found = cell.is_some();
+                    if let Some(cell) = cell {
+                        self.key_buffer.extend_from_slice(cell);
+                    }
                     *offset = bytes.len() - rest.len();
                     found
                 }
+                // The file is missing, or the load has yielded as many keys as it may.
                 _ => false,
             };
             if found {
@@ -160,6 +164,8 @@ pub struct KeyCollector {
 enum LoadReader {
     Pattern(KeyPattern),
     List,
+    /// A file that has not been supplied, which yields no keys.
+    MissingFile,
     /// A CSV file, read up to byte `offset`.
     File {
         bytes: Rc<[u8]>,
@@ -200,9 +206,7 @@ impl LoadReader {
                     offset: 0,
                     column: Box::new(ColumnReader::new(bytes, column)),
                 },
-                // `LoadCursor::next` finds no keys for a `List` reader paired with a file source,
-                // so a missing file reads as empty.
-                None => Self::List,
+                None => Self::MissingFile,
             },
         }
     }

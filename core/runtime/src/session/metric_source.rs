@@ -37,6 +37,9 @@ use shardlab_sim::{CpuLoad, World};
 
 pub use shardlab_base::number::{DisplayUnit, Number};
 
+/// The metrics that are read from the simulated CPUs, disks and network cards.
+const HARDWARE_METRICS: [&str; 4] = ["queue", "busy", "disk-queue", "nic-queue"];
+
 /// The run state from which metrics and invariants are evaluated.
 #[derive(Clone, Copy, Debug)]
 pub struct MetricSource<'r> {
@@ -78,6 +81,8 @@ impl MetricSource<'_> {
         if clusters.clone().all(|index| lab_keyword(index) == first_lab) {
             return lab_value;
         }
+        // The clusters belong to several labs, but `lab_value` is still complete if only one of
+        // those labs has a value.
         let value_of = |index: usize| self.metric_of_clusters(keyword, index..index + 1);
         let mut reporting_labs =
             clusters.clone().filter(|index| value_of(*index).is_some()).map(lab_keyword);
@@ -92,10 +97,7 @@ impl MetricSource<'_> {
     fn metric_of_clusters(&self, keyword: &str, clusters: Range<usize>) -> Option<Number> {
         // Hot path: called on every metric change, so avoid allocating.
         let per_cluster = self.metrics.clusters().get(clusters.clone()).unwrap_or_default();
-        let lab_specs = clusters
-            .clone()
-            .filter_map(|index| self.scenario.cluster(index))
-            .map(|spec| &spec.lab_spec);
+
         let lab_metrics = per_cluster.iter().map(|metrics| &metrics.lab);
         if let Some(number) = self.scenario.labs.metric(keyword, lab_metrics, self.now) {
             return Some(self.combine_labs(keyword, clusters, number));
@@ -106,31 +108,21 @@ impl MetricSource<'_> {
         {
             return None;
         }
-        let has_machines = clusters.is_empty()
-            || lab_specs.clone().any(|lab_spec| lab_spec.lab().simulates_nodes());
-        match keyword {
-            // `touched` counts the partitions read by the query of the last `explain` statement.
-            "touched" if per_cluster.iter().all(|metrics| metrics.scanned_partitions.is_none()) => {
+        if keyword == "touched" {
+            // This counts the partitions that the last `explain` statement read, which needs no
+            // simulated nodes but does need such a statement.
+            if per_cluster.iter().all(|metrics| metrics.scanned_partitions.is_none()) {
                 return None;
             }
-            "touched" => {}
-            // The remaining metrics need simulated machines.
-            _ if !has_machines => return None,
-            // A metric that no cluster reports is undefined, not zero.
-            _ if (self.scenario.labs.metric_owner(keyword).is_some()
-                || contains_keyword(client::keywords::METRICS, keyword))
-                && !clusters.clone().any(|index| self.scenario.has_metric(index, keyword)) =>
-            {
-                return None;
-            }
-            "queue" | "busy" | "disk-queue" | "nic-queue" => {
-                let in_clusters = |node: &NodeId| {
-                    self.nodes.get(*node).is_some_and(|entry| clusters.contains(&entry.cluster))
-                };
-                let nodes = (0..self.world.len() as u32).map(NodeId).filter(in_clusters);
-                return self.queue_or_utilization_metric(keyword, nodes);
-            }
-            _ => {}
+        } else if !self.may_measure(keyword, &clusters) {
+            return None;
+        }
+        if HARDWARE_METRICS.contains(&keyword) {
+            let in_clusters = |node: &NodeId| {
+                self.nodes.get(*node).is_some_and(|entry| clusters.contains(&entry.cluster))
+            };
+            let nodes = (0..self.world.len() as u32).map(NodeId).filter(in_clusters);
+            return self.queue_or_utilization_metric(keyword, nodes);
         }
         let overdue = || clusters.clone().map(|cluster| self.overdue_op_count(cluster)).sum();
         client::metrics::aggregate(
@@ -140,6 +132,20 @@ impl MetricSource<'_> {
             overdue,
         )
         .or_else(|| self.cluster_metric(keyword, clusters, per_cluster))
+    }
+
+    /// Whether the shared collectors can have a value of `keyword` for `clusters`. They would
+    /// report zero for anything, whereas a metric that no cluster measures must be undefined.
+    fn may_measure(&self, keyword: &str, clusters: &Range<usize>) -> bool {
+        // The collectors only observe simulated nodes.
+        let mut specs = clusters.clone().filter_map(|index| self.scenario.cluster(index));
+        if !clusters.is_empty() && !specs.any(|spec| spec.lab_spec.lab().simulates_nodes()) {
+            return false;
+        }
+        // Metrics of a lab or of the key-value client exist only in some kinds of cluster.
+        let is_universal = self.scenario.labs.metric_owner(keyword).is_none()
+            && !contains_keyword(client::keywords::METRICS, keyword);
+        is_universal || clusters.clone().any(|index| self.scenario.has_metric(index, keyword))
     }
 
     /// Number of operations pending past the client's timeout, plus those queued behind them.
@@ -240,7 +246,7 @@ impl MetricSource<'_> {
         if nodes.is_empty() {
             return self.object_metric(keyword, name).or_else(|| self.sum_over_set(keyword, name));
         }
-        if matches!(keyword, "queue" | "busy" | "disk-queue" | "nic-queue") {
+        if HARDWARE_METRICS.contains(&keyword) {
             return self.queue_or_utilization_metric(keyword, nodes.into_iter());
         }
         let (mut keys, mut bytes, mut cluster_keys) = (0, 0, 0);

@@ -103,34 +103,44 @@ impl Session {
         }
         self.advance_history_check();
         let seq_before = self.view.world.next_event_seq();
-        let checkpoint = self.timeline.checkpoint_at(target);
-        // Skip ahead to the checkpoint if copying it is cheaper than replaying up to it. `progress`
-        // counts events, plus work converted to an equivalent number of events.
-        if checkpoint.world.next_event_seq() > seq_before
-            && checkpoint.progress() > self.view.progress() + REPLAY_THRESHOLD
-        {
-            self.view = checkpoint.clone();
-        }
-        let work_limit = self.view.work().saturating_add(budget.work);
+        self.skip_to_checkpoint(target);
         // Wait for the frontier; running ahead of it would compute events twice.
-        let mut can_reach_target = is_computed;
-        let mut discarded = Vec::new();
-        while can_reach_target
-            && self.view.next_event_time(&self.script).is_some_and(|due| due <= target)
-        {
-            can_reach_target = self.view.work() < work_limit;
-            if !can_reach_target || !self.view.step(&self.script, &mut discarded) {
-                break;
-            }
-            discarded.clear();
-        }
-        self.pending_seek = (!can_reach_target).then_some(target);
-        if can_reach_target && self.view.ended_at.is_none() && self.view.now() < target {
+        let has_replayed_all = is_computed && self.replay_events(target, budget.work);
+        self.pending_seek = (!has_replayed_all).then_some(target);
+        // The target usually lies between two events, so the clock has to cover the rest.
+        if has_replayed_all && self.view.ended_at.is_none() && self.view.now() < target {
             self.view.world.advance_to(target);
         }
         if self.view.world.next_event_seq() != seq_before {
             self.revision += 1;
         }
+    }
+
+    /// Moves the view ahead to the last checkpoint up to `target`, if copying that checkpoint is
+    /// cheaper than replaying up to it.
+    fn skip_to_checkpoint(&mut self, target: Time) {
+        let checkpoint = self.timeline.checkpoint_at(target);
+        let is_ahead = checkpoint.world.next_event_seq() > self.view.world.next_event_seq();
+        if is_ahead && checkpoint.progress() > self.view.progress() + REPLAY_THRESHOLD {
+            self.view = checkpoint.clone();
+        }
+    }
+
+    /// Steps the view through the events up to `target`. Returns false if it has spent `max_work`
+    /// units before it gets there.
+    fn replay_events(&mut self, target: Time, max_work: u64) -> bool {
+        let work_limit = self.view.work().saturating_add(max_work);
+        let mut discarded = Vec::new();
+        while self.view.next_event_time(&self.script).is_some_and(|due| due <= target) {
+            if self.view.work() >= work_limit {
+                return false;
+            }
+            if !self.view.step(&self.script, &mut discarded) {
+                break;
+            }
+            discarded.clear();
+        }
+        true
     }
 
     /// The latest time up to `target` that playback can reach; `None` if the run halted at its

@@ -66,7 +66,8 @@ impl Precomputed {
         None
     }
 
-    /// Spends about `budget` work units on the first unfinished job. Returns true if none is left.
+    /// Gives each job in turn about `budget` work units, and stops at the first that remains
+    /// unfinished. Returns true if none does.
     pub(super) fn step(&mut self, scenario: &Scenario, budget: u64) -> bool {
         self.is_complete = self.jobs.iter_mut().all(|job| job.step(scenario, budget));
         self.is_complete

@@ -97,11 +97,19 @@ pub(super) const WORK_PER_EVENT: u64 = 64;
 /// Work units that take about as long as processing one SQL row.
 const WORK_PER_ROW: u64 = 8;
 
+/// A limit on the resources of one run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum ResourceLimit {
+    /// `MAX_PLACEMENT_COST`.
+    PlacementWork,
+    /// `EVENTS_MAX`.
+    Events,
+}
+
 /// Records that a run hit a resource limit before its end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Truncation {
-    /// True for the placement work limit, false for the event limit.
-    pub hit_work_limit: bool,
+    limit: ResourceLimit,
     pub events: u32,
     pub at: Time,
 }
@@ -110,12 +118,12 @@ impl Truncation {
     #[must_use]
     pub fn message(&self) -> String {
         let (events, at) = (self.events, Duration(self.at.0));
-        match self.hit_work_limit {
-            true => format!(
+        match self.limit {
+            ResourceLimit::PlacementWork => format!(
                 "The run was truncated at {at}, after {events} events: placement analyses are \
                  limited to {MAX_PLACEMENT_COST} work units in total."
             ),
-            false => format!(
+            ResourceLimit::Events => format!(
                 "The run was truncated at {at}, after {events} events: the limit is {EVENTS_MAX} \
                  events."
             ),
@@ -131,6 +139,13 @@ pub struct ClockOverride {
     skew: i64,
     /// Clock drift in ppm, if set.
     drift: Option<i32>,
+}
+
+/// A node to which a name such as `g1.leader` was resolved. The name has one in each cluster.
+#[derive(Clone, Debug)]
+pub(super) struct GroupLeader {
+    pub(super) name: String,
+    pub(super) node: NodeId,
 }
 
 /// The complete state of a simulation at one point in time.
@@ -157,7 +172,7 @@ pub struct Run {
     /// The nodes that the scenario's node alias `leader` last resolved to.
     pub(super) resolved_leaders: Vec<NodeId>,
     /// The nodes that names such as `g1.leader` last resolved to.
-    pub(super) resolved_group_leaders: Vec<(String, NodeId)>,
+    pub(super) resolved_group_leaders: Vec<GroupLeader>,
     /// Statement executions that had no effect.
     no_ops: Vec<ExecutionId>,
     /// Execution count per trigger.
@@ -330,6 +345,7 @@ impl Run {
         let was_received =
             |event: &Event<Process>| self.world.power(event.node) != PowerState::Down;
         let has_new_events = out.len() > first_new_event;
+        // A command has had an effect if it left an event or a request to prepare, except as noted.
         let changed = match command {
             Command::Lab(targeted) if !matches!(targeted.command.kind(), CommandKind::Request) => {
                 has_new_events || self.is_preparing_request()
@@ -341,6 +357,7 @@ impl Run {
             | Command::Move { .. } => {
                 out[first_new_event..].iter().any(was_received) || self.is_preparing_request()
             }
+            // A heal is traced even if there was no partition.
             Command::Heal => !was_connected,
             // A nemesis (random faults) acts through the statements that it was expanded into.
             Command::Nemesis(_) => true,
@@ -479,9 +496,13 @@ impl Run {
                 self.world.advance_to(end.min(self.world.next_due().unwrap_or(end)));
             }
             self.ended_at = Some(end);
-            let hit_work_limit = self.placement_work >= MAX_PLACEMENT_COST;
+            let limit = if self.placement_work >= MAX_PLACEMENT_COST {
+                ResourceLimit::PlacementWork
+            } else {
+                ResourceLimit::Events
+            };
             let events = self.world.next_event_seq();
-            self.truncation = at_limit.then_some(Truncation { hit_work_limit, events, at: end });
+            self.truncation = at_limit.then_some(Truncation { limit, events, at: end });
             self.check_final_state(script, end);
         }
     }

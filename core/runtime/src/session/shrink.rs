@@ -244,6 +244,8 @@ impl Shrinker {
                 When::Start | When::Every { .. } | When::On { .. } => None,
             });
         let earliest = statement_times.max().unwrap_or(Time::ZERO).max(failed_at);
+        // For example, if the failure is at 2 s and the run ends at 10 s, the slack is 8 s. The
+        // attempts then end just after 2, 3, 4 and 6 s.
         let slack = ended_at.since(earliest).0;
         // The new end is the first whole millisecond after the time that is kept.
         let end_ms = (earliest.0 + slack / 8 * eighths) / 1_000 + 1;
@@ -281,6 +283,7 @@ impl Shrinker {
             return;
         }
         let comma = if words[word].ends_with(',') { "," } else { "" };
+        // Try the boldest reductions first, and keep the first that still fails.
         for smaller in [1, 2, 3, number / 2, number - 1] {
             if smaller >= number {
                 break;

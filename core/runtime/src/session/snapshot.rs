@@ -170,8 +170,9 @@ fn fault_labels(run: &Run, node: NodeId, cost: u64, fastest_peer_cost: u64) -> V
     let cost_label =
         (cost > 0 && fastest_peer_cost == 0).then(|| format!("{} per message", Duration(cost)));
     let disk = run.world.disk(node);
-    // Combine an injected slowdown with the relative cost.
-    let slowdown = u64::from(run.world.slowdown_percent(node)).saturating_mul(relative_cost) / 100;
+    // The factors multiply: twice the cost under an injected slowdown of 300 % gives `slow 6×`.
+    let cpu_slowdown =
+        u64::from(run.world.slowdown_percent(node)).saturating_mul(relative_cost) / 100;
     let write_error = run.world.last_write_error(node).map(|error| match error {
         WriteError::Full => String::from("disk full"),
         WriteError::Failed => String::from("disk failed"),
@@ -184,12 +185,12 @@ fn fault_labels(run: &Run, node: NodeId, cost: u64, fastest_peer_cost: u64) -> V
     };
     let link_slowdown_label =
         format_factor(run.world.network().slowdown_percent(node).into(), "links slow");
-    let slowdown = format_factor(slowdown, "slow");
+    let cpu_slowdown_label = format_factor(cpu_slowdown, "slow");
     // A disk with a durability lag acknowledges writes before they are durable.
     let fsync_label = disk.durability_lag.is_some().then(|| String::from("fsync lies"));
     let error_label =
         (disk.failure_ppm > 0 && write_error.is_none()).then(|| String::from("disk errors"));
-    [write_error, fsync_label, error_label, cost_label, slowdown, link_slowdown_label]
+    [write_error, fsync_label, error_label, cost_label, cpu_slowdown_label, link_slowdown_label]
         .into_iter()
         .flatten()
         .collect()

@@ -277,27 +277,28 @@ impl Timeline {
 
     /// Spaces checkpoints evenly over the run's length, extrapolated from the current event rate.
     /// Denser ones would be evicted later, leaving gaps twice as long.
+    ///
+    /// For example, 36 checkpoints that are 10,000 events apart span 350,000 events. If the run is
+    /// at event 50,000, that gap is wide enough only if at most 300,000 more are expected.
     fn should_checkpoint(&self, script: &Script) -> bool {
         let (frontier, Some(last)) = (&self.frontier, self.checkpoints.last()) else { return true };
         let gap = frontier.progress().saturating_sub(last.progress());
         if gap < MIN_CHECKPOINT_GAP {
             return false;
         }
-        let events =
-            u64::from(frontier.world.next_event_seq().saturating_sub(last.world.next_event_seq()));
-        let (elapsed, remaining) =
-            (frontier.now().since(last.now()), script.end.since(frontier.now()));
-        // Checkpoints `gap` apart can span `gap * (limit - 1)` units of progress, of which
-        // `headroom` is still ahead. The gap is wide enough if the rest of the run fits in the
-        // headroom: either the event cap guarantees that, or `events / elapsed * remaining`
-        // predicts it. This runs on every event, so the comparison is multiplied out.
-        let Some(headroom) =
-            (gap * (checkpoint_limit(script) as u64 - 1)).checked_sub(frontier.progress())
-        else {
-            return false;
-        };
-        headroom >= EVENTS_MAX.saturating_sub(frontier.world.next_event_seq()).into()
-            || events.saturating_mul(remaining.0) < (headroom + 1).saturating_mul(elapsed.0.max(1))
+        let span = gap * (checkpoint_limit(script) as u64 - 1);
+        let Some(headroom) = span.checked_sub(frontier.progress()) else { return false };
+        let seq = frontier.world.next_event_seq();
+        // A run is truncated at `EVENTS_MAX`, so no more events than this can follow.
+        if headroom >= u64::from(EVENTS_MAX.saturating_sub(seq)) {
+            return true;
+        }
+        // At the rate since the last checkpoint, `events / elapsed * remaining` events will follow,
+        // which must not exceed `headroom`. This runs on every event, so it avoids the division.
+        let events = u64::from(seq.saturating_sub(last.world.next_event_seq()));
+        let elapsed = frontier.now().since(last.now());
+        let remaining = script.end.since(frontier.now());
+        events.saturating_mul(remaining.0) < (headroom + 1).saturating_mul(elapsed.0.max(1))
     }
 
     /// Evicts the checkpoint whose removal leaves the smallest gap.
@@ -357,21 +358,22 @@ impl Timeline {
         }
         let retained = self.checkpoints.partition_point(|run| run.now() < time).max(1);
         self.checkpoints.truncate(retained);
+        // The view can serve as a checkpoint if the trace that is kept contains all of its events.
         let is_view_valid = view.now() < time
             && view.world.next_event_seq() <= self.frontier.world.next_event_seq();
         let is_past_last_checkpoint =
             view.world.next_event_seq() > self.checkpoints[retained - 1].world.next_event_seq();
-        if is_view_valid
-            && is_past_last_checkpoint
-            && view.ended_at.is_none()
-            && view.prepare_progress().is_none()
-        {
+        // A run that has ended cannot continue, and one that is preparing a request is mid-event.
+        let is_resumable = view.ended_at.is_none() && view.prepare_progress().is_none();
+        if is_view_valid && is_past_last_checkpoint && is_resumable {
             // Use the lowest of the checkpoint limits, which is safe for any run.
             if retained >= MAX_LARGE_STATE_CHECKPOINTS {
                 self.evict_checkpoint();
             }
             self.checkpoints.push(view.clone());
         }
+        // A frontier that has not reached `time` is still valid, unless it has ended: the edit may
+        // have made the run go on.
         if self.frontier.now() < time && self.frontier.ended_at.is_none() {
             return;
         }

@@ -106,6 +106,8 @@ impl Session {
     #[must_use]
     pub fn all_expectations_hold(&self) -> bool {
         let verdicts = self.verdicts();
+        // A truncated run can pass only if its explicit expectations were decided in time. An
+        // undecided implicit one is left out of `verdicts`, and so would go unnoticed below.
         let has_only_explicit_expectations =
             || !verdicts.is_empty() && self.script.scenario.implicit_expectations().is_empty();
         let decided =

@@ -330,11 +330,11 @@ pub enum VerdictBasis {
 /// The value of one metric, both as a number and as text.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct MetricView {
-    /// Name in scenario syntax, such as `moved_keys(b)`.
+    /// Name in scenario syntax, such as `moved-keys(b)`.
     pub name: String,
-    /// The metric's keyword, such as `moved_keys`.
+    /// The metric's keyword, such as `moved-keys`.
     pub keyword: &'static str,
-    /// The cluster or table that is measured, if named: `b` in `moved_keys(b)`.
+    /// The cluster or table that is measured, if named: `b` in `moved-keys(b)`.
     pub subject: Option<String>,
     /// Formatted value with unit, such as `18.9 %`.
     pub formatted: String,

@@ -24,8 +24,8 @@ pub(super) struct LedgerEntry {
     pub(super) required_tombstone: Version,
     /// The latest start time among the key's acknowledged writes.
     pub(super) last_write_start: Time,
-    /// The last rebalance that moved the key, counting from one; zero if none has. A key counts as
-    /// moved only once per rebalance, however many of its replicas move.
+    /// One more than the `rebalance_epoch` in which the key last moved; zero if it never has. This
+    /// lets a key count once per rebalance, however many of its replicas move.
     pub(super) moved_in_epoch: u32,
     pub(super) siblings: SiblingStatus,
     /// At most one copy per node. The usual three need no allocation.

@@ -132,6 +132,7 @@ impl ReplicaLedger {
     pub fn under_replicated(&self, replicas: usize) -> u64 {
         if let Some(logs) = &self.logs {
             // Each log holds a prefix of the writes, so the `replicas` most complete logs decide.
+            // For example, if three logs lack 0, 2 and 5 keys, then 2 keys have only one copy.
             let mut missing_counts: Vec<u64> =
                 logs.last_index.keys().map(|node| self.keys_missing_from_log(*node)).collect();
             missing_counts.sort_unstable();

@@ -33,6 +33,7 @@ impl ReplicaLedger {
             entry.required_tombstone = Version(0);
             let purged = entry.replicas.iter().find(|copy| copy.node == node);
             let version = purged.map_or(Version(0), |copy| copy.version);
+            // The ledger still takes the key for live if the delete was never acknowledged.
             if entry.is_live() && version >= entry.highest_acked_version {
                 (entry.highest_acked_version, entry.is_tombstone) = (version, true);
             }
@@ -44,9 +45,12 @@ impl ReplicaLedger {
     /// has been purged. A slow clock can give `item` a lower version than that tombstone had.
     pub fn revive_purged_key(&mut self, item: &Item, now: Time) {
         let is_revived = self.entries.get(&item.key).is_some_and(|entry| {
-            let is_purged = entry.is_tombstone
-                && entry.required_tombstone < entry.highest_acked_version
-                && entry.replicas.iter().all(|copy| copy.version < entry.highest_acked_version);
+            let delete_version = entry.highest_acked_version;
+            // The tombstone is gone from every replica. That alone could be a loss, so the store
+            // must also have given it up on purpose.
+            let is_gone = entry.replicas.iter().all(|copy| copy.version < delete_version);
+            let is_required = entry.required_tombstone >= delete_version;
+            let is_purged = entry.is_tombstone && is_gone && !is_required;
             let is_item = |copy: &KeyReplica| copy.version == item.version && !copy.is_tombstone;
             is_purged && entry.replicas.iter().any(is_item)
         });

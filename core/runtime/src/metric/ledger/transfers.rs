@@ -39,7 +39,8 @@ impl ReplicaLedger {
     /// Counts `key` as moved, unless no write of it is acknowledged or this rebalance has already
     /// moved it.
     fn count_move(&mut self, key: &Key) {
-        // `moved_in_epoch` stores `rebalance_epoch + 1`, so that zero can mean never moved.
+        // Epochs count from one even before the first `begin_rebalance`, because a new entry has
+        // `moved_in_epoch` zero and must not look as if it had moved already.
         let epoch = self.rebalance_epoch + 1;
         let Some(entry) = self.entries.get_mut(key) else { return };
         if entry.moved_in_epoch == epoch || entry.highest_acked_version == Version(0) {

@@ -251,6 +251,7 @@ pub(super) fn stalled_operand<'a>(
         let (present, worst) = (present_value(name)?, source.worst_case(name)?);
         Some(bound?.clamp(present.min(worst), present.max(worst)))
     };
+    // Suppose that the stalled requests of one operand end badly while the other keeps its value.
     operands(assertion).find(|stalled| {
         let worst_value = |name: &MetricName| match shares_requests(name, stalled) {
             true => source.worst_case(name),

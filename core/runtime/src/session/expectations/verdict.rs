@@ -63,6 +63,7 @@ impl VerdictInput<'_> {
         let reading = self.reading();
         let decision = self.decision(&reading);
         let missing_evidence = self.missing_evidence(&reading, decision);
+        // An undefined name fails only at the end, because its subject may still join the run.
         let cannot_pass =
             missing_evidence.is_some() || (reading.is_undefined && self.end_seq.is_some());
         let holds = match cannot_pass {
@@ -178,6 +179,8 @@ impl VerdictInput<'_> {
 
     /// A failed statement or an incomparable result leaves a gap in a claim about all results.
     fn skipped_result(&self, decision: Decision) -> Option<String> {
+        // A verdict that one state has decided stands, whatever the other states were. Only a
+        // verdict about every state, such as a confirmed `always`, suffers from a skipped one.
         let covers_all_results = match self.monitor.operator() {
             TemporalOperator::Always => decision.holds,
             TemporalOperator::Sometimes => !decision.holds,

@@ -92,12 +92,21 @@ struct HistoryBuilder {
     historical_reads: u64,
 }
 
+/// The purpose of the current pass over the trace.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Pass {
+    /// Finds out whether the trace contains a scan, and stops at the first.
+    FindScans,
+    BuildHistories {
+        has_scans: bool,
+    },
+}
+
 /// Reads the trace in steps, and builds the histories of all clusters at once.
 #[derive(Clone, Debug)]
 pub(super) struct HistoryExtractor {
     builders: Vec<HistoryBuilder>,
-    /// Whether the trace contains a scan. `None` during the first pass, which determines only this.
-    has_scans: Option<bool>,
+    pass: Pass,
     /// Sequence number of the next event to read.
     next: u32,
 }
@@ -112,7 +121,7 @@ impl HistoryExtractor {
     pub(super) fn new(clusters: usize) -> Self {
         Self {
             builders: alloc::vec![HistoryBuilder::default(); clusters],
-            has_scans: None,
+            pass: Pass::FindScans,
             next: 0,
         }
     }
@@ -122,21 +131,25 @@ impl HistoryExtractor {
         let mut events = trace.since(self.next).take(max_events as usize);
         self.next = self.next.saturating_add(max_events);
         let at_end = self.next >= trace.len();
-        let Some(has_scans) = self.has_scans else {
-            let found = events.any(is_scan);
-            if found || at_end {
-                // The first pass has its answer, so rewind for the second.
-                self.has_scans = Some(found);
-                self.next = 0;
+        match self.pass {
+            Pass::FindScans => {
+                let has_scans = events.any(is_scan);
+                if has_scans || at_end {
+                    self.pass = Pass::BuildHistories { has_scans };
+                    self.next = 0;
+                }
+                // Begin the second pass at once, so that an unlimited call finishes both.
+                at_end && self.read(trace, run, max_events)
             }
-            return at_end && self.read(trace, run, max_events);
-        };
-        events.for_each(|event| self.record_event(event, run, has_scans));
-        at_end
+            Pass::BuildHistories { has_scans } => {
+                events.for_each(|event| self.record_event(event, run, has_scans));
+                at_end
+            }
+        }
     }
 
     pub(super) fn has_scans(&self) -> bool {
-        self.has_scans == Some(true)
+        matches!(self.pass, Pass::BuildHistories { has_scans: true })
     }
 
     /// Removes the last cluster's history.
@@ -380,6 +393,7 @@ impl HistoryBuilder {
         if output != Output::Unknown {
             operation.return_time = seq * 2;
         }
+        // The accesses of a refused batch all report the refusal, so act only on the last one.
         let completes_batch = matches!(input, Input::Batch { len, .. } if batch_index + 1 == len);
         if completes_batch && *outcome == Outcome::Refused {
             self.split_off_false_comparison(op_index as usize);
@@ -412,7 +426,8 @@ impl HistoryBuilder {
             Outcome::Refused => Output::Failed,
             Outcome::Unknown | Outcome::Rows(_) => Output::Unknown,
         };
-        // A response of the wrong type leaves the outcome unknown.
+        // A response of the wrong type leaves the outcome unknown. A read must return a value, a
+        // compare-and-set returns one if it does not match, and other writes never do.
         let is_compatible = match (request, output) {
             (Input::Get, Output::Done) => false,
             (Input::Get | Input::Cas { .. }, _) => true,

@@ -288,6 +288,17 @@ pub fn verdict(
             String::from("No client issued an operation, so there is no history to check.");
         return verdict;
     };
+    verdict_of_history(verdict, expectation, reported, trace, run)
+}
+
+/// Completes `verdict` with the result of the history that decides it.
+fn verdict_of_history(
+    mut verdict: Verdict,
+    expectation: &Expectation,
+    reported: &CheckedHistory,
+    trace: &Trace<Process>,
+    run: &Run,
+) -> Verdict {
     verdict.measured = reported.summary();
     // An unknown result or a history without responses satisfies neither the expectation nor its
     // negation.
@@ -309,6 +320,7 @@ pub fn verdict(
     if let Some(violation) = reported.checker.violation() {
         verdict.evidence = evidence(reported.history(), violation);
         verdict.at = verdict.evidence.first().and_then(|seq| trace.get(*seq)).map(|event| event.at);
+        // The violation refutes only the prefixes that contain it, so `sometimes` is untested.
         if expectation.quantifier == TemporalQuantifier::Sometimes {
             verdict.holds = Some(false);
             verdict.basis = VerdictBasis::Vacuous;

@@ -28,24 +28,8 @@ pub(super) fn describe_violation(
     if violation.keys.len() > 1 || culprit.is_batch() {
         return describe_multi_key(history, violation, trace);
     }
-    let key = history.symbols.display(culprit.key);
-    let client_name = |op_index: u32| history.client_name(op_index).to_string();
-    let time_of = |seq: u32| trace.get(seq).map_or(Time::ZERO, |event| event.at);
-    let culprit_clause = match (culprit.input, culprit.output) {
-        (Input::Get, Output::Found(found)) => format!(
-            "{} read {key} = {} at {}",
-            client_name(violation.culprit),
-            history.format_value(found),
-            time_of(culprit.return_ref)
-        ),
-        _ => format!(
-            "{} received a response at {}: {} of {key} {}",
-            client_name(violation.culprit),
-            time_of(culprit.return_ref),
-            history.format_call(violation.culprit),
-            history.format_return(violation.culprit)
-        ),
-    };
+    let culprit_clause = describe_culprit(history, violation, trace);
+    // A successful compare-and-set shows the value too: it must have been the expected one.
     let observed_value = match (culprit.input, culprit.output) {
         (Input::Get, Output::Found(found)) => Some(found),
         (Input::Cas { expected, .. }, Output::Done) => Some(expected),
@@ -79,31 +63,64 @@ pub(super) fn describe_violation(
             "{culprit_clause}, and these {count} operations have no valid linearization."
         );
     };
-    let operation = operation_at(*last);
-    let time = time_of(operation.return_ref);
+    describe_contradiction(history, &culprit_clause, *last, trace)
+}
+
+/// The first half of the sentence, such as "c2 read x = 1 at 3s".
+fn describe_culprit(history: &History, violation: &Violation, trace: &Trace<Process>) -> String {
+    let culprit = &history.operations[violation.culprit as usize];
+    let key = history.symbols.display(culprit.key);
+    let client_name = |op_index: u32| history.client_name(op_index).to_string();
+    let time_of = |seq: u32| trace.get(seq).map_or(Time::ZERO, |event| event.at);
+    match (culprit.input, culprit.output) {
+        (Input::Get, Output::Found(found)) => format!(
+            "{} read {key} = {} at {}",
+            client_name(violation.culprit),
+            history.format_value(found),
+            time_of(culprit.return_ref)
+        ),
+        _ => format!(
+            "{} received a response at {}: {} of {key} {}",
+            client_name(violation.culprit),
+            time_of(culprit.return_ref),
+            history.format_call(violation.culprit),
+            history.format_return(violation.culprit)
+        ),
+    }
+}
+
+/// Completes the sentence with the operation `earlier`, which contradicts what the culprit saw.
+fn describe_contradiction(
+    history: &History,
+    culprit_clause: &str,
+    earlier: u32,
+    trace: &Trace<Process>,
+) -> String {
+    let operation = &history.operations[earlier as usize];
+    let client = history.client_name(earlier).to_string();
+    let time = trace.get(operation.return_ref).map_or(Time::ZERO, |event| event.at);
     // A synthetic client writes the values that keys held before the run began.
-    if client_name(*last) == PRELOAD_CLIENT_NAME {
+    if client == PRELOAD_CLIENT_NAME {
         return format!(
             "{culprit_clause}, although the key was preloaded by {}.",
-            history.format_call(*last)
+            history.format_call(earlier)
         );
     }
     match (operation.input, operation.output) {
         (Input::Get, Output::Found(found)) => {
             let found = history.format_value(found);
-            format!("{culprit_clause}, after {} had read {found} at {time}.", client_name(*last))
+            format!("{culprit_clause}, after {client} had read {found} at {time}.")
         }
         (Input::Put(value), _) => {
             let value = history.format_value(value);
             format!(
-                "{culprit_clause}, after {}'s write of {value} had been acknowledged at {time}.",
-                client_name(*last)
+                "{culprit_clause}, after {client}'s write of {value} had been acknowledged at \
+                 {time}."
             )
         }
         _ => format!(
-            "{culprit_clause}, after {}'s {} had been acknowledged at {time}.",
-            client_name(*last),
-            history.format_call(*last)
+            "{culprit_clause}, after {client}'s {} had been acknowledged at {time}.",
+            history.format_call(earlier)
         ),
     }
 }

@@ -169,8 +169,9 @@ impl MetricSource<'_> {
         if has_only_shared_clients {
             return clusters.all(|(_, metrics)| !metrics.client.has_stable_throughput(self.now));
         }
-        // Labs start their clocks at different times. In any of them, a rate per second exceeds the
-        // number of answers only during the first second.
+        // Labs start their clocks at different times, so `now` does not tell how long one has been
+        // measuring. However, a rate per second exceeds the number of answers only during the
+        // first second. For example, 3 answers at a rate of 300/s took just 10 ms.
         let answered = self.answered_count(name);
         (1..client::metrics::MIN_THROUGHPUT_ANSWERS).contains(&answered)
             && self.evaluate(name).is_some_and(|rate| rate.millionths > to_millionths(answered))
@@ -191,7 +192,10 @@ impl MetricSource<'_> {
             let failed = self.evaluate(&of_cluster("failed")).map_or(0, |count| count.millionths);
             let was_asked = failed > 0 || self.overdue_op_count(index) > 0;
             let is_missing = match lacks_samples(&name.keyword) {
+                // An idle cluster hides nothing, and neither does one that has answered operations
+                // of other kinds than the metric samples.
                 true => was_asked && lacks_samples("latency"),
+                // The samples may be nothing but the waits of open requests.
                 false => self.is_unfinished_latency(&of_cluster(&name.keyword)),
             };
             is_missing.then_some(cluster)

@@ -100,7 +100,9 @@ impl Session {
             let already_reported = reported_lines.contains(&issued.statement.line);
             let superseded = commands.iter().enumerate().any(|(later_index, later)| {
                 let time = self.last_executed_at(later.statement, run.now());
-                time.is_some_and(|time| (time, later_index) > (issued_at, index))
+                // Statements of the same instant run in source order.
+                let ran_later = time.is_some_and(|time| (time, later_index) > (issued_at, index));
+                ran_later
                     && later.cluster == issued.cluster
                     && later.goal.as_ref().is_some_and(|later| supersedes(later, goal))
             });
