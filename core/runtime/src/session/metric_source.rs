@@ -97,7 +97,6 @@ impl MetricSource<'_> {
     fn metric_of_clusters(&self, keyword: &str, clusters: Range<usize>) -> Option<Number> {
         // Hot path: called on every metric change, so avoid allocating.
         let per_cluster = self.metrics.clusters().get(clusters.clone()).unwrap_or_default();
-
         let lab_metrics = per_cluster.iter().map(|metrics| &metrics.lab);
         if let Some(number) = self.scenario.labs.metric(keyword, lab_metrics, self.now) {
             return Some(self.combine_labs(keyword, clusters, number));

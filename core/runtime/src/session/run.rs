@@ -19,7 +19,6 @@
 mod observe;
 
 use super::build;
-use super::describe::trigger;
 use super::execute::execute;
 use super::expectations::ExpectationChecker;
 use super::script::{PendingTrigger, ScheduledStatement, Script};
