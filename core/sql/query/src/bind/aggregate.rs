@@ -6,8 +6,9 @@
 //! quotient of two columns, which `group` later defines with an `Aggregate` operator. Equal calls
 //! share a column.
 
+use super::call::argument_count_error;
+use super::call_collector::{CallCollector, CollectedCall, ScalarContext};
 use super::domain::array_of_domain;
-use super::expression::{CallCollector, CollectedCall, ScalarContext, argument_count_error};
 use super::json::reject_json_comparison;
 use super::{Binder, CteScope, Scope};
 use crate::plan::{Aggregate, AggregateCall, ColumnInfo, ColumnSet, Expr, OrderKey, PlanExpr};

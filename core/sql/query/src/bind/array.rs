@@ -4,11 +4,8 @@
 //! Each becomes a call of a `CompositeOp` whose arguments are flat. For example, `a[2]` calls
 //! `Element` with `a` and 2, and `a[2:3]` calls `Slice` with `a`, 2 and 3. The assignment
 //! `SET a[2] = x` becomes a call of `SetElement` that returns the whole new array.
-//!
-//! The general conversions `convert` and `convert_for_assignment` are also here.
 
-use super::cast::cast_expr;
-use super::expression::CallCollector;
+use super::call_collector::CallCollector;
 use super::{Binder, CteScope, Scope};
 use crate::optimizer::fold_constants;
 use crate::plan::{
@@ -21,9 +18,7 @@ use shardlab_sql_syntax::TypeName;
 use shardlab_sql_syntax::ast::{self, CompositeExpr, Subscript};
 use shardlab_sql_value::array::{MAX_DIMENSIONS, too_many_dimensions};
 use shardlab_sql_value::error::{Span, unsupported};
-use shardlab_sql_value::{
-    Array, CastContext, Dialect, SqlError, SqlResult, SqlState, Type, Value, cast,
-};
+use shardlab_sql_value::{Array, Dialect, SqlError, SqlResult, SqlState, Type, Value, cast};
 
 pub(super) fn composite_call(op: CompositeOp, args: Vec<PlanExpr>) -> PlanExpr {
     Expr::Call(Function::Composite(op), args)
@@ -116,21 +111,6 @@ impl Binder<'_> {
             }
             CompositeExpr::WholeRow(table) => self.bind_whole_row(table, scope),
         }
-    }
-
-    /// Casts `expr` to `target` unless it has that type, and folds the result if it is constant.
-    pub(super) fn convert(
-        &self,
-        mut expr: PlanExpr,
-        target: Type,
-        span: Span,
-    ) -> SqlResult<PlanExpr> {
-        if self.infer_type(&expr) == Some(target) {
-            return Ok(expr);
-        }
-        self.coerce_literal(&mut expr, target, span)?;
-        let expr = self.padded_for(expr, target);
-        Ok(fold_constants(cast_expr(expr, self.catalog.declared_type(target)), self.dialect))
     }
 
     /// Binds the operand of a cast. An array constructor takes its element type from `target`,
@@ -260,26 +240,6 @@ impl Binder<'_> {
             }
         }
         Ok(args)
-    }
-
-    /// Like `convert`, but allows only the casts of an assignment. `subject` names `expr` in
-    /// errors.
-    pub(super) fn convert_for_assignment(
-        &self,
-        expr: PlanExpr,
-        target: Type,
-        subject: &str,
-        span: Span,
-    ) -> SqlResult<PlanExpr> {
-        if self
-            .infer_type(&expr)
-            .is_some_and(|found| !found.can_cast_to(target, CastContext::Assignment))
-        {
-            let message = format!("{subject} must have type {}", target.name());
-            return Err(SqlError::at(SqlState::DatatypeMismatch, span, message));
-        }
-        // A cast to a length would truncate, whereas storing the array checks the length.
-        self.convert(expr, target.without_precision(), span)
     }
 
     /// `args` holds the array and its subscripts.

@@ -1,26 +1,21 @@
 //! Binds calls of the functions and operators in the `functions` registry.
 //!
 //! A call selects an overload by the types of its arguments, and casts the arguments to match.
-//!
-//! Operators need more care, because `||` and `-` exist twice. The executor evaluates them
-//! *natively*, as steps of a chain, for numbers, strings and times, and the registry overloads them
-//! for arrays and `jsonb`. A chain is therefore divided into native runs and calls. For example,
-//! with a `jsonb` value `j`, `j - 'a' - 'b'` becomes two nested calls, while `1 - 2 - 3` stays one
-//! chain.
+//! For example, `repeat('a', 2::smallint)` selects `repeat(text, integer)`. The ranking of the
+//! overloads is in `functions::resolve`.
 
 use super::Binder;
 use super::cast::strip_text_cast;
 use crate::functions::{self, Builtin, Param};
 use crate::optimizer::fold_constants;
 use crate::plan::{Expr, Function, PlanExpr};
+use alloc::format;
 use alloc::vec::Vec;
-use alloc::{format, vec};
 use shardlab_base::text::nearest;
 use shardlab_sql_syntax::ast::Ident;
 use shardlab_sql_value::error::Span;
 use shardlab_sql_value::error::unsupported;
-use shardlab_sql_value::operator::BinaryOp;
-use shardlab_sql_value::{SqlError, SqlResult, SqlState, Type, Value, limits};
+use shardlab_sql_value::{SqlError, SqlResult, SqlState, Type, Value};
 
 impl Binder<'_> {
     fn argument_types(&self, args: &[PlanExpr]) -> Vec<Option<Type>> {
@@ -103,61 +98,6 @@ impl Binder<'_> {
         declared
             .instantiate(is_polymorphic.then(|| builtin.element_type(&self.argument_types(args))))
     }
-
-    /// Whether `operand` has a type, such as an array, whose operators are resolved one by one.
-    fn has_builtin_operators(&self, operand: &PlanExpr) -> bool {
-        let is_overloaded =
-            |found: Type| matches!(found, Type::Jsonb | Type::Bytes | Type::Array(_));
-        !self.dialect.is_sqlite() && self.infer_type(operand).is_some_and(is_overloaded)
-    }
-
-    /// Binds a chain such as `a || b || c`, in which any step may be an overload from the registry.
-    pub(super) fn bind_overloaded_chain(
-        &self,
-        mut left: PlanExpr,
-        steps: Vec<(BinaryOp, PlanExpr)>,
-        span: Span,
-    ) -> SqlResult<PlanExpr> {
-        // The native steps that have not been applied to `left` yet.
-        let mut pending = Vec::new();
-        for (op, mut right) in steps {
-            // While steps are pending, the left operand is their result and not `left`.
-            let is_overloaded = pending.is_empty() && self.has_builtin_operators(&left)
-                || self.has_builtin_operators(&right);
-            if !is_overloaded {
-                pending.push((op, right));
-                continue;
-            }
-            left = self.bind_native_chain(left, core::mem::take(&mut pending), span)?;
-            let types = [self.infer_type(&left), self.infer_type(&right)];
-            // An untyped literal beside a BYTEA is another BYTEA, not an array of them.
-            let is_scalar = types.iter().flatten().all(|found| *found == Type::Bytes);
-            left = match functions::resolve(op.symbol(), &types).filter(|_| !is_scalar) {
-                Some(_) => self.bind_builtin(op.symbol(), vec![left, right], span)?,
-                None => {
-                    if op == BinaryOp::Concat {
-                        self.coerce_concatenation([&mut left, &mut right], span)?;
-                    }
-                    self.bind_native_chain(left, vec![(op, right)], span)?
-                }
-            };
-            // The parser counted the whole chain as one level, but each call adds one.
-            if height(&left) > limits::MAX_EXPR_DEPTH {
-                let message = format!(
-                    "expression is nested more than {} levels deep",
-                    limits::MAX_EXPR_DEPTH
-                );
-                return Err(SqlError::at(SqlState::StatementTooComplex, span, message));
-            }
-        }
-        self.bind_native_chain(left, pending, span)
-    }
-}
-
-fn height(expr: &PlanExpr) -> u16 {
-    let mut tallest_child = 0;
-    expr.for_each_child(&mut |child| tallest_child = tallest_child.max(height(child)));
-    tallest_child + 1
 }
 
 fn no_overload_error(name: &str, types: &[Option<Type>]) -> SqlError {

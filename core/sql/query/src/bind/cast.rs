@@ -5,8 +5,8 @@
 //! CHAR(n) values are held without their trailing spaces (see `types::padding`), so this module
 //! also inserts the calls that restore them.
 
+use super::call_collector::CallCollector;
 use super::domain::is_domain;
-use super::expression::CallCollector;
 use super::scope::ScopeRelation;
 use super::{Binder, CteScope, Scope};
 use crate::catalog::Column;

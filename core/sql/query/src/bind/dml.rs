@@ -4,7 +4,7 @@
 //! The last two clauses apply to rows that the gateway already holds, so they become a
 //! [`RowProjection`] instead of a plan with a scan.
 
-use super::expression::{CallCollector, ScalarContext};
+use super::call_collector::{CallCollector, ScalarContext};
 use super::from_clause::{BoundFrom, check_unique_aliases, inner_join};
 use super::scope::{ColumnVisibility, ScopeRelation};
 use super::select::SelectList;

@@ -8,110 +8,19 @@
 //! They go to a `CallCollector`, which also knows whether the current clause allows them. See the
 //! parent module for the parameters `scope`, `ctes` and `calls`.
 
+use super::call_collector::CallCollector;
 use super::domain::is_domain;
-use super::grouping_sets::GroupingCall;
-use super::json::reject_json_comparison;
-use super::set_function::SetCall;
 use super::subquery::{as_row, select_columns};
 use super::{Binder, CteScope, Scope, row_comparison};
 use crate::optimizer::{fold_constants, is_foldable, push_down_filters};
-use crate::plan::{
-    Aggregate, AggregateCall, ColumnId, Expr, Function, LogicalPlan, PlanExpr, Signature,
-    WindowCall, WindowFunction,
-};
-use crate::types::padding::observes_padding;
+use crate::plan::{Expr, LogicalPlan, PlanExpr};
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::vec::Vec;
-use shardlab_sql_syntax::ast::{
-    self, ExprKind, FunctionCall, Ident, LikeOptions, Query, WindowSpec,
-};
+use shardlab_sql_syntax::ast::{self, ExprKind, LikeOptions, Query};
 use shardlab_sql_value::error::{Span, unsupported};
 use shardlab_sql_value::operator::BinaryOp;
 use shardlab_sql_value::{SqlError, SqlResult, SqlState, Type, Value, limits};
-
-/// A context in which aggregates and window functions are not allowed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum ScalarContext {
-    Where,
-    JoinCondition,
-    FromFunction,
-    GroupBy,
-    Values,
-    Returning,
-    DoUpdate,
-    AggregateArgument,
-    Other,
-}
-
-impl ScalarContext {
-    /// The error for an aggregate call in this context.
-    fn aggregate_error(self, span: Span) -> SqlError {
-        let error = |message: &str| SqlError::at(SqlState::GroupingError, span, message);
-        let clause = match self {
-            Self::Where => "WHERE",
-            Self::JoinCondition => "JOIN conditions",
-            Self::FromFunction => "functions in FROM",
-            Self::GroupBy => "GROUP BY",
-            Self::Values => "VALUES",
-            Self::Returning => "RETURNING",
-            Self::DoUpdate => "DO UPDATE",
-            Self::Other => "this context",
-            Self::AggregateArgument => return error("aggregate function calls cannot be nested"),
-        };
-        let error = error(&format!("aggregate functions are not allowed in {clause}"));
-        if self == Self::Where { error.hint("use HAVING to filter on an aggregate") } else { error }
-    }
-}
-
-/// A call that was moved out of an expression, and the column that stands for its result.
-#[derive(Debug)]
-pub(super) struct CollectedCall<C> {
-    pub(super) call: C,
-    pub(super) column: ColumnId,
-}
-
-/// Collects the calls that need an operator of their own while a clause is bound.
-#[derive(Debug)]
-pub(super) struct CallCollector {
-    /// `None` where aggregates are allowed.
-    pub(super) forbidden_in: Option<ScalarContext>,
-    pub(super) groupings: Vec<GroupingCall>,
-    pub(super) aggregates: Vec<CollectedCall<AggregateCall>>,
-    /// `None` where window functions are forbidden.
-    pub(super) windows: Option<Vec<CollectedCall<WindowCall>>>,
-    /// `None` where set-returning functions are forbidden.
-    pub(super) set_calls: Option<Vec<SetCall>>,
-    /// The definitions of the WINDOW clause, by name.
-    pub(super) named_windows: Vec<(Ident, WindowSpec)>,
-}
-
-impl CallCollector {
-    /// A collector for a select list, which accepts every kind of call.
-    pub(super) fn allowed(named_windows: &[(Ident, WindowSpec)]) -> Self {
-        let named_windows = named_windows.to_vec();
-        Self {
-            forbidden_in: None,
-            aggregates: Vec::new(),
-            groupings: Vec::new(),
-            windows: Some(Vec::new()),
-            set_calls: Some(Vec::new()),
-            named_windows,
-        }
-    }
-
-    /// A collector that accepts no calls.
-    pub(super) fn forbidden(context: ScalarContext) -> Self {
-        Self {
-            forbidden_in: Some(context),
-            aggregates: Vec::new(),
-            groupings: Vec::new(),
-            windows: None,
-            set_calls: None,
-            named_windows: Vec::new(),
-        }
-    }
-}
 
 impl Binder<'_> {
     /// Binds `expr` and folds constants.
@@ -421,84 +330,6 @@ impl Binder<'_> {
         self.bind_overloaded_chain(left, chain, span)
     }
 
-    /// Type-checks a chain of the operators that the executor evaluates itself, as opposed to those
-    /// in the registry of functions.
-    pub(super) fn bind_native_chain(
-        &self,
-        mut left: PlanExpr,
-        mut chain: Vec<(BinaryOp, PlanExpr)>,
-        span: Span,
-    ) -> SqlResult<PlanExpr> {
-        if chain.is_empty() {
-            return Ok(left);
-        }
-        if !self.dialect.is_sqlite() && self.is_temporal_chain(&left, &chain) {
-            return self.bind_temporal_chain(left, chain, span);
-        }
-        // `||` converts one operand to text, but not both.
-        if !self.dialect.is_sqlite()
-            && let Some((BinaryOp::Concat, operand)) = chain.first()
-            && let (Some(lhs), Some(rhs)) = (self.infer_type(&left), self.infer_type(operand))
-            && ![lhs, rhs].iter().any(|side| side.is_string() || *side == Type::Bytes)
-        {
-            let message = format!("operator does not exist: {} || {}", lhs.name(), rhs.name());
-            return Err(SqlError::at(SqlState::UndefinedFunction, span, message)
-                .hint("cast one operand to text, as in x::text"));
-        }
-        // An untyped literal takes the type of its operator's other operand. Later operands have no
-        // say, so `'7' / 2 * 1.0` still divides integers.
-        let number_type = |expr: &PlanExpr| self.infer_type(expr).filter(|found| found.is_number());
-        let (first_op, second) = &chain[0];
-        let mut left_type = number_type(&left).or(number_type(second)).unwrap_or(Type::Integer);
-        self.require_numeric(*first_op, &mut left, left_type, span)?;
-        for (op, operand) in &mut chain {
-            self.require_numeric(*op, operand, left_type, span)?;
-            left_type = match number_type(operand) {
-                Some(right) if right != left_type && (right.is_float() || left_type.is_float()) => {
-                    Type::Real
-                }
-                Some(right) => left_type.common_type(right),
-                None => left_type,
-            };
-        }
-        Ok(self.range_checked_chain(left, chain))
-    }
-
-    /// Converts a string literal operand to `data_type`, and rejects other non-numeric arithmetic
-    /// operands. Does nothing in SQLite.
-    fn require_numeric(
-        &self,
-        op: BinaryOp,
-        expr: &mut PlanExpr,
-        data_type: Type,
-        span: Span,
-    ) -> SqlResult<()> {
-        if self.dialect.is_sqlite() || matches!(op, BinaryOp::Concat | BinaryOp::Compare(_)) {
-            return Ok(());
-        }
-        if self.infer_type(expr).is_none() {
-            self.coerce(expr, data_type, span)?;
-        }
-        match self.infer_type(expr) {
-            Some(data_type)
-                if !data_type.is_number() || data_type.is_float() && op == BinaryOp::Modulo =>
-            {
-                let message = format!(
-                    "operator {} does not exist for type {}",
-                    op.symbol(),
-                    data_type.name()
-                );
-                let hint = if data_type.is_float() {
-                    "cast the operand, as in x::numeric"
-                } else {
-                    "use || to concatenate strings"
-                };
-                Err(SqlError::at(SqlState::UndefinedFunction, span, message).hint(hint))
-            }
-            _ => Ok(()),
-        }
-    }
-
     fn bind_case(
         &mut self,
         operand: Option<&ast::Expr>,
@@ -530,131 +361,10 @@ impl Binder<'_> {
         }
         Ok(Expr::Case { operand, arms: pairs, otherwise: else_result })
     }
-
-    /// Binds a call of a session function, a window function, a scalar function or an aggregate,
-    /// which are tried in that order.
-    fn bind_call(
-        &mut self,
-        call: &FunctionCall,
-        span: Span,
-        scope: &Scope<'_>,
-        ctes: Option<&CteScope<'_>>,
-        calls: &mut CallCollector,
-    ) -> SqlResult<PlanExpr> {
-        let name = &call.name;
-        if let Some(value) = self.bind_session_function(call)? {
-            return Ok(value);
-        }
-        if let Some(over) = &call.over {
-            return self.bind_window_call(call, over, span, scope, ctes, calls);
-        }
-        let is_native =
-            Function::from_name(&name.text, call.arguments.len(), self.dialect).is_some();
-        if is_native || self.is_builtin(&name.text) {
-            return self.bind_scalar_call(call, span, scope, ctes, calls);
-        }
-        let Some(function) = Aggregate::from_name(&name.text, self.dialect) else {
-            if WindowFunction::from_name(&name.text).is_some() {
-                if call.within_group {
-                    return Err(unsupported("a hypothetical-set aggregate").with_span(span));
-                }
-                let message = format!("window function {} requires an OVER clause", name.text);
-                return Err(SqlError::at(SqlState::WrongObjectType, span, message));
-            }
-            return Err(self.unknown_function_error(name));
-        };
-        // Binding comes first, to refuse an aggregate that validly belongs to an outer query.
-        let bound = self.bind_aggregate(function, call, span, scope, ctes, calls)?;
-        calls.forbidden_in.map_or(Ok(bound), |context| Err(context.aggregate_error(span)))
-    }
-
-    /// Binds a call of a function in the registry or, failing that, of a *native* one, which is a
-    /// variant of `Function`.
-    fn bind_scalar_call(
-        &mut self,
-        call: &FunctionCall,
-        span: Span,
-        scope: &Scope<'_>,
-        ctes: Option<&CteScope<'_>>,
-        calls: &mut CallCollector,
-    ) -> SqlResult<PlanExpr> {
-        let (name, arg_count) = (&call.name.text, call.arguments.len());
-        if call.distinct || call.filter.is_some() || !call.order_by.is_empty() {
-            let message = format!(
-                "DISTINCT, ORDER BY or FILTER specified, but {name} is not an aggregate function"
-            );
-            return Err(SqlError::at(SqlState::WrongObjectType, span, message));
-        }
-        let mut args = Vec::with_capacity(arg_count);
-        for argument in &call.arguments {
-            let argument = self.bind_expr(argument, scope, ctes, calls)?;
-            args.push(if observes_padding(name) { self.padded(argument) } else { argument });
-        }
-        let native = Function::from_name(name, arg_count, self.dialect);
-        let native = native.filter(|_| !self.has_overload(name, &args));
-        let Some(Signature { function, min_args, max_args }) = native else {
-            return self.bind_builtin(name, args, span);
-        };
-        if arg_count < min_args || arg_count > max_args || call.star {
-            return Err(argument_count_error(name, min_args, max_args, arg_count, span));
-        }
-        self.coerce_native_arguments(function, &mut args, span)?;
-        // `abs` overflows on the most negative value of an integer type.
-        let is_abs = function == Function::Abs;
-        let call = Expr::Call(function, args);
-        Ok(if is_abs { self.range_checked(call) } else { call })
-    }
-
-    fn coerce_native_arguments(
-        &self,
-        function: Function,
-        args: &mut [PlanExpr],
-        span: Span,
-    ) -> SqlResult<()> {
-        match (function, args) {
-            (Function::NullIf, [lhs, rhs]) if !self.dialect.is_sqlite() => {
-                self.coerce_nullif(lhs, rhs, span)?;
-            }
-            (Function::Abs, [operand]) => {
-                self.check_operand("function abs", operand, Type::is_number, span)?;
-                if self.infer_type(operand).is_none() && !self.dialect.is_sqlite() {
-                    *operand = self.convert(operand.clone(), Type::Real, span)?;
-                }
-            }
-            (Function::Coalesce | Function::Least | Function::Greatest, args) => {
-                self.unify_types(&mut args.iter_mut().collect::<Vec<_>>(), span)?;
-                if function != Function::Coalesce {
-                    reject_json_comparison(self.common_type(args.iter()))?;
-                }
-            }
-            _ => {}
-        }
-        Ok(())
-    }
 }
 
 /// Whether the chain has the form `(a, b) < (SELECT …)`.
 fn compares_row_with_subquery(first: &ast::Expr, rest: &[(BinaryOp, ast::Expr)]) -> bool {
     let [(BinaryOp::Compare(_), right)] = rest else { return false };
     matches!(first.kind, ExprKind::Row(_)) && matches!(right.kind, ExprKind::Subquery(_))
-}
-
-pub(super) fn argument_count_error(
-    function: &str,
-    min_args: usize,
-    max_args: usize,
-    found: usize,
-    span: Span,
-) -> SqlError {
-    let (qualifier, expected) = if min_args == max_args {
-        ("", min_args)
-    } else if found > max_args {
-        ("at most ", max_args)
-    } else {
-        ("at least ", min_args)
-    };
-    let noun = if expected == 1 { "argument" } else { "arguments" };
-    let message =
-        format!("function {function} expects {qualifier}{expected} {noun}, found {found}");
-    SqlError::at(SqlState::UndefinedFunction, span, message)
 }

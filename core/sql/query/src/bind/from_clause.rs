@@ -8,7 +8,7 @@
 //! rows. It is bound with those items in scope, and becomes the right side of a `Lateral` operator
 //! only if its plan really uses one of their columns.
 
-use super::expression::{CallCollector, ScalarContext};
+use super::call_collector::{CallCollector, ScalarContext};
 use super::scope::{ColumnVisibility, ScopeColumn, ScopeRelation};
 use super::{Binder, BoundQuery, CteScope, Scope, with_same_columns};
 use crate::plan::{

@@ -9,7 +9,7 @@
 //! because the keys include its table's primary key. SQLite allows it in any case.
 
 use super::Binder;
-use super::expression::CollectedCall;
+use super::call_collector::CollectedCall;
 use super::select::Output;
 use crate::plan::{
     Aggregate, AggregateCall, Aggregation, ColumnId, ColumnSet, ColumnSource, Expr, ExprRewriter,

@@ -7,7 +7,7 @@
 //!
 //! A call of `GROUPING` tells those NULLs from real ones. It is a constant within each branch.
 
-use super::expression::{CallCollector, ScalarContext};
+use super::call_collector::{CallCollector, ScalarContext};
 use super::group::is_constant;
 use super::select::{Output, resolve_output_ref};
 use super::{Binder, CteScope, Scope};

@@ -4,8 +4,8 @@
 //! `jsonb_extract_path(doc, 'a', '0')`. Unlike `jsonb`, the type `json` is plain text without an
 //! equality or an order, so PostgreSQL refuses to sort or group by it.
 
+use super::call_collector::{CallCollector, ScalarContext};
 use super::cast::cast_expr;
-use super::expression::{CallCollector, ScalarContext};
 use super::from_clause::BoundFrom;
 use super::scope::ScopeRelation;
 use super::{Binder, CteScope, Scope};

@@ -3,7 +3,7 @@
 //! An expression such as `LIMIT 2 * 5` is evaluated at once. One with a subquery or a volatile
 //! function becomes a substatement, so the statement is planned again once its value is known.
 
-use super::expression::{CallCollector, ScalarContext};
+use super::call_collector::{CallCollector, ScalarContext};
 use super::substatement::ReadQuery;
 use super::{Binder, BoundQuery, CteScope, Scope, with_same_columns};
 use crate::executor::evaluate_constant;

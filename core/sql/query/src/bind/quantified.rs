@@ -6,7 +6,7 @@
 //! planner can use to prune shards and to choose an index.
 
 use super::array::{composite_call, literal_value};
-use super::expression::CallCollector;
+use super::call_collector::CallCollector;
 use super::{Binder, CteScope, Scope};
 use crate::functions::BOOL;
 use crate::plan::{ColumnInfo, CompositeOp, ElementTest, Expr, Function, PlanExpr};

@@ -5,8 +5,8 @@
 //! cast to common types. For example, `SELECT 1 UNION SELECT 2.5` has a NUMERIC column. A lone
 //! SELECT binds its ORDER BY itself, because that may then use columns that are not selected.
 
-use super::expression::{CallCollector, ScalarContext};
-use super::numeric::{type_beside_untyped, wider_type};
+use super::call_collector::{CallCollector, ScalarContext};
+use super::coercion::{type_beside_untyped, wider_type};
 use super::scope::{ColumnVisibility, ScopeColumn, ScopeRelation};
 use super::select::resolve_output_ref;
 use super::set_function::expand_set_calls;

@@ -7,7 +7,7 @@
 //! that constructs the record. The selection is then resolved here: `(ROW(a, b)).f2` becomes `b`.
 
 use super::array::composite_call;
-use super::expression::CallCollector;
+use super::call_collector::CallCollector;
 use super::scope::{ColumnVisibility, ScopeColumn};
 use super::select::empty_wildcard_error;
 use super::{Binder, CteScope, Scope};

@@ -16,7 +16,7 @@
 //! All expressions are bound before steps 2 to 5 are planned, because only that reveals the calls
 //! of aggregates and window functions.
 
-use super::expression::{CallCollector, CollectedCall, ScalarContext};
+use super::call_collector::{CallCollector, CollectedCall, ScalarContext};
 use super::from_clause::{BoundFrom, filter};
 use super::grouping_sets::{reject_equal_aliases, reject_repeated_keys};
 use super::scope::{ColumnVisibility, ScopeColumn};

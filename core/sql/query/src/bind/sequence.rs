@@ -11,7 +11,7 @@
 //! This works only if no operator needs the value. A call in a condition, a sort key or a subquery
 //! is refused.
 
-use super::expression::CallCollector;
+use super::call_collector::CallCollector;
 use super::{Binder, CteScope, Scope};
 use crate::executor::PhysicalExpr;
 use crate::optimizer::{bare_literal, compile_scalar};

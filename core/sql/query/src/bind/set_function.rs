@@ -9,7 +9,7 @@
 //! another call needs a later scan.
 
 use super::array::literal_value;
-use super::expression::{CallCollector, ScalarContext};
+use super::call_collector::{CallCollector, ScalarContext};
 use super::from_clause::{BoundFrom, aliased_names, lateral_join};
 use super::record::SCALAR_ROW;
 use super::scope::{ColumnVisibility, ScopeColumn, ScopeRelation};

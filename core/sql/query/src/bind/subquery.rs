@@ -5,7 +5,7 @@
 //! In `(a, b) = (SELECT x, y …)` it is split into one subquery for each column. In
 //! `(a, b) IN (SELECT x, y …)` the left side is packed into a record instead.
 
-use super::expression::CallCollector;
+use super::call_collector::CallCollector;
 use super::{Binder, BoundQuery, CteScope, Scope};
 use crate::functions::{Builtin, Param};
 use crate::optimizer::push_down_filters;

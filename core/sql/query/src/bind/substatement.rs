@@ -9,8 +9,8 @@
 //! For example, `SELECT * FROM t LIMIT (SELECT n FROM config)` is bound twice. The first pass
 //! requests the inner query, and the second finds its result and plans `LIMIT 10`, say.
 
+use super::call_collector::{CallCollector, ScalarContext};
 use super::cte::visible_ctes;
-use super::expression::{CallCollector, ScalarContext};
 use super::recursive::scans_working_table;
 use super::select::SelectList;
 use super::subquery::is_correlated;

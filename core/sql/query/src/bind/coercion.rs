@@ -10,13 +10,13 @@
 
 use super::Binder;
 use super::cast::{cast_expr, strip_text_cast};
-use crate::optimizer::bare_literal;
+use crate::optimizer::{bare_literal, fold_constants};
 use crate::plan::{ColumnId, ColumnInfo, Expr, LogicalOp, LogicalPlan, PlanExpr};
 use alloc::format;
 use alloc::vec::Vec;
 use shardlab_sql_value::error::Span;
 use shardlab_sql_value::operator::BinaryOp;
-use shardlab_sql_value::{SqlError, SqlResult, SqlState, Type, Value};
+use shardlab_sql_value::{CastContext, SqlError, SqlResult, SqlState, Type, Value};
 
 /// The wider of two types, ignoring unknown ones.
 pub(super) fn wider_type(left: Option<Type>, right: Option<Type>) -> Option<Type> {
@@ -104,6 +104,41 @@ impl Binder<'_> {
             steps.push((op, operand));
         }
         self.range_checked(Expr::Chain { first: left.into(), rest: steps })
+    }
+
+    /// Casts `expr` to `target` unless it has that type, and folds the result if it is constant.
+    pub(super) fn convert(
+        &self,
+        mut expr: PlanExpr,
+        target: Type,
+        span: Span,
+    ) -> SqlResult<PlanExpr> {
+        if self.infer_type(&expr) == Some(target) {
+            return Ok(expr);
+        }
+        self.coerce_literal(&mut expr, target, span)?;
+        let expr = self.padded_for(expr, target);
+        Ok(fold_constants(cast_expr(expr, self.catalog.declared_type(target)), self.dialect))
+    }
+
+    /// Like `convert`, but allows only the casts of an assignment. `subject` names `expr` in
+    /// errors.
+    pub(super) fn convert_for_assignment(
+        &self,
+        expr: PlanExpr,
+        target: Type,
+        subject: &str,
+        span: Span,
+    ) -> SqlResult<PlanExpr> {
+        if self
+            .infer_type(&expr)
+            .is_some_and(|found| !found.can_cast_to(target, CastContext::Assignment))
+        {
+            let message = format!("{subject} must have type {}", target.name());
+            return Err(SqlError::at(SqlState::DatatypeMismatch, span, message));
+        }
+        // A cast to a length would truncate, whereas storing the array checks the length.
+        self.convert(expr, target.without_precision(), span)
     }
 
     /// Casts `expr` if it is a string literal, or has a compatible type with a different
