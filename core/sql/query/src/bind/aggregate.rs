@@ -24,6 +24,7 @@ pub(super) struct AggregateOverload {
     pub(super) result_type: Option<Type>,
 }
 
+/// A bound call, and the type of its result.
 struct TypedCall {
     call: AggregateCall,
     data_type: Option<Type>,
@@ -79,7 +80,9 @@ impl Binder<'_> {
         let (min_args, max_args) = function.arity(self.dialect).into_inner();
         // The key of WITHIN GROUP counts as an argument.
         let found = call.arguments.len() + if call.within_group { call.order_by.len() } else { 0 };
-        if !(min_args..=max_args).contains(&found) || call.within_group && call.order_by.len() > 1 {
+        let has_extra_keys = call.within_group && call.order_by.len() > 1;
+        if !(min_args..=max_args).contains(&found) || has_extra_keys {
+            // Only `count(*)` goes without an argument, so the message asks for at least one.
             return Err(argument_count_error(name, min_args.max(1), max_args, found, span));
         }
         if found == 0 && !call.star && !self.dialect.is_sqlite() {
@@ -112,12 +115,8 @@ impl Binder<'_> {
         filter.iter().try_for_each(|condition| self.require_boolean(condition, span))?;
         let mut order_by = Vec::new();
         for key in &call.order_by {
-            let sort = self.sort_key(key, /* column */ 0);
-            order_by.push(OrderKey {
-                expr: self.bind_expr(&key.expr, scope, ctes, inner)?,
-                descending: sort.descending,
-                nulls_first: sort.nulls_first,
-            });
+            let expr = self.bind_expr(&key.expr, scope, ctes, inner)?;
+            order_by.push(self.order_key(key, expr));
         }
         // The key of WITHIN GROUP is the aggregated value, so it becomes the first argument.
         if call.within_group {
@@ -161,6 +160,7 @@ impl Binder<'_> {
             return Err(SqlError::at(SqlState::UndefinedFunction, span, message));
         }
         let input = input.unwrap_or(Type::Text);
+        // Converts the first and the second argument, as far as the call has them.
         let mut convert = |targets: [Type; 2]| -> SqlResult<()> {
             for (arg, target) in args.iter_mut().zip(targets) {
                 *arg = self.convert(arg.clone(), target, span)?;
@@ -173,14 +173,15 @@ impl Binder<'_> {
                 (Aggregate::ArrayAgg(input), input.array_of().or(Some(input)))
             }
             Aggregate::Percentile { continuous, .. } => {
+                // Interpolating between two numbers needs DOUBLE PRECISION.
                 let input = if continuous && input != Type::Interval { Type::Real } else { input };
                 // An array of fractions asks for an array of percentiles.
-                let is_list = second.is_some_and(Type::is_array);
-                convert([
-                    input,
-                    if is_list { Type::Array(ElementType::Real) } else { Type::Real },
-                ])?;
-                let result = input.array_of().filter(|_| is_list).or(Some(input));
+                let (fraction_type, result) = if second.is_some_and(Type::is_array) {
+                    (Type::Array(ElementType::Real), input.array_of().or(Some(input)))
+                } else {
+                    (Type::Real, Some(input))
+                };
+                convert([input, fraction_type])?;
                 (Aggregate::Percentile { continuous, input }, result)
             }
             Aggregate::Avg | Aggregate::Variance { .. } if input == Type::Float4 => {
@@ -202,6 +203,7 @@ impl Binder<'_> {
             }
             Aggregate::JsonAgg { result, .. } => {
                 self.convert_to_json(args, span)?;
+                // PostgreSQL starts a new line for each element that is an array or a record.
                 let is_multiline = input.is_array() || input == Type::Record;
                 (Aggregate::JsonAgg { result, is_multiline }, Some(result))
             }
@@ -244,7 +246,9 @@ fn accepts(function: Aggregate, input: Type) -> bool {
     }
 }
 
-/// PostgreSQL implements DISTINCT by sorting, which shows in the result of `array_agg`.
+/// Appends the arguments of a DISTINCT aggregate to its sort keys. PostgreSQL finds duplicates by
+/// sorting, which shows in the result of `array_agg`, and which a key outside the arguments would
+/// defeat.
 fn sort_by_arguments(
     order_by: &mut Vec<OrderKey<PlanExpr>>,
     args: &[PlanExpr],

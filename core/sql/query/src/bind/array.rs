@@ -151,7 +151,9 @@ impl Binder<'_> {
         }
         let is_nested = bound.iter().any(|item| self.infer_type(item).is_some_and(Type::is_array));
         let item_type = match element_type {
-            Some(element) => element.array_of().filter(|_| is_nested).unwrap_or(element),
+            // In `ARRAY[ARRAY[1], ARRAY[2]]::int[]`, the items are themselves arrays of that type.
+            Some(element) if is_nested => element.array_of().unwrap_or(element),
+            Some(element) => element,
             None => self.common_item_type(&bound, span)?,
         };
         let converted = bound.into_iter().map(|item| {

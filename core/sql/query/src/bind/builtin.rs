@@ -54,14 +54,18 @@ impl Binder<'_> {
         let builtin = functions::resolve(name, &types)
             .ok_or_else(|| no_overload_error(name, &types).with_span(span))?;
         let element = Some(builtin.element_type(&types));
-        for (pos, (arg, actual)) in args.iter_mut().zip(types).enumerate() {
-            let Some(expected) = builtin.param(pos).instantiate(element) else { continue };
-            if !actual.unwrap_or(Type::Text).has_same_representation(expected) {
+        for (position, (arg, actual)) in args.iter_mut().zip(types).enumerate() {
+            let param = builtin.param(position);
+            // `Param::Any` has no concrete type, and takes its argument as it is.
+            let Some(expected) = param.instantiate(element) else { continue };
+            // An untyped argument is held as text, so it needs no cast to a string type.
+            let needs_cast = !actual.unwrap_or(Type::Text).has_same_representation(expected);
+            if needs_cast {
                 self.coerce_literal(arg, expected, span)?;
                 let operand = core::mem::replace(arg, Expr::Literal(Value::Null));
                 let operand = self.padded_for(operand, expected);
                 *arg = fold_constants(Expr::Cast(operand.into(), expected), self.dialect);
-            } else if builtin.param(pos) == functions::TEXT {
+            } else if param == functions::TEXT {
                 strip_text_cast(arg);
             }
         }
@@ -77,7 +81,8 @@ impl Binder<'_> {
     ) -> SqlResult<PlanExpr> {
         let builtin = self.resolve_builtin(name, &mut args, span)?;
         let call = Expr::Call(Function::Builtin(builtin), args);
-        // Given a NULL array, the body cannot know the element type of its result.
+        // A non-strict body may get a NULL array, as in `array_append(NULL, 1)`, and then cannot
+        // know the element type of its result. A cast supplies it.
         if builtin.result == Param::AnyArray
             && !builtin.is_strict
             && let Some(result) = self.infer_type(&call)

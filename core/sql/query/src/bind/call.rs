@@ -48,13 +48,14 @@ impl Binder<'_> {
             }
             return Err(self.unknown_function_error(name));
         };
-        // Binding comes first, to refuse an aggregate that validly belongs to an outer query.
+        // An aggregate over the columns of an outer query is valid even in this query's WHERE.
+        // Binding comes before the check, so that such a call is reported as unsupported and not as
+        // misplaced.
         let bound = self.bind_aggregate(function, call, span, scope, ctes, calls)?;
         calls.forbidden_in.map_or(Ok(bound), |context| Err(context.aggregate_error(span)))
     }
 
-    /// Binds a call of a function in the registry or, failing that, of a *native* one, which is a
-    /// variant of `Function`.
+    /// Binds a call of a function in the registry or, failing that, of a native one.
     fn bind_scalar_call(
         &mut self,
         call: &FunctionCall,
@@ -102,12 +103,14 @@ impl Binder<'_> {
             }
             (Function::Abs, [operand]) => {
                 self.check_operand("function abs", operand, Type::is_number, span)?;
+                // An untyped argument takes the preferred numeric type, DOUBLE PRECISION.
                 if self.infer_type(operand).is_none() && !self.dialect.is_sqlite() {
                     *operand = self.convert(operand.clone(), Type::Real, span)?;
                 }
             }
             (Function::Coalesce | Function::Least | Function::Greatest, args) => {
                 self.unify_types(&mut args.iter_mut().collect::<Vec<_>>(), span)?;
+                // LEAST and GREATEST compare their arguments.
                 if function != Function::Coalesce {
                     reject_json_comparison(self.common_type(args.iter()))?;
                 }

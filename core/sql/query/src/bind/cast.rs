@@ -54,17 +54,19 @@ impl Binder<'_> {
     ) -> SqlResult<PlanExpr> {
         let target = self.catalog.resolve_type(type_name)?;
         self.coerce_placeholder(&mut operand, target.data_type);
-        match self.infer_type(&operand) {
-            _ if self.dialect.is_sqlite() => {}
-            Some(source) if !source.can_cast_to(target.data_type, CastContext::Explicit) => {
+        if !self.dialect.is_sqlite() {
+            if let Some(source) = self.infer_type(&operand)
+                && !source.can_cast_to(target.data_type, CastContext::Explicit)
+            {
                 let source = self.catalog.declared_type(source).name();
                 let message = format!("cannot cast type {source} to {}", target.name());
                 return Err(SqlError::at(SqlState::CannotCoerce, span, message));
             }
-            _ if target.refinement.user_type().is_some() => {
+            // A string literal for an enum or a domain is parsed now, so that an invalid one is
+            // reported at its place in the statement.
+            if target.refinement.user_type().is_some() {
                 self.coerce_literal(&mut operand, target.data_type, span)?;
             }
-            _ => {}
         }
         Ok(cast_expr(self.padded_for(operand, target.data_type), target))
     }
@@ -72,6 +74,7 @@ impl Binder<'_> {
     /// Restores the trailing spaces if `expr` is a CHAR.
     pub(super) fn padded(&self, expr: PlanExpr) -> PlanExpr {
         let Some(Type::Char(length)) = self.infer_type(&expr) else { return expr };
+        // A BPCHAR has no length. Its values carry their own spaces, which the call reveals.
         Self::pad_to(expr, length.unwrap_or(0))
     }
 
@@ -102,6 +105,7 @@ impl Binder<'_> {
     /// Fails unless there is an assignment cast from the type of `expr` to that of `column`.
     pub fn check_assignment(&self, expr: &PlanExpr, column: &Column, span: Span) -> SqlResult<()> {
         let source = self.infer_type(expr).unwrap_or(column.data_type);
+        // The column would have to store the trailing spaces, which only a cast restores.
         if matches!((source, column.data_type), (Type::Char(Some(_)), Type::Char(None))) {
             let refusal = unsupported("storing CHAR(n) in a BPCHAR column without a length");
             return Err(refusal.with_span(span).hint("cast the expression, as in x::bpchar"));
@@ -141,9 +145,11 @@ impl Binder<'_> {
     /// The target of a cast in function syntax, such as `int4(x)`.
     fn function_cast_target(&self, call: &FunctionCall) -> Option<TypeName> {
         let name = &call.name.text;
+        // A function takes precedence over a user type of the same name.
         if self.catalog.types.contains_key(name) && Function::names().all(|known| known != name) {
             return Some(TypeName::Named { name: call.name.clone().into(), is_array: false });
         }
+        // Of the built-in types, only the internal name works: `int4(x)`, but not `integer(x)`.
         Type::from_name(name, self.dialect)
             .filter(|data_type| data_type.internal_name() == name)
             .map(TypeName::from)

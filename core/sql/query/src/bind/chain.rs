@@ -33,27 +33,16 @@ impl Binder<'_> {
     ) -> SqlResult<PlanExpr> {
         // The native steps that have not been applied to `left` yet.
         let mut pending = Vec::new();
-        for (op, mut right) in steps {
-            // While steps are pending, the left operand is their result and not `left`.
-            let is_overloaded = pending.is_empty() && self.has_builtin_operators(&left)
-                || self.has_builtin_operators(&right);
+        for (op, right) in steps {
+            // While steps are pending, the left operand is their result, which has a native type.
+            let is_left_overloaded = pending.is_empty() && self.has_builtin_operators(&left);
+            let is_overloaded = is_left_overloaded || self.has_builtin_operators(&right);
             if !is_overloaded {
                 pending.push((op, right));
                 continue;
             }
             left = self.bind_native_chain(left, core::mem::take(&mut pending), span)?;
-            let types = [self.infer_type(&left), self.infer_type(&right)];
-            // An untyped literal beside a BYTEA is another BYTEA, not an array of them.
-            let is_scalar = types.iter().flatten().all(|found| *found == Type::Bytes);
-            left = match functions::resolve(op.symbol(), &types).filter(|_| !is_scalar) {
-                Some(_) => self.bind_builtin(op.symbol(), vec![left, right], span)?,
-                None => {
-                    if op == BinaryOp::Concat {
-                        self.coerce_concatenation([&mut left, &mut right], span)?;
-                    }
-                    self.bind_native_chain(left, vec![(op, right)], span)?
-                }
-            };
+            left = self.bind_overloaded_step(left, op, right, span)?;
             // The parser counted the whole chain as one level, but each call adds one.
             if height(&left) > limits::MAX_EXPR_DEPTH {
                 let message = format!(
@@ -64,6 +53,27 @@ impl Binder<'_> {
             }
         }
         self.bind_native_chain(left, pending, span)
+    }
+
+    /// Binds `left op right` as a call of the registry's overload, or natively if there is none.
+    fn bind_overloaded_step(
+        &self,
+        mut left: PlanExpr,
+        op: BinaryOp,
+        mut right: PlanExpr,
+        span: Span,
+    ) -> SqlResult<PlanExpr> {
+        let types = [self.infer_type(&left), self.infer_type(&right)];
+        // An untyped literal beside a BYTEA is another BYTEA. The registry would take it for an
+        // array of them.
+        let has_only_bytes = types.iter().flatten().all(|found| *found == Type::Bytes);
+        if !has_only_bytes && functions::resolve(op.symbol(), &types).is_some() {
+            return self.bind_builtin(op.symbol(), vec![left, right], span);
+        }
+        if op == BinaryOp::Concat {
+            self.coerce_concatenation([&mut left, &mut right], span)?;
+        }
+        self.bind_native_chain(left, vec![(op, right)], span)
     }
 
     /// Type-checks a chain of the operators that the executor evaluates itself, as opposed to those
@@ -99,6 +109,7 @@ impl Binder<'_> {
         for (op, operand) in &mut chain {
             self.require_numeric(*op, operand, left_type, span)?;
             left_type = match number_type(operand) {
+                // PostgreSQL computes in DOUBLE PRECISION when a float meets any other type.
                 Some(right) if right != left_type && (right.is_float() || left_type.is_float()) => {
                     Type::Real
                 }
@@ -110,7 +121,7 @@ impl Binder<'_> {
     }
 
     /// Converts a string literal operand to `data_type`, and rejects other non-numeric arithmetic
-    /// operands. Does nothing in SQLite.
+    /// operands, as well as floats under `%`, which PostgreSQL lacks. Does nothing in SQLite.
     fn require_numeric(
         &self,
         op: BinaryOp,
@@ -126,7 +137,7 @@ impl Binder<'_> {
         }
         match self.infer_type(expr) {
             Some(data_type)
-                if !data_type.is_number() || data_type.is_float() && op == BinaryOp::Modulo =>
+                if !data_type.is_number() || (data_type.is_float() && op == BinaryOp::Modulo) =>
             {
                 let message = format!(
                     "operator {} does not exist for type {}",
@@ -145,6 +156,7 @@ impl Binder<'_> {
     }
 }
 
+/// The number of levels in the tree of `expr`.
 fn height(expr: &PlanExpr) -> u16 {
     let mut tallest_child = 0;
     expr.for_each_child(&mut |child| tallest_child = tallest_child.max(height(child)));

@@ -58,7 +58,8 @@ impl Binder<'_> {
         let result =
             operands.filter_map(|operand| self.infer_type(operand)).reduce(|left, right| {
                 match left.common_type(right) {
-                    // REAL has no operators with the exact types, so both operands widen.
+                    // REAL (`Float4`) has no operators with the exact types, so both operands
+                    // widen to DOUBLE PRECISION (`Real`).
                     Type::Float4 if left != right => Type::Real,
                     common => common,
                 }
@@ -141,26 +142,29 @@ impl Binder<'_> {
         self.convert(expr, target.without_precision(), span)
     }
 
-    /// Casts `expr` if it is a string literal, or has a compatible type with a different
-    /// representation.
+    /// Gives `expr` the representation of `data_type`. Unlike `convert`, this adds a cast only
+    /// where the executor needs one, so an INTEGER that is coerced to BIGINT stays as it is.
     pub(super) fn coerce(&self, expr: &mut PlanExpr, data_type: Type, span: Span) -> SqlResult<()> {
         self.coerce_placeholder(expr, data_type);
         if self.infer_type(expr) == Some(data_type) {
             return Ok(());
         }
         let data_type = data_type.without_precision();
-        let is_noop = match self.infer_type(expr) {
+        let needs_conversion = match self.infer_type(expr) {
+            // An unrelated type is left alone; `check_alternative` is what reports it.
             Some(actual) => {
-                actual.has_same_representation(data_type) || !actual.is_comparable_with(data_type)
+                !actual.has_same_representation(data_type) && actual.is_comparable_with(data_type)
             }
-            None => !matches!(expr, Expr::Literal(Value::Text(_))),
+            // A string literal must be parsed, whereas NULL suits any type.
+            None => matches!(expr, Expr::Literal(Value::Text(_))),
         };
-        if is_noop {
+        if !needs_conversion {
             return Ok(());
         }
         if let Expr::Literal(value) = expr {
             *value = self.cast_value(value, data_type).map_err(|error| error.with_span(span))?;
-            // Only a cast can make an integer literal narrower than INTEGER.
+            // The converted literal shows its type, except that a small integer reads as INTEGER. A
+            // SMALLINT therefore still needs the cast below.
             if data_type != Type::SmallInt {
                 return Ok(());
             }
@@ -201,6 +205,7 @@ impl Binder<'_> {
             common = type_beside_untyped(common);
         }
         for expr in exprs.iter_mut() {
+            // An untyped literal is already held as text.
             if common != Type::Text || self.infer_type(expr).is_some() {
                 self.coerce(expr, common, span)?;
             }
@@ -214,7 +219,8 @@ impl Binder<'_> {
         Ok(())
     }
 
-    /// Adds a projection that casts the output of `plan` to `types`, if needed.
+    /// Adds a projection that casts the output of `plan` to `types`, if any column needs that by
+    /// the rules of `coerce`. A type of `None` leaves its column as it is.
     pub(super) fn coerce_columns(
         &mut self,
         plan: LogicalPlan,
@@ -241,6 +247,7 @@ impl Binder<'_> {
         for (id, data_type) in plan.columns.iter().zip(types) {
             let mut expr = Expr::Column(*id);
             match (self.infer_type(&expr), data_type) {
+                // `coerce` parses only literals, but this column holds the untyped text.
                 (None, Some(data_type)) if *data_type != Type::Text => {
                     expr =
                         cast_expr(expr, self.catalog.declared_type(data_type.without_precision()));

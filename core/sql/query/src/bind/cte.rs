@@ -71,7 +71,8 @@ impl Binder<'_> {
                 Some(&visible),
             )?,
         };
-        // All references to a CTE must see the same random values.
+        // All references to a CTE must see the same random values, so it becomes a substatement.
+        // EXPLAIN runs nothing, and shows the CTE inlined instead.
         if self.catalog.substatements.mode != SubstatementMode::Explain
             && is_volatile_plan(&bound.plan)
         {

@@ -18,6 +18,7 @@ use crate::plan::{
 use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
+use core::ops::Range;
 use shardlab_sql_syntax::ast::{
     Ident, Join, JoinConstraint, JoinKind, TableRef, TableRefKind, TableWithJoins,
 };
@@ -29,6 +30,15 @@ use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 pub(super) struct BoundFrom {
     pub(super) plan: LogicalPlan,
     pub(super) relations: Vec<ScopeRelation>,
+}
+
+/// A relation in a FROM clause, as the locking clauses need to know it.
+#[derive(Debug)]
+pub(super) struct FromItem {
+    /// Identifies the item in the syntax tree.
+    pub(super) span: Span,
+    /// All the columns that were defined while the item was bound, including those of nested items.
+    pub(super) columns: Range<ColumnId>,
 }
 
 /// A column that USING or NATURAL names, which both sides of the join have.
@@ -65,9 +75,13 @@ impl Binder<'_> {
         Ok(BoundFrom { plan, relations: visible })
     }
 
-    /// Binds one item of the FROM list with its JOINs, from left to right. `preceding_plans` and
-    /// `lateral_scope` describe the preceding items. A lateral reference to them moves
-    /// `preceding_plans` into the result.
+    /// Binds one item of the FROM list with its JOINs, from left to right.
+    ///
+    /// `preceding_plans` are the plans of the earlier items of the list, and `lateral_scope` has
+    /// their relations. Those items are normally cross-joined with this one afterwards. But a
+    /// lateral reference needs them below itself in the plan, so it moves them out of
+    /// `preceding_plans` into the result. For example, `FROM a, b JOIN LATERAL f(a.x) ON c` is
+    /// planned as `(a CROSS JOIN b) JOIN LATERAL f(a.x) ON c`.
     fn bind_table_with_joins(
         &mut self,
         from: &TableWithJoins,
@@ -77,45 +91,36 @@ impl Binder<'_> {
         ctes: Option<&CteScope<'_>>,
     ) -> SqlResult<BoundFrom> {
         let mut left = self.bind_table_ref(&from.first, lateral_scope, outer_scope, ctes)?;
-        // Whether `left` has absorbed `preceding_plans`, the earlier items of the FROM list.
-        let mut includes_preceding_items = false;
-        if may_be_lateral(&from.first) && references_any(&left.plan, preceding_plans) {
-            left.plan = lateral_join(
-                inner_join(core::mem::take(preceding_plans), Vec::new()),
-                left.plan,
-                Vec::new(),
-                /* preserve_unmatched */ false,
-            );
-            includes_preceding_items = true;
+        let mut includes_preceding_items =
+            may_be_lateral(&from.first) && references_any(&left.plan, preceding_plans);
+        if includes_preceding_items {
+            let preceding = inner_join(core::mem::take(preceding_plans), Vec::new());
+            left.plan =
+                lateral_join(preceding, left.plan, Vec::new(), /* preserve_unmatched */ false);
         }
         for join in &from.joins {
-            let allows_lateral = matches!(join.kind, JoinKind::Inner | JoinKind::Left);
-            if !may_be_lateral(&join.source) {
-                let right = self.bind_table_ref(&join.source, lateral_scope, outer_scope, ctes)?;
-                if includes_preceding_items && !allows_lateral {
-                    return Err(lateral_join_error(join));
+            let (right, is_lateral);
+            if may_be_lateral(&join.source) {
+                // The right side sees both the preceding items and the left side of its own join.
+                let mut relations = lateral_scope.relations.clone();
+                relations.extend(left.relations.iter().cloned());
+                let scope = Scope { relations, parent: Some(outer_scope) };
+                right = self.bind_table_ref(&join.source, &scope, outer_scope, ctes)?;
+                if references_any(&right.plan, preceding_plans) {
+                    preceding_plans.push(left.plan);
+                    left.plan = inner_join(core::mem::take(preceding_plans), Vec::new());
+                    includes_preceding_items = true;
                 }
-                left = self.bind_join(
-                    left,
-                    right,
-                    join,
-                    /* is_lateral */ false,
-                    outer_scope,
-                    ctes,
-                )?;
-                continue;
+                is_lateral = references_any(&right.plan, core::slice::from_ref(&left.plan));
+            } else {
+                right = self.bind_table_ref(&join.source, lateral_scope, outer_scope, ctes)?;
+                is_lateral = false;
             }
-            let mut sources = lateral_scope.relations.clone();
-            sources.extend(left.relations.iter().cloned());
-            let scope = Scope { relations: sources, parent: Some(outer_scope) };
-            let right = self.bind_table_ref(&join.source, &scope, outer_scope, ctes)?;
-            if references_any(&right.plan, preceding_plans) {
-                preceding_plans.push(left.plan);
-                left.plan = inner_join(core::mem::take(preceding_plans), Vec::new());
-                includes_preceding_items = true;
-            }
-            let is_lateral = references_any(&right.plan, core::slice::from_ref(&left.plan));
-            if (is_lateral || includes_preceding_items) && !allows_lateral {
+            // RIGHT and FULL joins keep the right rows that match no left row. A lateral right side
+            // has no rows without a left row. And if the left side includes the preceding items,
+            // the join would wrongly pad those with NULLs too.
+            let keeps_unmatched_right = matches!(join.kind, JoinKind::Right | JoinKind::Full);
+            if keeps_unmatched_right && (is_lateral || includes_preceding_items) {
                 return Err(lateral_join_error(join));
             }
             left = self.bind_join(left, right, join, is_lateral, outer_scope, ctes)?;
@@ -213,14 +218,14 @@ impl Binder<'_> {
                 JoinKind::Right => right_column,
                 JoinKind::Full => Expr::Call(Function::Coalesce, vec![left_column, right_column]),
             };
+            // A cast or a COALESCE needs a column of its own.
             let id = if let Expr::Column(id) = merged_expr {
                 id
             } else {
-                self.add_computed_column(&name, &merged_expr)
-            };
-            if merged_expr != Expr::Column(id) {
+                let id = self.add_computed_column(&name, &merged_expr);
                 plan = with_column(plan, merged_expr, id);
-            }
+                id
+            };
             columns.push(ScopeColumn { name, id, visibility: ColumnVisibility::Normal });
         }
         relations.insert(0, ScopeRelation { name: None, columns });
@@ -238,7 +243,8 @@ impl Binder<'_> {
         let first_column = self.next_column_id();
         let bound = self.bind_relation(source, lateral_scope, outer_scope, ctes)?;
         if !matches!(source.kind, TableRefKind::NestedJoin(_)) {
-            self.from_items.push((source.span, first_column..self.next_column_id()));
+            let columns = first_column..self.next_column_id();
+            self.from_items.push(FromItem { span: source.span, columns });
         }
         Ok(bound)
     }

@@ -50,7 +50,8 @@ impl GroupKeyRewriter<'_> {
     /// A chain is stored flat, so the key `a + b` is not a subtree of `a + b + c`, but a prefix.
     fn replace_prefix(&mut self, expr: &PlanExpr) -> Option<PlanExpr> {
         let Expr::Chain { first, rest } = expr else { return None };
-        let matches = self.keys.iter().filter_map(|ComputedKey { expr: key, column }| {
+        // For each key that is a proper prefix, its number of steps and its column.
+        let prefixes = self.keys.iter().filter_map(|ComputedKey { expr: key, column }| {
             // Integer arithmetic is wrapped in a `Coerce`, which checks its range.
             let unchecked = if let Expr::Coerce(chain, _) = key { chain } else { key };
             let Expr::Chain { first: key_first, rest: key_rest } = unchecked else { return None };
@@ -59,11 +60,12 @@ impl GroupKeyRewriter<'_> {
             is_prefix.then_some((key_rest.len(), *column))
         });
         // The longest prefix wins.
-        let (length, output) = matches.max()?;
-        let steps =
-            rest[length..].iter().map(|(op, operand)| Some((*op, operand.rewrite(self).ok()?)));
+        let (prefix_steps, key_column) = prefixes.max()?;
+        let steps = rest[prefix_steps..]
+            .iter()
+            .map(|(op, operand)| Some((*op, operand.rewrite(self).ok()?)));
         Some(Expr::Chain {
-            first: Expr::Column(output).into(),
+            first: Expr::Column(key_column).into(),
             rest: steps.collect::<Option<_>>()?,
         })
     }
@@ -79,7 +81,8 @@ pub(super) fn is_constant(expr: &PlanExpr) -> bool {
 
 impl Binder<'_> {
     /// Plans the aggregation and rewrites `outputs` in terms of its columns. The first
-    /// `target_count` outputs are the select list and its ORDER BY expressions.
+    /// `target_count` outputs are the select list and its ORDER BY expressions. The rest come from
+    /// HAVING and from the arguments of window and set-returning functions.
     pub(super) fn bind_group_by(
         &mut self,
         input: LogicalPlan,
@@ -95,32 +98,7 @@ impl Binder<'_> {
             }
         }
 
-        // Give each key a column, and make the outputs refer to it.
-        let mut columns = Vec::with_capacity(keys.len() + aggregates.len());
-        let mut computed_keys = Vec::new();
-        for key in &keys {
-            if let Expr::Column(id) = key {
-                columns.push(*id);
-            } else {
-                let id = self.add_computed_column("key", key);
-                columns.push(id);
-                // A constant key stands only for the item that it names. A grouping set that omits
-                // the key must not turn an equal literal inside another expression into NULL.
-                if !is_constant(key) {
-                    computed_keys.push(ComputedKey { expr: key.clone(), column: id });
-                } else if let Some(target) =
-                    outputs[..target_count].iter_mut().find(|target| target.expr == *key)
-                {
-                    target.expr = Expr::Column(id);
-                }
-            }
-        }
-        if !computed_keys.is_empty() {
-            for output in &mut *outputs {
-                output.expr =
-                    output.expr.rewrite(&mut GroupKeyRewriter { keys: &computed_keys })?;
-            }
-        }
+        let mut columns = self.assign_key_columns(&keys, outputs, target_count)?;
         let mut available = ColumnSet::from_columns(&columns);
         let mut calls = Vec::with_capacity(aggregates.len());
         for CollectedCall { call, column } in aggregates {
@@ -155,6 +133,41 @@ impl Binder<'_> {
             operation: LogicalOp::Aggregate(Aggregation { input, keys, calls }.into()),
             columns,
         })
+    }
+
+    /// Gives each key a column, makes `outputs` refer to it, and returns those columns.
+    fn assign_key_columns(
+        &mut self,
+        keys: &[PlanExpr],
+        outputs: &mut [Output],
+        target_count: usize,
+    ) -> SqlResult<Vec<ColumnId>> {
+        let mut columns = Vec::with_capacity(keys.len());
+        let mut computed_keys = Vec::new();
+        for key in keys {
+            if let Expr::Column(id) = key {
+                columns.push(*id);
+            } else {
+                let id = self.add_computed_column("key", key);
+                columns.push(id);
+                // A constant key stands only for the item that it names. A grouping set that omits
+                // the key must not turn an equal literal inside another expression into NULL.
+                if !is_constant(key) {
+                    computed_keys.push(ComputedKey { expr: key.clone(), column: id });
+                } else if let Some(target) =
+                    outputs[..target_count].iter_mut().find(|target| target.expr == *key)
+                {
+                    target.expr = Expr::Column(id);
+                }
+            }
+        }
+        if !computed_keys.is_empty() {
+            for output in outputs {
+                output.expr =
+                    output.expr.rewrite(&mut GroupKeyRewriter { keys: &computed_keys })?;
+            }
+        }
+        Ok(columns)
     }
 
     /// Whether `keys` include the primary key of the column's table.

@@ -32,7 +32,9 @@ pub(super) struct GroupingCall {
 }
 
 impl GroupingCall {
-    /// One bit per argument, which is 1 if the argument is not in `set`. The first is the highest.
+    /// The result in the branch that groups by `set`. It has one bit per argument, the first being
+    /// the highest, which is 1 if `set` omits the argument. For example, `GROUPING(a, b)` is 0b01
+    /// for the set `(a)`.
     fn value(&self, set: &[PlanExpr]) -> PlanExpr {
         Expr::Literal(Value::Integer(
             self.args.iter().fold(0, |bits, arg| 2 * bits + i64::from(!set.contains(arg))),
@@ -114,7 +116,8 @@ impl Binder<'_> {
         Ok(LogicalPlan { operation, columns })
     }
 
-    /// An ungrouped column needs its table's primary key in every set.
+    /// `bind_group_by` has allowed a column outside the keys, through `Aggregate::First`, if all
+    /// the keys together include its table's primary key. That must also hold for `set` alone.
     fn check_ungrouped_columns(
         &self,
         aggregation: &Aggregation,
@@ -147,7 +150,10 @@ fn group_by_set(aggregation: &Aggregation, outputs: &[ColumnId], set: &[PlanExpr
 }
 
 /// Refuses a key that the select list has twice, if it is a constant or is also listed twice.
-/// PostgreSQL would treat the two outputs as separate keys, but we would merge them.
+///
+/// PostgreSQL identifies a key by its output, whereas we identify it by its expression. For
+/// example, in `SELECT a, a FROM t GROUP BY GROUPING SETS (1, 2)` it makes one output NULL in each
+/// set, but we would see a single key and fill in both.
 pub(super) fn reject_repeated_keys(
     select: &Select,
     keys: &[PlanExpr],
@@ -164,7 +170,8 @@ pub(super) fn reject_repeated_keys(
     Err(unsupported("selecting a repeated grouping set key twice"))
 }
 
-/// Refuses keys that name different outputs with equal expressions, for the same reason.
+/// Refuses keys that name different outputs with equal expressions, as in `SELECT a AS x, a AS y`.
+/// See `reject_repeated_keys` for the reason.
 pub(super) fn reject_equal_aliases(
     select: &Select,
     keys: &[PlanExpr],
@@ -175,7 +182,7 @@ pub(super) fn reject_equal_aliases(
     }
     let mut seen = Vec::new();
     for (expr, key) in select.group_by.iter().zip(keys) {
-        let Some(output) = resolve_output_ref(expr, names, names.len())? else { continue };
+        let Some(output) = resolve_output_ref(expr, names)? else { continue };
         if seen.iter().any(|&(other_output, other)| other_output != output && other == key) {
             return Err(unsupported("a grouping set over two aliases of one expression")
                 .with_span(expr.span));

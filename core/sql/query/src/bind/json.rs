@@ -46,7 +46,9 @@ impl Binder<'_> {
             let Subscript::Index(index) = subscript else { return Err(mismatch()) };
             let step = self.bind_expr(index, scope, ctes, calls)?;
             args.push(match self.infer_type(&step).unwrap_or(Type::Text) {
-                // An integer subscript makes an assignment to NULL start an array.
+                // A path consists of strings. But an assignment keeps an integer as it is, because
+                // `doc[0] = …` turns a NULL document into an array, and `doc['0'] = …` into an
+                // object.
                 Type::SmallInt | Type::Integer if value.is_some() => step,
                 found if found.is_string() || matches!(found, Type::SmallInt | Type::Integer) => {
                     self.convert(step, Type::Text, index.span)?
@@ -124,6 +126,7 @@ impl Binder<'_> {
             LogicalOp::Aggregate(aggregation) => {
                 plan.columns.iter().take(aggregation.keys.len()).try_for_each(check)
             }
+            // UNION ALL is the only set operation that compares no rows.
             LogicalOp::Set(operator, _) if operator.all && operator.kind == SetKind::Union => {
                 Ok(())
             }

@@ -65,6 +65,7 @@ pub struct LockingSelect {
 /// A summary of the operators between a scan and the query's output.
 #[derive(Clone, Copy, Default)]
 struct ScanPath {
+    /// Whether a sort lies on the path, as for an ORDER BY in a subquery.
     is_sorted: bool,
     /// Whether an outer join may replace the scan's row with NULLs.
     is_nullable: bool,
@@ -72,13 +73,14 @@ struct ScanPath {
     barrier: Option<&'static str>,
 }
 
+/// A table scan in the plan of a locking query. The last of its `columns` is the row ID.
 struct Scan {
     table: Rc<Table>,
     columns: Vec<ColumnId>,
     path: ScanPath,
 }
 
-fn unsupported(span: Span, clause: &str) -> SqlError {
+fn not_allowed_with(span: Span, clause: &str) -> SqlError {
     let message = format!("FOR UPDATE and FOR SHARE are not allowed with {clause}");
     SqlError::at(SqlState::FeatureNotSupported, span, message)
 }
@@ -99,7 +101,7 @@ impl Binder<'_> {
     ) -> SqlResult<LockingQuery> {
         let span = query.locks.first().map_or_else(Span::default, |lock| lock.span);
         let (QueryTerm::Select(select), []) = (&query.first, &query.set_operations[..]) else {
-            return Err(unsupported(span, "VALUES, parentheses or set operations"));
+            return Err(not_allowed_with(span, "VALUES, parentheses or set operations"));
         };
         let items = flatten_from(&select.from);
         let wait_policy = check_clauses(&query.locks, &items)?;
@@ -121,14 +123,16 @@ impl Binder<'_> {
         let mut scans = Vec::new();
         collect_scans(&plan, ScanPath::default(), &mut scans);
         for scan in scans {
-            match (self.lock_strength(scan.columns[0], &query.locks, &items), scan.path.barrier) {
-                (Some(_), Some(clause)) => return Err(unsupported(span, clause)),
-                (Some(strength), None) => locking.add_target(scan, strength, &mut columns),
-                (None, None) if !scan.path.is_nullable => {
-                    locking.partner_positions.push(columns.len());
-                    columns.extend(scan.columns.last());
+            if let Some(strength) = self.lock_strength(scan.columns[0], &query.locks, &items) {
+                if let Some(clause) = scan.path.barrier {
+                    return Err(not_allowed_with(span, clause));
                 }
-                (None, _) => {}
+                locking.add_target(scan, strength, &mut columns);
+            } else if scan.path.barrier.is_none() && !scan.path.is_nullable {
+                // Each result row stems from exactly one row of this unlocked table, so its row ID
+                // identifies the join partner for a later recheck.
+                locking.partner_positions.push(columns.len());
+                columns.extend(scan.columns.last());
             }
         }
         for column in &columns[output_names.len()..] {
@@ -145,12 +149,14 @@ impl Binder<'_> {
         locks: &[LockingClause],
         items: &[&TableRef],
     ) -> Option<LockMode> {
+        // As in PostgreSQL, locking clauses do not reach into WITH queries.
         if self.cte_columns.iter().any(|columns| columns.contains(&column)) {
             return None;
         }
         // The last match is the outermost FROM item, which is the one that a clause can name.
-        let (span, _) = self.from_items.iter().rfind(|(_, columns)| columns.contains(&column))?;
-        let item = items.iter().find(|item| item.span == *span)?;
+        let outermost = self.from_items.iter().rfind(|item| item.columns.contains(&column))?;
+        let item = items.iter().find(|item| item.span == outermost.span)?;
+        // A clause without an OF list applies to every item.
         let applies = |lock: &&LockingClause| {
             lock.tables.is_empty() || lock.tables.iter().any(|name| is_named(item, name))
         };
@@ -163,6 +169,7 @@ impl LockingSelect {
     fn add_target(&mut self, scan: Scan, strength: LockMode, output: &mut Vec<ColumnId>) {
         let Scan { table, columns, path } = scan;
         let start = output.len();
+        // A reference table has no shard key, since every shard has a copy of each row.
         if !table.is_reference() {
             output.extend(table.sharding.key_column_ids(&columns));
         }
@@ -170,6 +177,7 @@ impl LockingSelect {
         output.extend(columns.last());
         self.targets.push(RowLockTarget { table, key_positions, row_id_position, strength });
         self.locked_scans.push(columns[0]);
+        // The order that a subquery asked for must not be replaced either.
         self.sort_by_row_id &= !path.is_sorted;
     }
 }
@@ -192,7 +200,7 @@ fn check_clauses(locks: &[LockingClause], items: &[&TableRef]) -> SqlResult<Lock
     }
     let policy = locks.first().map(|lock| lock.wait_policy).unwrap_or_default();
     match locks.iter().find(|lock| lock.wait_policy != policy) {
-        Some(lock) => Err(unsupported(lock.span, "different wait policies")),
+        Some(lock) => Err(not_allowed_with(lock.span, "different wait policies")),
         None => Ok(policy),
     }
 }

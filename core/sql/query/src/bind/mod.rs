@@ -89,6 +89,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use call_collector::{CallCollector, ScalarContext};
 use core::ops::Range;
+use from_clause::FromItem;
 use recursive::RecursiveReference;
 use shardlab_base::text::nearest;
 use shardlab_sql_syntax::ast::{Cte, Expr, Ident, Query};
@@ -121,17 +122,15 @@ pub struct Binder<'c> {
     null_extended_columns: ColumnSet,
     /// Tables, views and CTEs bound so far; limited by `MAX_TABLE_REFS`.
     table_ref_count: usize,
-    /// The columns that each FROM item has defined, by its span. Nested items precede their
-    /// parents.
-    from_items: Vec<(Span, Range<ColumnId>)>,
+    /// The FROM items bound so far, at any depth. Nested items precede their parents.
+    from_items: Vec<FromItem>,
     /// The columns of inlined CTEs, to which locking clauses do not apply.
     cte_columns: Vec<Range<ColumnId>>,
     /// The output columns of the substatements bound so far, by their spans.
     substatement_outputs: Vec<(Span, Vec<ColumnInfo>)>,
-
     /// Comparisons of row values, such as `(a, b) < (1, 2)`; limited by `MAX_ROW_COMPARISONS`.
     row_comparison_count: usize,
-    /// The values that `eval_constant` has returned, which callers keep.
+    /// Limits the total size of the values that `eval_constant` returns, since callers keep them.
     constant_memory: MemoryBudget,
     /// Nesting depth of view and CTE expansion.
     depth: u16,
@@ -204,7 +203,6 @@ impl<'c> Binder<'c> {
             from_items: Vec::new(),
             cte_columns: Vec::new(),
             substatement_outputs: Vec::new(),
-
             row_comparison_count: 0,
             constant_memory: MemoryBudget::new(settings.memory_limit),
             depth: 0,
@@ -283,7 +281,8 @@ impl<'c> Binder<'c> {
     }
 
     /// Binds and evaluates an expression without column references. If it has a parameter without a
-    /// value, the result is NULL.
+    /// value, the result is NULL. Any failure to evaluate it, except for lack of memory, is
+    /// reported as "expected a constant expression".
     pub fn eval_constant(&mut self, expr: &Expr) -> SqlResult<Value> {
         let placeholder_count = self.placeholders.len();
         let bound = self.bind_scalar(expr, &Scope::default())?;

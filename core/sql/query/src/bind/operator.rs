@@ -8,6 +8,7 @@
 use super::Binder;
 use super::cast::strip_text_cast;
 use super::group::is_constant;
+use crate::optimizer::has_subquery;
 use crate::plan::{ColumnSet, Expr, PlanExpr};
 use alloc::vec::Vec;
 use alloc::{format, vec};
@@ -15,14 +16,17 @@ use shardlab_sql_value::error::{Span, unsupported};
 use shardlab_sql_value::operator::Comparison;
 use shardlab_sql_value::{SqlError, SqlResult, SqlState, Type, Value};
 
-/// The type in which `left = right` receives its left operand.
+/// The type in which PostgreSQL's operator for `left = right` receives its left operand.
 fn left_operand_type(left: Type, right: Type) -> Type {
     match (left, right) {
+        // VARCHAR has no operators of its own, and borrows those of CHAR or TEXT.
         (Type::Varchar(_), Type::Char(_)) => Type::Char(None),
         (Type::Varchar(_), _) | (Type::Char(_), Type::Text) => Type::Text,
+        // Of the remaining types, only an exact number is ever converted.
         _ if left.is_float() || !left.is_number() => left,
         _ if right.is_float() => Type::Real,
         _ if left.is_integer() && right.is_decimal() => Type::Decimal(None),
+        // Each pair of integer types has an operator of its own.
         _ => left,
     }
 }
@@ -75,10 +79,12 @@ impl Binder<'_> {
             self.coerce_literal(value, common, span)?;
             for member in &mut constants {
                 match self.infer_type(member) {
+                    // `coerce` may add no cast between string types, and the member would still
+                    // be compared as a CHAR, which ignores trailing spaces.
                     Some(Type::Char(_)) if matches!(common, Type::Varchar(_)) => {
                         **member = self.convert(take(member), common.without_precision(), span)?;
                     }
-                    // The comparison below converts untyped strings.
+                    // These two end up as untyped strings, which the comparison below converts.
                     Some(Type::Text) if matches!(common, Type::Char(_)) => strip_text_cast(member),
                     None if common.is_string() => {}
                     _ => self.coerce(member, common, span)?,
@@ -96,25 +102,27 @@ impl Binder<'_> {
         span: Span,
     ) -> SqlResult<PlanExpr> {
         let is_simple = matches!(value, Expr::Column(_)) || is_constant(&value);
-        // `above` is the copy of the value for `>= low`, and `below` the one for `<= high`.
-        let (mut above, mut below) = (value.clone(), value);
-        self.coerce_comparison(&mut above, &mut low, span)?;
+        let (mut value_for_low, mut value_for_high) = (value.clone(), value);
+        self.coerce_comparison(&mut value_for_low, &mut low, span)?;
         if self.dialect.is_sqlite() {
-            self.coerce_comparison(&mut above, &mut high, span)?;
-        } else {
-            self.coerce_comparison(&mut below, &mut high, span)?;
+            // In SQLite, both bounds apply their affinities to a single copy of the value.
+            self.coerce_comparison(&mut value_for_low, &mut high, span)?;
+            return Ok(Expr::Between { operands: (value_for_low, low, high).into(), negated });
         }
-        if self.dialect.is_sqlite() || above == below {
-            return Ok(Expr::Between { operands: (above, low, high).into(), negated });
+        self.coerce_comparison(&mut value_for_high, &mut high, span)?;
+        if value_for_low == value_for_high {
+            return Ok(Expr::Between { operands: (value_for_low, low, high).into(), negated });
         }
-        // Repeating an operand that contains another BETWEEN would grow the plan exponentially.
-        if !is_simple && (contains_conjunction(&above) || crate::optimizer::has_subquery(&above)) {
+        // The bounds need the value in different types, so it must be written out twice. If it
+        // contains another such expansion, which is an AND, or a subquery that may hide one,
+        // nesting would grow the plan exponentially.
+        if !is_simple && (contains_conjunction(&value_for_low) || has_subquery(&value_for_low)) {
             let refusal = unsupported("BETWEEN with this operand and bounds of different types");
             return Err(refusal.with_span(span).hint("cast both bounds to one type"));
         }
         let within = Expr::And(vec![
-            Expr::Compare(Comparison::GreaterEqual, (above, low).into()),
-            Expr::Compare(Comparison::LessEqual, (below, high).into()),
+            Expr::Compare(Comparison::GreaterEqual, (value_for_low, low).into()),
+            Expr::Compare(Comparison::LessEqual, (value_for_high, high).into()),
         ]);
         Ok(if negated { Expr::Not(within.into()) } else { within })
     }

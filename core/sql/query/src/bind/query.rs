@@ -41,6 +41,8 @@ impl Binder<'_> {
         };
         let ctes = if query.with.is_empty() { ctes } else { Some(&local_ctes) };
         // A locking query that arrives here is a subquery; the outermost goes to `bind_locking`.
+        // The gateway must lock its rows before they are used, so it becomes a substatement.
+        // EXPLAIN locks nothing, and ignores the clause.
         if let Some(lock) = query.locks.first()
             && self.catalog.substatements.mode != SubstatementMode::Explain
         {
@@ -92,7 +94,8 @@ impl Binder<'_> {
         let mut rest = rest.iter().peekable();
         while let Some((operator, term)) = rest.next() {
             let mut right = self.bind_query_term(term, outer_scope, ctes)?;
-            // In PostgreSQL INTERSECT binds tighter than the others.
+            // In PostgreSQL INTERSECT binds tighter than the others, so in `a UNION b INTERSECT c`
+            // the right operand of UNION first absorbs the intersections that follow it.
             let yields_to_intersect =
                 operator.kind != SetKind::Intersect && !self.dialect.is_sqlite();
             while yields_to_intersect
@@ -133,7 +136,8 @@ impl Binder<'_> {
         let mut values = Vec::with_capacity(rows.len());
         let mut types: Vec<Option<Type>> = vec![None; width];
         let mut calls = CallCollector::forbidden(ScalarContext::Values);
-        // PostgreSQL treats the only row of an INSERT as a select list.
+        // PostgreSQL treats the only row of an INSERT as a select list, so it may call
+        // set-returning functions. `Some` allows them.
         calls.set_calls = (self.is_insert_source && rows.len() == 1).then(Vec::new);
         for row in rows {
             if row.len() != width {
@@ -185,31 +189,50 @@ impl Binder<'_> {
         types: &mut [Option<Type>],
         span: Span,
     ) -> SqlResult<()> {
+        if self.is_insert_source {
+            return self.widen_inserted_numbers(rows, types, span);
+        }
         for row in rows.iter() {
             for (expr, data_type) in row.iter().zip(&mut *types) {
-                if matches!(expr, Expr::Literal(Value::Text(_))) && !self.is_insert_source {
+                if matches!(expr, Expr::Literal(Value::Text(_))) {
                     *data_type = data_type.map(type_beside_untyped);
                 }
             }
         }
+        if self.dialect.is_sqlite() {
+            return Ok(());
+        }
         for row in rows {
-            for (expr, data_type) in row.iter_mut().zip(&*types) {
-                // The values of an INSERT need only suit the target column, not each other.
-                if !self.is_insert_source {
-                    self.check_alternative(expr, *data_type, span)?;
+            for (expr, common) in row.iter_mut().zip(&*types) {
+                self.check_alternative(expr, *common, span)?;
+                let Some(common) = *common else { continue };
+                // An untyped literal is already held as text.
+                if common != Type::Text || self.infer_type(expr).is_some() {
+                    self.coerce(expr, common, span)?;
                 }
-                // Typed values take the column's common type. String literals have no type yet
-                // (`None`) and adopt it too, except in an INSERT, where they must stay untyped to
-                // take the type of the target column later.
-                let should_coerce = match self.infer_type(expr) {
-                    Some(actual) => actual.is_number() || !self.is_insert_source,
-                    None => !self.is_insert_source && *data_type != Some(Type::Text),
-                };
-                if should_coerce
-                    && !self.dialect.is_sqlite()
-                    && let Some(data_type) = *data_type
+            }
+        }
+        Ok(())
+    }
+
+    /// The values of an INSERT need only suit the target column, not each other. Only the numbers
+    /// take their column's type in `types`. String literals stay untyped, so that they can take the
+    /// type of the target column later.
+    fn widen_inserted_numbers(
+        &self,
+        rows: &mut [Vec<PlanExpr>],
+        types: &[Option<Type>],
+        span: Span,
+    ) -> SqlResult<()> {
+        if self.dialect.is_sqlite() {
+            return Ok(());
+        }
+        for row in rows {
+            for (expr, common) in row.iter_mut().zip(types) {
+                if let Some(common) = *common
+                    && self.infer_type(expr).is_some_and(Type::is_number)
                 {
-                    self.coerce(expr, data_type, span)?;
+                    self.coerce(expr, common, span)?;
                 }
             }
         }
@@ -241,7 +264,8 @@ impl Binder<'_> {
             .collect();
         left.plan = self.coerce_columns(left.plan, &types, span)?;
         let right = self.coerce_columns(right.plan, &types, span)?;
-        // Flatten a run of the same operator into one node.
+        // Flatten a run of the same operator into one node. Its columns keep their IDs, but the new
+        // operand may have widened their types.
         if let LogicalOp::Set(left_operator, inputs) = &mut left.plan.operation
             && *left_operator == operator
         {
@@ -316,11 +340,7 @@ impl Binder<'_> {
         let scope = Scope { relations: vec![source], parent: Some(outer_scope) };
         let mut keys: Vec<SortKey> = Vec::with_capacity(order.len());
         for key in order {
-            let expr = match resolve_output_ref(
-                &key.expr,
-                &output_names,
-                /* select_list_len */ output_names.len(),
-            )? {
+            let expr = match resolve_output_ref(&key.expr, &output_names)? {
                 Some(position) => Expr::Column(plan.columns[position]),
                 None => self.bind_expr(
                     &key.expr,

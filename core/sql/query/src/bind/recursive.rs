@@ -22,6 +22,7 @@ use shardlab_sql_syntax::ast::{Cte, Query, SetKind};
 use shardlab_sql_value::error::Span;
 use shardlab_sql_value::{SqlError, SqlResult, SqlState, Type};
 
+/// The table that a self-reference scans. It has the columns of the base.
 #[derive(Debug)]
 struct WorkingTable {
     cte_id: u32,
@@ -75,6 +76,14 @@ impl Binder<'_> {
 
     /// Binds a CTE under WITH RECURSIVE, which is an ordinary query if it does not refer to itself.
     /// `preceding` holds the other visible CTEs.
+    ///
+    /// A table name in the recursive term is looked up in these scopes, from the inside out. The
+    /// base has only the last three.
+    ///
+    /// 1. `recursive_scope` resolves the CTE's name to the working table.
+    /// 2. `with_scope` has the CTEs of the query's own WITH clause.
+    /// 3. `forbidding_scope` makes the CTE's name an error, in the base and in those inner CTEs.
+    /// 4. `preceding`.
     pub(super) fn bind_recursive_cte(
         &mut self,
         cte: &Cte,
@@ -91,31 +100,32 @@ impl Binder<'_> {
 
         // Bind the base, which is everything before the last UNION, and may not refer to the CTE.
         let forbidden_reference = make_reference(None);
-        let base_scope = CteScope {
+        let forbidding_scope = CteScope {
             ctes: &[],
             recursive: Some(&forbidden_reference),
             parent: Some(preceding),
             ..*preceding
         };
-        // `query.set_operations` holds each set operator with the term that follows it.
+        // `query.set_operations` holds each set operator with the term that follows it. A query
+        // that does not end in a UNION has no recursive term, and is bound as an ordinary one.
         let Some(((operator, last_term), earlier_operations)) = query.set_operations.split_last()
         else {
-            return self.bind_query(query, &outer_scope, Some(&base_scope));
+            return self.bind_query(query, &outer_scope, Some(&forbidding_scope));
         };
         if operator.kind != SetKind::Union {
-            return self.bind_query(query, &outer_scope, Some(&base_scope));
+            return self.bind_query(query, &outer_scope, Some(&forbidding_scope));
         }
-        let body_scope = CteScope {
+        let with_scope = CteScope {
             ctes: &query.with,
             recursive: None,
-            parent: Some(&base_scope),
+            parent: Some(&forbidding_scope),
             ..*preceding
         };
         let mut base = self.bind_set_operations(
             &query.first,
             earlier_operations,
             &outer_scope,
-            Some(&body_scope),
+            Some(&with_scope),
         )?;
         apply_column_aliases(&mut base, &cte.column_aliases)?;
         let columns = self.result_columns(&base);
@@ -127,14 +137,17 @@ impl Binder<'_> {
             make_reference(Some(WorkingTable { cte_id, columns: columns.clone() }));
         // The query's own WITH clause may hide the name, but may not refer to it.
         let is_visible = query.with.iter().all(|inner| inner.name.text != cte.name.text);
-        let body_scope = CteScope {
+        let recursive_scope = CteScope {
             recursive: is_visible.then_some(&allowed_reference),
-            parent: Some(&body_scope),
-            ..base_scope
+            parent: Some(&with_scope),
+            ..forbidding_scope
         };
-        let recursive_term = self.bind_query_term(last_term, &outer_scope, Some(&body_scope))?;
+        let recursive_term =
+            self.bind_query_term(last_term, &outer_scope, Some(&recursive_scope))?;
+        // Only binding the term reveals that it is not recursive. The whole query is then bound
+        // again, as an ordinary UNION.
         if allowed_reference.reference.get().is_none() {
-            return self.bind_query(query, &outer_scope, Some(&base_scope));
+            return self.bind_query(query, &outer_scope, Some(&forbidding_scope));
         }
 
         // Refuse what the iteration cannot evaluate.
@@ -155,19 +168,13 @@ impl Binder<'_> {
             let message = "outer references and FOR UPDATE in a recursive query are not supported";
             return Err(SqlError::at(SqlState::FeatureNotSupported, span, message));
         }
-        // SQLite allows LIMIT and OFFSET here; they are applied below.
-        let unsupported_limit =
-            query.limit.as_ref().or(query.offset.as_ref()).filter(|_| !self.dialect.is_sqlite());
-        if let Some(expr) = query.order_by.first().map(|key| &key.expr).or(unsupported_limit) {
-            let message = "ORDER BY, LIMIT and OFFSET in a recursive query are not implemented";
-            return Err(SqlError::at(SqlState::FeatureNotSupported, expr.span, message)
-                .hint("move the clause to the outer query"));
-        }
+        self.reject_order_and_limit(query)?;
+
         // The base decides the types, so only the recursive term is cast.
         check_column_count(&columns, &recursive_term, span)?;
         let types: Vec<_> = columns.iter().map(|column| column.data_type).collect();
-        // The check needs the original types. After coercion they would match the base's, which
-        // would hide a narrowing cast.
+        // `add_recursive_columns` checks the original types. After coercion they would match the
+        // base's, which would hide a narrowing cast.
         let uncoerced_columns = recursive_term.plan.columns.clone();
         let recursive_plan = self.coerce_columns(recursive_term.plan, &types, span)?;
         let ids = self.add_recursive_columns(columns, &uncoerced_columns, span)?;
@@ -182,6 +189,18 @@ impl Binder<'_> {
         let plan = LogicalPlan { operation: LogicalOp::Recursive(recursive.into()), columns: ids };
         let plan = self.eval_limit_and_offset(query, &outer_scope, Some(preceding))?.apply(plan);
         Ok(BoundQuery { plan, output_names: base.output_names })
+    }
+
+    /// Refuses ORDER BY on a recursive query. LIMIT and OFFSET are allowed only in SQLite.
+    fn reject_order_and_limit(&self, query: &Query) -> SqlResult<()> {
+        let unsupported_limit =
+            query.limit.as_ref().or(query.offset.as_ref()).filter(|_| !self.dialect.is_sqlite());
+        if let Some(expr) = query.order_by.first().map(|key| &key.expr).or(unsupported_limit) {
+            let message = "ORDER BY, LIMIT and OFFSET in a recursive query are not implemented";
+            return Err(SqlError::at(SqlState::FeatureNotSupported, expr.span, message)
+                .hint("move the clause to the outer query"));
+        }
+        Ok(())
     }
 
     /// Adds the CTE's output columns. Fails if one of the recursive term's does not fit the base's.
@@ -246,8 +265,9 @@ fn invalid_self_reference(plan: &LogicalPlan, cte_id: u32) -> Option<&'static st
         LogicalOp::Aggregate(group) if scans_working_table_directly(&group.input, cte_id) => {
             Some("within an aggregate query")
         }
+        // Padding a row with NULLs claims that no row of that side will ever match it.
         LogicalOp::OuterJoin(outer)
-            if is_recursive(&outer.right) || outer.full && is_recursive(&outer.left) =>
+            if is_recursive(&outer.right) || (outer.full && is_recursive(&outer.left)) =>
         {
             Some("within an outer join")
         }
@@ -256,7 +276,9 @@ fn invalid_self_reference(plan: &LogicalPlan, cte_id: u32) -> Option<&'static st
             let in_right = others.iter().any(is_recursive);
             let in_any = in_right || first.is_some_and(is_recursive);
             match operator.kind {
-                SetKind::Except if in_right || operator.all && in_any => Some("within EXCEPT"),
+                // EXCEPT must know all the rows of its right side. With ALL, both operators count
+                // duplicates, and so must know all the rows of either side.
+                SetKind::Except if in_right || (operator.all && in_any) => Some("within EXCEPT"),
                 SetKind::Intersect if operator.all && in_any => Some("within INTERSECT ALL"),
                 _ => None,
             }

@@ -26,7 +26,8 @@ use super::set_function::{
 use super::subquery::select_columns;
 use super::{Binder, BoundQuery, CteScope, Scope, with_same_columns};
 use crate::plan::{
-    AggregateCall, ColumnId, ColumnSet, Expr, LogicalOp, LogicalPlan, PlanExpr, SortKey, WindowCall,
+    AggregateCall, ColumnId, ColumnSet, Expr, LogicalOp, LogicalPlan, OrderKey, PlanExpr, SortKey,
+    WindowCall,
 };
 use alloc::format;
 use alloc::string::String;
@@ -90,6 +91,7 @@ impl Binder<'_> {
         // Taking these lists makes the collector reject such calls in HAVING.
         let windows = calls.windows.take().unwrap_or_default();
         let mut set_calls = calls.set_calls.take().unwrap_or_default();
+        // The set-returning calls in GROUP BY run before the aggregation, and the others after it.
         plan = expand_set_calls(plan, take_grouped_calls(&mut set_calls, &group_keys));
         for expr in windows.iter().flat_map(|window| window.call.exprs()) {
             reject_set_calls(expr, &set_calls, "a window function", select.span)?;
@@ -116,7 +118,8 @@ impl Binder<'_> {
             )?;
         }
         if has_grouping_sets {
-            // Every set gets a copy of the input, which counts against the limit on references.
+            // Every set gets a copy of the input, which counts against the limit on references. The
+            // extra 1 makes a set count even if the query has no FROM clause.
             let refs_per_set = 1 + self.table_ref_count - earlier_table_refs;
             self.table_ref_count += refs_per_set * select.grouping_sets.len();
             self.count_table_ref()?;
@@ -189,7 +192,8 @@ impl Binder<'_> {
         upper: &mut UpperClauses,
         span: Span,
     ) -> SqlResult<LogicalPlan> {
-        // `bind_group_by` rewrites one list, so the other expressions join the outputs for a while.
+        // `bind_group_by` rewrites one list, so the other expressions join the outputs for a while:
+        // first the HAVING condition, if any, then the operands of the windows, then the set calls.
         let UpperClauses { list: SelectList { outputs, .. }, having, windows, set_calls } = upper;
         let output_count = outputs.len();
         outputs.extend(having.take());
@@ -253,14 +257,14 @@ impl Binder<'_> {
     ) -> SqlResult<usize> {
         self.reject_constant_key(expr)?;
         let SelectList { outputs, names } = list;
-        if let Some(position) = resolve_output_ref(expr, names, names.len())? {
+        if let Some(position) = resolve_output_ref(expr, names)? {
             // Two outputs may have the same name only if they are the same expression.
-            let is_rival = |(name, output): (&String, &Output)| {
+            let is_other_with_same_name = |(name, output): (&String, &Output)| {
                 *name == names[position] && output.expr != outputs[position].expr
             };
             if matches!(expr.kind, ExprKind::Column { .. })
                 && !self.dialect.is_sqlite()
-                && names.iter().zip(&*outputs).any(is_rival)
+                && names.iter().zip(&*outputs).any(is_other_with_same_name)
             {
                 let message = format!("ORDER BY \"{}\" is ambiguous", names[position]);
                 return Err(SqlError::at(SqlState::AmbiguousColumn, expr.span, message));
@@ -290,14 +294,20 @@ impl Binder<'_> {
             .hint("a column name takes double quotes or none"))
     }
 
+    /// The key of a query's ORDER BY, which sorts by `column`.
     pub(super) fn sort_key(&self, order: &OrderByExpr, column: ColumnId) -> SortKey {
-        // NULL sorts lowest in SQLite and highest in PostgreSQL.
-        let default_nulls_first = self.dialect.is_sqlite() != order.descending;
-        SortKey {
-            column,
-            descending: order.descending,
-            nulls_first: order.nulls_first.unwrap_or(default_nulls_first),
-        }
+        SortKey { column, descending: order.descending, nulls_first: self.nulls_first(order) }
+    }
+
+    /// The key of an ORDER BY in an aggregate or a window, which sorts by `expr`.
+    pub(super) fn order_key(&self, order: &OrderByExpr, expr: PlanExpr) -> OrderKey<PlanExpr> {
+        OrderKey { expr, descending: order.descending, nulls_first: self.nulls_first(order) }
+    }
+
+    /// Unless the key says otherwise, NULL sorts lowest in SQLite and highest in PostgreSQL.
+    fn nulls_first(&self, order: &OrderByExpr) -> bool {
+        let default = if self.dialect.is_sqlite() { !order.descending } else { order.descending };
+        order.nulls_first.unwrap_or(default)
     }
 
     /// Computes the outputs, unless they are just the columns of `input`. An input column keeps its
@@ -391,8 +401,7 @@ impl Binder<'_> {
                 }
                 _ => false,
             };
-            let position =
-                if is_column { None } else { resolve_output_ref(expr, names, outputs.len())? };
+            let position = if is_column { None } else { resolve_output_ref(expr, names)? };
             let key = match position {
                 Some(position) => outputs[position].expr.clone(),
                 None => self.bind_expr(
@@ -468,15 +477,11 @@ fn reject_aggregate_keys(
 
 /// Resolves an ordinal or output name in ORDER BY or GROUP BY to the position of the output.
 /// Returns `None` for any other expression.
-pub(super) fn resolve_output_ref(
-    expr: &ast::Expr,
-    names: &[String],
-    select_list_len: usize,
-) -> SqlResult<Option<usize>> {
+pub(super) fn resolve_output_ref(expr: &ast::Expr, names: &[String]) -> SqlResult<Option<usize>> {
     match &expr.kind {
         ExprKind::Literal(Value::Integer(number)) => {
             let position = usize::try_from(*number).ok().and_then(|number| number.checked_sub(1));
-            match position.filter(|position| *position < select_list_len) {
+            match position.filter(|position| *position < names.len()) {
                 Some(position) => Ok(Some(position)),
                 None => {
                     let message = format!("position {number} is not in select list");
@@ -485,7 +490,7 @@ pub(super) fn resolve_output_ref(
             }
         }
         ExprKind::Column { table: None, name } => {
-            Ok(names.iter().take(select_list_len).position(|output| *output == name.text))
+            Ok(names.iter().position(|output| *output == name.text))
         }
         _ => Ok(None),
     }

@@ -72,8 +72,10 @@ impl ExprRewriter<ColumnId, Box<LogicalPlan>, ColumnId, Box<LogicalPlan>> for Op
     }
 
     fn replace_subtree(&mut self, expr: &PlanExpr) -> Option<PlanExpr> {
+        // `nextval('s') IN (SELECT …)` has a subquery but also a call, so the plan cannot evaluate
+        // it. The rewrite then descends into it, and fails in `query`.
         let is_operand =
-            matches!(expr, Expr::Column(_)) || expr.subquery().is_some() && !has_call(expr);
+            matches!(expr, Expr::Column(_)) || (expr.subquery().is_some() && !has_call(expr));
         is_operand.then(|| {
             self.exprs.push(expr.clone());
             Expr::Column(self.first_id + self.exprs.len() as ColumnId - 1)
@@ -112,6 +114,7 @@ impl Binder<'_> {
             let message = format!("function {name} with {} argument(s) does not exist", args.len());
             return Err(SqlError::at(SqlState::UndefinedFunction, span, message));
         }
+        // These are the parameters of `setval(name, value, is_called)`. The others take a prefix.
         for (arg, data_type) in args.iter_mut().zip([Type::Text, Type::BigInt, Type::Boolean]) {
             self.coerce_literal(arg, data_type, span)?;
         }
@@ -151,8 +154,8 @@ impl Binder<'_> {
     }
 
     /// Removes the sequence calls from a bound plan, or returns `None` if the statement has none.
-    /// Calls that are not among the outermost outputs are refused, since the planner may prune
-    /// them.
+    /// Calls that are not among the outermost outputs are refused here, before the optimizer can
+    /// drop them as unused and so hide them.
     pub fn defer_sequence_calls(
         &mut self,
         plan: &mut LogicalPlan,
@@ -190,12 +193,13 @@ impl Binder<'_> {
                 self.extract_from_rows(core::slice::from_mut(exprs), &plan.columns)?
             }
             LogicalOp::Project(input, exprs) => {
-                let computed = exprs
-                    .iter()
-                    .zip(&plan.columns)
-                    .filter(|(expr, id)| **expr != Expr::Column(**id));
+                // This projection may pass a deferred column on, but not compute anything from it.
                 let mut used = ColumnSet::default();
-                computed.for_each(|(expr, _)| used.add_expr(expr));
+                for (expr, id) in exprs.iter().zip(&plan.columns) {
+                    if *expr != Expr::Column(*id) {
+                        used.add_expr(expr);
+                    }
+                }
                 let lists = self.extract_below(input, &used)?;
                 exprs.extend((first_id..self.columns.len() as ColumnId).map(Expr::Column));
                 lists
@@ -206,6 +210,8 @@ impl Binder<'_> {
             }
             // With an offset, PostgreSQL would also make the calls for the skipped rows.
             LogicalOp::Limit { input, offset: 0, .. } => self.extract_calls(input)?,
+            // Calls cannot be moved past any other operator. They stay, and the caller refuses
+            // them.
             _ => vec![Vec::new()],
         };
         plan.columns.extend(first_id..self.columns.len() as ColumnId);
@@ -219,11 +225,12 @@ impl Binder<'_> {
         used: &ColumnSet,
     ) -> SqlResult<OutputLists> {
         let lists = self.extract_calls(input)?;
-        // The operator would read NULL instead of a result, or mix up rows that have their own
-        // lists.
-        let is_blocked =
-            lists.iter().flatten().any(|output| used.contains(output.column) || lists.len() > 1);
-        if is_blocked { Err(nested_call_error()) } else { Ok(lists) }
+        let mut outputs = lists.iter().flatten();
+        // The operator would read the NULL that stands in for a result.
+        let reads_deferred = outputs.clone().any(|output| used.contains(output.column));
+        // The lists of VALUES are matched with the rows by their order, which must not change.
+        let depends_on_order = lists.len() > 1 && outputs.next().is_some();
+        if reads_deferred || depends_on_order { Err(nested_call_error()) } else { Ok(lists) }
     }
 
     /// Replaces each expression that makes a call with NULL, and appends its operands to its row.

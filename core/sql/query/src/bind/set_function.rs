@@ -195,16 +195,18 @@ impl Binder<'_> {
     ) -> SqlResult<BoundFrom> {
         let bound = calls.iter().map(|call| self.bind_table_function(call, scope, ctes));
         let bound = bound.collect::<SqlResult<Vec<_>>>()?;
-        let is_scalar = matches!(&bound[..], [call] if call.columns.len() == 1);
+        let has_one_column = matches!(&bound[..], [call] if call.columns.len() == 1);
         let ordinality =
             ColumnInfo { name: "ordinality".into(), data_type: Some(Type::BigInt), source: None };
         let plan = function_scan(bound, with_ordinality.then(|| self.add_column(ordinality)));
         self.resolve_unknown_types(&plan);
         let function = calls.first().map(|call| self.default_column_name(call)).unwrap_or_default();
         let name = source.alias.as_ref().map_or(&function, |alias| &alias.text);
-        // The alias also names a function's only column, unless the function declares a name.
+        // The alias also names a function's only column, unless the function declares another name.
+        // For example, the column of `unnest(a) AS t` is `t`, but that of
+        // `json_array_elements(j) AS t` is `value`.
         let declared = plan.columns.iter().map(|id| &self.columns[*id as usize].name);
-        let names = declared.map(|own| if is_scalar && *own == function { name } else { own });
+        let names = declared.map(|own| if has_one_column && *own == function { name } else { own });
         let names = aliased_names(names.map(String::as_str), source)?;
         let mut relation =
             ScopeRelation::new(Some(name.clone()), names.iter().map(String::as_str), &plan.columns);
@@ -230,6 +232,8 @@ impl Binder<'_> {
         calls.set_calls = Some(Vec::new());
         let expr = self.bind_expr(call, scope, ctes, &mut calls)?;
         let mut set_calls = calls.set_calls.unwrap_or_default();
+        // If the item is a set-returning call, binding has moved it to the end of `set_calls` and
+        // left its output in `expr`. Any other expression is treated as a call with one row.
         let bound = match set_calls.pop_if(|last| expr == self.set_call_output(&last.columns)) {
             Some(outermost) => outermost,
             None => SetCall {

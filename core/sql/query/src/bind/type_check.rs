@@ -9,8 +9,9 @@
 //! other operand is converted if that is possible.
 //!
 //! `Type::Decimal` is PostgreSQL's NUMERIC, with an optional precision and scale; its values are
-//! `Value::Numeric`. `Expr::Cast` converts a value or fails, whereas `Expr::Coerce` applies an
-//! affinity in SQLite and checks an integer's range in PostgreSQL.
+//! `Value::Numeric`. `Type::Real` is DOUBLE PRECISION, and `Type::Float4` is REAL. `Expr::Cast`
+//! converts a value or fails, whereas `Expr::Coerce` applies an affinity in SQLite and checks an
+//! integer's range in PostgreSQL.
 
 use super::Binder;
 use super::cast::cast_expr;
@@ -171,7 +172,8 @@ impl Binder<'_> {
             },
             // `First` passes through a selected column that is neither grouped nor aggregated.
             Aggregate::First => input,
-            // The length of a CHAR determines its padding.
+            // The rest, such as MIN, return their input's type without its length or precision.
+            // Only a CHAR keeps its length, which determines its padding.
             _ => input.map(|input| match input {
                 Type::Char(_) => input,
                 Type::Varchar(_) => Type::Text,
@@ -207,14 +209,12 @@ impl Binder<'_> {
             return Ok(());
         }
         let (left, right) = (self.infer_type(lhs), self.infer_type(rhs));
-        // Integer width does not affect a comparison, so `k = 1::bigint` matches `k = 1`.
-        for side in [&mut *lhs, &mut *rhs].into_iter().filter(|_| !self.has_placeholders()) {
-            if let Expr::Cast(inner, data_type) = side
-                && let Expr::Literal(value @ Value::Integer(_)) = &**inner
-                && data_type.is_integer()
-            {
-                *side = Expr::Literal(value.clone());
-            }
+        // Integer width does not affect a comparison, and without the cast `k = 1::bigint` matches
+        // `k = 1`. A statement that is being described keeps its casts, because a parameter in a
+        // later comparison with the same operand takes its type from them.
+        if !self.has_placeholders() {
+            strip_integer_cast(lhs);
+            strip_integer_cast(rhs);
         }
         reject_json_comparison(left.or(right)).map_err(|error| error.with_span(span))?;
         // A cast of a string literal on the right is evaluated now. The left operand keeps its
@@ -227,13 +227,14 @@ impl Binder<'_> {
             );
         }
         match (left, right) {
-            (None, Some(data_type)) => self.coerce_untyped(lhs, data_type, span),
-            (Some(data_type), None) => self.coerce_untyped(rhs, data_type, span),
+            (None, Some(data_type)) => self.coerce_string_operand(lhs, data_type, span),
+            (Some(data_type), None) => self.coerce_string_operand(rhs, data_type, span),
+            // A VARCHAR beside a CHAR is compared as a CHAR, which ignores trailing spaces.
             (Some(Type::Varchar(_)), Some(target @ Type::Char(_))) => {
-                self.coerce_untyped(lhs, target, span)
+                self.coerce_string_operand(lhs, target, span)
             }
             (Some(target @ Type::Char(_)), Some(Type::Varchar(_))) => {
-                self.coerce_untyped(rhs, target, span)
+                self.coerce_string_operand(rhs, target, span)
             }
             (Some(left), Some(right)) if !left.is_comparable_with(right) => {
                 let message = format!("cannot compare {} with {}", left.name(), right.name());
@@ -251,8 +252,15 @@ impl Binder<'_> {
         }
     }
 
-    /// Converts a string literal. Other strings are converted only to an enum or CHAR.
-    fn coerce_untyped(&self, expr: &mut PlanExpr, data_type: Type, span: Span) -> SqlResult<()> {
+    /// Converts an untyped or VARCHAR operand to the type of the other one. A literal is converted
+    /// at once. Any other expression gets a cast only for an enum or a CHAR, which do not compare
+    /// like text.
+    fn coerce_string_operand(
+        &self,
+        expr: &mut PlanExpr,
+        data_type: Type,
+        span: Span,
+    ) -> SqlResult<()> {
         if expr.literal().is_none() && matches!(data_type, Type::Enum(_) | Type::Char(_)) {
             let operand = core::mem::replace(expr, Expr::Literal(Value::Null));
             *expr = cast_expr(operand, self.catalog.declared_type(data_type.without_precision()));
@@ -336,5 +344,15 @@ impl Binder<'_> {
             }
             _ => Ok(()),
         }
+    }
+}
+
+/// Turns an integer literal that is cast to an integer type into the bare literal.
+fn strip_integer_cast(expr: &mut PlanExpr) {
+    if let Expr::Cast(inner, data_type) = expr
+        && let Expr::Literal(value @ Value::Integer(_)) = &**inner
+        && data_type.is_integer()
+    {
+        *expr = Expr::Literal(value.clone());
     }
 }

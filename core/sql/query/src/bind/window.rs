@@ -10,8 +10,8 @@ use super::call::argument_count_error;
 use super::call_collector::{CallCollector, CollectedCall};
 use super::{Binder, CteScope, Scope};
 use crate::plan::{
-    Aggregate, ColumnInfo, Expr, OrderKey, PlanExpr, Signature, WindowAggregate, WindowCall,
-    WindowFrame, WindowFunction,
+    Aggregate, ColumnInfo, Expr, PlanExpr, Signature, WindowAggregate, WindowCall, WindowFrame,
+    WindowFunction,
 };
 use alloc::borrow::Cow;
 use alloc::format;
@@ -65,19 +65,9 @@ impl Binder<'_> {
                 )
             }
         };
-        if !call.order_by.is_empty() {
-            let message = "aggregate ORDER BY is not implemented for window functions";
-            return Err(SqlError::at(SqlState::FeatureNotSupported, span, message));
-        }
-        if call.distinct {
-            return Err(SqlError::at(
-                SqlState::FeatureNotSupported,
-                span,
-                "DISTINCT is not implemented for window functions",
-            )
-            .hint("remove duplicates in a subquery first"));
-        }
+        reject_unsupported_modifiers(call, span)?;
         let over = resolve_window(over, &calls.named_windows)?;
+
         // Bind the arguments and FILTER.
         let mut args = Vec::with_capacity(arg_count);
         for expr in &call.arguments {
@@ -101,14 +91,8 @@ impl Binder<'_> {
         }
         let mut order_by = Vec::with_capacity(over.order_by.len());
         for key in &over.order_by {
-            let sort_expr = self.bind_expr(&key.expr, scope, ctes, calls)?;
-            // Only the direction and NULL order are used, so the column ID is a placeholder.
-            let sort = self.sort_key(key, /* column */ 0);
-            order_by.push(OrderKey {
-                expr: sort_expr,
-                descending: sort.descending,
-                nulls_first: sort.nulls_first,
-            });
+            let expr = self.bind_expr(&key.expr, scope, ctes, calls)?;
+            order_by.push(self.order_key(key, expr));
         }
         let frame = match &over.frame {
             Some(frame) => self.bind_frame(frame, &order_by)?,
@@ -116,35 +100,41 @@ impl Binder<'_> {
         };
 
         // Add the column of the result.
-        let data_type = match (function, &mut aggregate) {
-            (_, Some(WindowAggregate { function: aggregate, .. })) => {
+        let data_type = match &mut aggregate {
+            Some(aggregate) => {
                 let AggregateOverload { function: overload, result_type } =
-                    self.resolve_aggregate(*aggregate, &mut args, span)?;
-                *aggregate = overload;
+                    self.resolve_aggregate(aggregate.function, &mut args, span)?;
+                aggregate.function = overload;
                 result_type
             }
-            (
-                WindowFunction::Lag
-                | WindowFunction::Lead
-                | WindowFunction::FirstValue
-                | WindowFunction::LastValue
-                | WindowFunction::NthValue,
-                None,
-            ) => args.first().and_then(|arg| self.infer_type(arg)),
-            (WindowFunction::PercentRank | WindowFunction::CumeDist, None) => Some(Type::Real),
-            (WindowFunction::Ntile, None) => Some(Type::Integer),
-            // The remaining functions number or rank rows.
-            _ => Some(Type::BigInt),
+            None => self.window_result_type(function, &args),
         };
         let id = self.add_column(ColumnInfo { name: name.clone(), data_type, source: None });
         if aggregate.is_none() && function != WindowFunction::Ntile {
-            // The value is the first argument, and its default is the third.
-            self.set_domain(id, self.common_domain(args.iter().step_by(2)));
+            // A function that passes a value on keeps its domain. In `lag(value, offset, default)`,
+            // the result is either the first argument or the third.
+            let alternatives = args.first().into_iter().chain(args.get(2));
+            self.set_domain(id, self.common_domain(alternatives));
         }
         let call = WindowCall { function, aggregate, args, filter, partition_by, order_by, frame };
         windows.push(CollectedCall { call, column: id });
         calls.windows = Some(windows);
         Ok(Expr::Column(id))
+    }
+
+    /// The result type of a window function that is not an aggregate.
+    fn window_result_type(&self, function: WindowFunction, args: &[PlanExpr]) -> Option<Type> {
+        match function {
+            WindowFunction::Lag
+            | WindowFunction::Lead
+            | WindowFunction::FirstValue
+            | WindowFunction::LastValue
+            | WindowFunction::NthValue => self.infer_type(args.first()?),
+            WindowFunction::PercentRank | WindowFunction::CumeDist => Some(Type::Real),
+            WindowFunction::Ntile => Some(Type::Integer),
+            // The remaining functions number or rank rows.
+            _ => Some(Type::BigInt),
+        }
     }
 
     /// Coerces the default of `lag` and `lead`, and checks the arguments that count rows or groups.
@@ -175,6 +165,23 @@ impl Binder<'_> {
     }
 }
 
+/// Like PostgreSQL, we allow neither ORDER BY nor DISTINCT inside the call of a window function.
+fn reject_unsupported_modifiers(call: &FunctionCall, span: Span) -> SqlResult<()> {
+    if !call.order_by.is_empty() {
+        let message = "aggregate ORDER BY is not implemented for window functions";
+        return Err(SqlError::at(SqlState::FeatureNotSupported, span, message));
+    }
+    if call.distinct {
+        return Err(SqlError::at(
+            SqlState::FeatureNotSupported,
+            span,
+            "DISTINCT is not implemented for window functions",
+        )
+        .hint("remove duplicates in a subquery first"));
+    }
+    Ok(())
+}
+
 /// Merges `window` with the named window that it references. `named` holds the definitions of the
 /// WINDOW clause, by name.
 fn resolve_window<'w>(
@@ -200,6 +207,7 @@ fn resolve_window<'w>(
     if *is_bare {
         return Ok(Cow::Owned(base));
     }
+    // A window that extends another may add only a missing ORDER BY and a frame.
     let conflict = if base.frame.is_some() {
         "cannot copy the frame clause"
     } else if !window.partition_by.is_empty() {

@@ -9,6 +9,7 @@ use super::Binder;
 use crate::plan::{OrderKey, PlanExpr, WindowFrame};
 use alloc::format;
 use shardlab_sql_syntax::ast::{self, Expr as AstExpr, FrameBound, FrameUnit};
+use shardlab_sql_value::error::Span;
 use shardlab_sql_value::{Interval, SqlError, SqlResult, SqlState, Type, Value};
 
 impl Binder<'_> {
@@ -39,22 +40,18 @@ impl Binder<'_> {
         if frame.unit == FrameUnit::Groups && order.is_empty() {
             return error("GROUPS mode requires an ORDER BY clause");
         }
-        let mut offset_type = Some(Type::BigInt);
-        if frame.unit == FrameUnit::Range && (has_offset(&frame.start) || has_offset(&frame.end)) {
+        let measures_distance =
+            frame.unit == FrameUnit::Range && (has_offset(&frame.start) || has_offset(&frame.end));
+        let offset_type = if measures_distance {
             let [OrderKey { expr: sort_expr, .. }] = order else {
                 return error(
                     "RANGE with offset PRECEDING/FOLLOWING requires exactly one ORDER BY column",
                 );
             };
-            offset_type = self.infer_type(sort_expr);
-            if offset_type
-                .is_none_or(|key_type| !key_type.is_number() && !takes_interval_offset(key_type))
-                && !self.dialect.is_sqlite()
-            {
-                let message = "RANGE with an offset is only supported for numbers and times";
-                return Err(SqlError::at(SqlState::FeatureNotSupported, frame.span, message));
-            }
-        }
+            self.distance_type(sort_expr, frame.span)?
+        } else {
+            Type::BigInt
+        };
         Ok(WindowFrame {
             unit: frame.unit,
             start: self.bind_frame_bound(&frame.start, frame.unit, offset_type)?,
@@ -63,58 +60,73 @@ impl Binder<'_> {
         })
     }
 
-    /// Evaluates the `n` of `n PRECEDING` or `n FOLLOWING`, which may not be negative. `key_type`
-    /// is that of the ORDER BY key in a RANGE frame, and otherwise BIGINT.
+    /// The type of the distance between two values of the sort key `key`.
+    fn distance_type(&self, key: &PlanExpr, span: Span) -> SqlResult<Type> {
+        match self.infer_type(key) {
+            Some(time) if time.is_temporal() => Ok(Type::Interval),
+            Some(Type::Float4) => Ok(Type::Real),
+            Some(number) if number.is_number() => Ok(number.without_precision()),
+            // SQLite has no static types, and accepts any key.
+            other if self.dialect.is_sqlite() => {
+                Ok(other.map_or(Type::Real, Type::without_precision))
+            }
+            _ => {
+                let message = "RANGE with an offset is only supported for numbers and times";
+                Err(SqlError::at(SqlState::FeatureNotSupported, span, message))
+            }
+        }
+    }
+
+    /// Evaluates the `n` of `n PRECEDING` or `n FOLLOWING`, which must suit the type `expected` and
+    /// may not be negative.
     fn eval_frame_offset(
         &mut self,
         offset: &AstExpr,
         unit: FrameUnit,
-        key_type: Option<Type>,
+        expected: Type,
     ) -> SqlResult<Value> {
-        let (is_sqlite, key_type) = (self.dialect.is_sqlite(), key_type.unwrap_or(Type::Real));
-        let (expected, zero) = match key_type {
-            _ if takes_interval_offset(key_type) => {
-                (Type::Interval, Value::Interval(Interval::default()))
-            }
-            Type::Float4 => (Type::Real, Value::Integer(0)),
-            _ => (key_type.without_precision(), Value::Integer(0)),
+        let error = |state: SqlState| {
+            let message = format!("frame offset must be a non-negative {}", expected.name());
+            SqlError::at(state, offset.span, message)
         };
-        let value = self.eval_constant(offset)?;
+        let zero = match expected {
+            Type::Interval => Value::Interval(Interval::default()),
+            _ => Value::Integer(0),
+        };
+        let mut value = self.eval_constant(offset)?;
         // The statement is only being described, so any valid offset will do.
         if value.is_null() && self.has_placeholders() {
             offset.infer_parameter(expected);
             return Ok(zero);
         }
-        // A count may be any number, which is rounded, but a distance must suit the key.
-        let has_valid_type = match value {
-            Value::Null | Value::Text(_) => !is_sqlite,
-            Value::Interval(_) => expected == Type::Interval,
-            Value::Integer(_) => expected != Type::Interval,
-            Value::Real(_) if is_sqlite => !expected.is_integer(),
-            Value::Numeric(_) => {
-                !expected.is_integer() && expected.is_number() || unit != FrameUnit::Range
+        if self.dialect.is_sqlite() {
+            if !is_sqlite_offset(&value, expected, unit) {
+                return Err(error(SqlState::InvalidPrecedingOrFollowingSize));
             }
-            Value::Real(_) | Value::Float4(_) => expected == Type::Real || unit != FrameUnit::Range,
-            _ => false,
-        };
-        let needs_cast = has_valid_type && !is_sqlite && !matches!(value, Value::Integer(_));
-        let value = if needs_cast { self.cast_value(&value, expected)? } else { value };
-        let state = match value {
-            _ if !has_valid_type && !is_sqlite => SqlState::FeatureNotSupported,
-            Value::Null if !is_sqlite => SqlState::NullValueNotAllowed,
-            Value::Real(number) if number.is_nan() => SqlState::InvalidPrecedingOrFollowingSize,
-            _ if !has_valid_type || value < zero => SqlState::InvalidPrecedingOrFollowingSize,
-            _ => return Ok(value),
-        };
-        let message = format!("frame offset must be a non-negative {}", expected.name());
-        Err(SqlError::at(state, offset.span, message))
+        } else {
+            if !is_postgres_offset(&value, expected, unit) {
+                return Err(error(SqlState::FeatureNotSupported));
+            }
+            // An integer is used as it is, so it may exceed the range of a narrow key.
+            if !matches!(value, Value::Integer(_)) {
+                value = self.cast_value(&value, expected)?;
+            }
+            if value.is_null() {
+                return Err(error(SqlState::NullValueNotAllowed));
+            }
+        }
+        let is_nan = matches!(value, Value::Real(number) if number.is_nan());
+        if is_nan || value < zero {
+            return Err(error(SqlState::InvalidPrecedingOrFollowingSize));
+        }
+        Ok(value)
     }
 
     fn bind_frame_bound(
         &mut self,
         frame_bound: &FrameBound<AstExpr>,
         unit: FrameUnit,
-        offset_type: Option<Type>,
+        offset_type: Type,
     ) -> SqlResult<FrameBound<Value>> {
         let mut eval_offset = |offset| self.eval_frame_offset(offset, unit, offset_type);
         Ok(match frame_bound {
@@ -127,6 +139,26 @@ impl Binder<'_> {
     }
 }
 
-fn takes_interval_offset(key_type: Type) -> bool {
-    key_type.is_temporal() || key_type == Type::Time
+/// Whether PostgreSQL converts `value` to an offset of type `expected`.
+fn is_postgres_offset(value: &Value, expected: Type, unit: FrameUnit) -> bool {
+    // A count may be any number, which is rounded. A distance may only be widened.
+    let is_count = unit != FrameUnit::Range;
+    match value {
+        // These are untyped, so the cast decides.
+        Value::Null | Value::Text(_) => true,
+        Value::Interval(_) => expected == Type::Interval,
+        Value::Integer(_) => expected != Type::Interval,
+        Value::Numeric(_) => is_count || (expected.is_number() && !expected.is_integer()),
+        Value::Real(_) | Value::Float4(_) => is_count || expected == Type::Real,
+        _ => false,
+    }
+}
+
+/// In the SQLite dialect an offset is not cast, so strings are not parsed and reals not rounded.
+fn is_sqlite_offset(value: &Value, expected: Type, unit: FrameUnit) -> bool {
+    match value {
+        Value::Null | Value::Text(_) => false,
+        Value::Real(_) => !expected.is_integer(),
+        _ => is_postgres_offset(value, expected, unit),
+    }
 }
