@@ -102,6 +102,8 @@ pub(super) fn log10(number: f64) -> f64 {
     const LOG10_2_HIGH: f64 = f64::from_bits(0x3FD3_4413_509F_6000);
     const LOG10_2_LOW: f64 = f64::from_bits(0x3D59_FEF3_11F1_2B36);
     let (_, exponent) = libm::frexp(number);
+    // `frexp` puts the mantissa in [0.5, 1). From 1 upwards, [1, 2) is used instead, so that the
+    // two logarithms that are added below have the same sign and no digits cancel.
     let doublings = exponent - i32::from(number >= 1.0);
     let mantissa_log = consts::LOG10_E * ln(libm::scalbn(number, -doublings));
     f64::from(doublings) * LOG10_2_LOW + mantissa_log + f64::from(doublings) * LOG10_2_HIGH
@@ -162,11 +164,13 @@ pub(super) fn cos(angle: f64) -> f64 {
 pub(super) fn tan(angle: f64) -> f64 {
     let estimate = libm::tan(angle);
     let Some(SinCos { sin, cos }) = sin_cos(angle) else { return estimate };
+    // sin / cos = estimate + (sin - estimate cos) / cos, whose small last term needs few digits.
     let remainder = sin.plus(cos.times(exact(-estimate)));
     estimate + remainder.high / cos.high
 }
 
-/// Applies one step of Newton's method, which `step` computes from the angle's sine and cosine.
+/// Applies one step of Newton's method to a root of some function f. `step` computes
+/// f(angle) / f'(angle) from the angle's sine and cosine. For `asin(x)`, f is sin(angle) - x.
 /// The estimate is nearly right, so a large step means that the derivative is close to zero, and
 /// is ignored.
 fn refine(angle: f64, step: impl Fn(DoubleDouble, DoubleDouble) -> f64) -> f64 {

@@ -44,12 +44,42 @@ const PATTERNS: [&str; 20] = [
     "RN", "TH", "V",
 ];
 
-/// Written for a position that has no digit left. As in PostgreSQL, the result ends there.
+/// Written for a position that has no digit left, which happens when `format_float` drops decimals.
+/// PostgreSQL copies the NUL that ends its C string there, so the result is cut off at this byte.
 const END_MARKER: u8 = 0;
 
+/// One element of a template. A pattern is one of `PATTERNS`.
 enum Item {
     Pattern(&'static str),
     Literal(char),
+}
+
+/// A pattern that shows the sign. A template has at most one.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Sign {
+    /// `S`, which moves next to the digits.
+    Anchored,
+    /// `MI`.
+    Minus,
+    /// `PL`.
+    Plus,
+    /// `SG`.
+    Either,
+    /// `PR`.
+    Brackets,
+}
+
+impl Sign {
+    fn from_pattern(pattern: &str) -> Option<Self> {
+        match pattern {
+            "S" => Some(Self::Anchored),
+            "MI" => Some(Self::Minus),
+            "PL" => Some(Self::Plus),
+            "SG" => Some(Self::Either),
+            "PR" => Some(Self::Brackets),
+            _ => None,
+        }
+    }
 }
 
 /// A parsed template, with what the writer must know before it reaches the items.
@@ -65,8 +95,8 @@ struct Template {
     first_zero: Option<usize>,
     /// The number of digit positions up to and including the last `0`.
     zeros_end: usize,
-    /// The sign pattern, or the empty string.
-    sign: &'static str,
+    /// Without a sign pattern, a minus or a space precedes the first digit.
+    sign: Option<Sign>,
     /// The number of integer digits that precede the sign pattern.
     digits_before_sign: usize,
 }
@@ -101,14 +131,17 @@ impl Template {
     fn add_pattern(&mut self, pattern: &'static str) -> SqlResult<()> {
         let error = |message| Err(SqlError::new(SqlState::SyntaxError, message));
         match pattern {
-            "9" | "0" if self.sign == "PR" => return error("digits must be ahead of \"PR\""),
+            "9" | "0" if self.sign == Some(Sign::Brackets) => {
+                return error("digits must be ahead of \"PR\"");
+            }
             "9" | "0" if self.has_point => self.fraction_digits += 1,
             "9" | "0" => self.integer_digits += 1,
             "." | "D" if self.has_point => return error("multiple decimal points"),
             "." | "D" => self.has_point = true,
             "FM" => self.is_compact = true,
-            "S" | "MI" | "PL" | "SG" | "PR" if self.sign.is_empty() => {
-                (self.sign, self.digits_before_sign) = (pattern, self.integer_digits);
+            "S" | "MI" | "PL" | "SG" | "PR" if self.sign.is_none() => {
+                self.sign = Sign::from_pattern(pattern);
+                self.digits_before_sign = self.integer_digits;
             }
             "," | "G" | "L" => {}
             _ => return Err(unsupported(format_args!("\"{pattern}\" in this to_char format"))),
@@ -175,14 +208,22 @@ impl<'t> Writer<'t> {
                 "#".repeat(template.integer_digits) + "." + &"#".repeat(template.fraction_digits);
         }
         let padding = template.integer_digits.saturating_sub(integer_digits);
-        let last_shown =
-            (template.is_compact && template.has_point && digits.contains('.')).then(|| {
-                let last_nonzero = digits.trim_end_matches('0').len() - 1;
-                template.zeros_end.saturating_sub(padding).clamp(last_nonzero, digits.len() - 1)
-            });
+        // FM drops the zeros at the end of the fraction, except those that a `0` pattern asks for.
+        // For example, 1.5 is `1.5` under `FM9.999`, and `1.500` under `FM9.990`.
+        let drops_zeros = template.is_compact && template.has_point && digits.contains('.');
+        let last_shown = drops_zeros.then(|| {
+            let last_nonzero = digits.trim_end_matches('0').len() - 1;
+            // `zeros_end` is a count of digits. It serves as the index of the last of them, because
+            // the point takes up an index too.
+            let last_required = template.zeros_end.saturating_sub(padding);
+            last_required.clamp(last_nonzero, digits.len() - 1)
+        });
         let needs_leading_sign = match template.sign {
-            "S" => template.digits_before_sign < template.integer_digits,
-            sign => !matches!(sign, "MI" | "SG"),
+            // An `S` after all the integer digits follows the number instead.
+            Some(Sign::Anchored) => template.digits_before_sign < template.integer_digits,
+            // These show the minus at their own place.
+            Some(Sign::Minus | Sign::Either) => false,
+            Some(Sign::Plus | Sign::Brackets) | None => true,
         };
         Self {
             template,
@@ -238,20 +279,23 @@ impl<'t> Writer<'t> {
         let index = self.position.checked_sub(self.padding);
         let digit =
             index.map_or(b'0', |index| self.digits.get(index).copied().unwrap_or(END_MARKER));
-        // The zero of `0.5` is dropped, unless FM leaves no other digit.
+        // This is the zero of `0.5`, in a template with decimals and no `0` before the point.
         let is_lone_zero = index == Some(0)
             && digit == b'0'
             && template.first_zero.is_none()
             && template.fraction_digits > 0;
         let is_shown = match index {
+            // Padding shows as zeros from the first `0` pattern on.
             None => template.first_zero.is_some_and(|first_zero| first_zero <= self.position),
+            // The lone zero is dropped, unless FM ends the number at the point, whose index is 1.
             Some(_) if is_lone_zero => self.last_shown == Some(1),
+            // Any other digit is shown, unless it is a trailing zero that FM drops.
             Some(index) => pattern == "0" || self.last_shown.is_none_or(|last| index <= last),
         };
         if is_shown && core::mem::take(&mut self.needs_leading_sign) {
             match template.sign {
-                "S" => self.write_sign(),
-                "PR" => self.write_or_pad(self.is_negative, '<'),
+                Some(Sign::Anchored) => self.write_sign(),
+                Some(Sign::Brackets) => self.write_or_pad(self.is_negative, '<'),
                 _ => self.write_or_pad(self.is_negative, '-'),
             }
         }
@@ -264,10 +308,14 @@ impl<'t> Writer<'t> {
         let template = self.template;
         let end =
             template.integer_digits + template.fraction_digits + usize::from(template.has_point);
+        if self.position != end {
+            return;
+        }
         match template.sign {
-            _ if self.position != end => {}
-            "PR" => self.write_or_pad(self.is_negative, '>'),
-            "S" if template.digits_before_sign == template.integer_digits => self.write_sign(),
+            Some(Sign::Brackets) => self.write_or_pad(self.is_negative, '>'),
+            Some(Sign::Anchored) if template.digits_before_sign == template.integer_digits => {
+                self.write_sign();
+            }
             _ => {}
         }
     }

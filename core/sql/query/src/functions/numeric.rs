@@ -165,6 +165,7 @@ fn lcm(args: &[Value]) -> SqlResult<Value> {
     if divisor.is_zero() {
         return Ok(Value::Numeric(divisor));
     }
+    // lcm(a, b) = |a / gcd(a, b) * b|. Dividing first keeps the intermediate result small.
     let multiple = Decimal::binary_op(BinaryOp::Multiply, &left.div_trunc(&divisor)?, &right)?;
     multiple.abs().rounded(divisor.scale() as i64, RoundingMode::Nearest).map(Value::Numeric)
 }
@@ -194,27 +195,33 @@ pub(super) fn width_bucket(args: &[Value]) -> SqlResult<Value> {
     let is_infinite = |bound: &Value| matches!(bound, Value::Real(number) if number.is_infinite());
     // The range may descend, so "before" means this ordering instead of `Less`.
     let direction = first.cmp(last);
-    let bucket = if count <= 0 {
+    if count <= 0 {
         return error("count must be greater than zero");
-    } else if args.contains(&Value::Real(f64::NAN)) {
+    }
+    if args.contains(&Value::Real(f64::NAN)) {
         return error("operand, lower bound, and upper bound cannot be NaN");
-    } else if is_infinite(first) || is_infinite(last) {
+    }
+    if is_infinite(first) || is_infinite(last) {
         return error("lower and upper bounds must be finite");
-    } else if direction.is_eq() {
+    }
+    if direction.is_eq() {
         return error("lower bound cannot equal upper bound");
-    } else if operand.cmp(first) == direction {
+    }
+    let is_before = |bound: &Value| operand.cmp(bound) == direction;
+    let bucket = if is_before(first) {
         Value::Integer(0)
-    } else if operand.cmp(last) != direction {
+    } else if !is_before(last) {
         Value::Integer(count + 1)
     } else {
         // floor((operand - first) * count / (last - first) + 1)
         let apply = |op, left: &Value, right: &Value| {
             shardlab_sql_value::binary_op(op, left, right, Dialect::Postgres)
         };
-        let offset =
-            apply(BinaryOp::Multiply, &apply(BinaryOp::Subtract, operand, first)?, &args[3])?;
-        let position = apply(BinaryOp::Divide, &offset, &apply(BinaryOp::Subtract, last, first)?)?;
-        let position = apply(BinaryOp::Add, &position, &Value::Integer(1))?;
+        let offset = apply(BinaryOp::Subtract, operand, first)?;
+        let scaled_offset = apply(BinaryOp::Multiply, &offset, &Value::Integer(count))?;
+        let width = apply(BinaryOp::Subtract, last, first)?;
+        let buckets_before = apply(BinaryOp::Divide, &scaled_offset, &width)?;
+        let position = apply(BinaryOp::Add, &buckets_before, &Value::Integer(1))?;
         shardlab_sql_value::rounded(&position, None, RoundingMode::Floor, Dialect::Postgres)?
     };
     narrow(&bucket, Type::Integer)

@@ -39,7 +39,7 @@ fn casts_implicitly(from: Type, to: Type) -> bool {
         return casts_implicitly(from, to);
     }
     let (from, to) = (from.without_precision(), to.without_precision());
-    from.is_string() && to.is_string() || from.common_type(to) == to
+    (from.is_string() && to.is_string()) || from.common_type(to) == to
 }
 
 impl Param {
@@ -56,7 +56,8 @@ impl Param {
 }
 
 impl Builtin {
-    /// The parameter that receives the argument at `pos`.
+    /// The parameter that receives the argument at `pos`. The last one of a variadic function
+    /// receives all the remaining arguments.
     pub(crate) fn param(&self, pos: usize) -> Param {
         self.params.get(pos).or(self.params.last()).copied().unwrap_or(Param::Any)
     }
@@ -74,7 +75,9 @@ impl Builtin {
     /// `None` if the overload cannot take the arguments.
     fn score(&self, types: &[Option<Type>]) -> Option<Score> {
         let arity = self.params.len();
-        if types.len() + self.optional_params < arity || types.len() > arity && !self.is_variadic {
+        let has_too_few = types.len() + self.optional_params < arity;
+        let has_too_many = types.len() > arity && !self.is_variadic;
+        if has_too_few || has_too_many {
             return None;
         }
         let element = Some(self.element_type(types));

@@ -33,6 +33,7 @@ fn generate_series(args: &[Value]) -> SqlResult<ValueStream> {
     let step = args.get(2).cloned().unwrap_or(Value::Integer(1));
     let zero =
         if step.is_temporal() { Value::Interval(Interval::default()) } else { Value::Integer(0) };
+    // A value is past `stop` if it compares with `stop` as the step does with zero.
     let direction = step.cmp(&zero);
     if direction.is_eq() {
         return Err(SqlError::new(SqlState::InvalidParameterValue, "step size cannot equal zero"));
@@ -53,6 +54,8 @@ fn generate_series(args: &[Value]) -> SqlResult<ValueStream> {
 /// Unlike the general series, this one knows its length, which row estimates use. It computes in
 /// 128 bits, so that bounds near the limits of BIGINT do not overflow.
 fn integer_series(start: i128, stop: i128, step: i128) -> ValueStream {
+    // This is the number of whole steps plus one for `start`. Adding before dividing makes it 0 if
+    // `stop` lies just behind `start`, where a quotient that is rounded towards zero would give 1.
     let count = ((stop - start + step) / step).max(0);
     Box::new((0..count).map(move |i| Ok(Value::Integer((start + i * step) as i64))))
 }

@@ -152,7 +152,8 @@ fn truncate_in_zone(args: &[Value]) -> SqlResult<Value> {
     let offset = zone.offset_at_instant(instant);
     let truncated = date_trunc(unit, &shift(&Value::Timestamp(instant), offset)?)?;
     let local = timestamp_arg(&[truncated], 0)?;
-    // Keeping the offset within a day tells apart the two occurrences of a repeated hour.
+    // When clocks go back, an hour of local time occurs twice. For a unit below a day, keeping the
+    // offset stays in the same occurrence. A longer unit may cross the change, and needs a new one.
     let keeps_offset =
         Unit::from_name(&unit.to_ascii_lowercase()).is_some_and(|unit| unit < Unit::Day);
     let new_offset = if keeps_offset { offset } else { zone.offset_at_local(local) };
@@ -222,7 +223,7 @@ fn period(start: &Value, end: &Value) -> SqlResult<[Value; 2]> {
         Value::Interval(_) => binary_op(BinaryOp::Add, start, end, Dialect::Postgres)?,
         _ => end.clone(),
     };
-    let is_reversed = start.is_null() || !end.is_null() && end < *start;
+    let is_reversed = start.is_null() || (!end.is_null() && end < *start);
     Ok(if is_reversed { [end, start.clone()] } else { [start.clone(), end] })
 }
 
@@ -230,14 +231,17 @@ fn period(start: &Value, end: &Value) -> SqlResult<[Value; 2]> {
 /// start always overlap. The result is NULL if it depends on an unknown bound.
 fn overlaps(args: &[Value]) -> SqlResult<Value> {
     let mut periods = [period(&args[0], &args[1])?, period(&args[2], &args[3])?];
-    // `Value` orders NULL first, so `later_start < end` below is false if `end` is unknown.
+    // `Value` orders NULL first. A period has a NULL start only if its end is NULL too, so a NULL
+    // `start` or `end` makes `starts_inside` false.
     periods.sort();
     let [[start, end], [later_start, later_end]] = periods;
-    Ok(if start < later_start && later_start < end {
+    let starts_inside = start < later_start && later_start < end;
+    Ok(if starts_inside {
         Value::Boolean(true)
     } else if end.is_null() || later_end.is_null() {
         Value::Null
     } else {
+        // Every bound is known, and only equal starts can still make the periods overlap.
         Value::Boolean(start == later_start)
     })
 }

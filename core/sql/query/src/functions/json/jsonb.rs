@@ -111,6 +111,7 @@ fn edit(args: &[Value], edit: Edit<'_>) -> SqlResult<Value> {
     let (json, path) = (document(args, 0)?, list_arg(args, 1)?);
     match edit {
         _ if json.is_scalar() => Err(invalid("cannot change a path in a scalar")),
+        // As in PostgreSQL, an empty document is returned before the path is even checked.
         Edit::Delete | Edit::Replace(_) if json.as_elements().is_empty() => Ok(args[0].clone()),
         _ => edit.apply(json, path)?.into_value(),
     }
@@ -130,6 +131,7 @@ fn set_lax(args: &[Value]) -> SqlResult<Value> {
         return Ok(Value::Null);
     }
     let null_treatment = if args.len() > 4 { args.text(4).ok() } else { Some("use_json_null") };
+    // The treatment matters only for a NULL value, but a NULL treatment is always an error.
     match null_treatment {
         Some(treatment) if treatment == "use_json_null" || !args[2].is_null() => set(args),
         Some("delete_key") => edit(args, Edit::Delete),

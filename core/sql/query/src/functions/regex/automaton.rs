@@ -13,6 +13,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
 use core::cell::{Cell, OnceCell};
+use core::cmp::Ordering;
 use core::ops::Range;
 use regex_automata::nfa::thompson::{NFA, State, WhichCaptures};
 use regex_automata::util::primitives::StateID;
@@ -51,10 +52,22 @@ pub(super) enum Search {
 
 /// The matches that begin at the leftmost possible offset.
 pub(super) struct Matches {
-    /// Meaningless if `ends` is empty.
     pub(super) start: usize,
-    /// In ascending order, and empty if nothing matches.
+    /// In ascending order, and never empty.
     pub(super) ends: Vec<usize>,
+}
+
+impl Matches {
+    /// Whether a thread that began at `start` can no longer contribute to the result of `search`.
+    fn supersede(&self, start: usize, search: Search) -> bool {
+        match start.cmp(&self.start) {
+            // An earlier start wins, however late its match ends.
+            Ordering::Less => false,
+            // The thread could only add a later end.
+            Ordering::Equal => search == Search::LeftmostShortest,
+            Ordering::Greater => true,
+        }
+    }
 }
 
 /// A match in progress.
@@ -87,24 +100,25 @@ impl Automaton {
         nfa.as_ref().ok_or_else(too_complex)
     }
 
-    /// Finds the leftmost matches within `range`, which is in bytes.
+    /// Finds the leftmost matches within `range`, which is in bytes. `None` if there are none.
     pub(super) fn search(
         &self,
         haystack: &Haystack<'_>,
         range: Range<usize>,
         search: Search,
-    ) -> SqlResult<Matches> {
+    ) -> SqlResult<Option<Matches>> {
         let (nfa, bytes) = (self.nfa()?, haystack.text.as_bytes());
         haystack.charge(nfa.states().len())?;
         // For each state, the latest offset at which a thread has reached it.
-        let mut visited_at = vec![usize::MAX; nfa.states().len()];
-        let (mut leftmost, mut ends) = (usize::MAX, Vec::new());
+        let mut visited_at: Vec<Option<usize>> = vec![None; nfa.states().len()];
+        let mut leftmost: Option<Matches> = None;
         // `threads` will continue at the next offset, and `stack` holds those still to be followed
         // at this one. Threads run in the order of their starts.
         let (mut threads, mut stack): (Vec<Thread>, Vec<Thread>) = (Vec::new(), Vec::new());
         for pos in range.start..=range.end {
             // Once a match has been found, a later start cannot be the leftmost.
-            let may_start = pos == range.start || search != Search::Anchored && ends.is_empty();
+            let may_start =
+                pos == range.start || (search != Search::Anchored && leftmost.is_none());
             if may_start && haystack.text.is_char_boundary(pos) {
                 threads.push(Thread { state: nfa.start_anchored(), start: pos });
             } else if !may_start && threads.is_empty() {
@@ -113,16 +127,20 @@ impl Automaton {
             stack.extend(threads.drain(..).rev());
             while let Some(Thread { state: id, start }) = stack.pop() {
                 haystack.charge(1)?;
-                let is_beaten =
-                    start > leftmost || start == leftmost && search == Search::LeftmostShortest;
-                if is_beaten || core::mem::replace(&mut visited_at[id.as_usize()], pos) == pos {
+                if leftmost.as_ref().is_some_and(|found| found.supersede(start, search)) {
+                    continue;
+                }
+                // A thread that began no later has already been in this state at this offset.
+                if visited_at[id.as_usize()].replace(pos) == Some(pos) {
                     continue;
                 }
                 let thread = |state| Thread { state, start };
                 // A transition that reads no byte continues at this offset, through `stack`.
                 match nfa.state(id) {
-                    State::Match { .. } if start == leftmost => ends.push(pos),
-                    State::Match { .. } => (leftmost, ends) = (start, vec![pos]),
+                    State::Match { .. } => match &mut leftmost {
+                        Some(found) if found.start == start => found.ends.push(pos),
+                        _ => leftmost = Some(Matches { start, ends: vec![pos] }),
+                    },
                     State::Look { look, next } if nfa.look_matcher().matches(*look, bytes, pos) => {
                         stack.push(thread(*next));
                     }
@@ -136,7 +154,7 @@ impl Automaton {
                 }
             }
         }
-        Ok(Matches { start: leftmost, ends })
+        Ok(leftmost)
     }
 }
 

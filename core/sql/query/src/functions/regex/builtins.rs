@@ -213,9 +213,13 @@ fn all_matches(args: &[Value]) -> SqlResult<Vec<Vec<Value>>> {
 /// does.
 fn replace(args: &[Value], cache: &RegexCache) -> SqlResult<Value> {
     let string = args.text(0)?;
+    // The fourth argument is `flags` if it is text, and `start` if it is an integer. Each accessor
+    // returns its default for an argument of the other type.
     let flags = flags(args, if args.len() == 4 { 3 } else { 5 });
+    let has_occurrence = args.len() > 4;
     let occurrence = zero_based_arg(args, 4)?;
-    let is_global = if args.len() > 4 { occurrence == 0 } else { flags.contains('g') };
+    let is_global = if has_occurrence { occurrence == 0 } else { flags.contains('g') };
+    // `g` concerns this function and not the pattern, whose options do not include it.
     let mut matcher =
         matcher(args, cache, &flags.replace('g', ""))?.starting_at(one_based_arg(args, 3)?);
     let mut result = String::new();

@@ -145,8 +145,9 @@ impl<'t> Matcher<'t> {
         let root = &self.regex.root;
         let search =
             if root.prefers_shortest() { Search::LeftmostShortest } else { Search::Leftmost };
-        let Matches { start, ends } =
-            root.automaton.search(&self.haystack, self.pos..self.haystack.text.len(), search)?;
+        let rest = self.pos..self.haystack.text.len();
+        let found = root.automaton.search(&self.haystack, rest, search)?;
+        let Some(Matches { start, ends }) = found else { return Ok(None) };
         let Some(&end) = ends.last() else { return Ok(None) };
         // After an empty match, the search moves on by one byte so that it cannot repeat forever.
         self.pos = end + usize::from(start == end);

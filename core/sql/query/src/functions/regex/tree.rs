@@ -88,7 +88,9 @@ impl Node {
         }
     }
 
-    /// Whether `self` followed by `next` counts as one subexpression when a match is divided.
+    /// Whether `self` followed by `next` counts as one subexpression when a match is divided. The
+    /// boundary between them matters if either has a group, or if their preferences differ, since a
+    /// merged node would choose its end by the first preference alone.
     pub(super) fn merges_with(&self, next: &Self) -> bool {
         [self, next].iter().all(|node| !node.is_mixed && node.structure.is_none())
             && !conflict(self.preference, next.preference)
@@ -127,12 +129,18 @@ impl Node {
             Self { preference, is_mixed, ..Self::leaf(source) }
         };
         let whole = repetition(min, max);
-        let structure = match min {
-            _ if max == Some(0) => return Self::default(),
-            _ if self.structure.is_none() => return whole,
-            0 => Structure::Repeat(self, max),
+        // `x{0}` matches only the empty string, and never sets the groups in `x`.
+        if max == Some(0) {
+            return Self::default();
+        }
+        if self.structure.is_none() {
+            return whole;
+        }
+        let structure = if min == 0 {
+            Structure::Repeat(self, max)
+        } else {
             // Only the last repetition sets the groups, so `x{2,5}` is divided like `x{1,4}x`.
-            _ => Structure::Concat(repetition(min - 1, max.map(|max| max - 1)), self),
+            Structure::Concat(repetition(min - 1, max.map(|max| max - 1)), self)
         };
         Self { structure: Some(structure.into()), ..whole }
     }
@@ -143,7 +151,8 @@ impl Node {
 
     /// The ends of the matches at the start of `range`, with the preferred one last.
     fn ends(&self, haystack: &Haystack<'_>, range: Range<usize>) -> SqlResult<Vec<usize>> {
-        let mut ends = self.automaton.search(haystack, range, Search::Anchored)?.ends;
+        let found = self.automaton.search(haystack, range, Search::Anchored)?;
+        let mut ends = found.map(|matches| matches.ends).unwrap_or_default();
         if self.prefers_shortest() {
             ends.reverse();
         }
@@ -192,13 +201,17 @@ impl Node {
         Ok(())
     }
 
-    /// Divides `range` into matches of `self` by backtracking, and returns the start of the last.
+    /// Divides `range` into at most `max` matches of `self`, and returns the start of the last, or
+    /// `None` if there are no repetitions. Each takes its preferred end, and the search backtracks
+    /// if the rest cannot be divided. For example, on `abc`, `(ab|a|bc)*` first tries `ab`, finds
+    /// no match at `c`, and then succeeds with `a` and `bc`.
     fn last_repetition(
         &self,
         haystack: &Haystack<'_>,
         range: Range<usize>,
         max: Option<usize>,
     ) -> SqlResult<Option<usize>> {
+        // A non-greedy node prefers no repetition at all to an empty one.
         if range.is_empty() && self.prefers_shortest() {
             return Ok(None);
         }
@@ -207,7 +220,7 @@ impl Node {
         };
         let mut stack = vec![repetition_at(range.start)?];
         loop {
-            let may_repeat = Some(stack.len()) != max;
+            let may_repeat = max.is_none_or(|max| stack.len() < max);
             let Some(Repetition { start, untried_ends }) = stack.last_mut() else {
                 return Ok(None);
             };
