@@ -125,7 +125,8 @@ pub struct Column {
     pub default: StoredExpr,
     /// The default as it was written, so that a statement can bind it again for each row.
     pub default_source: Option<Rc<Expr>>,
-    /// Whether the default differs in each row, like `nextval()` or `gen_random_uuid()`.
+    /// Whether the default differs in each row, like `nextval()` or `gen_random_uuid()`. This is
+    /// broader than SQL's identity columns, which also have `identity` set.
     pub is_identity: bool,
     /// GENERATED ... AS IDENTITY.
     pub identity: Option<Identity>,
@@ -216,7 +217,8 @@ impl Index {
         self.predicate.as_ref().is_none_or(|predicate| predicate.matches_row(row).unwrap_or(false))
     }
 
-    /// The index key of `row`. Rows outside a partial index get NULLs, so they never conflict.
+    /// The index key of `row`. Rows outside a partial index get NULLs, so they never conflict. So
+    /// do rows whose key fails to evaluate, which a write has already rejected.
     #[must_use]
     pub fn key(&self, row: &[Value]) -> Vec<Value> {
         if !self.key_exprs.is_empty() {
@@ -245,7 +247,8 @@ impl Index {
     }
 
     /// The entry for `row` in a global index: the indexed, included and shard key columns and the
-    /// row ID, with all other columns NULL. `None` if no lookup could match the row.
+    /// row ID, with all other columns NULL. `None` if no lookup could match the row, because the
+    /// first key column is NULL or the index is partial and excludes it.
     pub fn global_entry(&self, table: &Table, row: &Row) -> Option<Row> {
         if row[*self.columns.first()?].is_null() || !self.includes_row(row) {
             return None;
@@ -473,7 +476,8 @@ impl Catalog {
     pub fn has_foreign_key_links(&self, table: &str) -> bool {
         self.tables.values().any(|child| {
             let is_referenced = child.foreign_keys.iter().any(|key| key.referenced_table == table);
-            is_referenced || child.name == table && !child.foreign_keys.is_empty()
+            let is_referencing = child.name == table && !child.foreign_keys.is_empty();
+            is_referenced || is_referencing
         })
     }
 }

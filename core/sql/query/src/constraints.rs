@@ -107,6 +107,7 @@ impl Table {
 
         // Every shard stores a copy of a reference table's row and of its index entries.
         let copies = if self.is_reference() { settings.shards as u64 } else { 1 };
+        // The columns were charged above, which leaves the row itself and one value, its row ID.
         memory.charge(ROW_BYTES + VALUE_BYTES + copies * WRITE_BYTES)?;
         for index in &self.indexes {
             memory.charge(copies * self.index_entry_bytes(index, &row)?)?;

@@ -63,11 +63,10 @@ pub struct Partition {
 pub enum Bound {
     /// The inclusive lower and the exclusive upper bound, which are compared lexicographically.
     Range(Vec<RangeValue>, Vec<RangeValue>),
+    /// The accepted values of the only key column, in ascending order. They may include NULL.
     List(Vec<Value>),
-    Hash {
-        modulus: u64,
-        remainder: u64,
-    },
+    /// The keys whose hash leaves this remainder.
+    Hash { modulus: u64, remainder: u64 },
     /// The values that no sibling accepts.
     Default,
 }
@@ -155,6 +154,7 @@ impl Bound {
             Self::Hash { modulus, remainder } => {
                 let bound = [modulus, remainder]
                     .map(|number| Expr::Literal(Value::Integer(*number as i64)));
+                // See `satisfies_hash_partition` for the layout of the arguments.
                 let keys = key.exprs.iter().zip(&key.types).flat_map(|(expr, data_type)| {
                     [expr.clone(), Expr::Literal(Value::Boolean(*data_type == Type::Uuid))]
                 });
@@ -188,7 +188,8 @@ fn range_limit(keys: &[PhysicalExpr], bound: &[RangeValue], end: End) -> Physica
     let is_lower = end == End::Lower;
     let RangeValue::Finite(value) = &bound[0] else {
         // Every key is above MINVALUE and below MAXVALUE.
-        return Expr::Literal(Value::Boolean((bound[0] == RangeValue::Min) == is_lower));
+        let is_above = bound[0] == RangeValue::Min;
+        return Expr::Literal(Value::Boolean(if is_lower { is_above } else { !is_above }));
     };
     let compare = |op| Expr::Compare(op, (keys[0].clone(), Expr::Literal(value.clone())).into());
     if keys.len() == 1 {
@@ -274,7 +275,8 @@ impl PartitionTree {
     }
 
     /// Removes the partitions that contain one of `leaves`. The others keep their names, so that
-    /// queries of them still run, but their bounds are no longer meaningful.
+    /// queries of them still run. Their conditions may no longer be right, since those depend on
+    /// the ancestors and, for a default partition, on the siblings.
     pub fn remove_containing(&mut self, leaves: &BTreeSet<String>) {
         let old = self.clone();
         self.partitions.retain(|name, _| !leaves.iter().any(|leaf| old.is_within(leaf, name)));

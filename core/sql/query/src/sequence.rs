@@ -105,6 +105,7 @@ impl Sequence {
         let [min, max, restart] =
             [options.min, options.max, options.restart].map(|option| Some(option.flatten()));
         let options = SequenceOptions { min, max, restart, ..options.clone() };
+        // The default of START depends on the bounds, so those are set before the other options.
         new.set_range(&options);
         new.start = if new.increment > 0 { new.min } else { new.max };
         new.alter(&options).map(|()| new)
@@ -199,6 +200,7 @@ impl Sequence {
     /// The position after one call of `nextval`. Fails if the sequence is exhausted.
     pub fn next(&self, from: Position) -> SqlResult<Position> {
         let next = self.skip(from, 1);
+        // `skip` stands still at the limit. So does a cycle of a single value, which is no error.
         if next != from || self.cycle {
             return Ok(next);
         }

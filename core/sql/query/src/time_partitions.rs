@@ -33,6 +33,7 @@ pub struct TimePartitions {
     pub width: i64,
     /// The oldest partition. Dropping partitions advances both `start` and `end`.
     pub start: i64,
+    /// The first position after the newest partition.
     pub end: i64,
     /// Earlier partitions are in the cold tier.
     pub cold_before: i64,
@@ -72,8 +73,8 @@ impl TimePartitions {
         value.to_text(shardlab_sql_value::Dialect::Postgres).trim_end_matches(" 00:00:00").into()
     }
 
-    /// The partitions that may hold rows that satisfy all `conditions`. The range is never
-    /// reversed.
+    /// The partitions that may hold rows that satisfy all `conditions`, as a range that contains
+    /// their first positions. Its end need not be a boundary, and never precedes its start.
     pub fn prune<C: PartialEq, Q>(&self, column: &C, conditions: &[Expr<C, Q>]) -> Range<i64> {
         let positions = self.conjunction_bounds(column, conditions);
         if positions.is_empty() {
