@@ -99,6 +99,7 @@ impl SchemaImporter {
         mut reader: TokenReader<'_>,
         line: u32,
     ) {
+        // `Definitions` has no engine that could run a DROP or RENAME, so it amends the draft.
         if self.is_drafting_only && self.migrate(draft, reader).is_some() {
             return;
         }
@@ -149,6 +150,7 @@ impl SchemaImporter {
         let column_count = draft.columns.len();
         self.read_column(draft, reader);
         if draft.columns.len() > column_count {
+            // `swap_remove` moves the last column, which is the new one, to `position`.
             let old = draft.columns.swap_remove(position);
             let new_name = draft.columns[position].name.clone();
             if is_old(&new_name) {
@@ -205,36 +207,40 @@ impl SchemaImporter {
         let database = reader.name().unwrap_or_default();
         let mut has_regions = false;
         while reader.peek().is_some() {
-            if reader.eat(&["primary", "region"]) {
-                for region in read_region_names(&mut reader) {
-                    self.regions.retain(|other| *other != region);
-                    self.regions.insert(0, region);
-                }
-            } else if reader.eat(&["drop", "region"]) {
-                let dropped = read_region_names(&mut reader);
-                self.regions.retain(|region| !dropped.contains(region));
-            } else if reader.eat_any(&["region", "regions"]).is_some() {
-                for region in read_region_names(&mut reader) {
-                    if !self.regions.contains(&region) {
-                        self.regions.push(region);
-                    }
-                }
-            } else {
-                // SURVIVE REGION FAILURE and similar clauses name no new region.
-                if reader.eat_any(&["survive", "super", "secondary"]).is_some() {
-                    reader.eat(&["region"]);
-                } else {
-                    reader.next();
-                }
-                continue;
-            }
-            has_regions = true;
+            has_regions |= self.read_database_clause(&mut reader);
         }
         if has_regions {
             self.update_region_partitions();
         } else {
             self.warn(line, &database, IGNORED_REASON);
         }
+    }
+
+    /// Applies a clause that changes the regions, and returns true. Otherwise skips some input.
+    fn read_database_clause(&mut self, reader: &mut TokenReader<'_>) -> bool {
+        if reader.eat(&["primary", "region"]) {
+            for region in read_region_names(reader) {
+                self.regions.retain(|other| *other != region);
+                self.regions.insert(0, region);
+            }
+        } else if reader.eat(&["drop", "region"]) {
+            let dropped = read_region_names(reader);
+            self.regions.retain(|region| !dropped.contains(region));
+        } else if reader.eat_any(&["region", "regions"]).is_some() {
+            for region in read_region_names(reader) {
+                if !self.regions.contains(&region) {
+                    self.regions.push(region);
+                }
+            }
+        } else if reader.eat_any(&["survive", "super", "secondary"]).is_some() {
+            // In SURVIVE REGION FAILURE and similar clauses, the word REGION adds no region.
+            reader.eat(&["region"]);
+            return false;
+        } else {
+            reader.next();
+            return false;
+        }
+        true
     }
 
     /// Sets the distribution from Citus or a Vitess VSchema, overriding PARTITION BY.

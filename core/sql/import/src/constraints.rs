@@ -25,7 +25,8 @@ fn read_timing(reader: &mut TokenReader<'_>) -> &'static str {
 }
 
 impl SchemaImporter {
-    /// Reads a constraint on `column`, or a table constraint. Returns false if none follows.
+    /// Reads a constraint on `column`, or a table constraint. Returns false if none follows, in
+    /// which case a leading `CONSTRAINT name` has still been consumed.
     pub(crate) fn read_constraint(
         &mut self,
         draft: &mut TableDraft,

@@ -5,10 +5,11 @@
 //!
 //! ```sql
 //! INSERT INTO t VALUES (1);
-//! ALTER TABLE t ADD COLUMN b int NOT NULL DEFAULT 0;
+//! SELECT * FROM t;
+//! ALTER TABLE t ADD COLUMN b int;
 //! ```
 //!
-//! Folded into the draft, the new column would already exist when the INSERT runs. Such DDL is
+//! Folded into the draft, the new column would already exist when the SELECT runs. Such DDL is
 //! therefore deferred too, and deferred statements keep their order. The crate's documentation
 //! defines the terms.
 
@@ -82,39 +83,57 @@ impl SchemaImporter {
     }
 
     /// Whether DDL must run in input order, as a deferred statement, instead of being folded into a
-    /// draft. This applies to:
-    ///
-    /// - CREATE TABLE AS, if this engine can parse it;
-    /// - CREATE INDEX or a native ALTER TABLE (ADD COLUMN, DROP COLUMN, SHARD BY) that this engine
-    ///   can parse, after any deferred statement other than a view, typically a query or DML;
-    /// - an ALTER TABLE that drops, renames or changes a type, if this engine can parse it;
-    /// - any ALTER TABLE of a table that already has a deferred one.
+    /// draft. DDL that this engine cannot parse is generally folded anyway, since that at least
+    /// imports the parts that are understood.
     pub(crate) fn must_keep_order(&self, statement: &[Token]) -> bool {
         let mut reader = TokenReader::new(statement);
         let mut action = reader;
-        let follows_deferred_statement =
-            || self.deferred.iter().any(|deferred| deferred.view_name.is_none());
         let is_order_dependent = if reader.eat(&["create", "table"]) {
+            // The query of CREATE TABLE AS reads the other tables and their rows.
             reader.eat(&["if", "not", "exists"]);
             reader.qualified_name().is_some() && reader.at(&["as"])
         } else if let Some(table) = read_altered_table(&mut action) {
+            // Once one ALTER TABLE is deferred, the draft is out of date. Nothing more can be
+            // folded into it, whether or not the statement parses.
             if self.has_deferred_alter(&table) {
                 return true;
             }
-            let is_drafted =
-                || self.drafts.iter().any(|draft| draft.name == table && !draft.is_partition);
-            let native_actions = [["add", "column"], ["drop", "column"], ["shard", "by"]];
-            let is_native = || {
-                native_actions.iter().any(|words| action.at(words))
-                    && !detect::has_foreign_element(reader, /* is_declared */ &|_| false)
-            };
-            is_migration(action) && is_drafted() || follows_deferred_statement() && is_native()
+            self.is_order_dependent_alter(statement, &table, action)
         } else {
-            (reader.at(&["create", "index"]) || reader.at(&["create", "unique", "index"]))
-                && follows_deferred_statement()
+            let creates_index =
+                reader.at(&["create", "index"]) || reader.at(&["create", "unique", "index"]);
+            creates_index && self.follows_deferred_work()
         };
-        // A deferred statement must parse once it is translated into this engine's SQL.
         is_order_dependent && parse(&self.translate(statement), Dialect::Postgres).is_ok()
+    }
+
+    /// The test of `must_keep_order` for an ALTER TABLE. `action` is the part after the name.
+    fn is_order_dependent_alter(
+        &self,
+        statement: &[Token],
+        table: &str,
+        action: TokenReader<'_>,
+    ) -> bool {
+        // An import does not drop or rename anything in a draft, and leaves that to the engine.
+        let is_drafted = self.drafts.iter().any(|draft| draft.name == table && !draft.is_partition);
+        if is_drafted && is_migration(action) {
+            return true;
+        }
+        // The native actions change what an earlier query or INSERT would see. An action with a
+        // foreign type or option is not native, because only folding can translate it.
+        let native_actions = [["add", "column"], ["drop", "column"], ["shard", "by"]];
+        let is_native = native_actions.iter().any(|words| action.at(words))
+            && !detect::has_foreign_element(
+                TokenReader::new(statement),
+                /* is_declared */ &|_| false,
+            );
+        is_native && self.follows_deferred_work()
+    }
+
+    /// Whether a statement other than a view has been deferred, typically a query or DML. Views do
+    /// not count, because dumps list them before the indexes of their tables.
+    fn follows_deferred_work(&self) -> bool {
+        self.deferred.iter().any(|deferred| deferred.view_name.is_none())
     }
 
     fn has_deferred_alter(&self, table: &str) -> bool {

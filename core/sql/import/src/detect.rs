@@ -112,20 +112,14 @@ fn is_mysql_set(mut statement: TokenReader<'_>) -> bool {
 
 /// Whether CREATE TABLE has an option of another database after its column list.
 fn has_foreign_options(mut statement: TokenReader<'_>) -> bool {
-    // Words after AS belong to a query.
-    statement.eat(&["create", "table"])
-        && statement.qualified_name().is_some()
-        && statement.skip_to(&[
-            "partition",
-            "locality",
-            "engine",
-            "charset",
-            "auto_increment",
-            "as",
-        ])
-        && !statement.at(&["as"])
-        // EVERY marks our own time partitions.
-        && !statement.skip_to(&["every"])
+    if !statement.eat(&["create", "table"]) || statement.qualified_name().is_none() {
+        return false;
+    }
+    // The search also stops at AS, because the words after it belong to a query.
+    let stops = ["partition", "locality", "engine", "charset", "auto_increment", "as"];
+    let has_option = statement.skip_to(&stops) && !statement.at(&["as"]);
+    // PARTITION BY with EVERY is this engine's own syntax for time partitions.
+    has_option && !statement.skip_to(&["every"])
 }
 
 /// Whether CREATE TABLE or ALTER TABLE has a foreign type, an inline index or a MySQL column
@@ -173,6 +167,7 @@ fn fails_on_foreign_syntax(text: &str, resembles_dump: bool) -> bool {
     let failed_statement = before_error.iter().rev().find_map(Entry::statement).unwrap_or_default();
     let is_in_ddl = TokenReader::new(failed_statement).eat_any(&["alter", "create"]).is_some();
     let lexeme = text.get(span.start as usize..span.end as usize).unwrap_or_default();
-    resembles_dump && is_in_ddl
-        || FOREIGN_LEXEMES.iter().any(|foreign| foreign.eq_ignore_ascii_case(lexeme))
+    let is_foreign_lexeme =
+        FOREIGN_LEXEMES.iter().any(|foreign| foreign.eq_ignore_ascii_case(lexeme));
+    is_foreign_lexeme || (resembles_dump && is_in_ddl)
 }

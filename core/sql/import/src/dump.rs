@@ -62,11 +62,13 @@ impl SchemaImporter {
         }
         let Some(statement) = entry.statement() else { return };
         let mut reader = TokenReader::new(statement);
-        // Statements such as GRANT, WITH and CREATE TRIGGER contain the same keywords.
-        let is_simple = reader.eat_any(&["create", "alter", "drop", "set", "use", "comment", "go"]);
+        // Only some statements are searched, because GRANT, WITH, CREATE TRIGGER and the like may
+        // contain CREATE TABLE or INSERT INTO legitimately.
+        let simple_verb =
+            reader.eat_any(&["create", "alter", "drop", "set", "use", "comment", "go"]);
         let is_routine =
             statement.iter().take(OBJECT_KIND_TOKENS).any(|token| token.is_word(&ROUTINES));
-        if is_simple.is_none() || is_routine {
+        if simple_verb.is_none() || is_routine {
             return;
         }
         while reader.skip_to(&["create", "alter", "insert"]) {
@@ -108,12 +110,21 @@ pub(crate) fn split(text: &str, first_line: u32) -> Vec<Entry<'_>> {
     splitter.entries
 }
 
+/// Whether a statement defines one of the `ROUTINES`.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+enum StatementKind {
+    /// The statement has not begun, or its CREATE has yet to name the kind of object.
+    #[default]
+    Undecided,
+    Routine,
+    Ordinary,
+}
+
 /// The statement that is being read.
 #[derive(Default)]
 struct PartialStatement {
     tokens: Vec<Token>,
-    /// Whether this defines one of the `ROUTINES`; `None` until the kind of object is known.
-    is_routine: Option<bool>,
+    kind: StatementKind,
     /// The number of open parentheses, BEGINs and CASEs in a routine.
     depth: u32,
     /// The reason why the statement cannot be imported.
@@ -121,29 +132,37 @@ struct PartialStatement {
 }
 
 impl PartialStatement {
-    /// Follows the nesting of a routine, whose inner statements must not be taken for the dump's.
+    /// Takes note of `token` before it is appended. `rest` is positioned just after it.
     fn track(&mut self, token: scanner::Token<'_>, rest: &Scanner<'_>) {
-        match self.is_routine {
-            None if self.tokens.is_empty() && !token.is("create") => self.is_routine = Some(false),
-            None if token.is_any(&OTHER_OBJECTS) => self.is_routine = Some(false),
-            None if token.is_any(&ROUTINES) => self.is_routine = Some(true),
-            None | Some(false) => {}
-            Some(true) => {
-                let previous = self.tokens.last().map_or("", |last| last.text.as_str());
-                // BEGIN may also be the name of a parameter or a column.
-                let opens_block = token.is("begin") && self.depth == 0 && previous != "."
-                    || token.is("case") && previous != "end";
-                // END IF and the like close a construct whose start was not counted.
-                let ends_other_construct = || {
-                    rest.peek().is_some_and(|next| next.is_any(&["if", "loop", "while", "repeat"]))
-                };
-                let closes_block = token.is("end") && !ends_other_construct();
-                if opens_block || token.text == "(" {
-                    self.depth += 1;
-                } else if closes_block || token.text == ")" {
-                    self.depth = self.depth.saturating_sub(1);
+        match self.kind {
+            StatementKind::Undecided => {
+                let lacks_create = self.tokens.is_empty() && !token.is("create");
+                if lacks_create || token.is_any(&OTHER_OBJECTS) {
+                    self.kind = StatementKind::Ordinary;
+                } else if token.is_any(&ROUTINES) {
+                    self.kind = StatementKind::Routine;
                 }
             }
+            StatementKind::Routine => self.track_nesting(token, rest),
+            StatementKind::Ordinary => {}
+        }
+    }
+
+    /// Follows the nesting of a routine, whose inner statements must not be taken for the dump's.
+    fn track_nesting(&mut self, token: scanner::Token<'_>, rest: &Scanner<'_>) {
+        let previous = self.tokens.last().map_or("", |last| last.text.as_str());
+        // Within parentheses or after a dot, BEGIN may be the name of a parameter or a column.
+        let opens_body = token.is("begin") && self.depth == 0 && previous != ".";
+        // The CASE of END CASE opens nothing.
+        let opens_case = token.is("case") && previous != "end";
+        // END IF and the like close a construct whose start was not counted.
+        let ends_other_construct =
+            || rest.peek().is_some_and(|next| next.is_any(&["if", "loop", "while", "repeat"]));
+        let closes_block = token.is("end") && !ends_other_construct();
+        if opens_body || opens_case || token.text == "(" {
+            self.depth += 1;
+        } else if closes_block || token.text == ")" {
+            self.depth = self.depth.saturating_sub(1);
         }
     }
 
@@ -191,7 +210,7 @@ impl<'t> Splitter<'t> {
             return self.finish_statement();
         }
         // Under a custom delimiter, only that delimiter ends a routine.
-        let is_in_routine = self.current.is_routine == Some(true)
+        let is_in_routine = self.current.kind == StatementKind::Routine
             && (self.delimiter.is_some() || self.current.depth > 0);
         match token.class {
             Class::Comment => {}
@@ -271,6 +290,7 @@ impl<'t> Splitter<'t> {
         end
     }
 
+    /// Appends a token to the current statement, after correcting where the scanner ended it.
     fn push(&mut self, mut token: scanner::Token<'t>) {
         let is_stray_backtick = self.syntax == Syntax::Postgres
             && token.text.starts_with('`')
@@ -282,6 +302,7 @@ impl<'t> Splitter<'t> {
         } else if token.class == Class::Word
             && let Some(length) = token.text.find(is_blank)
         {
+            // The scanner took a no-break space for a letter, but it ends the word.
             token.text = &token.text[..length];
             self.scanner.seek(token.end());
         }

@@ -113,13 +113,16 @@ impl SchemaImporter {
             let pending_count = pending.len();
             let mut blocked = Vec::new();
             for position in pending {
-                let is_blocked = parents[position].iter().any(|parent| {
+                // A table need not wait for itself, nor for a partition, which is never created.
+                let is_awaited = |parent: &usize| {
                     *parent != position
                         && !self.drafts[*parent].is_partition
                         && !order.contains(parent)
-                });
+                };
+                let is_blocked = parents[position].iter().any(is_awaited);
                 if is_blocked { blocked.push(position) } else { order.push(position) }
             }
+            // A round without progress means that the remaining tables contain a cycle.
             if blocked.len() == pending_count {
                 let in_cycle = table_in_cycle(&blocked, &parents);
                 blocked.retain(|position| *position != in_cycle);
@@ -205,6 +208,7 @@ impl SchemaImporter {
         }
         let all_bounds: Vec<String> = lows.into_iter().chain(highs).collect();
         let mut bounds = self.sort_bounds(&all_bounds, &column.data_type.name);
+        // The first and last shard are open-ended, so an outer bound would add an empty shard.
         if !unbounded_below && !bounds.is_empty() {
             bounds.remove(0);
         }

@@ -82,10 +82,10 @@ fn constraint_prefix(name: Option<&String>) -> String {
 
 /// A key as a clause. A primary key of one column is written on that column.
 fn key_clause(draft: &TableDraft, key: &UniqueKeyDraft) -> Clause {
-    let position = draft
-        .columns
-        .iter()
-        .position(|column| key.primary && key.columns == [column.name.as_str()]);
+    let position = match &key.columns[..] {
+        [only] if key.primary => draft.columns.iter().position(|column| column.name == *only),
+        _ => None,
+    };
     let (place, columns) = match position {
         Some(position) => (Place::Column(position), String::new()),
         None => (Place::Constraint, format!(" ({})", identifier_list(&key.columns))),
@@ -137,6 +137,7 @@ impl SchemaImporter {
         clauses.extend(self.check_clauses(&draft));
         clauses.extend(draft.foreign_keys.iter().map(|key| self.foreign_key_clause(key)));
         clauses.push(shard_by);
+        // Usually the engine accepts every clause, and none has to be tried by itself.
         let mut postponed = Vec::new();
         if script.push(&create_table_sql(&draft, clauses.iter())).is_err() {
             let accepted = self.accepted_clauses(&draft, clauses, script, &mut postponed);
@@ -201,7 +202,8 @@ impl SchemaImporter {
         weaker
     }
 
-    /// The GENERATED or DEFAULT clause of a column.
+    /// The GENERATED or DEFAULT clause of a column. Returns `None` if it has neither, or if its
+    /// default is redundant or does not work.
     fn value_clause(&mut self, draft: &TableDraft, position: usize) -> Option<Clause> {
         let column = &draft.columns[position];
         let clause = |kind, sql: String| {

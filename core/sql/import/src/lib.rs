@@ -278,16 +278,17 @@ impl SchemaImporter {
 
     /// Reads a statement after its CREATE.
     fn read_create(&mut self, mut reader: TokenReader<'_>, line: u32) {
-        let mut prefix = String::from("CREATE");
-        // Modifiers such as OR REPLACE, UNIQUE and ALGORITHM=UNDEFINED precede the object type.
-        let mut is_unique = false;
+        // Modifiers such as OR REPLACE, UNIQUE and ALGORITHM=UNDEFINED precede the object type. The
+        // words that were skipped name the statement in a warning, if no object type follows.
+        let mut skipped_words = String::from("CREATE");
+        let (mut is_unique, mut is_materialized) = (false, false);
         while let Some(token) = reader.next() {
             let keyword = token.text.as_str();
             match keyword {
                 "table" => return self.create_table(reader, line),
                 "index" => return self.create_index(reader, is_unique, line),
                 "view" => {
-                    if prefix.contains("MATERIALIZED") {
+                    if is_materialized {
                         let reason = "materialized view imported as a regular view";
                         let name = reader
                             .clone()
@@ -317,11 +318,12 @@ impl SchemaImporter {
                 }
                 _ => {
                     is_unique |= keyword == "unique";
-                    prefix = format!("{prefix} {}", keyword.to_uppercase());
+                    is_materialized |= keyword == "materialized";
+                    skipped_words = format!("{skipped_words} {}", keyword.to_uppercase());
                 }
             }
         }
-        self.warn(line, &prefix, "unrecognized statement");
+        self.warn(line, &skipped_words, "unrecognized statement");
     }
 
     /// Defers a view, without the modifiers that stood between CREATE and VIEW.

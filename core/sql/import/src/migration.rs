@@ -89,17 +89,33 @@ impl SchemaImporter {
             self.rename_table(draft, &reader.qualified_name()?.name);
         } else if reader.eat(&["rename"]) {
             reader.eat(&["column"]);
-            let old = reader.name().filter(|_| reader.eat(&["to"]))?;
+            let old = reader.name()?;
+            if !reader.eat(&["to"]) {
+                return None;
+            }
             self.rename_column(draft, &old, &reader.name()?);
+        } else if reader.eat(&["alter"]) {
+            self.change_column_type(draft, reader)?;
         } else {
-            reader.eat_any(&["alter"])?;
-            reader.eat(&["column"]);
-            let name = reader.name()?;
-            reader.eat(&["set", "data"]);
-            reader.eat_any(&["type"])?;
-            let data_type = self.read_type(&mut reader)?;
-            draft.columns.iter_mut().find(|column| column.name == name)?.data_type = data_type;
+            return None;
         }
+        Some(())
+    }
+
+    /// Applies `[COLUMN] name [SET DATA] TYPE type`. Returns `None` for any other change.
+    fn change_column_type(
+        &self,
+        draft: &mut TableDraft,
+        mut reader: TokenReader<'_>,
+    ) -> Option<()> {
+        reader.eat(&["column"]);
+        let name = reader.name()?;
+        reader.eat(&["set", "data"]);
+        if !reader.eat(&["type"]) {
+            return None;
+        }
+        let data_type = self.read_type(&mut reader)?;
+        draft.columns.iter_mut().find(|column| column.name == name)?.data_type = data_type;
         Some(())
     }
 

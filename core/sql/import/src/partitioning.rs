@@ -44,7 +44,7 @@ fn named_argument<'t>(args: &[&'t [Token]], name: &str) -> Option<&'t str> {
     })
 }
 
-/// Returns `None` for any expression but a column.
+/// The column that a key expression consists of, or `None` if it is anything more.
 fn column_name(expr: &[Token]) -> Option<String> {
     let [token] = expr else { return None };
     matches!(token.kind, TokenKind::Word | TokenKind::QuotedIdent).then(|| token.text.clone())
@@ -183,8 +183,10 @@ impl SchemaImporter {
             self.warn(line, &draft.name, "partitioning by an expression is not supported");
             return;
         };
+        // `columns` ends before the first expression in the key. Only a hash can use several.
+        let has_expression = columns.len() < key_exprs.len();
         let max_columns = if matches!(method, "hash" | "key") { MAX_SHARD_KEY_COLUMNS } else { 1 };
-        if columns.len() < key_exprs.len() || columns.len() > max_columns {
+        if has_expression || columns.len() > max_columns {
             columns.truncate(1);
             self.warn(line, &draft.name, "only the first column of the partition key is used");
         }
@@ -327,6 +329,7 @@ impl SchemaImporter {
             TableDistribution::Reference
         } else {
             // The positional arguments are the table, the shard key column and the method.
+            // A named argument has several tokens, and may be something other than the method.
             let is_third_arg_named = args.get(2).is_some_and(|arg| arg.len() > 1);
             let method = named_argument(&args, "distribution_type")
                 .or_else(|| string_argument(&args, 2).filter(|_| !is_third_arg_named));

@@ -70,6 +70,18 @@ pub(crate) fn at_index_or_family_definition(reader: TokenReader<'_>) -> bool {
     rest.bracketed().is_some_and(|inner| !inner.first().is_some_and(is_number))
 }
 
+/// Strips the native GLOBAL, GLOBAL ASYNC or LOCAL from the end of an index definition. Returns its
+/// SQL with a leading space, or `None` for a local index, which is the default.
+fn strip_index_scope(reader: &mut TokenReader<'_>) -> Option<&'static str> {
+    let global_sql = if reader.eat_suffix(&["global", "async"]) {
+        Some(" global async")
+    } else {
+        reader.eat_suffix(&["global"]).then_some(" global")
+    };
+    reader.eat_suffix(&["local"]);
+    global_sql
+}
+
 impl SchemaImporter {
     /// The name under which the table `path` is imported. All schemas merge into one, so of two
     /// tables with the same name, one gets its schema as a prefix. The table in `public` keeps its
@@ -83,14 +95,13 @@ impl SchemaImporter {
             .drafts
             .iter_mut()
             .find(|draft| draft.name == path.name && draft.source_name != *path);
-        match (existing, prefixed(path)) {
-            (Some(_), Some(name)) => return name,
-            (Some(existing), None) => {
-                if let Some(prefixed_name) = prefixed(&existing.source_name) {
-                    existing.name = prefixed_name;
-                }
-            }
-            (None, _) => {}
+        let Some(existing) = existing else { return path.name.clone() };
+        if let Some(prefixed_name) = prefixed(path) {
+            return prefixed_name;
+        }
+        // The new table is in `public`, so the earlier one gives way.
+        if let Some(prefixed_name) = prefixed(&existing.source_name) {
+            existing.name = prefixed_name;
         }
         path.name.clone()
     }
@@ -292,21 +303,20 @@ impl SchemaImporter {
         let columns = reader.column_list();
         let key_sql = columns.as_deref().map_or_else(|| self.translate(keys), identifier_list);
         sql += &format!("({key_sql})");
-        // A trailing GLOBAL, GLOBAL ASYNC or LOCAL is native syntax. INCLUDE saves a global index
-        // from fetching the row from another shard. A local index never has to, so it drops the
-        // clause.
-        let included = reader.eat(&["include"]).then(|| reader.column_list()).flatten();
-        let scope = reader.eat_suffix(&["global", "async"]).then_some(" global async");
-        let scope = scope.or_else(|| reader.eat_suffix(&["global"]).then_some(" global"));
-        reader.eat_suffix(&["local"]);
-        if let Some(included) = scope.and(included) {
+        let included = if reader.eat(&["include"]) { reader.column_list() } else { None };
+        let global_sql = strip_index_scope(&mut reader);
+        // INCLUDE saves a global index from fetching the row from another shard. A local index
+        // never has to, so it drops the clause.
+        if global_sql.is_some()
+            && let Some(included) = included
+        {
             sql += &format!(" include ({})", identifier_list(&included));
         }
         sql += read_nulls(&mut reader);
         if reader.skip_to(&["where"]) && reader.eat(&["where"]) {
             sql += &format!(" where {}", self.translate(strip_parens(reader.tokens)));
         }
-        sql += scope.unwrap_or_default();
+        sql += global_sql.unwrap_or_default();
         let key_name = columns.map_or("expr".into(), |columns| columns.join("_"));
         let name = name.map_or_else(|| format!("{}_{key_name}_idx", draft.name), String::from);
         draft.indexes.push(IndexDraft { name, unique, definition_sql: sql, line });

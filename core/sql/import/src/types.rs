@@ -98,18 +98,20 @@ fn string_literals(tokens: &[Token]) -> Vec<String> {
 fn map_type(name: &str, args: &[Token]) -> MappedType {
     let modifiers =
         args.iter().map(|token| token.text.as_str()).collect::<String>().replace(',', ", ");
-    let equivalent = match (name, closest_type(name), equivalent_type(name)) {
-        ("bit", ..) if matches!(&*modifiers, "" | "1") => {
-            return MappedType::approximate(name, "boolean");
-        }
-        ("enum", ..) => {
-            return MappedType {
-                enum_values: string_literals(args),
-                ..MappedType::approximate(name, "text")
-            };
-        }
-        (_, None, Some(equivalent)) => MappedType::exact(equivalent),
-        (_, closest, _) => return MappedType::approximate(name, closest.unwrap_or("text")),
+    if name == "bit" && matches!(&*modifiers, "" | "1") {
+        return MappedType::approximate(name, "boolean");
+    }
+    if name == "enum" {
+        let enum_values = string_literals(args);
+        return MappedType { enum_values, ..MappedType::approximate(name, "text") };
+    }
+    // A substitute takes priority, so that a name such as `blob` gets its warning even though the
+    // engine would accept it.
+    if let Some(closest) = closest_type(name) {
+        return MappedType::approximate(name, closest);
+    }
+    let Some(equivalent) = equivalent_type(name).map(MappedType::exact) else {
+        return MappedType::approximate(name, "text");
     };
     // The modifier of an integer is MySQL's display width.
     if args.is_empty() || equivalent.builtin().is_some_and(Type::is_integer) {
@@ -136,16 +138,21 @@ fn read_builtin_type(mut name: &str, reader: &mut TokenReader<'_>) -> MappedType
             reader.qualified_name();
         } else if reader.at(&["("]) {
             args = reader.bracketed().unwrap_or_default();
-        } else if !reader.eat(&["without", "time", "zone"])
-            && reader.eat_any(&["precision", "signed", "binary"]).is_none()
-        {
-            break;
+        } else {
+            // These words do not change the type. Any other word ends it.
+            let is_ignored = reader.eat(&["without", "time", "zone"])
+                || reader.eat_any(&["precision", "signed", "binary"]).is_some();
+            if !is_ignored {
+                break;
+            }
         }
     }
     let mapped = map_type(name, args);
+    if !is_unsigned {
+        return mapped;
+    }
     // An unsigned integer needs the next wider type to hold its upper half.
     let widened = match mapped.name.as_str() {
-        _ if !is_unsigned => return mapped,
         "smallint" => "integer",
         "integer" => "bigint",
         other => other,

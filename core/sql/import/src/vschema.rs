@@ -6,11 +6,11 @@
 //! ```json
 //! { "vindexes": { "by_id": { "type": "hash" } },
 //!   "tables": { "users": { "column_vindexes": [{ "column": "id", "name": "by_id" }] } } }
+//! ```
 //!
 //! This example shards `users` by the hash of `id`. A *keyspace* is Vitess's name for a database,
 //! and a *lookup vindex* finds the shard of a value in a table. The crate's documentation defines
 //! the other terms.
-//! ```
 
 use crate::SchemaImporter;
 use crate::draft::{ColumnDraft, IndexDraft, TableDistribution, TableDraft};
@@ -195,7 +195,8 @@ impl SchemaImporter {
         self.drafts[draft].indexes.push(IndexDraft {
             // The suffix avoids a clash with a lookup table that is named after its vindex.
             name: format!("{}_vindex", vindex.name),
-            // A unique vindex is unique only in its owner table.
+            // A unique vindex is unique only in its owner table. The index has just its first
+            // column, which need not be unique by itself if there are more.
             unique: vindex.kind.contains("unique")
                 && !vindex.has_further_columns
                 && vindex.owner.as_deref() == Some(table),
