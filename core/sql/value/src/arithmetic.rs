@@ -5,7 +5,8 @@
 //! converts text to a number, returns NULL for a division by zero, and continues with doubles after
 //! an integer overflow.
 
-use crate::cast::{coerce_to_number, format_real};
+use crate::affinity::coerce_to_number;
+use crate::float_text::format_real;
 use crate::operator::BinaryOp;
 use crate::{Decimal, Dialect, SqlError, SqlResult, SqlState, Value, datetime};
 use alloc::format;

@@ -1,14 +1,14 @@
 //! Conversions of a value to another type, for CAST and for assignments to columns.
 //!
 //! PostgreSQL's casts are strict: `'12x'::int` is an error. SQLite's never fail, and take as much
-//! of a string as forms a number, so the same cast gives 12. The conversion of doubles to text is
-//! here too. Which casts a statement may use at all is decided in `cast_context`.
+//! of a string as forms a number, so the same cast gives 12. Those lenient rules are in
+//! `affinity`. Which casts a statement may use at all is decided in `cast_context`.
 
+use crate::affinity::{coerce_to_number, integer_if_exact};
 use crate::datetime::cast_to_temporal;
 use crate::json::{cast_from_jsonb, cast_to_json};
 use crate::{Decimal, Dialect, SqlError, SqlResult, SqlState, Type, Value, string};
 use alloc::format;
-use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::fmt::Display;
 use core::num::IntErrorKind;
@@ -297,148 +297,6 @@ pub(crate) fn round_even(number: f64) -> f64 {
     } else {
         (number + TWO_POW_52) - TWO_POW_52
     }
-}
-
-/// Slightly below 2^63: doubles of smaller magnitude convert to `i64` without saturating.
-pub(crate) const I64_SAFE_MAGNITUDE: f64 = 9.2e18;
-
-fn integer_if_exact(number: f64) -> Value {
-    let integer_part = number as i64;
-    if integer_part as f64 == number && number.abs() < I64_SAFE_MAGNITUDE {
-        Value::Integer(integer_part)
-    } else {
-        Value::Real(number)
-    }
-}
-
-/// SQLite's coercion: the numeric prefix of a string, or 0.
-#[must_use]
-pub fn coerce_to_number(value: &Value) -> Value {
-    match value {
-        Value::Text(text) => {
-            let text = text.trim_start();
-            let length = numeric_prefix_len(text);
-            parse_number(&text[..length]).unwrap_or(Value::Integer(0))
-        }
-        Value::Boolean(truth) => Value::Integer((*truth).into()),
-        Value::Float4(number) => Value::Real(f64::from(*number)),
-        Value::Bytes(bytes) => {
-            coerce_to_number(&Value::Text(String::from_utf8_lossy(bytes).into()))
-        }
-        value => value.clone(),
-    }
-}
-
-/// SQLite's NUMERIC affinity: converts a string only if all of it is a number.
-#[must_use]
-pub fn apply_numeric_affinity(value: &Value) -> Value {
-    let Value::Text(text) = value else { return value.clone() };
-    let text = text.trim();
-    if text.is_empty() || numeric_prefix_len(text) != text.len() {
-        return value.clone();
-    }
-    match parse_number(text) {
-        Some(Value::Real(number)) => integer_if_exact(number),
-        Some(number) => number,
-        None => value.clone(),
-    }
-}
-
-/// The length of the longest prefix of the form `[sign] digits [. digits] [e [sign] digits]`.
-fn numeric_prefix_len(text: &str) -> usize {
-    let bytes = text.as_bytes();
-    let count_digits =
-        |from: usize| bytes[from..].iter().take_while(|byte| byte.is_ascii_digit()).count();
-    let sign_len = usize::from(matches!(bytes.first(), Some(b'+' | b'-')));
-    let integer_len = count_digits(sign_len);
-    let mut end = sign_len + integer_len;
-    let mut fraction_len = 0;
-    if bytes.get(end) == Some(&b'.') {
-        fraction_len = count_digits(end + 1);
-        if integer_len + fraction_len > 0 {
-            end += 1 + fraction_len;
-        }
-    }
-    if integer_len + fraction_len == 0 {
-        return 0;
-    }
-    if matches!(bytes.get(end), Some(b'e' | b'E')) {
-        let sign_len = usize::from(matches!(bytes.get(end + 1), Some(b'+' | b'-')));
-        let exponent_len = count_digits((end + 1 + sign_len).min(bytes.len()));
-        if exponent_len > 0 {
-            end += 1 + sign_len + exponent_len;
-        }
-    }
-    end
-}
-
-fn parse_number(text: &str) -> Option<Value> {
-    if let Ok(number) = text.parse() {
-        return Some(Value::Integer(number));
-    }
-    text.parse().ok().map(Value::Real)
-}
-
-/// The decimal digits that a double and a single-precision number always preserve.
-const DOUBLE_DIGITS: i32 = 15;
-const FLOAT4_DIGITS: i32 = 6;
-
-/// PostgreSQL prints the shortest round-trip form, SQLite at most 15 digits.
-#[must_use]
-pub fn format_real(number: f64, dialect: Dialect) -> String {
-    if number.is_nan() {
-        return "NaN".into();
-    }
-    if number.is_infinite() {
-        let infinity = if dialect.is_sqlite() { "Inf" } else { "Infinity" };
-        return if number < 0.0 { format!("-{infinity}") } else { infinity.into() };
-    }
-    let scientific =
-        if dialect.is_sqlite() { format!("{number:.14e}") } else { format!("{number:e}") };
-    format_digits(&scientific, DOUBLE_DIGITS, dialect)
-}
-
-pub(crate) fn format_float4(number: f32) -> String {
-    if !number.is_finite() {
-        return format_real(number.into(), Dialect::Postgres);
-    }
-    format_digits(&format!("{number:e}"), FLOAT4_DIGITS, Dialect::Postgres)
-}
-
-/// Rewrites Rust's scientific notation in the style of C's `%g`. With a `precision` of 15, `1.5e3`
-/// becomes `1500` and `1.5e20` becomes `1.5e+20`. SQLite always shows a fraction, as in `1500.0`.
-fn format_digits(scientific: &str, precision: i32, dialect: Dialect) -> String {
-    let (digits, exponent) = scientific.split_once('e').unwrap_or((scientific, "0"));
-    let exponent: i32 = exponent.parse().unwrap_or(0);
-    let (sign, digits) = digits.strip_prefix('-').map_or(("", digits), |rest| ("-", rest));
-    let digits = digits.replace('.', "");
-    let digits = digits.trim_end_matches('0');
-    let digits = if digits.is_empty() { "0" } else { digits };
-    // Like C's `%g`, use scientific notation only outside this range of exponents.
-    let magnitude = if (-4..precision).contains(&exponent) {
-        let integer_digits = usize::try_from(exponent + 1).unwrap_or(0);
-        if exponent < 0 {
-            format!("0.{}{digits}", "0".repeat(exponent.unsigned_abs() as usize - 1))
-        } else if digits.len() <= integer_digits {
-            format!("{digits}{}.0", "0".repeat(integer_digits - digits.len()))
-        } else {
-            format!("{}.{}", &digits[..integer_digits], &digits[integer_digits..])
-        }
-    } else {
-        let rest = if digits.len() > 1 { &digits[1..] } else { "0" };
-        let sign = if exponent < 0 { '-' } else { '+' };
-        let fraction = if digits.len() > 1 || dialect.is_sqlite() {
-            format!(".{rest}")
-        } else {
-            String::new()
-        };
-        format!("{}{fraction}e{sign}{:02}", &digits[..1], exponent.unsigned_abs())
-    };
-    let magnitude = match magnitude.strip_suffix(".0") {
-        Some(integer_part) if !dialect.is_sqlite() => integer_part.to_string(),
-        _ => magnitude,
-    };
-    format!("{sign}{magnitude}")
 }
 
 #[cfg(test)]

@@ -20,6 +20,7 @@ extern crate alloc;
 #[cfg(test)]
 extern crate std;
 
+mod affinity;
 mod arithmetic;
 pub mod array;
 mod cast;
@@ -31,6 +32,7 @@ mod decimal;
 pub mod dialect;
 mod enumeration;
 pub mod error;
+mod float_text;
 mod identity;
 pub mod json;
 mod like;
@@ -43,11 +45,10 @@ mod round;
 pub mod sqlstate;
 mod string;
 
+pub use affinity::{apply_numeric_affinity, coerce_to_number};
 pub use arithmetic::{binary_op, check_float_overflow, negate};
 pub use array::{Array, Dimension};
-pub use cast::{
-    apply_numeric_affinity, cast, check_integer_range, coerce_to_number, decode_hex, format_real,
-};
+pub use cast::{cast, check_integer_range, decode_hex};
 pub use cast_context::CastContext;
 pub use data_type::{ElementType, EnumId, Type};
 pub use datetime::calendar::{MICROS_PER_DAY, UNIX_EPOCH_DAY};
@@ -56,6 +57,7 @@ pub use decimal::{Decimal, RoundingMode};
 pub use dialect::Dialect;
 pub use enumeration::EnumValue;
 pub use error::{SqlError, SqlResult};
+pub use float_text::format_real;
 pub use json::Json;
 pub use like::{checked_like, like};
 pub use record::Record;
@@ -169,7 +171,7 @@ impl Value {
             Self::Boolean(true) => "t".into(),
             Self::Boolean(false) => "f".into(),
             Self::Integer(number) => number.to_string(),
-            Self::Float4(number) => cast::format_float4(*number),
+            Self::Float4(number) => float_text::format_float4(*number),
             Self::Real(number) => format_real(*number, dialect),
             Self::Numeric(number) => number.to_string(),
             Self::Text(text) | Self::Padded(text) | Self::Json(text) => text.to_string(),
