@@ -12,7 +12,7 @@ use crate::{Decimal, Dialect, SqlError, SqlResult, SqlState, Value, datetime};
 use alloc::format;
 use alloc::string::String;
 
-/// A NULL operand yields NULL.
+/// Evaluates `left op right`. A NULL operand yields NULL.
 pub fn binary_op(op: BinaryOp, left: &Value, right: &Value, dialect: Dialect) -> SqlResult<Value> {
     if left.is_null() || right.is_null() {
         return Ok(Value::Null);
@@ -97,7 +97,7 @@ pub fn negate(value: &Value, dialect: Dialect) -> SqlResult<Value> {
     }
 }
 
-/// Non-numeric values convert to 0.
+/// A number as the nearest double. Any other value gives 0.
 pub(crate) fn as_real(value: &Value) -> f64 {
     match value {
         Value::Integer(number) => *number as f64,
@@ -203,12 +203,12 @@ fn float_op(op: BinaryOp, left: f64, right: f64, dialect: Dialect) -> SqlResult<
     if result.is_nan() && dialect.is_sqlite() {
         return Ok(Value::Null);
     }
-    let is_zero_product_or_quotient =
-        matches!(op, BinaryOp::Multiply | BinaryOp::Divide) && result == 0.0;
-    // PostgreSQL rejects overflow to infinity and underflow of nonzero operands to zero.
-    let is_out_of_range =
-        result.is_infinite() || is_zero_product_or_quotient && left != 0.0 && right != 0.0;
-    if is_out_of_range && left.is_finite() && right.is_finite() && !dialect.is_sqlite() {
+    // PostgreSQL rejects a result that became infinite or zero only for lack of range. An infinite
+    // operand can lead to either legitimately, and so can a sum to zero.
+    let has_finite_operands = left.is_finite() && right.is_finite();
+    let is_scaling = matches!(op, BinaryOp::Multiply | BinaryOp::Divide);
+    let underflows = is_scaling && result == 0.0 && left != 0.0 && right != 0.0;
+    if has_finite_operands && (result.is_infinite() || underflows) && !dialect.is_sqlite() {
         let (left, right) = (format_real(left, dialect), format_real(right, dialect));
         return Err(SqlError::new(
             SqlState::NumericValueOutOfRange,

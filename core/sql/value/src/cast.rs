@@ -197,7 +197,9 @@ fn cast_to_float4(value: &Value) -> SqlResult<Value> {
         }
         _ => wide as f32,
     };
-    if narrow.is_infinite() && wide.is_finite() || narrow == 0.0 && wide != 0.0 {
+    let overflows = narrow.is_infinite() && wide.is_finite();
+    let underflows = narrow == 0.0 && wide != 0.0;
+    if overflows || underflows {
         return Err(out_of_range(value.to_text(Dialect::Postgres), Type::Float4));
     }
     Ok(Value::Float4(narrow))
@@ -244,6 +246,7 @@ fn is_non_finite(value: &Value) -> bool {
     match value {
         Value::Real(number) => !number.is_finite(),
         Value::Float4(number) => !number.is_finite(),
+        // A string without digits parses only if it is such a word. `1e999` is merely too large.
         Value::Text(text) => {
             !text.bytes().any(|byte| byte.is_ascii_digit()) && text.trim().parse::<f64>().is_ok()
         }

@@ -251,7 +251,9 @@ impl Type {
         }
     }
 
-    /// The wider of two numeric, date/time, string or array types; otherwise `self`.
+    /// The type that holds the values of both, as for the branches of CASE or UNION. That is the
+    /// wider of two numeric or date/time types, and for arrays it applies to their elements. Of two
+    /// string types, `self` wins without its length. Unrelated types also give `self`.
     #[must_use]
     pub fn common_type(self, other: Self) -> Self {
         if let (Some(left), Some(right)) = (self.element(), other.element()) {
@@ -280,10 +282,12 @@ impl Type {
     /// other without a conversion. CHAR without a length differs from other strings by its padding.
     #[must_use]
     pub fn has_same_representation(self, other: Self) -> bool {
+        let is_unpadded_string =
+            |data_type: Self| data_type.is_string() && data_type != Self::Char(None);
         self == other
-            || self.is_integer() && other.is_integer()
-            || self.is_decimal() && other.is_decimal()
-            || self.is_string() && other.is_string() && ![self, other].contains(&Self::Char(None))
+            || (self.is_integer() && other.is_integer())
+            || (self.is_decimal() && other.is_decimal())
+            || (is_unpadded_string(self) && is_unpadded_string(other))
     }
 
     #[must_use]

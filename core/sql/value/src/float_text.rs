@@ -6,7 +6,7 @@
 
 use crate::Dialect;
 use alloc::format;
-use alloc::string::{String, ToString};
+use alloc::string::String;
 
 /// The decimal digits that a double and a single-precision number always preserve.
 const DOUBLE_DIGITS: i32 = 15;
@@ -34,38 +34,36 @@ pub(crate) fn format_float4(number: f32) -> String {
     format_digits(&format!("{number:e}"), FLOAT4_DIGITS, Dialect::Postgres)
 }
 
-/// Rewrites Rust's scientific notation in the style of C's `%g`. With a `precision` of 15, `1.5e3`
-/// becomes `1500` and `1.5e20` becomes `1.5e+20`. SQLite always shows a fraction, as in `1500.0`.
+/// Rewrites Rust's scientific notation in the style of C's `%g`, which keeps an exponent only if
+/// that is below -4 or at least `precision`.
 fn format_digits(scientific: &str, precision: i32, dialect: Dialect) -> String {
-    let (digits, exponent) = scientific.split_once('e').unwrap_or((scientific, "0"));
+    let (mantissa, exponent) = scientific.split_once('e').unwrap_or((scientific, "0"));
     let exponent: i32 = exponent.parse().unwrap_or(0);
-    let (sign, digits) = digits.strip_prefix('-').map_or(("", digits), |rest| ("-", rest));
-    let digits = digits.replace('.', "");
+    let sign = if mantissa.starts_with('-') { "-" } else { "" };
+    let digits = mantissa.replace(['-', '.'], "");
     let digits = digits.trim_end_matches('0');
     let digits = if digits.is_empty() { "0" } else { digits };
-    // Like C's `%g`, use scientific notation only outside this range of exponents.
-    let magnitude = if (-4..precision).contains(&exponent) {
-        let integer_digits = usize::try_from(exponent + 1).unwrap_or(0);
-        if exponent < 0 {
-            format!("0.{}{digits}", "0".repeat(exponent.unsigned_abs() as usize - 1))
-        } else if digits.len() <= integer_digits {
-            format!("{digits}{}.0", "0".repeat(integer_digits - digits.len()))
-        } else {
-            format!("{}.{}", &digits[..integer_digits], &digits[integer_digits..])
-        }
+
+    let magnitude = if !(-4..precision).contains(&exponent) {
+        let mantissa = place_point(digits, /* integer_digits */ 1, dialect);
+        let exponent_sign = if exponent < 0 { '-' } else { '+' };
+        format!("{mantissa}e{exponent_sign}{:02}", exponent.unsigned_abs())
+    } else if exponent < 0 {
+        let leading_zeros = "0".repeat(exponent.unsigned_abs() as usize - 1);
+        format!("0.{leading_zeros}{digits}")
     } else {
-        let rest = if digits.len() > 1 { &digits[1..] } else { "0" };
-        let sign = if exponent < 0 { '-' } else { '+' };
-        let fraction = if digits.len() > 1 || dialect.is_sqlite() {
-            format!(".{rest}")
-        } else {
-            String::new()
-        };
-        format!("{}{fraction}e{sign}{:02}", &digits[..1], exponent.unsigned_abs())
-    };
-    let magnitude = match magnitude.strip_suffix(".0") {
-        Some(integer_part) if !dialect.is_sqlite() => integer_part.to_string(),
-        _ => magnitude,
+        place_point(digits, exponent as usize + 1, dialect)
     };
     format!("{sign}{magnitude}")
+}
+
+/// Puts the decimal point after `integer_digits` digits, and pads with zeros if there are fewer.
+/// Only SQLite shows the point of a whole number, as in `1500.0`.
+fn place_point(digits: &str, integer_digits: usize, dialect: Dialect) -> String {
+    if digits.len() > integer_digits {
+        let (integer_part, fraction) = digits.split_at(integer_digits);
+        return format!("{integer_part}.{fraction}");
+    }
+    let fraction = if dialect.is_sqlite() { ".0" } else { "" };
+    format!("{digits:0<integer_digits$}{fraction}")
 }

@@ -73,6 +73,8 @@ use core::hash::{Hash, Hasher};
 use datetime::calendar::{self, midnight_micros};
 
 /// One SQL value of any type. Cloning is cheap, because longer contents are reference-counted.
+///
+/// `==` compares by value across types, so 5 equals 5.0. [`Value::is_identical`] is stricter.
 #[derive(Clone, Debug)]
 pub enum Value {
     Null,

@@ -117,7 +117,8 @@ pub fn payload_bytes(value: &Value) -> u64 {
             ALLOCATION_BYTES + text.len() as u64
         }
         Value::Bytes(bytes) => ALLOCATION_BYTES + bytes.len() as u64,
-        // A long decimal has one allocation for its sign and scale, and one for its digits.
+        // A long decimal has one allocation for its sign and scale, and one for its digits. The
+        // fields of the first take about as much again as the overhead of both.
         Value::Numeric(crate::Decimal::Long(_)) => 4 * ALLOCATION_BYTES + value.size_bytes(),
         Value::Jsonb(json) => ALLOCATION_BYTES + json_bytes(json),
         // An array has separate allocations for itself, its dimensions and its elements.

@@ -40,7 +40,8 @@ impl Dimension {
 #[derive(Clone, Debug)]
 pub struct Array {
     pub element_type: Type,
-    /// The outermost dimension comes first. None is empty, and an empty array has no dimensions.
+    /// The outermost dimension comes first. Each has at least one subscript, so an empty array
+    /// has no dimensions at all.
     pub dimensions: Vec<Dimension>,
     /// The elements in row-major order, in which the last subscript changes fastest.
     pub elements: Vec<Value>,
@@ -182,6 +183,7 @@ impl PartialEq for Array {
 
 impl Eq for Array {}
 
+/// Only the elements are hashed. Equal arrays have equal elements, which is all that a hash needs.
 impl Hash for Array {
     fn hash<H: Hasher>(&self, state: &mut H) {
         self.elements.iter().for_each(|element| element.hash(state));

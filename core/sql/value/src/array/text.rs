@@ -124,6 +124,7 @@ impl Reader<'_> {
         let end = content.trim_end_matches(is_space).len().max(last_escape_end);
         match &content[..end] {
             "" => Err(self.malformed()),
+            // Any escape makes the word an ordinary string, as in `\NULL`.
             word if last_escape_end == 0 && word.eq_ignore_ascii_case("null") => Ok(Value::Null),
             content => Ok(Value::text(content)),
         }

@@ -82,7 +82,7 @@ fn scale(op: BinaryOp, value: &Value, factor: f64) -> SqlResult<Option<Value>> {
     Ok(scaled.map(Value::Interval))
 }
 
-/// Returns `None` on overflow.
+/// Returns `None` on overflow, or if a difference involves an infinity.
 fn add_or_subtract(op: BinaryOp, left: &Value, right: &Value) -> SqlResult<Option<Value>> {
     let timestamp = |value| as_timestamp(value)?.ok_or_else(|| undefined_operator(op));
     let is_finite_day = |day: i32| is_finite(midnight_micros(day));
@@ -99,6 +99,7 @@ fn add_or_subtract(op: BinaryOp, left: &Value, right: &Value) -> SqlResult<Optio
         (Value::Time(end), Value::Time(start), _) if op == Subtract => {
             Some(Value::Interval(Interval::from_time(end - start)))
         }
+        // In all remaining cases, a time on the right acts as an interval.
         (_, _, Some(interval)) => {
             let interval = if op == Add { Some(interval) } else { interval.checked_neg() };
             let interval = interval.ok_or_else(out_of_range)?;
@@ -135,6 +136,9 @@ fn add_interval(timestamp: i64, interval: Interval) -> Option<i64> {
 /// The difference of two timestamps in years, months, days and time, by subtracting field by field.
 /// A borrowed month is as long as that of the earlier timestamp. Returns `None` if either is
 /// infinite.
+///
+/// For example, from January 31 to March 1 there are 2 months and -30 days. Borrowing January's 31
+/// days makes that `1 mon 1 day`.
 pub fn age(end: i64, start: i64) -> Option<Interval> {
     if end < start {
         return age(start, end)?.checked_neg();

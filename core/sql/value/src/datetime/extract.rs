@@ -6,6 +6,7 @@ use super::calendar::{
     SECONDS_PER_DAY, UNIX_EPOCH_DAY, checked_timestamp, day_number, is_finite, midnight_micros,
     period_number, split,
 };
+use super::unit::Length;
 use super::{Interval, Unit, out_of_range};
 use crate::operator::BinaryOp;
 use crate::{Decimal, SqlError, SqlResult, SqlState, Value};
@@ -95,6 +96,7 @@ fn infinity_of(value: &Value) -> Option<f64> {
 /// A field of the time `micros`, or `None` for a field of dates. For `Field::Epoch`, the seconds of
 /// the days before that time are passed in `epoch_seconds`.
 fn time_field(field: Field, epoch_seconds: i64, micros: i64) -> Option<Decimal> {
+    // Seconds, milliseconds and microseconds are one number, with the point in different places.
     let (mantissa, scale) = match field {
         Field::Unit(Unit::Hour) => (micros / MICROS_PER_HOUR, 0),
         Field::Unit(Unit::Minute) => (micros / MICROS_PER_MINUTE % 60, 0),
@@ -120,7 +122,9 @@ fn date_field(field: Field, day: i64) -> Option<i64> {
         Field::Unit(Unit::Month) => civil.month,
         Field::Unit(Unit::Quarter) => (civil.month + 2) / 3,
         Field::Unit(Unit::Decade) => civil.year.div_euclid(10),
-        Field::Unit(unit) if unit >= Unit::Year => period_number(civil.year, unit.length() / 12),
+        Field::Unit(Unit::Year) => period_number(civil.year, 1),
+        Field::Unit(Unit::Century) => period_number(civil.year, 100),
+        Field::Unit(Unit::Millennium) => period_number(civil.year, 1_000),
         Field::DayOfWeek => civil.iso_weekday() % 7,
         Field::IsoDayOfWeek => civil.iso_weekday(),
         Field::DayOfYear => civil.day_of_year(),
@@ -148,7 +152,10 @@ fn interval_field(field: Field, interval: Interval) -> Option<Decimal> {
         Field::Unit(Unit::Day) => days,
         Field::Unit(Unit::Month) => months % 12,
         Field::Unit(Unit::Quarter) => months % 12 / 3 + 1,
-        Field::Unit(unit) if unit >= Unit::Year => months / unit.length(),
+        Field::Unit(Unit::Year) => months / 12,
+        Field::Unit(Unit::Decade) => months / 120,
+        Field::Unit(Unit::Century) => months / 1_200,
+        Field::Unit(Unit::Millennium) => months / 12_000,
         _ => {
             // A year counts as 365.25 days, and a month as 30.
             const SECONDS_PER_YEAR: i64 = 31_557_600;
@@ -159,6 +166,7 @@ fn interval_field(field: Field, interval: Interval) -> Option<Decimal> {
     }))
 }
 
+/// Resets all fields that are smaller than the unit called `name`.
 pub fn date_trunc(name: &str, value: &Value) -> SqlResult<Value> {
     let unit = match Field::from_name(name)? {
         Field::Unit(unit) => unit,
@@ -186,15 +194,15 @@ fn truncate(timestamp: i64, unit: Unit) -> Option<i64> {
     }
     let day = split(timestamp).day;
     let civil @ Civil { year, month, .. } = Civil::of(day);
-    let first_day = match unit {
-        Unit::Week => day + 1 - civil.iso_weekday(),
-        Unit::Month | Unit::Quarter => day_number(year, month - (month - 1) % unit.length(), 1)?,
-        Unit::Decade => day_number(year - year.rem_euclid(10), 1, 1)?,
-        // A decade starts in a year such as 2000, but a century or millennium in 2001.
-        Unit::Year | Unit::Century | Unit::Millennium => {
-            day_number(year - (year - 1).rem_euclid(unit.length() / 12), 1, 1)?
+    let first_day = match (unit, unit.length()) {
+        (Unit::Week, _) => day + 1 - civil.iso_weekday(),
+        (_, Length::Micros(micros)) => return Some(timestamp - timestamp.rem_euclid(micros)),
+        (Unit::Month | Unit::Quarter, Length::Months(months)) => {
+            day_number(year, month - (month - 1) % months, 1)?
         }
-        _ => return Some(timestamp - timestamp.rem_euclid(unit.length())),
+        // A decade starts in a year such as 2000, but a century or millennium in 2001.
+        (Unit::Decade, _) => day_number(year - year.rem_euclid(10), 1, 1)?,
+        (_, Length::Months(months)) => day_number(year - (year - 1).rem_euclid(months / 12), 1, 1)?,
     };
     checked_timestamp(first_day, 0)
 }

@@ -204,9 +204,11 @@ impl Input {
     /// Reads a number, which may be a time, a whole date or one field of a date.
     fn read_number(&mut self, text: &str) -> InputResult<()> {
         let is_first = self.date_field_count() == 0;
-        if self.expects_time() || text.contains('.') && !is_first {
+        let has_dot = text.contains('.');
+        if self.expects_time() || (has_dot && !is_first) {
+            // After a part of the date, a dot can only begin the fraction of the seconds.
             self.read_compact_time(text)
-        } else if text.contains('.') {
+        } else if has_dot {
             // A year and a day of that year, as in `1999.008`.
             self.read_date(text)
         } else if text.len() >= 6 && (is_first || self.time.is_none()) {
@@ -240,9 +242,11 @@ impl Input {
             (Some(_), None, None) if text.len() == 3 && (1..=366).contains(&number) => {
                 (self.month, self.day, self.is_day_of_year) = (Some(1), Some(number), true);
             }
+            // A long number is the year if it comes first, or directly after the name of a month.
             (None, month, None) if is_long && (month.is_none() || has_month_name) => {
                 self.year = Some(number);
             }
+            // Otherwise the number fills the first empty slot.
             (_, None, _) => self.month = Some(number),
             (_, _, None) => self.day = Some(number),
             (None, ..) => (self.year, self.has_short_year) = (Some(number), !is_long),
@@ -277,6 +281,7 @@ impl Input {
         const NOON: i64 = 12 * MICROS_PER_HOUR;
         match (self.time.unwrap_or(0), self.is_pm) {
             (time @ ..=MICROS_PER_DAY, None) => Ok(time),
+            // 12 AM is midnight and 12 PM is noon, so hour 12 counts as hour 0.
             (time, Some(is_pm)) if time < NOON + MICROS_PER_HOUR => {
                 Ok(time % NOON + i64::from(is_pm) * NOON)
             }

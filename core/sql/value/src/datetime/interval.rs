@@ -7,6 +7,7 @@
 
 use super::Unit;
 use super::calendar::{MICROS_PER_DAY, MICROS_PER_SECOND, SECONDS_PER_DAY, format_time};
+use super::unit::Length;
 use alloc::format;
 use alloc::string::String;
 use core::cmp::Ordering;
@@ -23,7 +24,8 @@ impl IntervalQualifier {
     pub const ALL_FIELDS: Self = Self { largest: Unit::Year, smallest: Unit::Second };
 }
 
-/// A length of time. Each field has its own sign, as in `1 month -2 days`.
+/// A length of time. Each field has its own sign, as in `1 month -2 days`. Equality compares
+/// `total_micros`, so equal intervals can still have different effects on a date.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Interval {
     pub months: i32,
@@ -65,7 +67,8 @@ impl Interval {
     }
 
     /// Applies `scale`, a multiplication or division, to each field. Fractions of months and days
-    /// spill into the next smaller unit. Returns `None` on overflow.
+    /// spill into the next smaller unit. For example, `1 month 1 day` times 1.5 has 1.5 months and
+    /// 1.5 days, and so is `1 month 16 days 12:00:00`. Returns `None` on overflow.
     #[must_use]
     pub fn scaled(self, scale: &dyn Fn(f64) -> f64) -> Option<Self> {
         let (months, days) = (scale(f64::from(self.months)), scale(f64::from(self.days)));
@@ -74,10 +77,10 @@ impl Interval {
         if !fits(months) || !fits(days) {
             return None;
         }
-        // A cast to `i64` drops the fraction.
-        let spilled_days = round_to_six_decimals((months - (months as i64) as f64) * 30.0);
-        let day_fraction =
-            days - (days as i64) as f64 + spilled_days - (spilled_days as i64) as f64;
+        let whole = |number: f64| (number as i64) as f64;
+        let spilled_days = round_to_six_decimals((months - whole(months)) * 30.0);
+        // Both the days and the days from the months may leave a fraction, which becomes time.
+        let day_fraction = days - whole(days) + spilled_days - whole(spilled_days);
         let seconds_per_day = SECONDS_PER_DAY as f64;
         let mut seconds = round_to_six_decimals(day_fraction * seconds_per_day);
         let mut whole_days = days as i64 + spilled_days as i64;
@@ -101,15 +104,14 @@ impl Interval {
 
     /// Drops everything smaller than `unit`.
     pub(super) fn truncated(self, unit: Unit) -> Self {
-        if unit >= Unit::Month {
-            return Self {
-                months: self.months - self.months % unit.length() as i32,
-                days: 0,
-                micros: 0,
-            };
+        match unit.length() {
+            Length::Months(months) => {
+                Self { months: self.months - self.months % months as i32, days: 0, micros: 0 }
+            }
+            // Hours never count as days here, even if there are more than 24 of them.
+            Length::Micros(_) if unit >= Unit::Day => Self { micros: 0, ..self },
+            Length::Micros(micros) => Self { micros: self.micros - self.micros % micros, ..self },
         }
-        let dropped = if unit >= Unit::Day { self.micros } else { self.micros % unit.length() };
-        Self { micros: self.micros - dropped, ..self }
     }
 
     /// Turns 24 hours into a day.
@@ -121,7 +123,8 @@ impl Interval {
 
     /// Turns 30 days into a month.
     pub fn justify_days(self) -> Option<Self> {
-        Some(Self { micros: self.micros, ..Self { micros: 0, ..self }.justify()? })
+        let months_and_days = Self { micros: 0, ..self }.justify()?;
+        Some(Self { micros: self.micros, ..months_and_days })
     }
 
     /// Turns 24 hours into a day and 30 days into a month, and gives all fields the same sign.

@@ -13,6 +13,7 @@
 use super::InputError::{FieldOverflow, InvalidFormat};
 use super::calendar::MICROS_PER_DAY;
 use super::lexer::{Field, parse_integer, parse_time, skip, split_fields, split_fraction};
+use super::unit::Length;
 use super::{InputResult, Interval, IntervalQualifier, Unit};
 use core::ops::RangeInclusive;
 
@@ -104,9 +105,11 @@ impl Sum {
             let whole = digits.parse::<u64>().map(i128::from);
             (whole.or_else(|_| parse_integer(digits).map(i128::from))?, fraction, unit)
         };
+        // Fractional seconds already give the milliseconds and microseconds.
         let has_subseconds = unit == Unit::Second && fraction != 0.0;
         self.add(i128::from(sign) * whole, sign as f64 * fraction, unit)?;
         self.claim(if has_subseconds { Unit::Microsecond..=unit } else { unit..=unit })?;
+        // In `3 4 hours`, the 3 counts days. Any other unit would repeat, which `claim` rejects.
         Ok(if unit == Unit::Hour { Unit::Day } else { unit })
     }
 
@@ -130,28 +133,28 @@ impl Sum {
     /// Adds `whole + fraction` of `unit`. Fractional years round to months, and other fractions
     /// spill into smaller units.
     fn add(&mut self, whole: i128, fraction: f64, unit: Unit) -> InputResult<()> {
-        let length = i128::from(unit.length());
-        match unit {
-            Unit::Quarter => Err(InvalidFormat),
-            Unit::Year | Unit::Decade | Unit::Century | Unit::Millennium => {
-                add_to(&mut self.years, whole * length / 12)?;
-                add_to(&mut self.months, libm::rint(fraction * length as f64) as i128)
-            }
-            Unit::Month => {
+        match (unit, unit.length()) {
+            // Quarters are a field of EXTRACT, but not a unit of intervals.
+            (Unit::Quarter, _) => Err(InvalidFormat),
+            (Unit::Month, _) => {
                 add_to(&mut self.months, whole)?;
                 self.add_real(fraction * 30.0, Unit::Day)
             }
-            Unit::Week => {
+            (Unit::Week, _) => {
                 add_to(&mut self.days, whole * 7)?;
                 self.add_real(fraction * 7.0, Unit::Day)
             }
-            Unit::Day => {
+            (Unit::Day, _) => {
                 add_to(&mut self.days, whole)?;
                 self.add_micros(fraction * MICROS_PER_DAY as f64)
             }
-            _ => {
-                add_to(&mut self.micros, whole * length)?;
-                self.add_micros(fraction * length as f64)
+            (_, Length::Months(months)) => {
+                add_to(&mut self.years, whole * i128::from(months) / 12)?;
+                add_to(&mut self.months, libm::rint(fraction * months as f64) as i128)
+            }
+            (_, Length::Micros(micros)) => {
+                add_to(&mut self.micros, whole * i128::from(micros))?;
+                self.add_micros(fraction * micros as f64)
             }
         }
     }
@@ -171,13 +174,18 @@ impl Sum {
         if text.ends_with(|ch: char| !ch.is_ascii_alphabetic()) {
             return self.read_iso_positional(text, units);
         }
+        let [largest, middle, smallest] = units;
+        let is_date = largest == Unit::Year;
         while !text.is_empty() {
             let (number, rest) = split_iso_number(text)?;
-            let unit = match (rest.bytes().next(), units[0]) {
-                (Some(b'Y'), Unit::Year) | (Some(b'H'), Unit::Hour) => units[0],
-                (Some(b'M'), _) => units[1],
-                (Some(b'D'), Unit::Year) | (Some(b'S'), Unit::Hour) => units[2],
-                (Some(b'W'), Unit::Year) => Unit::Week,
+            let unit = match rest.bytes().next() {
+                Some(b'Y') if is_date => largest,
+                Some(b'H') if !is_date => largest,
+                // `M` stands for months in the date, and for minutes in the time.
+                Some(b'M') => middle,
+                Some(b'D') if is_date => smallest,
+                Some(b'S') if !is_date => smallest,
+                Some(b'W') if is_date => Unit::Week,
                 _ => return Err(InvalidFormat),
             };
             self.add_real(number, unit)?;
@@ -195,6 +203,7 @@ impl Sum {
         } else {
             (':', "hhmmss".len(), Unit::Microsecond)
         };
+        // The compact form is a single number of exactly that many digits before any fraction.
         if let (number, "") = split_iso_number(text)?
             && skip(text.trim_start_matches('-'), 0, u8::is_ascii_digit, "") == compact_width
         {

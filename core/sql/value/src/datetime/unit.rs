@@ -20,6 +20,13 @@ pub enum Unit {
     Millennium,
 }
 
+/// The length of a unit. Months differ in their days, so longer units have no fixed duration.
+#[derive(Clone, Copy)]
+pub(super) enum Length {
+    Micros(i64),
+    Months(i64),
+}
+
 impl Unit {
     /// `name` must be lower case. As in PostgreSQL, only ten characters are significant.
     pub fn from_name(name: &str) -> Option<Self> {
@@ -41,22 +48,22 @@ impl Unit {
         })
     }
 
-    /// The length in microseconds up to `Week`. From `Month` on, a unit has no fixed duration, so
-    /// the result counts months instead.
-    pub(super) fn length(self) -> i64 {
+    pub(super) fn length(self) -> Length {
+        use Length::{Micros, Months};
         match self {
-            Self::Microsecond | Self::Month => 1,
-            Self::Millisecond => 1_000,
-            Self::Second => MICROS_PER_SECOND,
-            Self::Minute => MICROS_PER_MINUTE,
-            Self::Hour => MICROS_PER_HOUR,
-            Self::Day => MICROS_PER_DAY,
-            Self::Week => 7 * MICROS_PER_DAY,
-            Self::Quarter => 3,
-            Self::Year => 12,
-            Self::Decade => 120,
-            Self::Century => 1_200,
-            Self::Millennium => 12_000,
+            Self::Microsecond => Micros(1),
+            Self::Millisecond => Micros(1_000),
+            Self::Second => Micros(MICROS_PER_SECOND),
+            Self::Minute => Micros(MICROS_PER_MINUTE),
+            Self::Hour => Micros(MICROS_PER_HOUR),
+            Self::Day => Micros(MICROS_PER_DAY),
+            Self::Week => Micros(7 * MICROS_PER_DAY),
+            Self::Month => Months(1),
+            Self::Quarter => Months(3),
+            Self::Year => Months(12),
+            Self::Decade => Months(120),
+            Self::Century => Months(1_200),
+            Self::Millennium => Months(12_000),
         }
     }
 }

@@ -84,6 +84,8 @@ fn abbreviation_offset(name: &str, zone: &TimeZone, instant: Timestamp) -> Optio
 /// Converts to `jiff`'s timestamp, whose range is smaller. Times outside the years 1600 to 2800 are
 /// mapped to ones inside that have the same offset.
 fn to_timestamp(micros: i64) -> Timestamp {
+    // Future rules repeat with the calendar, so a late time moves back by whole cycles. No zone
+    // changed its offset before 1600, so every earlier time is like that year.
     let micros = if micros > CYCLE_MICROS {
         CYCLE_MICROS + micros % CYCLE_MICROS
     } else {

@@ -54,7 +54,7 @@ pub(super) fn parse(text: &str) -> Digits {
     trimmed(groups.map(value).collect())
 }
 
-/// Zero yields the empty string.
+/// The decimal digits of the number. Zero yields the empty string.
 pub(super) fn to_text(digits: &[u32]) -> String {
     let mut groups = digits.iter().rev();
     let mut text = groups.next().map_or_else(String::new, ToString::to_string);

@@ -34,6 +34,7 @@ impl Decimal {
                 (leading_digits * 1_000_000_000 + u64::from(*next), length + 9);
         }
         let decimal_exponent = digits::digit_count(&digits) as i64 - 1 - self.scale() as i64;
+        // Groups are aligned with the decimal point, so the first has from one to four digits.
         let weight = decimal_exponent.div_euclid(4);
         let group_len = (decimal_exponent - 4 * weight + 1) as u32;
         // Keep the first `group_len` digits, and pad with zeros if there are fewer.
@@ -57,6 +58,7 @@ impl Decimal {
     /// Rounds half away from zero. `other` must be nonzero.
     pub(super) fn divide(&self, other: &Self) -> SqlResult<Self> {
         let scale = self.quotient_scale(other);
+        // Dividing mantissas subtracts their scales, so the dividend needs this many more places.
         let extra_scale = scale + other.scale() - self.scale();
         // Use machine integers if the scaled dividend fits in 128 bits.
         if let (Self::Short { mantissa: dividend, .. }, Self::Short { mantissa: divisor, .. }) =

@@ -75,7 +75,8 @@ impl FixedPoint {
             self.div(&mantissa, &denominator)
         };
         // The series converges quickly only near 1, so square roots bring the number below 1.1.
-        // Each halves the logarithm, which `factor` makes up for.
+        // Each halves the logarithm, which `factor` makes up for. It starts as the series' own 2.
+        // The excess over 1 is below 0.1 once it has fewer digits than there are places.
         let mut factor = 2;
         while digits::digit_count(&digits::difference(&reduced, &one)) >= self.places {
             reduced = self.sqrt(&reduced);
@@ -189,7 +190,8 @@ impl Decimal {
         if distance <= Self::new(/* mantissa */ 1, /* scale */ 1)? {
             return Ok(if distance.is_zero() { 0 } else { distance.weight() });
         }
-        // Elsewhere, a double is computed from the two leading groups of four digits.
+        // Elsewhere, a double is computed from the two leading groups of four digits. For example,
+        // 123456789 is taken as 12345 * 10^4, whose logarithm is ln 12345 + 4 ln 10.
         let dropped_weight = 4 * (self.leading_group().weight - 1);
         let padded_digits = format!("{:0<8}", digits::to_text(&self.digits()));
         let leading_len = (self.weight() + 1 - dropped_weight) as usize;
@@ -253,6 +255,7 @@ impl Decimal {
             let magnitude = digits::mul_pow10(&[u32::from(exponent.is_zero())], scale);
             return Self::from_digits(/* negative */ false, magnitude, scale);
         }
+        // The result is below 1 for a fraction to a positive power, or the other way round.
         let is_below_one = self.is_fraction() != exponent.is_negative();
         let weight = self.power_weight(exponent)? * if is_below_one { -1 } else { 1 };
         let scale = if is_int4 {
@@ -265,6 +268,7 @@ impl Decimal {
         let exponent_digits = exponent.weight().max(0) as usize;
         let fixed = FixedPoint::new(scale + integer_digits + exponent_digits + GUARD_DIGITS);
         let ln_power = FixedPoint::new(exponent.scale()).mul(&fixed.ln(self), &exponent.digits());
+        // A negative base has a whole exponent, and an odd one keeps the sign.
         let is_negative = self.is_negative() && !exponent.remainder(&Self::from(2))?.is_zero();
         fixed.to_decimal(is_negative, &fixed.exp(&ln_power, is_below_one), scale)
     }

@@ -123,10 +123,11 @@ impl Edit<'_> {
     }
 }
 
-/// Extends `items` with nulls to `length`, which is negative for an index before the first item.
-fn pad(items: &mut Vec<Json>, length: i64) -> SqlResult<()> {
-    let length = usize::try_from(length).map_err(|_| {
-        let message = format!("path element is out of range: {length}");
+/// Appends nulls until the next item will have `index`, which lies outside `items`. A negative
+/// index would lie before the first item, and is an error.
+fn pad(items: &mut Vec<Json>, index: i64) -> SqlResult<()> {
+    let length = usize::try_from(index).map_err(|_| {
+        let message = format!("path element is out of range: {index}");
         SqlError::new(SqlState::InvalidParameterValue, message)
     })?;
     check_size(length as u64 * Json::Null.size_bytes())?;

@@ -33,7 +33,8 @@ pub(super) struct Fields {
     has_short_year: bool,
 }
 
-/// The year nearest to 2020 that ends in the given digits.
+/// The year nearest to 2020 that ends in the given digits. Two digits give a year from 1970 to
+/// 2069, and three a year from 1520 to 2519.
 fn complete_year(digits: i64) -> i64 {
     let base = match digits {
         ..70 | 100..520 => 2_000,
@@ -43,7 +44,8 @@ fn complete_year(digits: i64) -> i64 {
     base + digits
 }
 
-/// The microseconds in a fraction of a second that was written with `length` digits.
+/// The microseconds in a fraction of a second that was written with `length` digits. The digits
+/// stand after the decimal point, so `MS` reads both `5` and `500` as half a second.
 fn fraction_micros(name: &str, digits: i64, length: usize) -> SqlResult<i64> {
     // The microseconds that the last of so many digits stands for.
     let digit_micros = |length: usize| 10_i64.pow(6 - length.min(6) as u32);
@@ -81,8 +83,12 @@ impl Fields {
             _ => (name, value),
         };
         self.is_twelve_hour |= key == "PM" || matches!(name, "HH" | "HH12");
+        // The patterns of the ISO week date are those that start with `I`. `name` is tested, since
+        // `IYYY` shares its key with `YYYY`, and the names of weekdays share theirs with `ID`.
         self.is_iso |= name.starts_with('I');
-        self.is_gregorian |= name.starts_with(['Y', 'W']) || key == "MM" || key.starts_with('D');
+        let is_year_or_week = name.starts_with(['Y', 'W']);
+        let is_month_or_day = matches!(key, "MM" | "D" | "DD" | "DDD");
+        self.is_gregorian |= is_year_or_week || is_month_or_day;
         if self.is_iso && self.is_gregorian {
             return Err(invalid("invalid combination of date conventions"));
         }
@@ -115,6 +121,7 @@ impl Fields {
             (year, _) => year?,
         };
         let year = if self.get("BC") == Some(SECOND_WORD) { -year } else { year };
+        // The input has no year 0, so its year -1 is our year 0.
         Some(year + i64::from(year < 0))
     }
 
@@ -129,7 +136,8 @@ impl Fields {
         let iso_weekday = self.get("ID").unwrap_or(1).min(7);
         let by_iso_week = week_start("IW").map(|monday| monday + iso_weekday - 1);
         if let Some(iso_day) = by_iso_week.or(self.get("IDDD")) {
-            // January 4 is always in week 1.
+            // January 4 is always in week 1. Subtracting its weekday gives the Sunday before that
+            // week, from which `iso_day` counts.
             let anchor = day_number(year, 1, 4)?;
             return Some(anchor - Civil::of(anchor).iso_weekday() + iso_day);
         }
@@ -139,6 +147,7 @@ impl Fields {
         let month = self.get("MM").filter(|month| *month != 1).unwrap_or(by_day_of_year.month);
         let day_of_month = week_start("W").or(self.get("DD"));
         let day = day_of_month.filter(|day| *day != 1).unwrap_or(by_day_of_year.day);
+        // A day of the year that runs over into another year is invalid.
         day_number(year, month, day).filter(|_| by_day_of_year.year == year)
     }
 
