@@ -172,6 +172,7 @@ impl Parser<'_> {
         } else if self.peek_nth(1).kind == TokenKind::Symbol("(")
             || self.is_any_keyword_at(1, &["statistics", "storage", "compression"])
         {
+            // `SET (…)`, `RESET (…)`, SET STATISTICS and the like.
             return self.parse_storage_action().map(|()| Action::NoOp);
         } else {
             self.parse_alter_identity()?

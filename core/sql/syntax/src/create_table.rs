@@ -91,30 +91,36 @@ impl Parser<'_> {
 
     /// Parses a SELECT statement, which creates a table if it has an INTO clause.
     pub(crate) fn parse_select_statement(&mut self) -> SqlResult<Statement> {
-        // INTO stands in the middle of the query, so look ahead for it. After AS it is an alias,
-        // and after INSERT it belongs to a CTE.
-        let is_inside = |offset: &usize| {
-            !matches!(self.peek_nth(*offset).kind, TokenKind::Eof | TokenKind::Symbol(";"))
-        };
-        let is_into = |offset: &usize| {
-            self.is_keyword_at(*offset, "into")
-                && !self.is_any_keyword_at(offset - 1, &["as", "insert"])
-        };
-        let Some(offset) = (1..).take_while(is_inside).find(is_into) else {
+        let Some(offset) = self.offset_of_into() else {
             return self.parse_query().map(Statement::Query);
         };
+        // Parse the INTO clause first, although it stands in the middle of the query.
         let start = self.pos;
         self.pos += offset + 1;
         let is_temporary = self.parse_persistence();
         self.eat_keyword("table");
         let name = self.parse_table_name()?;
-        // Moving the clause in front of SELECT leaves an ordinary query.
+        // Reorder the tokens from `SELECT a INTO t FROM u` to `INTO t SELECT a FROM u`, and step
+        // back to SELECT. An ordinary query then remains.
         self.tokens[start..self.pos].rotate_left(offset);
         self.pos -= offset;
         let query = Some(Box::new(self.parse_query()?));
         Ok(Statement::CreateTable(
             CreateTable { query, is_temporary, ..CreateTable::named(name) }.into(),
         ))
+    }
+
+    /// The number of tokens before the INTO clause of the SELECT that is next, if it has one.
+    fn offset_of_into(&self) -> Option<usize> {
+        let is_in_statement = |offset: &usize| {
+            !matches!(self.peek_nth(*offset).kind, TokenKind::Eof | TokenKind::Symbol(";"))
+        };
+        // After AS, the word is an alias, and after INSERT it belongs to a CTE.
+        let is_into = |offset: &usize| {
+            self.is_keyword_at(*offset, "into")
+                && !self.is_any_keyword_at(offset - 1, &["as", "insert"])
+        };
+        (1..).take_while(is_in_statement).find(is_into)
     }
 
     /// Parses a column definition, a table constraint or LIKE.
@@ -156,7 +162,7 @@ impl Parser<'_> {
     }
 
     /// Parses a key or CHECK constraint of the table or of `column`, and adds it to `table`.
-    /// Returns false if there is none.
+    /// Returns whether it has consumed something that the caller should treat as a constraint.
     fn parse_constraint(
         &mut self,
         table: &mut CreateTable,
@@ -311,7 +317,9 @@ impl Parser<'_> {
                 break;
             }
         }
-        if (has_two_defaults || is_nullable && column.not_null) && !self.dialect.is_sqlite() {
+        // SQLite tolerates declarations that contradict each other.
+        let is_contradictory = has_two_defaults || (is_nullable && column.not_null);
+        if is_contradictory && !self.dialect.is_sqlite() {
             let message = format!("conflicting declarations for column \"{}\"", column.name.text);
             return Err(SqlError::at(SqlState::SyntaxError, column.name.span, message));
         }

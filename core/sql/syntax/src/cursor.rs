@@ -35,7 +35,7 @@ pub enum FetchDirection {
 }
 
 impl Parser<'_> {
-    /// `keyword` is the next token, in lower case.
+    /// Parses DECLARE, CLOSE, FETCH or MOVE. `keyword` is that word, in lower case.
     pub(crate) fn parse_cursor_command(&mut self, keyword: &str) -> SqlResult<Statement> {
         self.pos += 1;
         Ok(Statement::Session(SessionCommand::Cursor(match keyword {

@@ -131,6 +131,7 @@ impl Parser<'_> {
                 Some(name) => MAKE_INTERVAL_PARAMS.iter().position(|param| name == *param),
                 None => Some(position),
             };
+            // The parameter must exist, and must not have a value yet.
             let Some(slot @ None) = index.and_then(|index| slots.get_mut(index)) else {
                 let message = "unknown or repeated argument of make_interval";
                 return Err(SqlError::at(SqlState::UndefinedFunction, value.span, message));

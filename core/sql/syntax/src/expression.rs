@@ -55,7 +55,7 @@ struct OperatorUse {
     precedence: u8,
 }
 
-// The levels between these depend on the dialect, and are in `Precedences`.
+// The levels that both dialects share. The others are in `Precedences`.
 const OR_PRECEDENCE: u8 = 1;
 const AND_PRECEDENCE: u8 = 2;
 const NOT_PRECEDENCE: u8 = 3;
@@ -129,8 +129,9 @@ impl Parser<'_> {
     fn parse_subexpr(&mut self, min_precedence: u8) -> SqlResult<Expr> {
         self.enter_nested()?;
         let mut left = self.parse_prefix()?;
-        // Precedence of `left` if it is a chain built by this loop, otherwise 0.
-        let mut chain_precedence = 0;
+        // The precedence of `left` if it is a chain that this loop has built. A chain in
+        // parentheses comes from `parse_prefix` instead, and so is never extended.
+        let mut chain_precedence = None;
         while let Some(next) = self.peek_operator() {
             if next.precedence < min_precedence {
                 break;
@@ -313,15 +314,15 @@ impl Parser<'_> {
     }
 
     /// Parses the remaining operands of an operator that has just been consumed. Sets
-    /// `chain_precedence` to that of the result if it is a chain, and otherwise to 0.
+    /// `chain_precedence` to that of the result if it is a chain, and otherwise to `None`.
     fn parse_infix(
         &mut self,
         left: Expr,
         OperatorUse { operator, negated, precedence }: OperatorUse,
-        chain_precedence: &mut u8,
+        chain_precedence: &mut Option<u8>,
     ) -> SqlResult<Expr> {
         let (start, height) = (left.span, left.height);
-        let continues_chain = core::mem::replace(chain_precedence, 0) == precedence;
+        let continues_chain = chain_precedence.take() == Some(precedence);
         match operator {
             Operator::Infix(BinaryOp::Compare(comparison)) if self.at_quantifier() => {
                 self.parse_quantified(left, QuantifiedOperator::Compare(comparison))
@@ -335,7 +336,7 @@ impl Parser<'_> {
             }
             Operator::Or | Operator::And | Operator::Infix(_) => {
                 let right = self.parse_subexpr(precedence + 1)?;
-                *chain_precedence = precedence;
+                *chain_precedence = Some(precedence);
                 self.extend_chain(left, operator, right, continues_chain)
             }
             Operator::Builtin(symbol) => {
@@ -411,9 +412,8 @@ impl Parser<'_> {
         right: Expr,
         continues_chain: bool,
     ) -> SqlResult<Expr> {
-        let (start, new_chain_child_height) = (left.span, left.height.max(right.height));
         let Expr { kind, span, height: left_height } = left;
-        let extended_chain_height = left_height.max(right.height + 1);
+        let right_height = right.height;
         let kind = match (operator, kind) {
             (Operator::And, ExprKind::And(mut operands)) if continues_chain => {
                 operands.push(right);
@@ -434,11 +434,11 @@ impl Parser<'_> {
                     Operator::Infix(op) => ExprKind::Chain(left.into(), vec![(op, right)]),
                     _ => ExprKind::Or(vec![left, right]),
                 };
-                return self.make_expr(kind, start, new_chain_child_height);
+                return self.make_expr(kind, span, left_height.max(right_height));
             }
         };
-        // `make_expr` takes the height of the tallest child.
-        self.make_expr(kind, start, extended_chain_height - 1)
+        // An extended chain gains no level. Its earlier operands are one lower than it was.
+        self.make_expr(kind, span, (left_height - 1).max(right_height))
     }
 
     fn parse_is(&mut self, left: Expr) -> SqlResult<Expr> {
@@ -470,13 +470,9 @@ impl Parser<'_> {
         let right = self.parse_subexpr(IS_PRECEDENCE + 1)?;
         let height = height.max(right.height);
         let operands = Box::new((left, right));
-        // The node is negated for IS NOT DISTINCT FROM, and for SQLite's `a IS b`, which means the
-        // same. Those are the cases in which NOT and DISTINCT are both present or both absent.
-        self.make_expr(
-            ExprKind::IsDistinct { operands, negated: is_distinct == negated },
-            start,
-            height,
-        )
+        // SQLite's `a IS b` means IS NOT DISTINCT FROM, so without DISTINCT the sense is reversed.
+        let negated = if is_distinct { negated } else { !negated };
+        self.make_expr(ExprKind::IsDistinct { operands, negated }, start, height)
     }
 
     fn parse_in(&mut self, left: Expr, negated: bool) -> SqlResult<Expr> {

@@ -11,8 +11,16 @@ use shardlab_sql_value::{SqlError, SqlResult, SqlState, limits};
 /// The keywords between two tables, such as NATURAL LEFT JOIN.
 struct JoinKeywords {
     kind: JoinKind,
-    is_natural: bool,
-    is_cross: bool,
+    form: JoinForm,
+}
+
+/// Says where a join gets its condition from.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum JoinForm {
+    /// ON or USING follows the right operand.
+    Qualified,
+    Natural,
+    Cross,
 }
 
 impl Parser<'_> {
@@ -35,21 +43,12 @@ impl Parser<'_> {
         self.enter_nested()?;
         let first = self.parse_table_ref()?;
         let mut joins = Vec::new();
-        while let Some(JoinKeywords { kind, is_natural, is_cross }) = self.parse_join_keywords()? {
-            let needs_condition = !is_natural && !is_cross;
-            let source = self.parse_join_operand(needs_condition)?;
-            let on = if is_natural {
-                JoinConstraint::Natural
-            } else if !is_cross && self.eat_keyword("on") {
-                JoinConstraint::On(self.parse_expr()?)
-            } else if !is_cross && self.eat_keyword("using") {
-                let columns = self.parse_ident_list("a column")?;
-                self.reject_keywords(&["as"], "an alias for USING")?;
-                JoinConstraint::Using(columns)
-            } else if is_cross || self.dialect.is_sqlite() && kind == JoinKind::Inner {
-                JoinConstraint::Cross
-            } else {
-                return Err(self.unexpected("ON or USING"));
+        while let Some(JoinKeywords { kind, form }) = self.parse_join_keywords()? {
+            let source = self.parse_join_operand(form)?;
+            let on = match form {
+                JoinForm::Qualified => self.parse_join_condition(kind)?,
+                JoinForm::Natural => JoinConstraint::Natural,
+                JoinForm::Cross => JoinConstraint::Cross,
             };
             joins.push(Join { kind, source, on });
             if joins.len() > limits::MAX_FROM_ITEMS {
@@ -66,14 +65,30 @@ impl Parser<'_> {
         Ok(TableWithJoins { first, joins })
     }
 
+    /// Parses ON or USING.
+    fn parse_join_condition(&mut self, kind: JoinKind) -> SqlResult<JoinConstraint> {
+        if self.eat_keyword("on") {
+            self.parse_expr().map(JoinConstraint::On)
+        } else if self.eat_keyword("using") {
+            let columns = self.parse_ident_list("a column")?;
+            self.reject_keywords(&["as"], "an alias for USING")?;
+            Ok(JoinConstraint::Using(columns))
+        } else if self.dialect.is_sqlite() && kind == JoinKind::Inner {
+            // SQLite takes an inner join without a condition for a cross join.
+            Ok(JoinConstraint::Cross)
+        } else {
+            Err(self.unexpected("ON or USING"))
+        }
+    }
+
     /// Returns `None` if no join follows.
     fn parse_join_keywords(&mut self) -> SqlResult<Option<JoinKeywords>> {
         if self.eat_keyword("cross") {
             self.expect_keyword("join")?;
-            let kind = JoinKind::Inner;
-            return Ok(Some(JoinKeywords { kind, is_natural: false, is_cross: true }));
+            return Ok(Some(JoinKeywords { kind: JoinKind::Inner, form: JoinForm::Cross }));
         }
         let is_natural = self.eat_keyword("natural");
+        let form = if is_natural { JoinForm::Natural } else { JoinForm::Qualified };
         let kind = if self.eat_keyword("left") {
             JoinKind::Left
         } else if self.eat_keyword("right") {
@@ -86,11 +101,11 @@ impl Parser<'_> {
                 return Ok(None);
             }
             self.expect_keyword("join")?;
-            return Ok(Some(JoinKeywords { kind: JoinKind::Inner, is_natural, is_cross: false }));
+            return Ok(Some(JoinKeywords { kind: JoinKind::Inner, form }));
         };
         self.eat_keyword("outer");
         self.expect_keyword("join")?;
-        Ok(Some(JoinKeywords { kind, is_natural, is_cross: false }))
+        Ok(Some(JoinKeywords { kind, form }))
     }
 
     /// Whether the next parentheses hold a query, and not a join or expression that merely starts
@@ -100,13 +115,15 @@ impl Parser<'_> {
             return false;
         }
         let is_symbol = |offset, symbol| self.peek_nth(offset).kind == TokenKind::Symbol(symbol);
-        let leading = (0..).take_while(|offset| is_symbol(*offset, "(")).count();
-        let keywords = ["union", "except", "intersect", "order", "limit", "offset", "fetch", "for"];
+        let opening_count = (0..).take_while(|offset| is_symbol(*offset, "(")).count();
+        let continuations =
+            ["union", "except", "intersect", "order", "limit", "offset", "fetch", "for"];
         // The innermost parentheses hold a query. Going outward, each pair does too, provided that
         // the token after the previous pair closes it or continues the query.
-        let (mut offset, mut depth) = (leading, leading);
-        for level in (1..leading).rev() {
-            while depth > level && self.peek_nth(offset).kind != TokenKind::Eof {
+        let (mut offset, mut depth) = (opening_count, opening_count);
+        for outer_depth in (1..opening_count).rev() {
+            // Advance to just after the end of the inner pair.
+            while depth > outer_depth && self.peek_nth(offset).kind != TokenKind::Eof {
                 if is_symbol(offset, "(") {
                     depth += 1;
                 } else if is_symbol(offset, ")") {
@@ -114,7 +131,7 @@ impl Parser<'_> {
                 }
                 offset += 1;
             }
-            if !is_symbol(offset, ")") && !self.is_any_keyword_at(offset, &keywords) {
+            if !is_symbol(offset, ")") && !self.is_any_keyword_at(offset, &continuations) {
                 return false;
             }
         }
@@ -126,9 +143,10 @@ impl Parser<'_> {
         if self.dialect.is_sqlite() { Ok(()) } else { self.reject_keywords(&["only"], "ONLY") }
     }
 
-    /// In `a JOIN b JOIN c ON x ON y`, the first join's right operand is `b JOIN c ON x`.
-    fn parse_join_operand(&mut self, needs_condition: bool) -> SqlResult<TableRef> {
-        if !needs_condition || self.dialect.is_sqlite() {
+    /// Parses the right operand of a join. While a condition is still to come, PostgreSQL lets that
+    /// operand be a join itself: in `a JOIN b JOIN c ON x ON y`, it is `b JOIN c ON x`.
+    fn parse_join_operand(&mut self, form: JoinForm) -> SqlResult<TableRef> {
+        if form != JoinForm::Qualified || self.dialect.is_sqlite() {
             return self.parse_table_ref();
         }
         let inner = self.parse_table_with_joins()?;

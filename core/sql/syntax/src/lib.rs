@@ -188,8 +188,8 @@ pub const RESERVED_KEYWORDS: [&str; 56] = [
     "with",
 ];
 
-/// Keywords that start a statement, for completion and spelling suggestions. The parser also
-/// accepts `set`, `end`, `prepare` and `truncate`.
+/// Keywords that start a statement, for completion and spelling suggestions. The parser
+/// accepts further ones, such as `set`, `show` and `truncate`.
 pub const STATEMENT_KEYWORDS: [&str; 23] = [
     "select",
     "values",
@@ -413,7 +413,7 @@ impl<'t> Parser<'t> {
         RESERVED_KEYWORDS.iter().any(|keyword| keyword.eq_ignore_ascii_case(word))
     }
 
-    /// Whether the next word is a keyword that PostgreSQL also allows as a name.
+    /// Whether the next word is one of `RESERVED_KEYWORDS` that PostgreSQL does allow as a name.
     fn at_unreserved_keyword(&self) -> bool {
         !self.dialect.is_sqlite()
             && self.at_any_keyword(&["between", "by", "exists", "set", "values"])

@@ -64,6 +64,7 @@ impl Parser<'_> {
     pub(crate) fn parse_on_duplicate_key(&mut self) -> SqlResult<Option<Box<OnConflictClause>>> {
         let span = self.peek().span;
         // Without a name, the new row is called `excluded`, as in PostgreSQL's ON CONFLICT.
+        // In `AS name ON DUPLICATE`, the last word has offset 3.
         let name = if self.is_keyword_at(3, "duplicate") && self.eat_keyword("as") {
             self.parse_ident("the new row")?
         } else {
@@ -122,12 +123,15 @@ impl Parser<'_> {
         let locks = vec![lock_all_tables(span, LockMode::Update)];
         let query = Box::new(Query { order_by, limit, locks, takes_locks: true, ..select.into() });
         let kind = ExprKind::InSubquery { operand: row_id.into(), query, negated: false };
-        let height = filter.as_ref().map_or(1, |filter| filter.height) + 1;
+        // The subquery is one level above the filter that it contains, or above `rowid`.
+        let subquery_height = filter.as_ref().map_or(1, |filter| filter.height) + 1;
         let mut terms = match filter {
             Some(Expr { kind: ExprKind::And(terms), .. }) => terms,
             filter => filter.into_iter().collect(),
         };
-        terms.push(self.make_expr(kind, span, height)?);
-        self.make_expr(ExprKind::And(terms), span, height + 1).map(Some)
+        let membership = self.make_expr(kind, span, subquery_height)?;
+        let tallest_term = membership.height;
+        terms.push(membership);
+        self.make_expr(ExprKind::And(terms), span, tallest_term).map(Some)
     }
 }

@@ -23,10 +23,10 @@ pub fn normalize(text: &str, dialect: Dialect) -> SqlResult<String> {
     let mut last_number = u32::from(tokens.iter().filter_map(parameter_number).max().unwrap_or(0));
     let (mut output, mut context) = (String::new(), LiteralContext::default());
     let mut tokens = tokens.iter().peekable();
-    // No space precedes the first token.
-    let mut previous_end = u32::MAX;
+    let mut previous_end = None;
     while let Some(mut token) = tokens.next() {
-        if token.span.start > previous_end {
+        // Any white space or comment between two tokens becomes one space.
+        if previous_end.is_some_and(|end| token.span.start > end) {
             output.push(' ');
         }
         // A sign is replaced together with its number.
@@ -41,7 +41,7 @@ pub fn normalize(text: &str, dialect: Dialect) -> SqlResult<String> {
             output += lexeme(token);
         }
         context.advance(lexeme(token));
-        previous_end = token.span.end;
+        previous_end = Some(token.span.end);
     }
     Ok(output)
 }
@@ -73,9 +73,12 @@ impl LiteralContext {
     /// Whether a `-` or `?` here is a binary operator.
     #[must_use]
     pub fn follows_operand(&self) -> bool {
-        let is_operand =
+        // Names, numbers, strings, parameters and closing brackets all contain such a character.
+        let ends_value =
             self.previous.contains(|ch: char| ch.is_alphanumeric() || "_$'\"`)]".contains(ch));
-        self.previous == "end" || is_operand && !crate::Parser::is_reserved(&self.previous)
+        // A keyword expects an operand after it, except for the END of CASE.
+        let is_keyword = crate::Parser::is_reserved(&self.previous);
+        self.previous == "end" || (ends_value && !is_keyword)
     }
 
     /// Moves past the token with the text `lexeme`.

@@ -61,7 +61,7 @@ const KEYWORD_VARIABLES: [(&[&str], &str); 6] = [
 ];
 
 impl Parser<'_> {
-    /// `keyword` is the next token, in lower case.
+    /// Parses SET, RESET, SHOW, DISCARD or DEALLOCATE. `keyword` is that word, in lower case.
     pub(crate) fn parse_session_command(&mut self, keyword: &str) -> SqlResult<Statement> {
         self.pos += 1;
         Ok(Statement::Session(match keyword {
@@ -75,6 +75,7 @@ impl Parser<'_> {
                 let message = "DISCARD supports only ALL and PLANS";
                 return Err(SqlError::at(SqlState::FeatureNotSupported, self.peek().span, message));
             }
+            // DEALLOCATE.
             _ => {
                 self.eat_keyword("prepare");
                 let is_named = !self.eat_keyword("all");
@@ -93,12 +94,14 @@ impl Parser<'_> {
         if !self.is_keyword_at(1, "authorization") {
             self.eat_keyword("session");
         }
-        let is_keyword = KEYWORD_VARIABLES.iter().any(|(words, _)| self.at_keyword(words[0]));
+        let has_own_syntax = KEYWORD_VARIABLES.iter().any(|(words, _)| self.at_keyword(words[0]));
         let name = self.parse_variable_name()?;
-        if !self.eat_keyword("to") && !self.eat_symbol("=") && !is_keyword {
+        let has_operator = self.eat_keyword("to") || self.eat_symbol("=");
+        if !has_operator && !has_own_syntax {
             return Err(self.unexpected("="));
         }
-        if self.eat_keyword("default") || is_keyword && self.eat_keyword("local") {
+        // In SET TIME ZONE LOCAL, the last word means DEFAULT.
+        if self.eat_keyword("default") || (has_own_syntax && self.eat_keyword("local")) {
             return Ok(SessionCommand::Set { name, value: None, is_local });
         }
         let start = self.peek().span;

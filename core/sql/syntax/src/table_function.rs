@@ -71,7 +71,9 @@ impl Parser<'_> {
 
     /// Refuses `(name type, …)` after a function's alias.
     pub(crate) fn reject_column_definitions(&self) -> SqlResult<()> {
-        if self.at_symbol("(") && !matches!(self.peek_nth(2).kind, TokenKind::Symbol(_)) {
+        // In a plain list of aliases, a comma or parenthesis follows the first name.
+        let has_type = !matches!(self.peek_nth(2).kind, TokenKind::Symbol(_));
+        if self.at_symbol("(") && has_type {
             return Err(unsupported("a column definition list").with_span(self.peek().span));
         }
         Ok(())

@@ -197,7 +197,9 @@ impl Parser<'_> {
     }
 
     fn parse_domain_change(&mut self) -> SqlResult<DomainChange> {
-        if self.eat_keyword("add") || !self.is_keyword_at(1, "schema") && self.eat_keyword("set") {
+        // ADD and SET introduce a clause of CREATE DOMAIN. SET SCHEMA does not, and is refused.
+        let names_schema = self.is_keyword_at(1, "schema");
+        if self.eat_keyword("add") || (!names_schema && self.eat_keyword("set")) {
             self.parse_domain_clause()
         } else if self.eat_keywords(&["drop", "default"]) {
             Ok(DomainChange::Default(None))
@@ -206,9 +208,8 @@ impl Parser<'_> {
         } else if self.eat_keywords(&["drop", "constraint"]) {
             let if_exists = self.eat_keywords(&["if", "exists"]);
             let name = self.parse_ident("the constraint")?;
-            if !self.eat_keyword("restrict") {
-                self.eat_keyword("cascade");
-            }
+            // Nothing can depend on a domain's constraint, so CASCADE makes no difference.
+            self.parse_cascade();
             Ok(DomainChange::DropCheck { name, if_exists })
         } else if self.eat_keywords(&["rename", "constraint"]) {
             let old = self.parse_ident("the constraint")?;

@@ -165,14 +165,17 @@ impl Parser<'_> {
         };
         let is_builtin =
             Type::from_name(&self.peek_word().to_ascii_lowercase(), self.dialect).is_some();
-        if self.dialect.is_sqlite() || !is_builtin && !at_string(self, 1) {
+        // A type that is not built in counts only if it is one word, so most words need no trial.
+        let is_candidate = is_builtin || at_string(self, 1);
+        if self.dialect.is_sqlite() || !is_candidate {
             return false;
         }
         let start = self.pos;
-        let is_type = self
-            .parse_element_type()
-            .err()
-            .is_none_or(|error| error.state != SqlState::SyntaxError);
+        // A type with a bad modifier still counts, so that the real parse reports that error.
+        let is_type = match self.parse_element_type() {
+            Ok(_) => true,
+            Err(error) => error.state != SqlState::SyntaxError,
+        };
         let is_literal = is_type && at_string(self, 0);
         self.pos = start;
         is_literal

@@ -36,19 +36,24 @@ impl Parser<'_> {
     /// Parses the end of a call: `[ORDER BY …])` or `) WITHIN GROUP (ORDER BY …)`. A call with
     /// DISTINCT cannot have the second form.
     pub(crate) fn parse_end_of_arguments(&mut self, distinct: bool) -> SqlResult<AggregateOrder> {
-        let within_group = !self.at_keyword("order");
-        if within_group {
-            self.expect_symbol(")")?;
-            if distinct || !self.eat_keywords(&["within", "group"]) {
-                return Ok(AggregateOrder::default());
-            }
-            self.expect_symbol("(")?;
+        if self.at_keyword("order") {
+            return Ok(AggregateOrder { order_by: self.parse_input_order()?, within_group: false });
         }
+        self.expect_symbol(")")?;
+        if distinct || !self.eat_keywords(&["within", "group"]) {
+            return Ok(AggregateOrder::default());
+        }
+        self.expect_symbol("(")?;
+        Ok(AggregateOrder { order_by: self.parse_input_order()?, within_group: true })
+    }
+
+    /// Parses `ORDER BY …` and the closing parenthesis after it.
+    fn parse_input_order(&mut self) -> SqlResult<Vec<OrderByExpr>> {
         self.expect_keyword("order")?;
         self.expect_keyword("by")?;
         let order_by = self.parse_comma_separated(Self::parse_order_by_expr)?;
         self.expect_symbol(")")?;
-        Ok(AggregateOrder { order_by, within_group })
+        Ok(order_by)
     }
 
     /// Parses an optional `OVER (…)` or `OVER name`.
@@ -60,6 +65,7 @@ impl Parser<'_> {
             self.pos += 1;
             return self.parse_window_spec().map(Some);
         }
+        // OVER is not reserved. Unless a name follows, it is the alias of the call.
         let is_name = match &self.peek_nth(1).kind {
             TokenKind::Word => !Self::is_reserved(self.nth_word(1)),
             TokenKind::QuotedIdent(_) => true,

@@ -86,8 +86,8 @@ impl<'t> Token<'t> {
             Ok(parts.map(|part| expand_mysql(part, quote)).collect())
         } else if prefix.ends_with('&') {
             let content = parts.join(quote);
-            // The prefix is `U&`.
-            // Only a UESCAPE clause can follow the last part.
+            // The prefix is `U&`. Only `UESCAPE 'c'` can follow the last part, and the second token
+            // of that clause gives the escape character.
             let escape = scan(parts.rest).nth(1).map(|literal| literal.value(syntax));
             expand_unicode(&content, escape.as_deref().unwrap_or("\\"))
         } else {

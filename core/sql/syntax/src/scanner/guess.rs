@@ -75,6 +75,7 @@ impl Syntax {
     /// The syntax in which a script or a single statement is most probably written.
     #[must_use]
     pub fn guess(mut sql: &str) -> Self {
+        // The first hint outweighs any habit, which only changes the default.
         let (mut hint, mut default) = (None, Self::Postgres);
         let (mut tokens, mut starts_statement) = (scan(sql), true);
         let mut has_nested_comment = false;
@@ -116,8 +117,10 @@ impl Syntax {
         let is_defect = |token: &Token<'_>| match token.class {
             Class::Unterminated => true,
             Class::Symbol => {
-                token.text == "\\"
-                    || sql[token.start..].starts_with("*/") && !sql[token.end()..].starts_with("/*")
+                // In `select */* all */`, the `*/` is a star and the start of a comment.
+                let closes_no_comment =
+                    sql[token.start..].starts_with("*/") && !sql[token.end()..].starts_with("/*");
+                token.text == "\\" || closes_no_comment
             }
             Class::Text => sql[token.end()..].starts_with(char::is_alphanumeric),
             _ => false,

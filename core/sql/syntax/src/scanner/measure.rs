@@ -110,19 +110,18 @@ fn symbols(syntax: Syntax) -> impl Iterator<Item = &'static str> {
 
 /// The length of the longest operator or punctuation mark, or 1 for an unknown character.
 fn symbol(bytes: &[u8], syntax: Syntax) -> usize {
-    // Most symbols stand alone, and need no search.
+    // Most symbols stand alone, and need no search. These are the second characters of the others.
     let may_continue = matches!(bytes.get(1), Some(next) if b"<=>:|~-/@?&*".contains(next));
     if !may_continue {
         return 1;
     }
-    let is_match = |symbol: &&str| {
-        // `||/*` and `#--` end in a comment, and `?||` starts with a parameter.
-        bytes.starts_with(symbol.as_bytes())
-            && !matches!(
-                bytes[symbol.len() - 1..],
-                [b'/', b'*', ..] | [b'-', b'-', ..] | [b'|', b'|', ..]
-            )
+    // A symbol gives way if its last character begins something else: a comment in `||/*` and
+    // `#--`, or the concatenation after a parameter in `?||`.
+    let last_char_is_taken = |symbol: &str| {
+        matches!(bytes[symbol.len() - 1..], [b'/', b'*', ..] | [b'-', b'-', ..] | [b'|', b'|', ..])
     };
+    let is_match =
+        |symbol: &&str| bytes.starts_with(symbol.as_bytes()) && !last_char_is_taken(symbol);
     symbols(syntax).find(is_match).map_or(1, str::len)
 }
 
