@@ -7,23 +7,24 @@
 //!
 //! The terms are defined in [`super`].
 
-use super::ast::{
-    Assertion, ClusterSpec, Command, Expectation, Expected, MetricName, Scenario, Statement, When,
-};
+mod expectations;
+mod names;
+
+pub use names::{LEADER, known_names, leader_qualifier, referenced_names};
+
+use super::ast::{ClusterSpec, Command, Scenario, Statement, When};
 use super::diagnostics::{SourceLocation, report, starts_with_keyword};
 use super::parse::MAX_DIAGNOSTICS;
-use crate::client::{self, Op, OpKind};
+use crate::client::{Op, OpKind};
 use crate::lab::{ClientOperation, OperationMode};
-use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::text::{Diagnostic, Line, contains_keyword, nearest};
+use expectations::check_expectations;
+use names::{MAX_NAMES, node_names, object_names};
+use shardlab_base::text::{Diagnostic, Line, nearest};
 use shardlab_storage::Key;
-
-/// Limit on generated client and object names, which bounds the cost of name resolution.
-pub(super) const MAX_NAMES: usize = 20_000;
 
 /// Limit on preloaded key replicas across all clusters.
 pub(super) const MAX_KEY_REPLICAS: u64 = 4_000_000;
@@ -333,246 +334,6 @@ pub(super) fn report_sets_used_as_nodes(
     }
 }
 
-/// Checks the subjects, metrics and invariants of expectations.
-pub(super) fn check_expectations(
-    scenario: &Scenario,
-    lines: &[Line<'_>],
-    known: &BTreeSet<String>,
-    diagnostics: &mut Vec<Diagnostic>,
-) {
-    // An object that a lab's declaration introduces, such as a table, can be a subject too.
-    let clusters_and_objects: Vec<&str> =
-        scenario.cluster_names().chain(scenario.declared_names()).collect();
-    // A lone cluster may be unnamed.
-    let suggestion_candidates: Vec<&str> =
-        clusters_and_objects.iter().copied().filter(|name| !name.is_empty()).collect();
-    for expectation in &scenario.expectations {
-        let warning = match &expectation.assertion {
-            Assertion::Metric { metric, .. } => inapplicable_metric_warning(scenario, metric),
-            Assertion::Invariant(invariant, subject) => {
-                inapplicable_invariant_warning(scenario, invariant, subject.as_deref(), known)
-            }
-        };
-        if let Some(message) = warning {
-            report(
-                diagnostics,
-                SourceLocation::of_expectation(lines, expectation).warning(message),
-            );
-        }
-
-        let (left_subject, right_subject) = match &expectation.assertion {
-            Assertion::Invariant(_, subject) => (subject.as_deref(), None),
-            Assertion::Metric { metric, expected: Expected::Metric(other), .. } => {
-                (metric.subject.as_deref(), other.subject.as_deref())
-            }
-            Assertion::Metric { metric, .. } => (metric.subject.as_deref(), None),
-        };
-        for name in left_subject.into_iter().chain(right_subject) {
-            if clusters_and_objects.contains(&name)
-                || known.contains(name)
-                || diagnostics.len() >= MAX_DIAGNOSTICS
-            {
-                continue;
-            }
-            let Some(location) = subject_location(lines, expectation, name) else { continue };
-            let may_suggest = diagnostics.len() < MAX_SUGGESTIONS;
-            let candidates = suggestion_candidates.iter().copied();
-            let closest = if may_suggest { nearest(name, candidates) } else { None };
-            diagnostics.push(unknown_name_error(location, name, closest));
-        }
-    }
-}
-
-/// Where an expectation names `subject`, without the parentheses: the `b` of `moved(b)`.
-fn subject_location(
-    lines: &[Line<'_>],
-    expectation: &Expectation,
-    subject: &str,
-) -> Option<SourceLocation> {
-    let (start, end) = expectation.span;
-    let suffix = format!("({subject})");
-    lines.iter().find_map(|line| {
-        let mut tokens = line.tokens.iter().filter(|token| (start..end).contains(&token.start));
-        let token = tokens.find(|token| token.raw.ends_with(&suffix))?;
-        let closing_parenthesis = token.end() - 1;
-        Some(SourceLocation {
-            line: line.number,
-            start: closing_parenthesis - subject.len() as u32,
-            end: closing_parenthesis,
-        })
-    })
-}
-
-/// The indexes of the clusters that an expectation is about: all of them if it has no subject, and
-/// none if its subject is not a cluster.
-fn target_clusters(scenario: &Scenario, subject: Option<&str>) -> Vec<usize> {
-    let clusters = scenario.cluster_names().enumerate();
-    let targets = clusters.filter(|(_, name)| subject.is_none_or(|subject| subject == *name));
-    targets.map(|(index, _)| index).collect()
-}
-
-/// A warning if none of the clusters that an expectation is about checks its invariant.
-fn inapplicable_invariant_warning(
-    scenario: &Scenario,
-    invariant: &str,
-    subject: Option<&str>,
-    known: &BTreeSet<String>,
-) -> Option<String> {
-    let targets = target_clusters(scenario, subject);
-    if scenario.clusters.is_empty()
-        || targets.iter().any(|cluster| scenario.has_invariant(*cluster, invariant))
-    {
-        return None;
-    }
-    if let Some(subject) = subject
-        && targets.is_empty()
-    {
-        // Unknown names are reported by the caller.
-        return known.contains(subject).then(|| {
-            format!("expected a cluster, found `{subject}`; invariants apply to whole clusters")
-        });
-    }
-    let clusters = targets.iter().filter_map(|cluster| scenario.cluster(*cluster));
-    let mut invariants = clusters.flat_map(|cluster| cluster.lab_spec.lab().invariants);
-    let similar = invariants.find(|other| other.keyword.starts_with(invariant));
-    let hint =
-        similar.map_or_else(String::new, |other| format!("; did you mean `{}`?", other.keyword));
-    Some(format!(
-        "invariant `{invariant}` does not apply to this kind of cluster, so the expectation will \
-         fail{hint}"
-    ))
-}
-
-/// A warning if none of the clusters that an expectation is about reports its metric.
-fn inapplicable_metric_warning(scenario: &Scenario, metric: &MetricName) -> Option<String> {
-    let keyword = metric.keyword.as_str();
-    let defining_lab = scenario.labs.metric_owner(keyword);
-    let depends_on_cluster_kind =
-        defining_lab.is_some() || contains_keyword(client::keywords::METRICS, keyword);
-    let targets = target_clusters(scenario, metric.subject.as_deref());
-    // A placement analysis reports metrics that other labs define, so it is never warned about.
-    let has_metric = |cluster: usize| {
-        let is_analysis =
-            scenario.cluster(cluster).is_some_and(|spec| spec.lab_spec.lab().is_analysis());
-        is_analysis || scenario.has_metric(cluster, keyword)
-    };
-    if !depends_on_cluster_kind || targets.is_empty() || targets.into_iter().any(has_metric) {
-        return None;
-    }
-    let required = defining_lab.map_or_else(
-        || String::from("a cluster with clients"),
-        |lab| format!("a `{}` cluster", lab.keyword()),
-    );
-    Some(format!("metric `{keyword}` requires {required}"))
-}
-
-/// Resolves to the current leader when a statement executes.
-pub const LEADER: &str = "leader";
-
-/// The qualifier of `x.leader`, empty for plain `leader`; `None` for other names.
-#[must_use]
-pub fn leader_qualifier(name: &str) -> Option<&str> {
-    let qualifier = name.strip_suffix(LEADER)?;
-    if qualifier.is_empty() { Some(qualifier) } else { qualifier.strip_suffix('.') }
-}
-
-/// Every name that a statement may use.
-#[must_use]
-pub fn known_names(scenario: &Scenario) -> BTreeSet<String> {
-    let mut names = node_names(scenario);
-    let groups = names.iter().filter(|name| super::replica_groups::is_group(scenario, name));
-    let leaders: Vec<String> = groups.map(|group| format!("{group}.{LEADER}")).collect();
-    names.extend(leaders);
-    for cluster in
-        scenario.clusters.iter().filter(|cluster| cluster.lab_spec.capabilities().has_leader())
-    {
-        names.insert(String::from(LEADER));
-        if scenario.cluster_names().count() > 1 {
-            names.insert(format!("{}.{LEADER}", cluster.name));
-        }
-    }
-    names.extend(scenario.groups.iter().map(|(name, _)| name.clone()));
-    names.extend(scenario.locations.iter().map(|location| location.name.clone()));
-    names
-}
-
-/// Metric subjects other than nodes: named data *objects* such as the row `x`, database sessions
-/// (`t1`) and a session's view of an object (`t1.x`), each also qualified by cluster.
-fn object_names(scenario: &Scenario) -> BTreeSet<String> {
-    let (mut sessions, mut objects) = (BTreeSet::new(), BTreeSet::new());
-    for statement in &scenario.statements {
-        if let Command::Lab(targeted) = &statement.command {
-            sessions.extend(targeted.command.session());
-            objects.extend(targeted.command.declared_objects());
-        }
-    }
-    let mut names = BTreeSet::new();
-    for spec in &scenario.clusters {
-        let local_names: BTreeSet<&str> =
-            objects.iter().copied().chain(spec.lab_spec.capabilities().objects()).collect();
-        let plain = sessions.iter().chain(&local_names).map(|name| String::from(*name));
-        let per_session = sessions.iter().flat_map(|session| {
-            local_names.iter().map(move |object| format!("{session}.{object}"))
-        });
-        let unqualified = plain.chain(per_session);
-        for name in unqualified.take(MAX_NAMES) {
-            names.insert(format!("{}.{name}", spec.name));
-            names.insert(name);
-        }
-    }
-    names
-}
-
-/// Names of all nodes, replica groups and clients, including those added later.
-fn node_names(scenario: &Scenario) -> BTreeSet<String> {
-    let mut names = BTreeSet::new();
-    let has_multiple_clusters = scenario.cluster_names().count() > 1;
-    // The names that statements introduce, which belong to no particular cluster.
-    let mut unqualified: Vec<String> = Vec::new();
-    for statement in &scenario.statements {
-        match &statement.command {
-            command if let Some(names) = command.joining_nodes() => {
-                let added_nodes = names.iter().flat_map(|name| scenario.resolve_nodes(name));
-                unqualified.extend(added_nodes.map(String::from));
-            }
-            Command::Get { client, .. }
-            | Command::Put { client, .. }
-            | Command::Delete { client, .. }
-            | Command::Batch { client, .. } => {
-                unqualified.push(client.clone());
-            }
-            Command::Traffic(traffic) if unqualified.len() < MAX_NAMES => {
-                unqualified.extend(
-                    (1..=traffic.clients).map(|number| format!("{}{number}", traffic.name)),
-                );
-            }
-            _ => {}
-        }
-    }
-    // Some labs have a coordinating node of this name.
-    unqualified.push(String::from("controller"));
-    for spec in &scenario.clusters {
-        let (cluster, nodes) = (&spec.name, spec.lab_spec.capabilities().nodes(&spec.common));
-        let lab = spec.lab_spec.lab();
-        let can_add_nodes = lab.supports_join || lab.has_clients();
-        let unqualified = if can_add_nodes { &unqualified[..] } else { &[] };
-        let local_names = (1..=nodes).map(|number| format!("n{number}"));
-        // `named_nodes` are the lab's nodes with fixed names, such as `gateway`.
-        let named_nodes = lab.named_nodes.iter().map(|name| String::from(*name));
-        let local_names = local_names
-            .chain(named_nodes)
-            .chain(spec.lab_spec.capabilities().named_servers())
-            .chain(super::replica_groups::group_names(scenario, spec));
-        for name in local_names.chain(unqualified.iter().cloned()) {
-            if has_multiple_clusters && !name.contains('.') {
-                names.insert(format!("{cluster}.{name}"));
-            }
-            names.insert(name);
-        }
-    }
-    names
-}
-
 /// Reports duplicate names and unknown members of groups, racks and regions.
 pub(super) fn report_invalid_node_sets(
     scenario: &Scenario,
@@ -627,48 +388,4 @@ pub(super) fn needs_machines(command: &Command) -> bool {
                 | Command::Caption(_)
                 | Command::Stop
         )
-}
-
-/// The names that a command uses, excluding those that it declares.
-#[must_use]
-pub fn referenced_names(command: &Command) -> Box<dyn Iterator<Item = &str> + '_> {
-    match command {
-        Command::Crash(names)
-        | Command::Restart(names)
-        | Command::Pause(names)
-        | Command::Resume(names)
-        | Command::Wipe(names)
-        | Command::Corrupt(names)
-        | Command::EnableTornWrites(names)
-        | Command::Skew { nodes: names, .. }
-        | Command::Drift { nodes: names, .. }
-        | Command::Disk(names, _)
-        | Command::SetNodeCosts(names, _)
-        | Command::Leave(names)
-        | Command::Weight { nodes: names, .. } => Box::new(names.iter().map(String::as_str)),
-        Command::Partition { left, right, .. } => {
-            Box::new(left.iter().chain(right).map(String::as_str))
-        }
-        Command::Link { from, to, .. } => Box::new(from.iter().chain(to).map(String::as_str)),
-        Command::Intercept { from, to, .. } => Box::new([from.as_str(), to.as_str()].into_iter()),
-        Command::Heal
-        | Command::Join { .. }
-        | Command::Get { .. }
-        | Command::Put { .. }
-        | Command::Delete { .. }
-        | Command::Batch { .. }
-        | Command::Nemesis(_)
-        | Command::Traffic(_)
-        | Command::StopTraffic(_)
-        | Command::Caption(_)
-        | Command::Split { .. }
-        | Command::Merge { .. }
-        | Command::Stop => Box::new(core::iter::empty()),
-        Command::Lab(_) if command.joining_nodes().is_some() => Box::new(core::iter::empty()),
-        Command::Lab(targeted) => {
-            let argument_nodes = targeted.command.referenced_nodes().names;
-            Box::new(targeted.target_nodes.iter().map(String::as_str).chain(argument_nodes))
-        }
-        Command::Move { destination: node, .. } => Box::new([node.as_str()].into_iter()),
-    }
 }

@@ -1,0 +1,285 @@
+//! Decides whether a read was stale, and by how much. The terms are defined in [`crate::client`].
+//!
+//! The right answer to a read depends on the writes around it. When a read starts, the metrics note
+//! the key's newest acknowledged write, which the ledger records. When the read ends, it is stale
+//! if it returned something older. Its *staleness* is the time from the acknowledgement of the
+//! first write that it missed to its own start.
+//!
+//! For example, `put x 1` is acknowledged at 10 ms and `put x 2` at 20 ms. A read that starts at 50
+//! ms and returns 1 is 30 ms stale. One that starts at 15 ms may return either value.
+//!
+//! Comparing versions is not always enough, and most of this module deals with three exceptions:
+//!
+//! - A read that finds nothing has no version. It is correct if some delete may have come last.
+//! - A store that executes a duplicate of the request `put x 1` writes the old value under a new
+//!   version. Such a *repeated write* is recognized by its value.
+//! - A message may be altered in flight, so that the version is right and the value wrong.
+//!
+//! In each case, a write that is pending or indeterminate may explain the result. Its version is
+//! unknown, so such writes are remembered by value, as a `WriteFingerprint`.
+
+use super::{ClientMetrics, OpId, PendingOp};
+use crate::client::{Invocation, OpKind, ScanRows};
+use crate::lab::EventMeta;
+use crate::metric::ledger::LatestAck;
+use crate::metric::{CommonMetrics, ReplicaLedger};
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use core::cmp::Ordering;
+use shardlab_base::Time;
+use shardlab_base::hash::StableHasher;
+use shardlab_storage::{Item, Key, Value};
+
+/// The value that a write would store, by which a read of it can be recognized without its version.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct WriteFingerprint {
+    /// The hash of the key.
+    key_position: u64,
+    /// `None` for an append, of whose result only the end is known.
+    value_digest: Option<u64>,
+    /// The text that an append adds.
+    suffix: Option<Rc<str>>,
+}
+
+impl WriteFingerprint {
+    fn new(key: &Key, value: Option<&Value>) -> Self {
+        let value_digest = value.map(StableHasher::of);
+        Self { key_position: key.position(), value_digest, suffix: None }
+    }
+
+    fn of_item(item: &Item) -> Self {
+        Self::new(&item.key, Some(&item.value))
+    }
+
+    /// The fingerprint of a write other than a delete.
+    pub(super) fn of_invocation(invocation: &Invocation) -> Self {
+        let Invocation { kind, key, value, .. } = invocation;
+        if *kind != OpKind::Append {
+            return Self::new(key, value.as_ref());
+        }
+        let suffix = match value {
+            Some(Value::Text(text)) => Some(text.clone()),
+            _ => None,
+        };
+        Self { suffix, ..Self::new(key, /* value */ None) }
+    }
+}
+
+impl PendingOp {
+    /// The hash of the value that this write sent, for comparison with the `stored` one. An append
+    /// may store anything that ends in its suffix, and then yields `None`.
+    fn requested_digest(&self, stored: &Value) -> Option<u64> {
+        let write = self.fingerprint.as_ref()?;
+        match (&write.suffix, stored) {
+            (Some(suffix), Value::Text(text)) if !text.ends_with(&**suffix) => {
+                Some(StableHasher::of(&Value::Text(suffix.clone())))
+            }
+            _ => write.value_digest,
+        }
+    }
+}
+
+impl ClientMetrics {
+    /// If a read missed a write, returns when that write was acknowledged. The read began at
+    /// `started_at`, when `latest_ack` was the key's newest acknowledged write, and returned
+    /// `found`.
+    pub(super) fn stale_since(
+        &self,
+        key: &Key,
+        found: Option<&Item>,
+        latest_ack: Option<LatestAck>,
+        started_at: Time,
+        ledger: &ReplicaLedger,
+    ) -> Option<Time> {
+        let (latest_ack, write_history) = (latest_ack?, &self.write_history);
+        match found {
+            Some(item) if self.has_altered_value(item, latest_ack, ledger) => {
+                Some(write_history.superseded_at(key, /* found */ None, latest_ack.version))
+            }
+            Some(item) if item.version > latest_ack.version => {
+                self.replay_stale_since(item, started_at)
+            }
+            Some(item) => write_history.stale_since(item, latest_ack, started_at),
+            // Absence is correct if an unfinished or acknowledged delete may be the last write.
+            None if self.pending_deletes.may_be_absent(key)
+                || write_history.explains_absence(key, latest_ack.last_write_start, started_at) =>
+            {
+                None
+            }
+            // Treat the read as having returned the newest tombstone.
+            None if latest_ack.is_tombstone => {
+                let tombstone =
+                    Item { key: key.clone(), version: latest_ack.version, value: Value::Tombstone };
+                write_history.stale_since(&tombstone, latest_ack, started_at)
+            }
+            // No delete explains the absence, so the read missed a write.
+            None => {
+                Some(write_history.superseded_at(key, /* found */ None, latest_ack.version))
+            }
+        }
+    }
+
+    /// Whether a read returned a sufficiently recent version, but not the value that was written.
+    /// `latest_ack` is the key's newest acknowledged write when the read began.
+    fn has_altered_value(
+        &self,
+        item: &Item,
+        latest_ack: LatestAck,
+        ledger: &ReplicaLedger,
+    ) -> bool {
+        // Only in a replicated log does a version identify a single value.
+        if !ledger.is_replicated_log() {
+            return false;
+        }
+        let digest = StableHasher::of(&item.value);
+        let fingerprint = WriteFingerprint::of_item(item);
+        let was_stored = self.unacknowledged_values.contains(&fingerprint);
+        let is_unexpected = match item.version.cmp(&latest_ack.version) {
+            Ordering::Less => false,
+            Ordering::Equal => latest_ack.value_digest.is_some_and(|acked| acked != digest),
+            Ordering::Greater => !was_stored && !self.write_history.may_contain_value(item),
+        };
+        // A write that overlaps the read explains its own value. If the log has diverged, it
+        // may even have the same version as the earlier write.
+        let is_overlapping_write = self.unacknowledged_writes.contains_key(&fingerprint)
+            || (was_stored && self.may_be_unacknowledged(item));
+        // So does a write that has been acknowledged while the read was in flight.
+        let is_acknowledged_now =
+            || ledger.latest_ack(&item.key).is_some_and(|ack| ack.value_digest == Some(digest));
+        is_unexpected && !is_overlapping_write && !is_acknowledged_now()
+    }
+
+    /// Like `stale_since`, for an item whose version is above every acknowledged one.
+    ///
+    /// A duplicate request can store an old value under a new version, which would pass for a
+    /// recent write. It is told apart by its value, unless an unacknowledged write has that too.
+    fn replay_stale_since(&self, item: &Item, started_at: Time) -> Option<Time> {
+        if self.may_be_unacknowledged(item) {
+            return None;
+        }
+        self.write_history.value_overwritten_at(item, started_at)
+    }
+
+    /// Stops counting a write as unacknowledged, because its client has learned its outcome.
+    pub(super) fn settle_write(&mut self, fingerprint: &WriteFingerprint) {
+        let writes = Rc::make_mut(&mut self.unacknowledged_writes);
+        match writes.get_mut(fingerprint) {
+            Some(count) if *count > 1 => *count -= 1,
+            _ => {
+                writes.remove(fingerprint);
+            }
+        }
+    }
+
+    /// Whether a write that is pending or indeterminate could have stored the value of `item`.
+    fn may_be_unacknowledged(&self, item: &Item) -> bool {
+        if item.value == Value::Tombstone {
+            return self.pending_deletes.may_be_absent(&item.key);
+        }
+        let ends_with = |suffix: &Rc<str>| match &item.value {
+            Value::Text(text) => text.ends_with(&**suffix),
+            _ => false,
+        };
+        // The appends to a key sort before its other writes, because they have no digest.
+        let mut appends = self
+            .unacknowledged_writes
+            .range(WriteFingerprint::new(&item.key, None)..)
+            .map(|(write, _)| write)
+            .take_while(|write| {
+                write.key_position == item.key.position() && write.value_digest.is_none()
+            });
+        self.unacknowledged_writes.contains_key(&WriteFingerprint::of_item(item))
+            || appends.any(|append| append.suffix.as_ref().is_none_or(ends_with))
+    }
+
+    /// Tells the ledger which of `common.stored_writes` undo an acknowledged write by repeating an
+    /// earlier one. Their high versions would otherwise hide the loss.
+    pub fn check_stored_writes(&mut self, now: Time, common: &mut CommonMetrics) {
+        for item in common.stored_writes.drain(..) {
+            if self.has_conditional_writes && !self.write_history.may_contain_value(&item) {
+                Rc::make_mut(&mut self.unacknowledged_values)
+                    .insert(WriteFingerprint::of_item(&item));
+            }
+            let latest_ack = common.ledger.latest_ack(&item.key);
+            let is_above_acked = latest_ack.is_some_and(|ack| item.version > ack.version);
+            if !is_above_acked || self.may_be_unacknowledged(&item) {
+                continue;
+            }
+            let key = item.key.clone();
+            let known = self.repeated_writes.get(&key.position());
+            if known.is_none_or(|known| known.version < item.version) {
+                Rc::make_mut(&mut self.repeated_writes).insert(key.position(), item);
+            }
+            self.check_repeated_write(&key, now, &mut common.ledger);
+        }
+    }
+
+    /// Checks every repeated write again, after a fault has destroyed copies of the later ones.
+    pub fn check_repeated_writes(&self, now: Time, ledger: &mut ReplicaLedger) {
+        for item in self.repeated_writes.values() {
+            self.check_repeated_write(&item.key, now, ledger);
+        }
+    }
+
+    /// Tells the ledger if a repeated write of `key` has replaced a later, acknowledged one.
+    fn check_repeated_write(&self, key: &Key, now: Time, ledger: &mut ReplicaLedger) {
+        if let Some(item) = self.repeated_writes.get(&key.position())
+            && ledger.latest_ack(key).is_some_and(|ack| item.version > ack.version)
+            && self.write_history.value_overwritten_at(item, now).is_some()
+        {
+            ledger.record_replay(key);
+        }
+    }
+
+    /// Applies `stale_since` to every key that a scan covers, as if each were read on its own.
+    pub(super) fn scan_stale_since(
+        &mut self,
+        pending: &PendingOp,
+        rows: &ScanRows,
+        common: &mut CommonMetrics,
+    ) -> Option<Time> {
+        let OpKind::Scan(limit) = pending.kind else { return None };
+        let (mut is_checked, mut missed_at) = (false, Vec::new());
+        for key in common.ledger.keys_from(&pending.key, &|key| rows.covers(limit, key)) {
+            // The scan could not note every key's state when it began, so look that state up now.
+            let latest_ack = common.ledger.latest_ack(&key).and_then(|current| {
+                self.write_history.latest_ack_before(&key, pending.prior_ack_count, current)
+            });
+            let found = rows.get(&key);
+            let is_excused = found.is_none() && self.pending_deletes.may_be_absent(&key);
+            is_checked |= latest_ack.is_some() && !is_excused;
+            missed_at.extend(self.stale_since(
+                &key,
+                found,
+                latest_ack,
+                pending.started_at,
+                &common.ledger,
+            ));
+        }
+        self.staleness_checked_reads += u64::from(is_checked && !pending.is_historical);
+        self.has_read_written_key |= is_checked;
+        missed_at.into_iter().min()
+    }
+
+    /// Records an acknowledged write, against which later reads are checked.
+    pub(super) fn record_acked_write(
+        &mut self,
+        meta: EventMeta,
+        pending: &PendingOp,
+        item: &Item,
+        ledger: &mut ReplicaLedger,
+    ) {
+        let (started_at, now) = (pending.started_at, meta.at);
+        self.write_history.record_acked_write(item, ledger.latest_ack(&item.key), started_at, now);
+        ledger.record_acked_write(item, started_at, now);
+        if !self.unacknowledged_values.is_empty() {
+            Rc::make_mut(&mut self.unacknowledged_values).remove(&WriteFingerprint::of_item(item));
+        }
+        // A later write of the batch may store another value under the same version.
+        let mut rest = self.pending.range(OpId::all_of(meta.node));
+        if rest.all(|(_, other)| other.key != item.key || other.kind.is_read()) {
+            ledger.record_acked_value(item, pending.requested_digest(&item.value));
+        }
+        self.check_repeated_write(&item.key, now, ledger);
+    }
+}

@@ -1,0 +1,196 @@
+//! Parses the `traffic` command, which describes a workload: its rate, its mix of operations, its
+//! keys and its clients. [`crate::client::workload`] generates the operations.
+
+use super::MAX_CLIENT_NAME_BYTES;
+use crate::client::workload::{KeyDistribution, WritePattern};
+use crate::scenario::ast::TrafficSpec;
+use crate::scenario::header::{MAX_VALUE_BYTES, is_number};
+use crate::scenario::parse::parse_unitless;
+use alloc::format;
+use alloc::string::String;
+use shardlab_base::Duration;
+use shardlab_base::text::quantity::Unit;
+use shardlab_base::text::reader::{ParseResult, Reader};
+use shardlab_base::text::token::TokenKind;
+
+const MAX_CLIENTS: u64 = 1_000;
+const MAX_OPS_PER_SECOND: u64 = 1_000_000;
+/// All operations, in parts per million.
+const ALL_PPM: u32 = 1_000_000;
+/// Zipf exponents are stored in thousandths.
+const DEFAULT_ZIPF_EXPONENT: u64 = 1_000;
+const MAX_ZIPF_EXPONENT: u64 = 5_000;
+/// YCSB's default Zipf exponent of 0.99, in thousandths.
+const YCSB_ZIPF_EXPONENT: u32 = 990;
+
+/// Parses the rest of `traffic c: 200/s, 80% get 20% put, keys zipf 1.1, 20 clients`. Every part is
+/// optional.
+pub(super) fn parse_traffic(reader: &mut Reader<'_, '_>) -> ParseResult<TrafficSpec> {
+    // The defaults are 100 operations per second, 80 % gets and 20 % puts, all stored in
+    // millionths. The name prefixes the clients' names: `c1`, `c2` and so on.
+    let mut spec = TrafficSpec {
+        name: String::from("c"),
+        cluster: None,
+        rate_millionths: 100_000_000,
+        think_time: None,
+        get_ppm: 800_000,
+        put_ppm: 200_000,
+        append_ppm: 0,
+        compare_and_swap_ppm: 0,
+        scan_ppm: 0,
+        write_pattern: WritePattern::Blind,
+        distribution: KeyDistribution::Uniform,
+        key_count: None,
+        clients: 10,
+        value_bytes: None,
+    };
+    if reader.peek_second().is_some_and(|token| token.raw == ":") {
+        spec.name = String::from(reader.word("a name")?);
+        reader.accept(":");
+        if spec.name.len() > MAX_CLIENT_NAME_BYTES {
+            return reader
+                .fail(format!("traffic name is too long (at most {MAX_CLIENT_NAME_BYTES} bytes)"));
+        }
+    }
+    while let Some(token) = reader.peek() {
+        match token.raw {
+            "keys" => {
+                reader.next_token();
+                parse_distribution(reader, &mut spec)?;
+            }
+            "values" | "value" => {
+                reader.next_token();
+                spec.value_bytes = Some(reader.bytes("a value size", MAX_VALUE_BYTES)? as u32);
+            }
+            // Closed-loop clients wait for each response before their next operation.
+            "closed" => {
+                reader.next_token();
+                let has_think_time = reader.accept("think");
+                let think_time =
+                    if has_think_time { reader.duration("a think time")? } else { Duration::ZERO };
+                spec.think_time = Some(think_time);
+            }
+            "ycsb" => {
+                reader.next_token();
+                parse_ycsb(reader, &mut spec)?;
+            }
+            "on" => {
+                reader.next_token();
+                spec.cluster = Some(String::from(reader.word("a cluster name")?));
+            }
+            _ if token.kind == TokenKind::Word && token.raw.ends_with("/s") => {
+                spec.rate_millionths =
+                    reader.quantity_millionths("a rate, such as `200/s`", Unit::Rate)?;
+                if spec.rate_millionths > MAX_OPS_PER_SECOND * 1_000_000
+                    || spec.rate_millionths == 0
+                {
+                    return reader.fail(format!(
+                        "rate must be greater than 0/s and at most {MAX_OPS_PER_SECOND}/s"
+                    ));
+                }
+            }
+            _ if token.raw.ends_with('%') => parse_mix(reader, &mut spec)?,
+            _ => {
+                let count = reader.count("a number of clients", 1, MAX_CLIENTS)?;
+                if !reader.accept("clients") && !reader.accept("client") {
+                    return reader.expected_next("`clients` after the count");
+                }
+                spec.clients = count as u32;
+            }
+        }
+        if !reader.accept(",") {
+            break;
+        }
+    }
+    Ok(spec)
+}
+
+/// `ycsb a`: the operation mix and key distribution of a YCSB core workload.
+fn parse_ycsb(reader: &mut Reader<'_, '_>, spec: &mut TrafficSpec) -> ParseResult<()> {
+    let workload = reader.word("a YCSB workload from `a` to `f`")?;
+    // Shares are in parts per million. The remainder is scans, which only workload E has.
+    (spec.get_ppm, spec.put_ppm, spec.write_pattern) = match workload.to_ascii_lowercase().as_str()
+    {
+        "a" => (500_000, 500_000, WritePattern::Blind),
+        "b" | "d" => (950_000, 50_000, WritePattern::Blind),
+        "c" => (ALL_PPM, 0, WritePattern::Blind),
+        "e" => (0, 50_000, WritePattern::Inserts),
+        "f" => (500_000, 500_000, WritePattern::ReadModifyWrite),
+        _ => return reader.fail_not_one_of(workload, &["a", "b", "c", "d", "e", "f"]),
+    };
+    (spec.append_ppm, spec.compare_and_swap_ppm, spec.scan_ppm) =
+        (0, 0, ALL_PPM - spec.get_ppm - spec.put_ppm);
+    spec.distribution = if workload.eq_ignore_ascii_case("d") {
+        KeyDistribution::Latest(YCSB_ZIPF_EXPONENT)
+    } else {
+        KeyDistribution::Zipf(YCSB_ZIPF_EXPONENT)
+    };
+    Ok(())
+}
+
+/// Parses an operation mix, such as `80% get 20% put`.
+fn parse_mix(reader: &mut Reader<'_, '_>, spec: &mut TrafficSpec) -> ParseResult<()> {
+    let (mut gets, mut puts, mut deletes) = (0, 0, 0);
+    let (mut appends, mut compare_and_swaps, mut scans) = (0, 0, 0);
+    while reader.peek_text().ends_with('%') {
+        let share = reader.fraction("a percentage of operations")?;
+        match reader.word("an operation, such as `get` or `put`")? {
+            "get" | "gets" | "read" | "reads" => gets += share,
+            "put" | "puts" | "write" | "writes" => puts += share,
+            "delete" | "deletes" => deletes += share,
+            "append" | "appends" => appends += share,
+            "cas" => compare_and_swaps += share,
+            "scan" | "scans" => scans += share,
+            other => {
+                return reader
+                    .fail_not_one_of(other, &["get", "put", "delete", "append", "cas", "scan"]);
+            }
+        }
+    }
+    if gets + puts + deletes + appends + compare_and_swaps + scans != ALL_PPM {
+        return reader.fail(String::from("operation percentages must sum to 100%"));
+    }
+    // The share of deletes is not stored: it is whatever the others leave.
+    (spec.get_ppm, spec.put_ppm, spec.append_ppm, spec.compare_and_swap_ppm) =
+        (gets, puts, appends, compare_and_swaps);
+    spec.scan_ppm = scans;
+    Ok(())
+}
+
+/// `keys zipf 1.1 of 1000`: a Zipf distribution with exponent 1.1 over 1,000 keys.
+fn parse_distribution(reader: &mut Reader<'_, '_>, spec: &mut TrafficSpec) -> ParseResult<()> {
+    spec.distribution = match reader.word("`uniform`, `zipf`, `latest`, `sequential` or `hot`")? {
+        "uniform" => KeyDistribution::Uniform,
+        "sequential" => KeyDistribution::Sequential,
+        word @ ("zipf" | "latest") => {
+            let has_exponent = is_number(reader.peek_text());
+            let exponent_thousandths = if has_exponent {
+                parse_unitless(reader, "an exponent, such as `1.1`")? / 1_000
+            } else {
+                DEFAULT_ZIPF_EXPONENT
+            };
+            if exponent_thousandths > MAX_ZIPF_EXPONENT {
+                return reader.expected("an exponent of at most 5");
+            }
+            match word {
+                "zipf" => KeyDistribution::Zipf(exponent_thousandths as u32),
+                _ => KeyDistribution::Latest(exponent_thousandths as u32),
+            }
+        }
+        // `hot 10% gets 90%`: 10 % of the keys receive 90 % of the operations.
+        "hot" => {
+            let keys = reader.fraction("a percentage of hot keys")?;
+            reader.accept("gets");
+            let share = reader.fraction("a percentage of operations on hot keys")?;
+            KeyDistribution::Hot { keys, share }
+        }
+        other => {
+            return reader
+                .fail_not_one_of(other, &["uniform", "zipf", "latest", "sequential", "hot"]);
+        }
+    };
+    if reader.accept("of") {
+        spec.key_count = Some(reader.count("a number of keys", 1, 10_000_000)? as u32);
+    }
+    Ok(())
+}
