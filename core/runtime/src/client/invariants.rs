@@ -60,6 +60,8 @@ impl ClientObservations<'_> {
         } else if client.has_stalled_op(input.now, input.attempt_timeout) {
             Some("the run ended while an operation had long been waiting for its answer")
         } else if common.ledger.live_key_count() == 0 && input.monitor.outage(input).is_some() {
+            // `input.outage()` ignores an outage while there is no key to serve, so the invariant
+            // has held. The lab is asked directly, because such a run is no evidence for it.
             Some("the cluster could not serve at the end, but held no key")
         } else {
             None
@@ -102,6 +104,7 @@ impl ClientInvariant {
                     && cluster.can_serve_every_key()
             }
             Self::Durable => cluster.common.ledger.lost() == 0,
+            // Replication that the end of the run cut short is untested; see `vacuous_reason`.
             Self::Replicated => {
                 cluster.input.under_replicated() == 0 || cluster.input.ended_while_replicating()
             }

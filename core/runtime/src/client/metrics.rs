@@ -69,6 +69,13 @@ impl PendingOp {
     }
 }
 
+/// Identifies a refused batch, all of whose operations complete on one client in one instant.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Refusal {
+    client: NodeId,
+    at: Time,
+}
+
 /// An operation that has ended, as it is reported to a lab's own metrics.
 #[derive(Clone, Debug)]
 pub struct CompletedOp {
@@ -138,8 +145,8 @@ pub struct ClientMetrics {
     /// By key hash, the newest stored item that repeats an acknowledged write under a higher
     /// version. It may undo a write whose acknowledgement is still on its way.
     repeated_writes: Rc<BTreeMap<u64, Item>>,
-    /// The client and the time of the latest refusal of a write.
-    last_refused_write: Option<(NodeId, Time)>,
+    /// The latest refusal of a write, by which the refused reads of its batch are recognized.
+    last_refused_write: Option<Refusal>,
     pending: BTreeMap<OpId, PendingOp>,
     /// For each operation that was pending when its client crashed, how long it had waited.
     abandoned_waits: Vec<Duration>,
@@ -249,7 +256,7 @@ impl ClientMetrics {
 
         let is_refused = *outcome == Outcome::Refused;
         if is_refused && !pending.kind.is_read() {
-            self.last_refused_write = Some((client, now));
+            self.last_refused_write = Some(Refusal { client, at: now });
         }
         let is_batch_refusal = is_refused && self.is_in_conditional_batch(client, &pending, now);
         let is_answered = !outcome.is_failure(pending.kind) || is_batch_refusal;
@@ -341,12 +348,13 @@ impl ClientMetrics {
     /// whole batch, which is a valid answer even to its reads. A batch completes in one instant, so
     /// the write is either still pending or has just been refused.
     fn is_in_conditional_batch(&self, client: NodeId, refused: &PendingOp, now: Time) -> bool {
-        let mut rest = self.pending.range(OpId::all_of(client));
-        self.last_refused_write == Some((client, now))
-            || rest.any(|(_, other)| {
-                other.started_at == refused.started_at
-                    && matches!(other.kind, OpKind::Cas | OpKind::Append)
-            })
+        if self.last_refused_write == Some(Refusal { client, at: now }) {
+            return true;
+        }
+        self.pending.range(OpId::all_of(client)).any(|(_, other)| {
+            let is_in_same_batch = other.started_at == refused.started_at;
+            is_in_same_batch && matches!(other.kind, OpKind::Cas | OpKind::Append)
+        })
     }
 
     /// Sequence numbers of the events that best explain a metric.

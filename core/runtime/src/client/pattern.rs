@@ -15,6 +15,7 @@
 
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::num::NonZeroU16;
 use shardlab_base::fixed::{ONE, exp2};
 use shardlab_base::hash::mix;
 
@@ -35,10 +36,9 @@ enum Segment {
 #[derive(Clone, Debug)]
 pub struct KeyPattern {
     segments: Vec<Segment>,
-    /// A cache for `tenant`, which computes `floor(2^x)` for an `x` taken from the key's hash. Each
-    /// entry is the tenant of a small interval (bucket) of `x`, or 0 if the bucket spans several
-    /// tenants. Empty if there are too few keys to repay building it.
-    tenant_table: Vec<u16>,
+    /// A cache for `tenant`. Each entry is the tenant of a small interval (bucket) of exponents, or
+    /// `None` if the bucket spans several tenants. Empty if too few keys would repay building it.
+    tenant_table: Vec<Option<NonZeroU16>>,
 }
 
 /// Base-2 logarithm of the number of tenants.
@@ -46,6 +46,7 @@ const LOG2_TENANT_COUNT: u64 = 10;
 /// A key's tenant number is `floor(2^x)`, where its hash picks `x` uniformly below
 /// `LOG2_TENANT_COUNT`. `tenant_table` has this many buckets per unit of `x`.
 const BUCKETS_PER_DOUBLING: u64 = 1_024;
+const BUCKET_WIDTH: u64 = ONE / BUCKETS_PER_DOUBLING;
 const MIN_KEYS_FOR_TABLE: u32 = 100_000;
 /// SplitMix64's increment. A key's hash is that generator's first output for the key's number.
 const HASH_INCREMENT: u64 = 0x9e37_79b9_7f4a_7c15;
@@ -100,14 +101,23 @@ impl KeyPattern {
         String::from_utf8(text).unwrap_or_default()
     }
 
-    /// The k-th tenant's share of keys is roughly proportional to 1/k.
+    /// Picks a tenant, so that the k-th one's share of the keys is roughly proportional to 1/k.
+    ///
+    /// The hash gives a uniform exponent x, and the tenant is `floor(2^x)`. Each doubling thus gets
+    /// equally many keys: tenant 1 has as many as 2 and 3 together, or as 4 to 7.
     fn tenant(&self, hash: u64) -> u64 {
         let exponent = hash % (LOG2_TENANT_COUNT * ONE);
-        match self.tenant_table.get((exponent / (ONE / BUCKETS_PER_DOUBLING)) as usize) {
-            Some(tenant) if *tenant > 0 => u64::from(*tenant),
-            _ => exp2(exponent as i64) >> 32,
+        let bucket = (exponent / BUCKET_WIDTH) as usize;
+        match self.tenant_table.get(bucket) {
+            Some(Some(tenant)) => u64::from(tenant.get()),
+            _ => tenant_at(exponent),
         }
     }
+}
+
+/// `floor(2^exponent)`. The exponent and the result of `exp2` are fixed point, in units of `ONE`.
+fn tenant_at(exponent: u64) -> u64 {
+    exp2(exponent as i64) / ONE
 }
 
 /// Generates a single key. To generate many, keep a [`KeyPattern`].
@@ -148,14 +158,12 @@ fn parse_segments(text: &str) -> Vec<Segment> {
 }
 
 /// See `KeyPattern::tenant_table`.
-fn build_tenant_table() -> Vec<u16> {
-    // `exp2` and `ONE` are Q32.32 fixed point, so `>> 32` takes the integer part.
-    let first_tenant_of =
-        |bucket: u64| (exp2((bucket * (ONE / BUCKETS_PER_DOUBLING)) as i64) >> 32) as u16;
+fn build_tenant_table() -> Vec<Option<NonZeroU16>> {
+    let first_tenant_of = |bucket: u64| tenant_at(bucket * BUCKET_WIDTH) as u16;
     let bucket_count = LOG2_TENANT_COUNT * BUCKETS_PER_DOUBLING;
     let first_tenants: Vec<u16> = (0..=bucket_count).map(first_tenant_of).collect();
     // A bucket has a single tenant if the next bucket starts with the same one.
-    let sole_tenant = |pair: &[u16]| if pair[0] == pair[1] { pair[0] } else { 0 };
+    let sole_tenant = |pair: &[u16]| NonZeroU16::new(pair[0]).filter(|_| pair[0] == pair[1]);
     first_tenants.windows(2).map(sole_tenant).collect()
 }
 

@@ -50,6 +50,18 @@ fn sized_value(unique_id: &str, workload: &Workload, rng: &mut Rng) -> Value {
     }
 }
 
+/// The text of an append: the ID, padded to an explicit value size, and a separating space.
+fn append_suffix(unique_id: &str, workload: &Workload) -> Value {
+    if !workload.has_explicit_value_size {
+        return Value::Text(format!("{unique_id} ").into());
+    }
+    // An append above `MAX_APPEND_BYTES` is refused. Stopping one byte above that limit causes the
+    // same refusal without building a huge string.
+    let bytes = (workload.value_bytes as usize).min(MAX_APPEND_BYTES + 1);
+    let bytes_before_space = bytes.saturating_sub(1);
+    Value::Text(format!("{} ", padded(unique_id, bytes_before_space)).into())
+}
+
 impl ValueCache {
     /// Completes an operation of the given kind with its values. A write increments `write_count`.
     pub fn generate_op(
@@ -67,36 +79,23 @@ impl ValueCache {
         let unique_id = format!("{}.{write_count}", workload.client_slot.index + 1);
         let (value, expected) = match kind {
             OpKind::Get | OpKind::Scan(_) | OpKind::Delete => (None, None),
-            OpKind::Put if workload.has_explicit_value_size => {
+            // A put may have a large default size. Otherwise only an explicit size is honored.
+            OpKind::Put
+                if workload.has_explicit_value_size
+                    || workload.value_bytes > MAX_READABLE_BYTES =>
+            {
                 (Some(sized_value(&unique_id, workload, rng)), None)
             }
-            OpKind::Put if workload.value_bytes <= MAX_READABLE_BYTES => {
-                (Some(Value::Text(unique_id.into())), None)
-            }
-            OpKind::Put => (Some(workload.random_value(rng)), None),
+            OpKind::Put => (Some(Value::Text(unique_id.into())), None),
             OpKind::Cas => {
-                self.apply_pending();
-                let cached = self.values.get(&key.position()).cloned();
                 let value = if workload.has_explicit_value_size {
                     sized_value(&unique_id, workload, rng)
                 } else {
                     Value::Text(unique_id.into())
                 };
-                (Some(value), Some(cached.unwrap_or(Value::Tombstone)))
+                (Some(value), Some(self.last_observed(&key)))
             }
-            // An append above `MAX_APPEND_BYTES` is refused. Padding stops one byte above that
-            // limit, which is enough to cause the same refusal.
-            OpKind::Append => {
-                let bytes = if workload.has_explicit_value_size {
-                    workload.value_bytes as usize
-                } else {
-                    0
-                };
-                // One byte is reserved for the space that separates appended IDs.
-                let unique_id =
-                    padded(&unique_id, bytes.min(MAX_APPEND_BYTES + 1).saturating_sub(1));
-                (Some(Value::Text(format!("{unique_id} ").into())), None)
-            }
+            OpKind::Append => (Some(append_suffix(&unique_id, workload)), None),
         };
         Op { kind, key, value, expected }
     }
@@ -113,6 +112,12 @@ impl ValueCache {
         if self.pending.len() >= MAX_PENDING {
             self.apply_pending();
         }
+    }
+
+    /// The value that the client saw last; a tombstone if it remembers none.
+    fn last_observed(&mut self, key: &Key) -> Value {
+        self.apply_pending();
+        self.values.get(&key.position()).cloned().unwrap_or(Value::Tombstone)
     }
 
     fn apply_pending(&mut self) {

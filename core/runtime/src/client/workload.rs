@@ -237,7 +237,11 @@ impl KeyGenerator {
                 // The client's own inserts are the newest, followed by the preloaded keys.
                 match write_count.checked_sub(recency_rank + 1) {
                     Some(write_index) => inserted(write_index),
-                    None => u64::from(self.count) - 1 - (recency_rank - write_count),
+                    None => {
+                        let newest_preloaded = u64::from(self.count) - 1;
+                        let rank_among_preloaded = recency_rank - write_count;
+                        newest_preloaded - rank_among_preloaded
+                    }
                 }
             }
             KeyDistribution::Zipf(_) => self.sample_rank(rng),
@@ -280,6 +284,8 @@ impl Hash for KeyGenerator {
     }
 }
 
+/// Compares the inputs, from which the weights and caches follow. Lists are compared by their
+/// 64-bit hashes, so a collision would make two different lists equal.
 impl PartialEq for KeyGenerator {
     fn eq(&self, other: &Self) -> bool {
         (&self.pattern, self.count, self.distribution)

@@ -123,7 +123,8 @@ pub trait CommandHooks: Setup {
         reader.fail(alloc::format!("unknown command `{keyword}`"))
     }
 
-    /// Selects which of the next four methods carries the command out.
+    /// Selects the method that carries the command out: `command_request`, `add_node`,
+    /// `edit_message` or `report`.
     fn kind(_command: &Self::Command) -> CommandKind {
         CommandKind::Request
     }

@@ -250,16 +250,23 @@ impl ReadCost {
         {
             (call.is_read, call.answered) = (is_read, false);
         } else {
-            while calls.len() >= MAX_PENDING_CALLS
-                || (calls.len() >= MAX_RECENT_CALLS
-                    && calls.front().is_some_and(|call| call.answered))
-            {
-                calls.pop_front();
-            }
+            forget_old_calls(calls);
             *max_op_id = op.max(*max_op_id);
             calls.push_back(Call { op, is_read, answered: false });
         }
         if is_read { FULL_SHARE } else { 0 }
+    }
+}
+
+/// Makes room for one more call. An answered call is kept for a while, in case its response is sent
+/// again. An unanswered one is kept much longer, because its response has yet to be charged.
+fn forget_old_calls(calls: &mut VecDeque<Call>) {
+    while let Some(oldest) = calls.front() {
+        let limit = if oldest.answered { MAX_RECENT_CALLS } else { MAX_PENDING_CALLS };
+        if calls.len() < limit {
+            break;
+        }
+        calls.pop_front();
     }
 }
 

@@ -140,6 +140,8 @@ fn parse_keyword_option(
             "hash",
         ) => {
             reader.next_token();
+            // A ring with explicit points accepts the option and ignores it, so that the order of
+            // the options does not matter.
             let hash_function = parse_hash_function(reader)?;
             if let Strategy::Ring { space, .. } = strategy {
                 *space = match space {
@@ -189,6 +191,7 @@ fn parse_keyword_option(
             let level = parse_level(reader, levels.len() as u32)?;
             let mut updated = levels.to_vec();
             updated.push(level);
+            // Each level divides every partition of the level above, so the counts multiply.
             let count =
                 updated.iter().fold(1_u32, |count, level| count.saturating_mul(level.len()));
             if count > MAX_PARTITIONS {

@@ -14,6 +14,7 @@ pub use names::{LEADER, known_names, leader_qualifier, referenced_names};
 
 use super::ast::{ClusterSpec, Command, Scenario, Statement, When};
 use super::diagnostics::{SourceLocation, report, starts_with_keyword};
+use super::no_effect::may_target;
 use super::parse::MAX_DIAGNOSTICS;
 use crate::client::{Op, OpKind};
 use crate::lab::{ClientOperation, OperationMode};
@@ -158,17 +159,10 @@ pub(super) fn warn_fixed_membership(scenario: &Scenario, diagnostics: &mut Vec<D
         else {
             continue;
         };
-        let has_dynamic_membership = |name: &String| {
-            let qualifier = name.split_once('.').map(|(qualifier, _)| qualifier);
-            let clusters = || scenario.clusters.iter();
-            // A name applies to every cluster unless its qualifier names one.
-            let is_qualified = clusters().any(|spec| Some(&*spec.name) == qualifier);
-            clusters().any(|spec| {
-                (!is_qualified || Some(&*spec.name) == qualifier)
-                    && spec.lab_spec.lab().supports_join
-            })
-        };
-        if !names.iter().any(has_dynamic_membership) && scenario.cluster_names().next().is_some() {
+        let mut targets =
+            scenario.clusters.iter().filter(|cluster| may_target(scenario, cluster, names));
+        let can_change = targets.any(|cluster| cluster.lab_spec.lab().supports_join);
+        if !can_change && !scenario.clusters.is_empty() {
             let message = "statement has no effect: cluster membership and weights are fixed";
             report(diagnostics, SourceLocation::of_statement(statement).warning(message));
         }
@@ -341,26 +335,25 @@ pub(super) fn report_invalid_node_sets(
     diagnostics: &mut Vec<Diagnostic>,
 ) {
     let nodes = node_names(scenario);
-    let mut declared_names_and_keywords: Vec<(&str, &str)> = Vec::new();
+    // The name and keyword of each set so far.
+    let mut declared_sets: Vec<(&str, &str)> = Vec::new();
     for line in lines {
         let [first, name, colon, members @ ..] = &line.tokens[..] else { continue };
         if !matches!(first.raw, "group" | "rack" | "region") || colon.raw != ":" {
             continue;
         }
         let keyword = first.raw;
-        // A rack or region may be declared over several lines.
-        let is_duplicate = |(known, kind): &(&str, &str)| {
-            *known == name.raw && (*kind != keyword || keyword == "group")
-        };
+        let is_other_set = declared_sets.iter().any(|&(earlier_name, earlier_keyword)| {
+            // A rack or region may be declared over several lines, but a group may not.
+            let continues_location = earlier_keyword == keyword && keyword != "group";
+            earlier_name == name.raw && !continues_location
+        });
         let is_cluster_name = scenario.cluster_names().any(|cluster| cluster == name.raw);
-        if is_cluster_name
-            || nodes.contains(name.raw)
-            || declared_names_and_keywords.iter().any(is_duplicate)
-        {
+        if is_cluster_name || nodes.contains(name.raw) || is_other_set {
             let message = format!("name `{}` is already defined", name.raw);
             report(diagnostics, SourceLocation::of_token(line, *name).error(message));
         }
-        declared_names_and_keywords.push((name.raw, keyword));
+        declared_sets.push((name.raw, keyword));
         // The members cannot be checked if no cluster parsed, or `nodes` is cut off at `MAX_NAMES`.
         if nodes.is_empty() || nodes.len() >= MAX_NAMES {
             continue;

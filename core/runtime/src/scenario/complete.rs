@@ -82,33 +82,37 @@ pub fn highlight(labs: Registry, text: &str) -> Vec<Highlight> {
     highlights
 }
 
-/// Finds the comments. A `#` starts one unless it is within a word, a string or free text.
+/// Finds the comments, whose positions the tokenizer does not keep.
 fn comment_highlights(text: &str) -> Vec<Highlight> {
     let mut comments = Vec::new();
     let mut line_start = 0;
     for line in text.split('\n') {
-        let is_free_text = VERBATIM_KEYWORDS.iter().any(|word| line.starts_with(word));
-        let mut in_string = false;
-        let mut previous_char = ' ';
-        for (index, character) in line.char_indices() {
-            match character {
-                '"' => in_string = !in_string,
-                '#' if !in_string
-                    && !is_free_text
-                    && (previous_char.is_whitespace() || ",|=<>:\"".contains(previous_char)) =>
-                {
-                    let start = (line_start + index) as u32;
-                    let end = (line_start + line.len()) as u32;
-                    comments.push(Highlight { start, end, class: "token-comment" });
-                    break;
-                }
-                _ => {}
-            }
-            previous_char = character;
+        if let Some(offset) = comment_offset(line) {
+            let start = (line_start + offset) as u32;
+            let end = (line_start + line.len()) as u32;
+            comments.push(Highlight { start, end, class: "token-comment" });
         }
         line_start += line.len() + 1;
     }
     comments
+}
+
+/// The byte offset of the first `#` that is not within a word, a string or free text.
+fn comment_offset(line: &str) -> Option<usize> {
+    if VERBATIM_KEYWORDS.iter().any(|word| line.starts_with(word)) {
+        return None;
+    }
+    let (mut in_string, mut in_word) = (false, false);
+    for (offset, character) in line.char_indices() {
+        match character {
+            '"' => in_string = !in_string,
+            '#' if !in_string && !in_word => return Some(offset),
+            _ => {}
+        }
+        let ends_word = character.is_whitespace() || ",|=<>:\"".contains(character);
+        in_word = !ends_word;
+    }
+    None
 }
 
 /// Removes the cluster or node that a metric applies to: `moved(b)` becomes `moved`.

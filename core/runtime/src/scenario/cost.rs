@@ -12,7 +12,6 @@ use super::parse::MAX_DIAGNOSTICS;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::Time;
 use shardlab_base::number::Number;
 use shardlab_base::text::Diagnostic;
 use shardlab_base::text::token::Line;
@@ -137,45 +136,57 @@ fn startup_cost(scenario: &Scenario) -> u64 {
 /// Cost of one execution. A placement change places and rescans all keys of the affected clusters
 /// once per named target, a restart only rescans them, and other commands cost nothing.
 fn command_cost(scenario: &Scenario, command: &Command) -> u64 {
-    let names: Vec<&str> = match command {
+    let change_cost = |target: Option<&str>| {
+        let clusters = affected_clusters(scenario, target).iter();
+        let costs = clusters.map(|cluster| cluster_change_cost(scenario, cluster, command));
+        costs.fold(0, u64::saturating_add)
+    };
+    match command {
         Command::Join { nodes: names, .. }
         | Command::Leave(names)
         | Command::Weight { nodes: names, .. }
-        | Command::Restart(names) => names.iter().map(String::as_str).collect(),
+        | Command::Restart(names) => {
+            names.iter().map(|name| change_cost(Some(name.as_str()))).fold(0, u64::saturating_add)
+        }
         Command::Split { cluster, .. }
         | Command::Merge { cluster, .. }
-        | Command::Move { cluster, .. } => {
-            alloc::vec![cluster.as_deref().unwrap_or("")]
-        }
-        _ => return 0,
-    };
-    let mut total = 0_u64;
-    for name in names {
-        // `a.n1` and `a` affect only cluster `a`; any other name affects every cluster.
-        let cluster = name.split_once('.').map_or(name, |(cluster, _)| cluster);
-        let is_qualified =
-            scenario.clusters.iter().any(|spec| !spec.name.is_empty() && spec.name == cluster);
-        for spec in scenario.clusters.iter().filter(|spec| !is_qualified || spec.name == cluster) {
-            let recompute = match command {
-                // A restart reassigns no keys, but they are rescanned so that the node catches up.
-                Command::Restart(_) => 0,
-                _ => placement_cost(spec)
-                    .map_or(0, |cost| cost.after_change(key_count(scenario, spec))),
-            };
-            let rescan = key_replica_count(scenario, spec).saturating_mul(RESCAN_COST);
-            total = total.saturating_add(recompute).saturating_add(rescan);
-        }
+        | Command::Move { cluster, .. } => change_cost(cluster.as_deref()),
+        _ => 0,
     }
-    total
+}
+
+/// The targets `a.n1` and `a` affect only cluster `a`. Any other, or none, affects every cluster.
+fn affected_clusters<'s>(scenario: &'s Scenario, target: Option<&str>) -> &'s [ClusterSpec] {
+    let qualifier = target.and_then(|name| name.split('.').next());
+    let is_named = |spec: &&ClusterSpec| !spec.name.is_empty() && qualifier == Some(&*spec.name);
+    match scenario.clusters.iter().find(is_named) {
+        Some(cluster) => core::slice::from_ref(cluster),
+        None => &scenario.clusters,
+    }
+}
+
+/// The steps that one cluster spends on one target of a placement change or restart.
+fn cluster_change_cost(scenario: &Scenario, cluster: &ClusterSpec, command: &Command) -> u64 {
+    let recompute = match command {
+        // A restart reassigns no keys, but they are rescanned so that the node catches up.
+        Command::Restart(_) => 0,
+        _ => placement_cost(cluster)
+            .map_or(0, |cost| cost.after_change(key_count(scenario, cluster))),
+    };
+    let rescan = key_replica_count(scenario, cluster).saturating_mul(RESCAN_COST);
+    recompute.saturating_add(rescan)
 }
 
 /// Static estimate of how often a statement executes.
 fn estimated_executions(scenario: &Scenario, statement: &Statement) -> u64 {
     let When::Every { interval, from, until } = &statement.when else { return 1 };
-    let end = scenario.end.unwrap_or(Time::NEVER);
-    // If the statement has no `until` and the scenario no `end`, the run's length is not known yet.
-    // Such a run ends a few seconds after all statements have executed, so assume one execution.
-    let until = until.unwrap_or(if end == Time::NEVER { *from } else { end }).min(end);
+    let until = match (*until, scenario.end) {
+        (Some(until), Some(end)) => until.min(end),
+        (Some(limit), None) | (None, Some(limit)) => limit,
+        // The run's length is not known yet. It ends a few seconds after each statement has
+        // executed for the first time, so assume one execution.
+        (None, None) => return 1,
+    };
     match until.0.checked_sub(from.0) {
         Some(span) => span / interval.0.max(1) + 1,
         None => 0,

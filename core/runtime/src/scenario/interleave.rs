@@ -53,6 +53,44 @@ fn count_interleavings(session_lengths: impl Iterator<Item = usize>) -> u64 {
     combinations as u64
 }
 
+/// Draws one of all remaining steps, and returns its session. `remaining` counts them by session.
+fn draw_session(remaining: &[usize], rng: &mut Rng) -> usize {
+    let step_count: usize = remaining.iter().sum();
+    let mut draw = rng.below(step_count as u64) as usize;
+    let mut session = 0;
+    while draw >= remaining[session] {
+        draw -= remaining[session];
+        session += 1;
+    }
+    session
+}
+
+/// The position of one interleaving among those that begin with the steps chosen so far.
+struct RankCursor {
+    rank: u64,
+    /// The number of those interleavings.
+    combinations: u64,
+}
+
+impl RankCursor {
+    /// Divides the interleavings into one branch for each session that may go next, and descends
+    /// into the branch that holds the rank. A rank beyond all branches takes the last one.
+    fn next_session(&mut self, remaining: &[usize]) -> usize {
+        let step_count = remaining.iter().sum::<usize>() as u128;
+        let mut last_session = 0;
+        for (session, &count) in remaining.iter().enumerate().filter(|(_, count)| **count > 0) {
+            let branch_size = (u128::from(self.combinations) * count as u128 / step_count) as u64;
+            if self.rank < branch_size {
+                self.combinations = branch_size;
+                return session;
+            }
+            self.rank -= branch_size;
+            last_session = session;
+        }
+        last_session
+    }
+}
+
 impl Interleavings {
     /// Returns `None` if there are diagnostics, or fewer than two sessions with untimed steps.
     #[must_use]
@@ -107,34 +145,18 @@ impl Interleavings {
     pub fn text(&self, rank_or_seed: u64, is_sampled: bool) -> String {
         let mut remaining: Vec<usize> = self.sessions.iter().map(Vec::len).collect();
         let mut rng = Rng::derive(rank_or_seed, SAMPLING_RNG_STREAM);
-        let (mut combinations, mut rank) = (self.total, rank_or_seed);
+        let mut cursor = RankCursor { rank: rank_or_seed, combinations: self.total };
         let mut text = self.prefix.clone();
-        loop {
-            let step_count: usize = remaining.iter().sum();
-            if step_count == 0 {
-                break;
-            }
-            // Give each session a share of the range, and find the share that holds the draw or the
-            // rank. Both are made relative to the start of the current share.
-            let mut draw = if is_sampled { rng.below(step_count as u64) } else { 0 };
-            let mut next_session = 0;
-            for (session, count) in remaining.iter().enumerate().filter(|(_, count)| **count > 0) {
-                next_session = session;
-                // The number of interleavings that continue with this session.
-                let branch_size =
-                    (u128::from(combinations) * *count as u128 / step_count as u128) as u64;
-                let is_chosen = if is_sampled { draw < *count as u64 } else { rank < branch_size };
-                if is_chosen {
-                    combinations = branch_size;
-                    break;
-                }
-                draw = draw.saturating_sub(*count as u64);
-                rank = rank.saturating_sub(branch_size);
-            }
-            let steps = &self.sessions[next_session];
-            text.push_str(&steps[steps.len() - remaining[next_session]]);
+        while remaining.iter().any(|count| *count > 0) {
+            let session = if is_sampled {
+                draw_session(&remaining, &mut rng)
+            } else {
+                cursor.next_session(&remaining)
+            };
+            let steps = &self.sessions[session];
+            text.push_str(&steps[steps.len() - remaining[session]]);
             text.push('\n');
-            remaining[next_session] -= 1;
+            remaining[session] -= 1;
         }
         text.push_str(&self.suffix);
         text

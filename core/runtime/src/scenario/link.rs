@@ -48,7 +48,7 @@ pub fn decode_link(link: &str) -> Result<String, LinkError> {
             fail("This is not a Shardlab link.", String::new())
         };
     };
-    // Base64 adds a third and zlib very little, so no valid link is twice the size of its text.
+    // Base64 adds a third and zlib very little, so this admits the link of any valid scenario.
     if body.len() > MAX_SOURCE_BYTES * 2 {
         return fail("This link exceeds the maximum scenario size.", String::new());
     }

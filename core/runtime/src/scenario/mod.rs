@@ -12,8 +12,8 @@
 //! comment, and an indented line continues the previous one. [`parse()`] returns a scenario and
 //! diagnostics, and [`print()`] writes the canonical form.
 //!
-//! Invariant: `parse` and `print` never panic or take more than linear time, and valid statements
-//! run even if others have errors.
+//! Invariant: `parse` and `print` never panic, limits on the size of the text bound their work, and
+//! valid statements run even if others have errors.
 //!
 //! # Terms
 //!

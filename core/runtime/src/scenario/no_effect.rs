@@ -219,7 +219,7 @@ fn ignored_weight_change_warning(scenario: &Scenario, nodes: &[String]) -> Optio
 
 /// Whether any name can refer to a node of `cluster`. A name matches every cluster if it is
 /// unqualified, or if its prefix is not a cluster name.
-fn may_target(scenario: &Scenario, cluster: &ClusterSpec, names: &[String]) -> bool {
+pub(super) fn may_target(scenario: &Scenario, cluster: &ClusterSpec, names: &[String]) -> bool {
     names.iter().any(|name| match name.split_once('.') {
         Some((qualifier, _)) => qualifier == cluster.name || !is_cluster(scenario, qualifier),
         None => true,

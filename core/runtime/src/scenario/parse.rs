@@ -55,30 +55,21 @@ pub fn parse(labs: Registry, text: &str) -> (Scenario, Vec<Diagnostic>) {
 /// Adds the declaration or statement of each line to `scenario`.
 fn parse_lines(scenario: &mut Scenario, lines: &[Line<'_>], diagnostics: &mut Vec<Diagnostic>) {
     let declared = declared_clusters(scenario.labs, lines);
-    let mut last_when = When::Start;
     let mut statement_count = 0;
     for line in lines {
         let mut timing_token_count = 0;
-        if !line.tokens.is_empty() {
+        if let Some(first) = line.tokens.first() {
             statement_count += 1;
             if statement_count > MAX_STATEMENTS {
                 let message = format!("too many statements (at most {MAX_STATEMENTS})");
                 diagnostics.push(SourceLocation::of_line(line).error(message));
                 break;
             }
-            if diagnostics.len() < MAX_DIAGNOSTICS {
-                let mut reader = Reader::new(line, diagnostics);
-                // An error has already been added to `diagnostics`, and the line is skipped.
-                let _ = parse_statement(
-                    &mut reader,
-                    scenario,
-                    &declared,
-                    &mut last_when,
-                    &mut timing_token_count,
-                );
+            timing_token_count = if diagnostics.len() < MAX_DIAGNOSTICS {
+                parse_line(&mut Reader::new(line, diagnostics), scenario, &declared)
             } else {
-                timing_token_count = guess_timing_tokens(line.tokens[0].raw);
-            }
+                guess_timing_tokens(first.raw)
+            };
         }
         // Keep an auto-formatted copy. The formatter needs to know where the timing clause ends.
         scenario.canonical_lines.push(print_line(line, timing_token_count));
@@ -153,16 +144,25 @@ fn guess_timing_tokens(first: &str) -> usize {
     if matches!(first, "at" | "after") { 2 } else { 0 }
 }
 
-/// Parses one line into `scenario`. `last_when` is the timing of the previous statement, to which
-/// `after` refers. `timing_token_count` receives the length of the timing clause, which the
-/// formatter needs even if the rest of the line has an error.
-fn parse_statement(
+/// Parses one line into `scenario`, or reports its error. Returns the number of tokens in the timing
+/// clause, which the formatter needs even if the rest of the line has an error.
+fn parse_line(
     reader: &mut Reader<'_, '_>,
     scenario: &mut Scenario,
     declared: &[DeclaredCluster<'_>],
-    last_when: &mut When,
-    timing_token_count: &mut usize,
-) -> ParseResult<()> {
+) -> usize {
+    if reject_bidi_control(reader).is_err() {
+        return 0;
+    }
+    let previous = scenario.statements.last().map_or(When::Start, |last| last.when.clone());
+    let Ok(when) = parse_when(scenario.labs, reader, &previous) else { return 0 };
+    let timing_token_count = reader.position();
+    // The reader has already reported an error, and the line is skipped.
+    let _ = parse_statement(reader, scenario, declared, when);
+    timing_token_count
+}
+
+fn reject_bidi_control(reader: &mut Reader<'_, '_>) -> ParseResult<()> {
     if let Some(control_char) = find_bidi_control(reader.line()) {
         let (span, code) = (reader.statement_span(), u32::from(control_char));
         let message = format!(
@@ -172,9 +172,17 @@ fn parse_statement(
         reader.error_at(span, message, /* suggestion */ None);
         return Err(ErrorReported);
     }
+    Ok(())
+}
+
+/// Parses the declaration or command that follows the timing clause `when`.
+fn parse_statement(
+    reader: &mut Reader<'_, '_>,
+    scenario: &mut Scenario,
+    declared: &[DeclaredCluster<'_>],
+    when: When,
+) -> ParseResult<()> {
     let labs = scenario.labs;
-    let when = parse_when(labs, reader, last_when)?;
-    *timing_token_count = reader.position();
     let is_timed = when != When::Start;
     if is_timed && reader.peek().is_none() {
         return reader.expected_next("a command");
@@ -199,7 +207,6 @@ fn parse_statement(
     } else {
         When::At(scenario.next_step_time())
     };
-    *last_when = when.clone();
     scenario.statements.push(Statement { span, line, when, command });
     Ok(())
 }

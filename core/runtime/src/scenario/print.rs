@@ -11,7 +11,7 @@
 
 use super::ast::Scenario;
 use alloc::string::String;
-use shardlab_base::text::token::{Line, Token, TokenKind};
+use shardlab_base::text::token::{Line, Token, TokenKind, VERBATIM_KEYWORDS};
 
 /// The zero-based position at which the right column starts.
 const ARGUMENT_COLUMN: usize = 9;
@@ -27,36 +27,25 @@ pub fn print(scenario: &Scenario) -> String {
     text
 }
 
-/// Formats one line. `prefix_len` is the number of tokens in its timing clause, such as `at 1s`.
-pub(super) fn print_line(line: &Line<'_>, prefix_len: usize) -> String {
-    let mut text = String::new();
-    if let Some(first) = line.tokens.first() {
-        // `title` and `summary` take the rest of the line verbatim.
-        let is_free_text = shardlab_base::text::token::VERBATIM_KEYWORDS.contains(&first.raw);
-        let starts_with_name = line.tokens.get(1).is_some_and(|token| token.raw == ":");
-        // The left column holds the timing clause, or else the keyword. A line that starts with a
-        // name, such as `c1: get x`, is not split into columns.
-        let prefix_len = match prefix_len {
-            0 if starts_with_name => 0,
-            0 => 1,
-            count => count,
-        };
-        let (left_column, rest) = line.tokens.split_at(prefix_len.min(line.tokens.len()));
-        append_tokens(&mut text, left_column);
-        if prefix_len > 0 && (!rest.is_empty() || (is_free_text && !line.verbatim_text.is_empty()))
-        {
-            while text.chars().count() < ARGUMENT_COLUMN - 1 {
-                text.push(' ');
-            }
-            text.push(' ');
-        }
-        if is_free_text {
-            text.push_str(&line.verbatim_text);
-        } else {
-            let mut tail = String::new();
-            append_tokens(&mut tail, rest);
-            text.push_str(&tail);
-        }
+/// Formats one line, whose timing clause, such as `at 1s`, has `timing_token_count` tokens.
+pub(super) fn print_line(line: &Line<'_>, timing_token_count: usize) -> String {
+    let left_token_count = left_column_token_count(line, timing_token_count);
+    let (left_tokens, right_tokens) = line.tokens.split_at(left_token_count);
+    // `title` and `summary` take the rest of the line verbatim.
+    let is_free_text =
+        line.tokens.first().is_some_and(|first| VERBATIM_KEYWORDS.contains(&first.raw));
+
+    let mut text = join_tokens(left_tokens);
+    let has_right_column =
+        !right_tokens.is_empty() || (is_free_text && !line.verbatim_text.is_empty());
+    if !left_tokens.is_empty() && has_right_column {
+        let padding = ARGUMENT_COLUMN.saturating_sub(text.chars().count()).max(1);
+        text.push_str(&" ".repeat(padding));
+    }
+    if is_free_text {
+        text.push_str(&line.verbatim_text);
+    } else {
+        text.push_str(&join_tokens(right_tokens));
     }
     if let Some(comment) = &line.comment {
         if !text.is_empty() {
@@ -71,8 +60,21 @@ pub(super) fn print_line(line: &Line<'_>, prefix_len: usize) -> String {
     text
 }
 
+/// The left column holds the timing clause, or else the keyword. An untimed line that starts with a
+/// subject, such as `c1: get x`, is not split into columns.
+fn left_column_token_count(line: &Line<'_>, timing_token_count: usize) -> usize {
+    let starts_with_subject = line.tokens.get(1).is_some_and(|token| token.raw == ":");
+    let count = match timing_token_count {
+        0 if starts_with_subject => 0,
+        0 => 1,
+        count => count,
+    };
+    count.min(line.tokens.len())
+}
+
 /// Joins tokens with single spaces, but puts none before a comma or a colon.
-fn append_tokens(text: &mut String, tokens: &[Token<'_>]) {
+fn join_tokens(tokens: &[Token<'_>]) -> String {
+    let mut text = String::new();
     let mut previous = "";
     for token in tokens {
         // Keep a space after a colon, or `: :` would print as `::` and tokenize differently.
@@ -88,4 +90,5 @@ fn append_tokens(text: &mut String, tokens: &[Token<'_>]) {
             text.push('"');
         }
     }
+    text
 }

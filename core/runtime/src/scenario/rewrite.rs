@@ -112,28 +112,10 @@ pub fn apply_edit(text: &str, edit: &Edit<'_>, end: Time) -> String {
             replace_statements(text, "nemesis", line.as_slice(), insert_before)
         }
         Edit::NumberBeforeOption { keyword, option, value } => {
-            let mut changes = Vec::new();
-            for statement in
-                source_statements(text).iter().filter(|statement| statement.keyword() == *keyword)
-            {
-                if let Some(number) = number_before(&statement.line, option) {
-                    changes.push(Replacement { bytes: span(number), text: format!("{value}") });
-                }
-            }
-            replace_spans(text, &changes)
+            set_number_before(text, keyword, option, *value)
         }
         Edit::ValueAfterOption { keyword, option, value } => {
-            let mut changes = Vec::new();
-            for statement in
-                source_statements(text).iter().filter(|statement| statement.keyword() == *keyword)
-            {
-                for pair in statement.line.tokens.windows(2) {
-                    if pair[0].raw == *option && pair[1].kind == TokenKind::Word {
-                        changes.push(Replacement { bytes: span(pair[1]), text: (*value).into() });
-                    }
-                }
-            }
-            replace_spans(text, &changes)
+            set_value_after(text, keyword, option, value)
         }
         Edit::Clusters { keyword, declarations } => {
             let named = declarations.iter().filter_map(|declaration| declaration.split_once(':'));
@@ -146,6 +128,31 @@ pub fn apply_edit(text: &str, edit: &Edit<'_>, end: Time) -> String {
             replace_statements(&text, keyword, &lines, before_any_statement)
         }
     }
+}
+
+fn set_number_before(text: &str, keyword: &str, option: &str, value: u32) -> String {
+    let mut changes = Vec::new();
+    for statement in source_statements(text) {
+        if statement.keyword() == keyword
+            && let Some(number) = number_before(&statement.line, option)
+        {
+            changes.push(Replacement { bytes: span(number), text: format!("{value}") });
+        }
+    }
+    replace_spans(text, &changes)
+}
+
+fn set_value_after(text: &str, keyword: &str, option: &str, value: &str) -> String {
+    let mut changes = Vec::new();
+    for statement in source_statements(text).iter().filter(|other| other.keyword() == keyword) {
+        let tokens = &statement.line.tokens;
+        for (name, old_value) in tokens.iter().zip(tokens.iter().skip(1)) {
+            if name.raw == option && old_value.kind == TokenKind::Word {
+                changes.push(Replacement { bytes: span(*old_value), text: value.into() });
+            }
+        }
+    }
+    replace_spans(text, &changes)
 }
 
 /// An `insert_before` predicate that puts new statements at the top of the scenario.
@@ -268,7 +275,7 @@ fn nemesis_line(text: &str, faults: &str, end: Time) -> String {
 }
 
 /// Rewrites `join a.n5` as `join n5` and `load a: 9 keys` as `load 9 keys`. Drops expectations
-/// about a cluster, such as `a` in `moved(a)`, that is not in `retained`.
+/// with a subject, such as `a` in `moved(a)`, that is not among the `retained` clusters.
 fn strip_cluster_qualifiers(text: &str, keyword: &str, retained: &[&str]) -> String {
     let statements = source_statements(text);
     let mut names: Vec<&str> = Vec::new();
@@ -296,11 +303,13 @@ fn strip_cluster_qualifiers(text: &str, keyword: &str, retained: &[&str]) -> Str
         }
         for (index, token) in tokens.iter().enumerate().filter(|(_, token)| is_word(token)) {
             let next = tokens.get(index + 1);
-            if names.contains(&token.raw) && next.is_some_and(|next| next.raw == ":") {
-                // Include the whitespace after the colon.
-                let end = tokens
-                    .get(index + 2)
-                    .map_or(span(*token).end + 1, |after| after.start as usize);
+            let is_subject = names.contains(&token.raw) && next.is_some_and(|next| next.raw == ":");
+            if is_subject {
+                // Remove the name, the colon and the whitespace up to the token after it.
+                let end = match tokens.get(index + 2) {
+                    Some(after_colon) => after_colon.start as usize,
+                    None => span(*token).end + ":".len(),
+                };
                 let bytes = token.start as usize..end;
                 changes.push(Replacement { bytes, text: String::new() });
             } else if let Some((qualifier, rest)) = token.raw.split_once('.')

@@ -112,23 +112,29 @@ fn value_spans(lines: &[Line<'_>], parameter: &str) -> Vec<Range<usize>> {
             continue;
         }
         for (index, token) in tokens.iter().enumerate() {
-            if token.raw != parameter || token.kind != TokenKind::Word {
-                continue;
+            if token.raw == parameter && token.kind == TokenKind::Word {
+                spans.extend(option_value(tokens, index).map(byte_range));
             }
-            let next = tokens.get(index + 1).filter(|next| next.kind != TokenKind::Punct);
-            let before = tokens[..index].last().filter(|before| is_quantity(before));
-            // A value either precedes its parameter (`3 nodes`) or follows it (`latency 2ms`). With
-            // a quantity on both sides, as for `sync` in `disk write 200us sync 2ms`, the first one
-            // belongs to the option two tokens back (`write`). At `index == 2`, the word two tokens
-            // back is the statement's keyword (`ring` in `ring 3 nodes`), which takes no value.
-            let value_follows = index > 2
-                && tokens[index - 2].kind == TokenKind::Word
-                && next.is_some_and(is_quantity);
-            let value = if value_follows { next } else { before.or(next) };
-            spans.extend(value.map(byte_range));
         }
     }
     spans
+}
+
+/// The value of the option named by `tokens[name_index]`. It either precedes the name, as in
+/// `3 nodes`, or follows it, as in `latency 2ms`.
+fn option_value<'a, 't>(tokens: &'a [Token<'t>], name_index: usize) -> Option<&'a Token<'t>> {
+    let earlier = &tokens[..name_index];
+    let preceding = earlier.last().filter(|token| is_quantity(token));
+    let following = tokens.get(name_index + 1).filter(|token| token.kind != TokenKind::Punct);
+    // In `disk write 200us sync 2ms`, the quantity before `sync` is the value of `write`. In
+    // `ring 3 nodes`, the word before the quantity is the statement's keyword, which takes none.
+    let follows_other_option =
+        matches!(earlier, [_keyword, .., option, _value] if option.kind == TokenKind::Word);
+    if follows_other_option && following.is_some_and(is_quantity) {
+        following
+    } else {
+        preceding.or(following)
+    }
 }
 
 fn byte_range(token: &Token<'_>) -> Range<usize> {

@@ -27,6 +27,8 @@ pub fn vacuous_reason<'m>(
             "no operation completed",
         ),
         "stale-reads" => (sum(|metrics| metrics.staleness_checked_reads), NO_CHECKED_READS),
+        // Reads of keys that were never written are always fresh, and so prove nothing. If there
+        // was no read at all, the next arm gives the more basic reason.
         _ if name.starts_with("staleness")
             && sum(|metrics| metrics.read_latency.sample_count()) > 0 =>
         {

@@ -66,8 +66,10 @@ impl WriteFingerprint {
 }
 
 impl PendingOp {
-    /// The hash of the value that this write sent, for comparison with the `stored` one. An append
-    /// may store anything that ends in its suffix, and then yields `None`.
+    /// The hash that the `stored` value should have, if this write arrived unaltered.
+    ///
+    /// An append may store anything that ends in its suffix, which yields `None`. If the stored
+    /// text ends otherwise, the hash of the suffix serves as one that is sure not to match.
     fn requested_digest(&self, stored: &Value) -> Option<u64> {
         let write = self.fingerprint.as_ref()?;
         match (&write.suffix, stored) {
@@ -93,6 +95,7 @@ impl ClientMetrics {
     ) -> Option<Time> {
         let (latest_ack, write_history) = (latest_ack?, &self.write_history);
         match found {
+            // An altered value belongs to no write, so it counts like a read that found nothing.
             Some(item) if self.has_altered_value(item, latest_ack, ledger) => {
                 Some(write_history.superseded_at(key, /* found */ None, latest_ack.version))
             }
@@ -135,18 +138,27 @@ impl ClientMetrics {
         let fingerprint = WriteFingerprint::of_item(item);
         let was_stored = self.unacknowledged_values.contains(&fingerprint);
         let is_unexpected = match item.version.cmp(&latest_ack.version) {
+            // An older version is simply stale, whatever its value.
             Ordering::Less => false,
+            // The acknowledged version must come with the acknowledged value.
             Ordering::Equal => latest_ack.value_digest.is_some_and(|acked| acked != digest),
+            // A newer version must hold a value that some write has produced.
             Ordering::Greater => !was_stored && !self.write_history.may_contain_value(item),
         };
+        if !is_unexpected {
+            return false;
+        }
         // A write that overlaps the read explains its own value. If the log has diverged, it
-        // may even have the same version as the earlier write.
+        // may even have the same version as the earlier write. The result of an append is known
+        // only by its end, so it also has to have been seen on a replica.
         let is_overlapping_write = self.unacknowledged_writes.contains_key(&fingerprint)
             || (was_stored && self.may_be_unacknowledged(item));
+        if is_overlapping_write {
+            return false;
+        }
         // So does a write that has been acknowledged while the read was in flight.
-        let is_acknowledged_now =
-            || ledger.latest_ack(&item.key).is_some_and(|ack| ack.value_digest == Some(digest));
-        is_unexpected && !is_overlapping_write && !is_acknowledged_now()
+        let acked_digest = ledger.latest_ack(&item.key).and_then(|ack| ack.value_digest);
+        acked_digest != Some(digest)
     }
 
     /// Like `stale_since`, for an item whose version is above every acknowledged one.
@@ -200,6 +212,8 @@ impl ClientMetrics {
                 Rc::make_mut(&mut self.unacknowledged_values)
                     .insert(WriteFingerprint::of_item(&item));
             }
+            // A write above the acknowledged version is either still awaiting its acknowledgement,
+            // or repeats one that has already had it. Only the second kind is of interest.
             let latest_ack = common.ledger.latest_ack(&item.key);
             let is_above_acked = latest_ack.is_some_and(|ack| item.version > ack.version);
             if !is_above_acked || self.may_be_unacknowledged(&item) {
@@ -275,9 +289,12 @@ impl ClientMetrics {
         if !self.unacknowledged_values.is_empty() {
             Rc::make_mut(&mut self.unacknowledged_values).remove(&WriteFingerprint::of_item(item));
         }
-        // A later write of the batch may store another value under the same version.
-        let mut rest = self.pending.range(OpId::all_of(meta.node));
-        if rest.all(|(_, other)| other.key != item.key || other.kind.is_read()) {
+        // A later write of the batch may store another value under the same version, so only the
+        // client's last write of the key determines the value that reads must return.
+        let mut unfinished_ops = self.pending.range(OpId::all_of(meta.node));
+        let is_written_again =
+            unfinished_ops.any(|(_, other)| other.key == item.key && !other.kind.is_read());
+        if !is_written_again {
             ledger.record_acked_value(item, pending.requested_digest(&item.value));
         }
         self.check_repeated_write(&item.key, now, ledger);

@@ -73,6 +73,17 @@ impl NodeFaults {
     fn may_crash(self, at: Time) -> bool {
         self.down_until <= at && self.unsynced_until <= at
     }
+
+    /// Whether the disk lacks acknowledged writes, or would lack them after a crash.
+    fn has_unreliable_disk(self, at: Time) -> bool {
+        self.disk_lost_until > at || self.unsynced_until > at
+    }
+}
+
+/// Whether replicas may still lack writes at `at`, because of a fault that ends at `until`. An
+/// end time of zero means that there has been no such fault.
+fn may_be_catching_up(until: Time, at: Time) -> bool {
+    until > Time::ZERO && until + CATCH_UP_TIME > at
 }
 
 /// The commands generated so far, and the time until which each of their effects lasts.
@@ -99,43 +110,49 @@ impl FaultSchedule {
         self.commands.push(TimedCommand { at, text });
     }
 
-    /// True if one more disk may be lost now.
-    fn tolerates_disk_loss(&self, targets: &NemesisTargets, node_index: usize, at: Time) -> bool {
+    /// Whether every acknowledged write would survive if the victim lost its disk at `at`.
+    fn tolerates_disk_loss(&self, targets: &NemesisTargets, victim_index: usize, at: Time) -> bool {
         // The cluster's tolerance describes its numbered nodes; a named server may have no replica.
-        if node_index >= targets.numbered_nodes().len() {
+        let is_named_server = victim_index >= targets.numbered_nodes().len();
+        let is_still_lying = self.nodes[victim_index].unsynced_until > at;
+        if is_named_server || is_still_lying || self.is_copy_count_unknown(targets, at) {
             return false;
         }
-        // With `acks_without_down_replicas`, a replica that was down lacks acknowledged writes
-        // until it has caught up, so it counts as a lost disk. `Time::ZERO` means "never down".
-        let is_lagging = |node: &NodeFaults| {
-            targets.acks_without_down_replicas
-                && node.down_until + CATCH_UP_TIME > at
-                && node.down_until > Time::ZERO
+        // If writes do not wait for a replica that is down, it lacks them until it has caught up,
+        // and so counts as a lost disk.
+        let is_lost = |node: NodeFaults| {
+            let is_lagging =
+                targets.acks_without_down_replicas && may_be_catching_up(node.down_until, at);
+            node.has_unreliable_disk(at) || is_lagging
         };
-        let is_lost = |node: &NodeFaults| {
-            node.disk_lost_until > at || node.unsynced_until > at || is_lagging(node)
-        };
-        // A partition or lost heartbeats can make any replica appear down and be skipped. The
-        // number of copies of a recent write is then unknown, so no disk may be lost.
-        let is_recent = |until: Time| until > Time::ZERO && until + CATCH_UP_TIME > at;
-        // The same holds after an outage of a controller, without which no replica catches up.
+        let other_indexes = (0..self.nodes.len()).filter(|index| *index != victim_index);
+        let already_lost = other_indexes.filter(|index| is_lost(self.nodes[*index])).count();
+        already_lost < self.max_lost_disks(targets)
+    }
+
+    /// Whether a recent write may have been acknowledged with any number of copies, even one.
+    ///
+    /// This concerns clusters that skip the replicas that they believe to be down. A partition or
+    /// lost heartbeats can make any replica appear so. The same holds after an outage of a named
+    /// server such as the controller, without which no replica catches up.
+    fn is_copy_count_unknown(&self, targets: &NemesisTargets, at: Time) -> bool {
+        if !targets.acks_without_down_replicas {
+            return false;
+        }
         let named_servers = &self.nodes[targets.numbered_nodes().len()..];
-        if targets.acks_without_down_replicas
-            && (is_recent(self.partitioned_until)
-                || is_recent(self.lossy_until)
-                || named_servers.iter().any(|server| is_recent(server.down_until)))
-        {
-            return false;
+        may_be_catching_up(self.partitioned_until, at)
+            || may_be_catching_up(self.lossy_until, at)
+            || named_servers.iter().any(|server| may_be_catching_up(server.down_until, at))
+    }
+
+    /// How many disks may be lost at once. If faults can change the membership, that is at most a
+    /// minority of the smallest one.
+    fn max_lost_disks(&self, targets: &NemesisTargets) -> usize {
+        if !targets.supports("members") {
+            return targets.tolerated_disk_losses;
         }
-        let lost =
-            (0..).zip(&self.nodes).filter(|(other, node)| *other != node_index && is_lost(node));
-        // If faults can change the membership, only a minority of the smallest one may be lost.
-        let tolerated = if targets.supports("members") {
-            targets.tolerated_disk_losses.min(self.min_members.saturating_sub(1) / 2)
-        } else {
-            targets.tolerated_disk_losses
-        };
-        self.nodes[node_index].unsynced_until <= at && lost.count() < tolerated
+        let largest_minority = self.min_members.saturating_sub(1) / 2;
+        targets.tolerated_disk_losses.min(largest_minority)
     }
 
     /// Takes the fault's node down with the command `stop`, and brings it back with `recover`.
@@ -211,7 +228,7 @@ fn random_duration(rng: &mut Rng, range: DurationRange) -> Duration {
 fn select_faults(spec: &NemesisSpec, targets: &NemesisTargets, rng: &mut Rng) -> Vec<&'static str> {
     let mut faults: Vec<&'static str> =
         spec.faults.iter().copied().filter(|keyword| *keyword != MIX).collect();
-    if faults.len() == spec.faults.len() {
+    if !spec.faults.contains(&MIX) {
         return faults;
     }
     let all_faults = NEMESIS_FAULTS.iter().map(|(keyword, _)| *keyword);
@@ -222,6 +239,7 @@ fn select_faults(spec: &NemesisSpec, targets: &NemesisTargets, rng: &mut Rng) ->
     let inclusion_ppm = rng.between(150_000, 700_000) as u32;
     let explicit_count = faults.len();
     faults.extend(candidates.iter().copied().filter(|_| rng.bernoulli(inclusion_ppm)));
+    // If the draws included no kind at all, pick one.
     if faults.len() == explicit_count
         && let Some(keyword) = candidates.get(rng.below(candidates.len().max(1) as u64) as usize)
     {
@@ -388,6 +406,7 @@ fn add_network_fault(
         }
         // Delivers a delayed duplicate of one message.
         "replay" if nodes.len() > 1 => {
+            // Step 1 to n - 1 places on from the sender, which reaches any node but itself.
             let other = (node_index as u64 + rng.between(1, nodes.len() as u64 - 1)) as usize;
             let to = &nodes[other % nodes.len()];
             schedule.push(at, format!("duplicate {node} -> {to}"));
@@ -434,11 +453,10 @@ fn add_admin_command(
                 .filter(|other| *other == node_index || rng.bernoulli(70 * PERCENT))
                 .collect();
             // A majority of the new membership must have intact disks.
-            let is_lost = |other: &&usize| {
-                let node = &schedule.nodes[**other];
-                node.disk_lost_until > at || node.unsynced_until > at
-            };
-            let lost_disks = members.iter().filter(is_lost).count();
+            let lost_disks = members
+                .iter()
+                .filter(|index| schedule.nodes[**index].has_unreliable_disk(at))
+                .count();
             if 2 * lost_disks < members.len() {
                 let names: Vec<&str> = members.iter().map(|other| nodes[*other].as_str()).collect();
                 schedule.push(at, format!("members {}", names.join(" ")));

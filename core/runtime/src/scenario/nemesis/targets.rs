@@ -27,7 +27,8 @@ pub(super) struct NemesisTargets {
     /// The supported subset of `LAB_SPECIFIC_FAULTS`.
     pub(super) lab_faults: Vec<&'static str>,
     pub(super) supports_join: bool,
-    /// How many disks may be lost at once; the minimum over all clusters.
+    /// How many disks may be lost at once: the minimum over all clusters, or `usize::MAX` if none
+    /// sets a limit.
     pub(super) tolerated_disk_losses: usize,
     /// The shortest time in which a cluster re-replicates a lost disk; `None` if any never does.
     pub(super) repair_time: Option<Duration>,

@@ -78,51 +78,71 @@ pub(super) fn parse_link(
     subject: Option<&str>,
 ) -> ParseResult<Command> {
     reader.next_token();
-    // A value directly after the keyword, as in `lose 1%` or `slow 10x`, applies to all links.
-    let next = reader.peek_text();
-    let is_value = parse_quantity(next).is_some() || next == "none";
-    let is_factor = starts_with_digit(next) && next.ends_with('x');
-    let all_links = (is_value && keyword != "link") || is_factor;
-    let (mut from, mut to, mut bidirectional) = (Vec::new(), Vec::new(), false);
-    if !all_links {
-        let names = reader.names("node names")?;
-        // A group of nodes may be called `slow`, so a word is an option only if a value follows it.
-        let is_before_value = reader.peek_text() == "none" || starts_with_digit(reader.peek_text());
-        let option = names.first().filter(|name| LINK_OPTIONS.contains(&name.as_str()));
-        if let Some(option) = option.filter(|_| keyword == "link" && is_before_value) {
-            return reader.fail(format!(
-                "expected node names, found `{option}`; write `link n1 n2 {option} …`, or \
-                 `network {option} …` for all links"
-            ));
-        }
-        from = qualify(subject, names);
-        if reader.accept("->") {
-            to = qualify(subject, reader.names("node names")?);
-        } else if reader.accept("|") {
-            to = qualify(subject, reader.names("node names")?);
-            bidirectional = true;
-        } else {
-            // `link n1 n2` means the link between the two. Otherwise `to` stays empty, which stands
-            // for all other nodes.
-            bidirectional = true;
-            if keyword == "link" && from.len() == 2 {
-                to.extend(from.pop());
-            }
-        }
-        // Without a percentage, `duplicate n1 -> n2` duplicates a single in-flight message.
-        if keyword == "duplicate" && to.len() == 1 && from.len() == 1 && !next_is_fraction(reader) {
-            let arrival_rank = parse_message_position(reader)?;
-            let (from, to) = (from.remove(0), to.remove(0));
-            return Ok(Command::Intercept {
-                from,
-                to,
-                arrival_rank,
-                action: MessageFault::Duplicate,
-            });
-        }
+    let sides = if next_is_value(reader, keyword) {
+        LinkSides { from: Vec::new(), to: Vec::new(), bidirectional: false }
+    } else {
+        parse_link_sides(reader, keyword, subject)?
+    };
+    let LinkSides { mut from, mut to, bidirectional } = sides;
+    // Without a percentage, `duplicate n1 -> n2` duplicates a single in-flight message.
+    let is_single_link = from.len() == 1 && to.len() == 1;
+    if keyword == "duplicate" && is_single_link && !next_is_fraction(reader) {
+        let arrival_rank = parse_message_position(reader)?;
+        let (from, to) = (from.remove(0), to.remove(0));
+        return Ok(Command::Intercept { from, to, arrival_rank, action: MessageFault::Duplicate });
     }
     let change = parse_link_setting(reader, keyword)?;
     Ok(Command::Link { from, to, bidirectional, change })
+}
+
+/// The links that a command selects. The fields are those of `Command::Link`.
+struct LinkSides {
+    from: Vec<String>,
+    to: Vec<String>,
+    bidirectional: bool,
+}
+
+/// Whether a value directly follows the keyword, as in `lose 1%` or `slow 10x`. The command then
+/// names no nodes and applies to all links.
+fn next_is_value(reader: &Reader<'_, '_>, keyword: &str) -> bool {
+    let next = reader.peek_text();
+    let is_quantity = parse_quantity(next).is_some() || next == "none";
+    let is_factor = starts_with_digit(next) && next.ends_with('x');
+    // Only the shorthands take a bare quantity; `link` takes options.
+    is_factor || (is_quantity && keyword != "link")
+}
+
+/// Parses `a -> b`, `a | b` or a plain list of nodes.
+fn parse_link_sides(
+    reader: &mut Reader<'_, '_>,
+    keyword: &str,
+    subject: Option<&str>,
+) -> ParseResult<LinkSides> {
+    let names = reader.names("node names")?;
+    // `link latency 5ms` lacks its nodes. A group of nodes may be called `slow`, however, so a word
+    // is taken for an option only if a value follows it.
+    let is_before_value = reader.peek_text() == "none" || starts_with_digit(reader.peek_text());
+    if keyword == "link"
+        && is_before_value
+        && let Some(option) = names.first().filter(|name| LINK_OPTIONS.contains(&name.as_str()))
+    {
+        return reader.fail(format!(
+            "expected node names, found `{option}`; write `link n1 n2 {option} …`, or \
+             `network {option} …` for all links"
+        ));
+    }
+    let mut from = qualify(subject, names);
+    let is_one_way = reader.accept("->");
+    let to = if is_one_way || reader.accept("|") {
+        qualify(subject, reader.names("node names")?)
+    } else if keyword == "link" && from.len() == 2 {
+        // `link n1 n2` means the link between the two.
+        from.split_off(1)
+    } else {
+        // An empty side stands for all other nodes.
+        Vec::new()
+    };
+    Ok(LinkSides { from, to, bidirectional: !is_one_way })
 }
 
 fn starts_with_digit(word: &str) -> bool {
