@@ -17,6 +17,7 @@
 
 use super::ast::Command;
 use super::parse::parse;
+use super::rewrite::source_statements;
 use crate::lab::Registry;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -102,7 +103,10 @@ impl Interleavings {
         let mut names: Vec<&str> = Vec::new();
         let mut sessions: Vec<Vec<String>> = Vec::new();
         let (mut prefix, mut suffix) = (String::new(), String::new());
-        for (line_number, line) in (1..).zip(text.lines()) {
+        for source in source_statements(text) {
+            let line_number = source.line.number;
+            // A statement moves together with the indented lines that continue it.
+            let line = &text[source.bytes];
             let mut statements =
                 scenario.statements.iter().filter(|statement| statement.line == line_number);
             let is_step = statements.clone().any(|statement| statement.command.is_session_step());
@@ -126,8 +130,10 @@ impl Interleavings {
                 continue;
             }
             let part = if sessions.is_empty() { &mut prefix } else { &mut suffix };
-            part.push_str(line);
-            part.push('\n');
+            for physical_line in line.lines() {
+                part.push_str(physical_line);
+                part.push('\n');
+            }
         }
         let total = count_interleavings(sessions.iter().map(Vec::len));
         (sessions.len() > 1).then_some(Self { prefix, suffix, sessions, total })

@@ -22,6 +22,7 @@ use super::ast::{Command, Scenario, Statement};
 use super::check::LEADER;
 use super::keywords::NEMESIS_FAULTS;
 use super::parse::parse;
+use super::rewrite::source_statements;
 use crate::lab::Registry;
 use alloc::format;
 use alloc::string::String;
@@ -171,11 +172,11 @@ pub fn expand_source(labs: Registry, text: &str) -> Option<String> {
     let targets = NemesisTargets::from_scenario(&scenario);
     let mut out = String::with_capacity(text.len() * 2);
     let mut has_nemesis = false;
-    for (line_number, line) in (1..).zip(text.lines()) {
+    for source in source_statements(text) {
         let mut statements = (0..).zip(&scenario.statements);
         let nemesis = statements.find_map(|(statement_index, statement)| {
             let Command::Nemesis(spec) = &statement.command else { return None };
-            (statement.line == line_number).then_some((statement_index, spec))
+            (statement.line == source.line.number).then_some((statement_index, spec))
         });
         match nemesis {
             Some((statement_index, spec)) => {
@@ -186,8 +187,10 @@ pub fn expand_source(labs: Registry, text: &str) -> Option<String> {
                 }
             }
             None => {
-                out.push_str(line);
-                out.push('\n');
+                for line in text[source.bytes].lines() {
+                    out.push_str(line);
+                    out.push('\n');
+                }
             }
         }
     }

@@ -59,9 +59,9 @@ struct Replacement {
 }
 
 /// A statement and the byte range of its lines.
-struct SourceStatement<'t> {
-    line: Line<'t>,
-    bytes: Range<usize>,
+pub(super) struct SourceStatement<'t> {
+    pub(super) line: Line<'t>,
+    pub(super) bytes: Range<usize>,
 }
 
 impl SourceStatement<'_> {
@@ -74,7 +74,7 @@ impl SourceStatement<'_> {
 }
 
 /// Divides the whole text into statements. Each extends to the start of the next.
-fn source_statements(text: &str) -> Vec<SourceStatement<'_>> {
+pub(super) fn source_statements(text: &str) -> Vec<SourceStatement<'_>> {
     let source_lines = tokenize(text);
     let ends = source_lines.iter().skip(1).map(|line| line.start as usize).chain([text.len()]);
     let bytes: Vec<Range<usize>> =

@@ -48,3 +48,10 @@ fn sampling_covers_all_interleavings() {
 fn a_single_session_has_no_interleavings() {
     assert!(Interleavings::from_source(LABS, "database x = 1\nt1: read x\nend 2s\n").is_none());
 }
+
+#[test]
+fn a_step_keeps_its_continuation_line() {
+    let source = "database x = 1\nt1: read\n  x\nt2: read x\n";
+    let interleavings = Interleavings::from_source(LABS, source).expect("two sessions");
+    assert_eq!(interleavings.text(0, /* is_sampled */ false), source);
+}

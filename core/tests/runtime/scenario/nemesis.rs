@@ -33,6 +33,14 @@ fn expansion_parses_to_same_statements() {
 }
 
 #[test]
+fn expansion_replaces_continuation_lines() {
+    let one_line = expand_source(LABS, "raft 3 nodes\nnemesis crash, until 5s\nend 9s\n");
+    let two_lines = expand_source(LABS, "raft 3 nodes\nnemesis crash,\n  until 5s\nend 9s\n");
+    assert!(one_line.is_some());
+    assert_eq!(two_lines, one_line);
+}
+
+#[test]
 fn full_disk_regains_original_capacity() {
     let text = "seed 3\ndisk n2 size 64kB\nring 2 nodes\nnemesis full, every 1s\nend 30s\n";
     let expanded_source = expand_source(LABS, text).expect("scenario should have a nemesis");
