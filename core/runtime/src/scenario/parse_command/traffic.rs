@@ -130,14 +130,18 @@ fn parse_ycsb(reader: &mut Reader<'_, '_>, spec: &mut TrafficSpec) -> ParseResul
 
 /// Parses an operation mix, such as `80% get 20% put`.
 fn parse_mix(reader: &mut Reader<'_, '_>, spec: &mut TrafficSpec) -> ParseResult<()> {
-    let (mut gets, mut puts, mut deletes) = (0, 0, 0);
+    let (mut gets, mut puts) = (0, 0);
     let (mut appends, mut compare_and_swaps, mut scans) = (0, 0, 0);
-    while reader.peek_text().ends_with('%') {
+    let mut total = 0;
+    // Stopping above 100 % keeps a long list from overflowing the sums.
+    while total <= ALL_PPM && reader.peek_text().ends_with('%') {
         let share = reader.fraction("a percentage of operations")?;
+        total += share;
         match reader.word("an operation, such as `get` or `put`")? {
             "get" | "gets" | "read" | "reads" => gets += share,
             "put" | "puts" | "write" | "writes" => puts += share,
-            "delete" | "deletes" => deletes += share,
+            // The share of deletes is not stored: it is whatever the others leave.
+            "delete" | "deletes" => {}
             "append" | "appends" => appends += share,
             "cas" => compare_and_swaps += share,
             "scan" | "scans" => scans += share,
@@ -147,10 +151,9 @@ fn parse_mix(reader: &mut Reader<'_, '_>, spec: &mut TrafficSpec) -> ParseResult
             }
         }
     }
-    if gets + puts + deletes + appends + compare_and_swaps + scans != ALL_PPM {
+    if total != ALL_PPM {
         return reader.fail(String::from("operation percentages must sum to 100%"));
     }
-    // The share of deletes is not stored: it is whatever the others leave.
     (spec.get_ppm, spec.put_ppm, spec.append_ppm, spec.compare_and_swap_ppm) =
         (gets, puts, appends, compare_and_swaps);
     spec.scan_ppm = scans;
@@ -193,4 +196,18 @@ fn parse_distribution(reader: &mut Reader<'_, '_>, spec: &mut TrafficSpec) -> Pa
         spec.key_count = Some(reader.count("a number of keys", 1, 10_000_000)? as u32);
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::lab::Registry;
+    use crate::scenario::parse;
+    use alloc::format;
+
+    #[test]
+    fn a_long_operation_mix_is_rejected_without_overflow() {
+        let text = format!("traffic {}", "100% get ".repeat(5_000));
+        let (_, diagnostics) = parse(Registry::default(), &text);
+        assert_eq!(diagnostics[0].message, "operation percentages must sum to 100%");
+    }
 }
