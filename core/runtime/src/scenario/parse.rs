@@ -144,8 +144,8 @@ fn guess_timing_tokens(first: &str) -> usize {
     if matches!(first, "at" | "after") { 2 } else { 0 }
 }
 
-/// Parses one line into `scenario`, or reports its error. Returns the number of tokens in the timing
-/// clause, which the formatter needs even if the rest of the line has an error.
+/// Parses one line into `scenario`, or reports its error. Returns the number of tokens in the
+/// timing clause, which the formatter needs even if the rest of the line has an error.
 fn parse_line(
     reader: &mut Reader<'_, '_>,
     scenario: &mut Scenario,
