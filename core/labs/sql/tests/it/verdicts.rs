@@ -174,7 +174,7 @@ at 500ms crash n2\nat 600ms ann: run \"select * from t\"\nend 1s"
 
 #[test]
 fn a_part_is_expected_only_of_the_clusters_that_have_it() {
-    let scenario = "sql a: 1 shard\nsql b: 1 shard\nb: pool backend
+    let scenario = "sql a: 1 shard\nsql b: 1 shard\nb: pool backend, size 2
 workload ycsb-c, 10 records, 20 transactions\nend 500ms";
     assert_verdict("bounded-connections", scenario, Outcome::Held, "fit in the pools");
     assert_verdict("bounded-connections(a)", scenario, Outcome::Untested, "no such part");

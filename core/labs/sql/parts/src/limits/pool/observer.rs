@@ -103,11 +103,11 @@ impl Observer for PoolObserver {
         (keyword == INVARIANT).then(|| match &self.violation {
             Some(violation) => violation.clone(),
             None if self.served == 0 => Verdict::Untested("no statement used the pool"),
+            // A pool that made nobody wait has not shown that it can enforce its size.
+            None if self.waits == 0 => Verdict::Untested("no statement had to wait for the pool"),
             None => {
                 let requests = pluralize(self.served, "shard request");
-                // A pool that made nobody wait has not shown that it can enforce its size.
-                let caveat = if self.waits == 0 { ", but none had to wait" } else { "" };
-                Verdict::Holds(format!("{requests} fit in the pools{caveat}"))
+                Verdict::Holds(format!("{requests} fit in the pools"))
             }
         })
     }

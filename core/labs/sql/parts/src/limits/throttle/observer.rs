@@ -132,12 +132,11 @@ impl Observer for ThrottleObserver {
         (keyword == INVARIANT).then(|| match self.violation() {
             Some(violation) => violation,
             None if self.served.is_empty() => Verdict::Untested("no request passed the throttle"),
+            // A throttle that rejected nothing has not shown that it can enforce its limits.
+            None if self.throttled.is_empty() => Verdict::Untested("no request was throttled"),
             None => {
                 let requests = pluralize(self.served.len(), "shard request");
-                // A throttle that rejected nothing has not shown that it can enforce its limits.
-                let caveat =
-                    if self.throttled.is_empty() { ", but none was throttled" } else { "" };
-                Verdict::Holds(format!("{requests} within the limits{caveat}"))
+                Verdict::Holds(format!("{requests} within the limits"))
             }
         })
     }
