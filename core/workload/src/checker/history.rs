@@ -245,8 +245,19 @@ fn check(
     // Every level allows a lone transaction, and any number of readers of unchanging rows.
     if report.committed_count > 1 && attempts.iter().any(|attempt| attempt.committed_a_write()) {
         let count = pluralize(report.committed_count, "committed transaction");
-        verdict.passed.push(format!("no violation of {level} in {count} of {dataset}"));
+        // A serial history can reveal a stale read or a lost write, so it is evidence. It cannot
+        // reveal the anomalies by which the isolation levels differ.
+        let caveat = if is_serial(&attempts) { ", but none of them overlapped" } else { "" };
+        verdict.passed.push(format!("no violation of {level} in {count} of {dataset}{caveat}"));
     }
+}
+
+/// Whether each attempt with recorded accesses ended before the next one began.
+fn is_serial(attempts: &[&Attempt]) -> bool {
+    let mut by_start = attempts.to_vec();
+    by_start.retain(|attempt| !attempt.effects.accesses.is_empty());
+    by_start.sort_by_key(|attempt| attempt.begin_seq);
+    by_start.windows(2).all(|pair| pair[0].end_seq.is_some_and(|end| end < pair[1].begin_seq))
 }
 
 /// A snapshot must include every commit acknowledged before it, hence the real-time variants.
