@@ -137,9 +137,10 @@ impl Deployment {
         }
     }
 
-    /// Whether the part may still complete the workload's tables after the traffic has stopped.
+    /// Whether the part may still change the workload's tables after the traffic has stopped.
     pub fn has_background_work(&self) -> bool {
-        self.backlog_metric().is_some() || self.kind().command.keyword == "migrate-column"
+        self.backlog_metric().is_some()
+            || matches!(self.kind().command.keyword, "migrate-column" | "expire")
     }
 
     /// The keyword and the name, as in `cache posts`.

@@ -132,6 +132,11 @@ pub trait Observer: DynClone + Debug {
         0
     }
 
+    /// Whether the part may still delete some of the stored rows once they are old enough.
+    fn has_rows_to_expire(&self, _: Tables<'_>) -> bool {
+        false
+    }
+
     /// Whether the part has yet to process rows that predate it, which no backlog metric counts.
     fn is_backfilling(&self) -> bool {
         false

@@ -224,9 +224,11 @@ impl Observers {
 
     /// Whether any part has yet to finish some writes.
     pub fn has_backlog(&self, tables: Tables<'_>) -> bool {
-        self.parts
-            .iter()
-            .any(|part| part.has_pending_writes(tables) || part.observer.is_backfilling())
+        self.parts.iter().any(|part| {
+            part.has_pending_writes(tables)
+                || part.observer.is_backfilling()
+                || part.observer.has_rows_to_expire(tables)
+        })
     }
 
     /// The most severe verdict of the parts that have the invariant.

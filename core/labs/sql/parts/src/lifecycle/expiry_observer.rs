@@ -189,6 +189,13 @@ impl Observer for ExpiryObserver {
         }
     }
 
+    fn has_rows_to_expire(&self, tables: Tables<'_>) -> bool {
+        // `rows_by_time` lacks the rows of a partition, and those of a commit that is still being
+        // applied.
+        let is_partition = self.table.is_some() && self.counted_table().is_none();
+        !self.rows_by_time.is_empty() || is_partition || !tables.is_settled()
+    }
+
     fn unknown_value_reason(&self, keyword: &str) -> Option<&'static str> {
         (keyword == "expiry-lag" && self.has_lost_track)
             .then_some("the table or its time column was renamed or dropped")
