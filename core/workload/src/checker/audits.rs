@@ -15,7 +15,8 @@
 //!
 //! A write buffer, a consumer, a standby, a saga or a column migration may still be finishing the
 //! workload's writes after the traffic has stopped. A `final-audit` that fails at that moment may
-//! merely be too early, so with such a part it is repeated on the final state.
+//! merely be too early, so with such a part it is repeated on the final state. The same goes for
+//! row expiry, which deletes the workload's rows later.
 //!
 //! An audit can neither pass nor fail once a part has sent the workload's writes to a place that
 //! the audit does not read, such as a promoted standby (see `diversion`).
@@ -381,6 +382,12 @@ impl Audits {
             return self.audited().find_map(Subject::failed_template_gap);
         };
         Some(EvidenceGap::new(reason))
+    }
+
+    /// Whether templates were meant to write, but no row changed while an audited workload ran.
+    pub(super) fn has_only_ineffective_writes(&self) -> bool {
+        self.audited().any(|subject| subject.workload.has_writing_template())
+            && !self.audited().any(|subject| subject.has_changed_rows)
     }
 
     /// Describes the audits that passed, for a verdict without a violation.

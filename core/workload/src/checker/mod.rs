@@ -159,6 +159,13 @@ impl TrafficChecker {
         self.audits.fails_only_final_audit && self.audits.violation.is_some()
     }
 
+    /// Whether templates were meant to write but no row changed, as when no UPDATE matches a row.
+    /// The audits have then only seen the rows of the set-up.
+    #[must_use]
+    pub fn has_only_ineffective_writes(&self) -> bool {
+        self.audits.has_only_ineffective_writes()
+    }
+
     /// Whether the driver's own audits have left the final state of some tables unchecked.
     #[must_use]
     pub fn needs_final_state(&self) -> bool {

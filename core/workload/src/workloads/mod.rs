@@ -158,6 +158,11 @@ impl Workload {
         matches!(self, Self::Templates(templates) if templates.commits_in_parts(kind))
     }
 
+    /// Whether this is a workload of templates, at least one of which is meant to change rows.
+    pub(crate) fn has_writing_template(&self) -> bool {
+        matches!(self, Self::Templates(templates) if templates.has_write())
+    }
+
     pub(crate) fn summary(&self) -> String {
         let (name, size, noun) = match self {
             Self::Tpcc(tpcc) => ("tpcc", tpcc.warehouses, "warehouse"),

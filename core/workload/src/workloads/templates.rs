@@ -100,6 +100,14 @@ impl Templates {
         templates.any(|template| *template.name == *name && template.transactions.len() > 1)
     }
 
+    /// Whether some template has a statement that begins with a keyword that changes rows.
+    pub(super) fn has_write(&self) -> bool {
+        let transactions = self.templates.iter().flat_map(|template| &template.transactions);
+        transactions
+            .flat_map(|transaction| &transaction.body)
+            .any(|sql| starts_with_keyword(sql, &["insert", "update", "delete", "merge"]))
+    }
+
     pub(crate) fn names(&self) -> Vec<&str> {
         self.templates.iter().map(|template| &*template.name).collect()
     }

@@ -81,6 +81,13 @@ fn buffer_gap(cluster: Observed<'_, Process>) -> Option<EvidenceGap> {
         .then(|| EvidenceGap::new("no buffered increment reached the audited tables"))
 }
 
+/// Writes that change no row cannot violate an audit's condition. The other gaps take precedence,
+/// because they may explain why nothing changed.
+fn ineffective_writes_gap(cluster: Observed<'_, Process>) -> Option<EvidenceGap> {
+    let reason = "the templates write, but no row changed after the set-up";
+    cluster.monitor.workload.has_only_ineffective_writes().then(|| EvidenceGap::new(reason))
+}
+
 impl Checkers {
     fn describe_commits(&self) -> String {
         let audit = self.audit.clone().unwrap_or_default();
@@ -160,7 +167,7 @@ impl SqlInvariant {
             Self::Workload(invariant @ TrafficInvariant::ConsistentTables) => {
                 if is_audit_premature(cluster) {
                     let reason = "the `final-audit` fails, but a write buffer, consumer, standby, \
-                                  saga or migration had unfinished work at the end";
+                                  saga, migration or row expiry had unfinished work at the end";
                     return Some(EvidenceGap::with_detail(reason, workload.describe(invariant)));
                 }
                 if may_audit_lag(cluster) {
@@ -169,7 +176,9 @@ impl SqlInvariant {
                     return Some(EvidenceGap::with_detail(reason, workload.describe(invariant)));
                 }
                 let gap = workload.evidence_gap(invariant).or_else(|| workload_gap.clone());
-                gap.or_else(|| buffer_gap(cluster)).filter(|_| workload.holds(invariant))
+                gap.or_else(|| buffer_gap(cluster))
+                    .or_else(|| ineffective_writes_gap(cluster))
+                    .filter(|_| workload.holds(invariant))
             }
             Self::Workload(invariant) => workload.evidence_gap(invariant),
             Self::Part(keyword) => match part_verdict(keyword, cluster) {

@@ -86,6 +86,7 @@ const DATABASE: &[Case] = &[
             EMPTY_TABLE,
             LOST_DATA,
             Replace("update posts", "update psots"),
+            Replace("set likes = 1", "set likes = 1 where id = 5"),
             Replace("from posts where", "from psots where"),
             Replace("insert into posts", "insert into psots"),
         ],
@@ -199,12 +200,12 @@ workload 50/s, from 200ms, for 500ms, \"update posts set likes = likes + 1 where
     Case {
         invariant: "bounded-connections",
         scenario: "sql 1 shard\npool backend, size 2\nworkload ycsb-c, 10 records, 5 transactions\nend 1s",
-        variants: &[NO_TRAFFIC, DEAD_SHARD],
+        variants: &[NO_TRAFFIC, DEAD_SHARD, Replace("size 2", "size 10")],
     },
     Case {
         invariant: "within-capacity",
-        scenario: "sql 1 shard\nthrottle quota, reads 20/s\nworkload ycsb-c, 10 records, from 500ms, 5 transactions\nend 1s",
-        variants: &[NO_TRAFFIC, DEAD_SHARD],
+        scenario: "sql 1 shard\nthrottle quota, reads 20/s\nworkload ycsb-c, 10 records, from 500ms, 50 transactions\nend 1s",
+        variants: &[NO_TRAFFIC, DEAD_SHARD, Replace("50 transactions", "5 transactions")],
     },
 ];
 
