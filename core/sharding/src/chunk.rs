@@ -27,7 +27,8 @@ pub struct MigrationChunk<S: Service> {
     pub epoch: u32,
     pub from: GroupId,
     pub to: GroupId,
-    /// Cursor that the target must have for this chunk to apply, but see `continues_copy`.
+    /// Cursor that the target must have for this chunk to apply, unless the service overrides
+    /// `Service::continues_copy`.
     pub start: S::Cursor,
     /// Cursor after applying this chunk.
     pub end: S::Cursor,
@@ -81,7 +82,8 @@ impl<S: Service> Hash for MigrationChunk<S> {
     }
 }
 
-/// Compares hashes, so that a service's batches and handoffs need not implement `PartialEq`.
+/// Compares hashes, so that a service's batches and handoffs need not implement `PartialEq`. The
+/// hash omits the contents of the handoff, so chunks that differ only there are equal.
 impl<S: Service> PartialEq for MigrationChunk<S> {
     fn eq(&self, other: &Self) -> bool {
         StableHasher::of(self) == StableHasher::of(other)
@@ -104,6 +106,7 @@ impl<S: Service> Hash for InstalledShard<S> {
     }
 }
 
+/// Compares hashes too. The data counts only as far as `Service::shard_digest` covers it.
 impl<S: Service> PartialEq for InstalledShard<S> {
     fn eq(&self, other: &Self) -> bool {
         StableHasher::of(self) == StableHasher::of(other)

@@ -78,6 +78,14 @@ pub struct ReplicaGroup {
     pub founding_node: Option<NodeId>,
 }
 
+impl ReplicaGroup {
+    /// Whether the group has yet to report that it has a leader. Until then it gets no shards.
+    #[must_use]
+    pub fn is_joining(&self) -> bool {
+        self.capacity == 0
+    }
+}
+
 /// The change that produced a configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ConfigChange {

@@ -335,6 +335,7 @@ impl Controller {
         };
         // Rewrite `MoveKey` and `ForKey` as commands on the shard that now contains the key.
         let command = &latest_config.resolve_key(command);
+        // A waiting command is not marked as processed, so that it is proposed again.
         if self.must_wait_for_joining_group(&latest_config, command) {
             return Err(ControllerError::GroupNotReady);
         }
@@ -396,7 +397,7 @@ impl Controller {
             }
             ControllerCommand::Cancel(shard) => {
                 let source = self.migration_source(*shard).ok_or(ControllerError::NoMigration)?;
-                if latest.group(source).is_none_or(|group| group.capacity == 0) {
+                if latest.group(source).is_none_or(ReplicaGroup::is_joining) {
                     return Err(ControllerError::UnknownGroup);
                 }
                 let next = latest.successor(ConfigChange::Cancel(*shard, source));
@@ -447,7 +448,7 @@ impl Controller {
             return Err(ControllerError::StaleEpoch);
         }
         let mut groups = latest.groups.to_vec();
-        let joining = groups.iter_mut().find(|group| group.id == id && group.capacity == 0);
+        let joining = groups.iter_mut().find(|group| group.id == id && group.is_joining());
         let joining = joining.ok_or(ControllerError::AlreadyMember)?;
         joining.capacity = self.groups.get(&id).map_or(0, |group| group.capacity);
         let owners = self.rebalance_ready(latest, &groups);
@@ -463,11 +464,10 @@ impl Controller {
         latest: &Configuration,
         selector: GroupSelector,
     ) -> Result<Configuration, ControllerError> {
-        let member = self.resolve_group(selector).filter(|id| latest.group(*id).is_some());
-        let id = member.ok_or(ControllerError::UnknownGroup)?;
+        let id = self.resolve_member(latest, selector).ok_or(ControllerError::UnknownGroup)?;
         let rest = latest.groups.iter().filter(|group| group.id != id);
         let groups: Vec<ReplicaGroup> = rest.cloned().collect();
-        if groups.iter().all(|group| group.capacity == 0) {
+        if groups.iter().all(ReplicaGroup::is_joining) {
             return Err(ControllerError::LastGroup);
         }
         let owners = latest.rebalanced_owners(&groups);
@@ -488,8 +488,7 @@ impl Controller {
             |group: &ReplicaGroup| self.groups.get(&group.id).unwrap_or(group).clone();
         let all_ready: Vec<ReplicaGroup> = groups.iter().map(with_full_capacity).collect();
         let planned_owners = latest_config.rebalanced_owners(&all_ready);
-        let is_joining =
-            |id| groups.iter().any(|group| Some(group.id) == id && group.capacity == 0);
+        let is_joining = |id| groups.iter().any(|group| Some(group.id) == id && group.is_joining());
         let owners = planned_owners.iter().zip(&*latest_config.owners);
         owners
             .map(|(planned, current)| if is_joining(*planned) { *current } else { *planned })
@@ -537,7 +536,9 @@ impl Controller {
             .flat_map(|group| group.machines.iter().copied().chain(group.founding_node))
     }
 
-    /// Source of the shard's latest migration. A cancellation cannot itself be cancelled.
+    /// The group to which cancelling the shard's latest migration would return it. Returns `None`
+    /// if that migration was itself a cancellation, or if a split or merge has since changed the
+    /// shard's keys.
     fn migration_source(&self, shard: ShardId) -> Option<GroupId> {
         // Merged-away regions have no owner.
         self.latest_config()?.owner(shard)?;
@@ -558,17 +559,18 @@ impl Controller {
         latest_config: &Configuration,
         command: &ControllerCommand,
     ) -> bool {
-        let is_joining = |group: &ReplicaGroup| group.capacity == 0;
         match command {
             ControllerCommand::Move(_, to) | ControllerCommand::MoveKey(_, to) => {
-                latest_config.group(*to).is_some_and(is_joining)
+                latest_config.group(*to).is_some_and(ReplicaGroup::is_joining)
             }
             ControllerCommand::Leave(selector) => {
-                let id =
-                    self.resolve_group(*selector).filter(|id| latest_config.group(*id).is_some());
-                let mut rest =
-                    latest_config.groups.iter().filter(|group| Some(group.id) != id).peekable();
-                id.is_some() && rest.peek().is_some() && rest.all(is_joining)
+                let Some(leaving) = self.resolve_member(latest_config, *selector) else {
+                    return false;
+                };
+                // The last group must not wait for anyone, since its command is to be rejected.
+                let is_last_group = latest_config.groups.len() == 1;
+                let mut others = latest_config.groups.iter().filter(|group| group.id != leaving);
+                !is_last_group && others.all(ReplicaGroup::is_joining)
             }
             ControllerCommand::Join { .. }
             | ControllerCommand::Ready(..)
@@ -588,6 +590,11 @@ impl Controller {
             | ControllerCommand::ForKey(..)
             | ControllerCommand::IfEpoch(..) => false,
         }
+    }
+
+    /// The selected group, unless it has left or never joined.
+    fn resolve_member(&self, config: &Configuration, selector: GroupSelector) -> Option<GroupId> {
+        self.resolve_group(selector).filter(|id| config.group(*id).is_some())
     }
 
     fn resolve_group(&self, selector: GroupSelector) -> Option<GroupId> {

@@ -386,6 +386,7 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         let token = self.take_token(group, entry_id);
         let is_traced = match result {
             ApplyResult::NoOp => false,
+            // A deposed leader still traces the result of its own proposal, which has a token.
             ApplyResult::Service(_) => {
                 H::TRACES_FOLLOWER_OUTPUTS || token.is_some() || self.local_leader(group).is_some()
             }
@@ -399,48 +400,62 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         }
     }
 
-    /// Runs the oldest task. Consecutive proposals for the same group share one disk write.
+    /// Runs the oldest task. Each arm schedules the remaining ones, directly or in `step_host`.
     #[cold]
     fn run_next_task(&mut self, ctx: &mut ServerContext<'_, H>) {
-        let request = match self.tasks.pop_front() {
-            None => return,
-            Some(Task::Host(request)) => request,
-            Some(Task::Request { group, term, command, token }) => {
-                if term.is_some() && term == self.leader_term(group) {
-                    return self.propose_now(group, command, token, ctx);
-                }
-                H::on_proposal_failed(self, group, token, ProposalError::NotLeader, ctx);
-                return self.schedule_tasks(ctx);
-            }
-            Some(Task::Read { group, lease, token }) => {
-                return self.start_read(group, lease, token, ctx);
-            }
-            Some(Task::Deferred(group, token)) => {
-                H::on_deferred(self, group, token, ctx);
-                return self.schedule_tasks(ctx);
-            }
-            Some(Task::Propose { group, digest, command }) => {
-                let (mut digests, mut commands) = (Vec::from([digest]), Vec::from([command]));
-                while let Some(Task::Propose { group: next, .. }) = self.tasks.front()
-                    && *next == group
-                    && let Some(Task::Propose { digest, command, .. }) = self.tasks.pop_front()
-                {
-                    digests.push(digest);
-                    commands.push(command);
-                }
-                let request = host::Request::Group(group, RaftRequest::Propose(commands));
+        let Some(task) = self.tasks.pop_front() else { return };
+        match task {
+            Task::Host(request) => {
                 self.step_host(Input::Request { id: IMMEDIATE_REQUEST, request }, None, ctx);
-                // Note where the batch ends, to avoid proposing it again while it is unapplied.
-                let entry_id = self.local_leader(group).map(|leader| leader.node().log().last());
-                for digest in digests {
-                    if let Some(proposed) = self.proposed.get_mut(&digest) {
-                        proposed.entry_id = entry_id;
-                    }
-                }
-                return;
             }
-        };
+            Task::Request { group, term, command, token } => {
+                // The handler built the command from what it knew as the leader of `term`. If
+                // another node has led since, that knowledge may be out of date.
+                let has_led_throughout = term.is_some() && term == self.leader_term(group);
+                if has_led_throughout {
+                    self.propose_now(group, command, token, ctx);
+                } else {
+                    H::on_proposal_failed(self, group, token, ProposalError::NotLeader, ctx);
+                    self.schedule_tasks(ctx);
+                }
+            }
+            Task::Read { group, lease, token } => self.start_read(group, lease, token, ctx),
+            Task::Deferred(group, token) => {
+                H::on_deferred(self, group, token, ctx);
+                self.schedule_tasks(ctx);
+            }
+            Task::Propose { group, digest, command } => {
+                self.propose_batch(group, digest, command, ctx);
+            }
+        }
+    }
+
+    /// Proposes `command` together with the group's proposals that directly follow it in the queue,
+    /// so that they share one disk write.
+    fn propose_batch(
+        &mut self,
+        group: GroupId,
+        digest: u64,
+        command: ShardCommand<S>,
+        ctx: &mut ServerContext<'_, H>,
+    ) {
+        let (mut digests, mut commands) = (Vec::from([digest]), Vec::from([command]));
+        while let Some(Task::Propose { group: next, .. }) = self.tasks.front()
+            && *next == group
+            && let Some(Task::Propose { digest, command, .. }) = self.tasks.pop_front()
+        {
+            digests.push(digest);
+            commands.push(command);
+        }
+        let request = host::Request::Group(group, RaftRequest::Propose(commands));
         self.step_host(Input::Request { id: IMMEDIATE_REQUEST, request }, None, ctx);
+        // Note where the batch ends, to avoid proposing it again while it is unapplied.
+        let entry_id = self.local_leader(group).map(|leader| leader.node().log().last());
+        for digest in digests {
+            if let Some(proposed) = self.proposed.get_mut(&digest) {
+                proposed.entry_id = entry_id;
+            }
+        }
     }
 
     #[cold]

@@ -54,6 +54,8 @@ impl<S: Service> Hash for OutgoingShard<S> {
     }
 }
 
+/// Compares hashes, because a shard need not implement `PartialEq`. The data counts only as far as
+/// `Service::shard_digest` covers it.
 impl<S: Service> PartialEq for OutgoingShard<S> {
     fn eq(&self, other: &Self) -> bool {
         StableHasher::of(self) == StableHasher::of(other)
@@ -89,6 +91,7 @@ impl<S: Service> Hash for GroupBootstrap<S> {
     }
 }
 
+/// Compares hashes, which cover only the epoch of the configuration and the digests of the data.
 impl<S: Service> PartialEq for GroupBootstrap<S> {
     fn eq(&self, other: &Self) -> bool {
         StableHasher::of(self) == StableHasher::of(other)
@@ -312,6 +315,8 @@ impl<S: Service> GroupStore<S> {
                 continue;
             }
             let phase = self.shards.get(&shard).map(|local| local.phase);
+            // After a cancellation, the next configuration "moves" the shard back although it never
+            // left. Its supposed source then has nothing to send, and its target already serves it.
             if from == self.id && phase.is_some() {
                 self.freeze_outgoing(shard, next.epoch, to);
                 outgoing.push((shard, to));
@@ -353,7 +358,8 @@ impl<S: Service> GroupStore<S> {
             return result;
         }
         // A handoff must not start serving before the group has adopted its epoch.
-        if !self.accepts(chunk) || chunk.handoff.is_some() && epoch != self.epoch() {
+        let is_early_handoff = chunk.handoff.is_some() && epoch != self.epoch();
+        if !self.accepts(chunk) || is_early_handoff {
             return None;
         }
         let copy = self.incoming.get_mut(&chunk.migration())?;
@@ -373,6 +379,7 @@ impl<S: Service> GroupStore<S> {
         let data = Rc::new(core::mem::take(&mut copy.data));
         // Only `bugs.serve_early` serves the shard before this point.
         let starts_serving = !self.serves(shard);
+        // A strategy may hand off before the copy is complete, and fetch the rest while serving.
         let phase =
             if chunk.is_final { ShardPhase::Serving } else { ShardPhase::Fetching(chunk.from) };
         self.shards.insert(shard, LocalShard { phase, data: data.clone() });
@@ -391,6 +398,7 @@ impl<S: Service> GroupStore<S> {
     pub fn has_received(&self, shard: ShardId, epoch: u32) -> bool {
         let is_incomplete =
             || self.shards.get(&shard).is_some_and(|local| local.phase.is_incomplete());
+        // A group leaves an epoch only when it has all its shards, except for aborted migrations.
         !self.has_aborted_incoming(shard, epoch)
             && (self.epoch() > epoch || (self.epoch() == epoch && !is_incomplete()))
     }

@@ -80,6 +80,7 @@ impl FailureDomains {
     ) -> Vec<NodeId> {
         let mut chosen: Vec<NodeId> = Vec::new();
         for _ in 0..count {
+            // The lowest rank wins, and `false` sorts first. The node's ID breaks ties.
             let rank = |node: &NodeId| {
                 (
                     preferred_node != Some(*node),

@@ -58,8 +58,7 @@ impl Configuration {
         }
     }
 
-    /// Fails with `HashSharded` if the store shards by hash and so has no region table.
-    /// Both halves stay with the current owner.
+    /// Splits the key's region at that key. Both halves stay with the current owner.
     fn split(&self, key: &str, cause: SplitCause) -> Result<Self, ControllerError> {
         let table = self.regions.as_ref().ok_or(ControllerError::HashSharded)?;
         if self.owners.len() >= MAX_SHARDS as usize {
@@ -99,7 +98,7 @@ impl Configuration {
         }
         let shard_count =
             |id: &GroupId| self.owners.iter().filter(|owner| **owner == Some(*id)).count();
-        let ready = self.groups.iter().filter(|group| group.capacity > 0).map(|group| group.id);
+        let ready = self.groups.iter().filter(|group| !group.is_joining()).map(|group| group.id);
         ready.min_by_key(shard_count).ok_or(ControllerError::UnknownGroup)
     }
 
@@ -109,8 +108,7 @@ impl Configuration {
         to: GroupId,
         reason: ConfigChange,
     ) -> Result<Self, ControllerError> {
-        // `capacity` is the group's relative weight, which is zero while it is still joining.
-        self.group(to).filter(|group| group.capacity > 0).ok_or(ControllerError::UnknownGroup)?;
+        self.group(to).filter(|group| !group.is_joining()).ok_or(ControllerError::UnknownGroup)?;
         if self.owner(shard).is_none_or(|owner| owner == to) {
             return Err(ControllerError::InvalidShard);
         }

@@ -15,7 +15,7 @@
 use super::{Handler, Proposal, RETRY_INTERVAL, Server, ServerContext, Task};
 use crate::app::ShardCommand;
 use crate::build::ServerConfig;
-use crate::configuration::{CONFIG_BATCH_SIZE, CONTROLLER, Configuration, ShardId};
+use crate::configuration::{CONFIG_BATCH_SIZE, CONTROLLER, Configuration, ReplicaGroup, ShardId};
 use crate::controller::ControllerCommand;
 use crate::message::{ShardingMessage, ShardingTimer};
 use crate::migration_control::last_move;
@@ -76,17 +76,18 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
 
     /// Whether the group has nothing to do.
     fn is_reconciled(&self, group: GroupId, store: &GroupStore<S>) -> bool {
-        store.epoch() as usize >= self.configurations.len()
-            && store.outgoing_shards().next().is_none()
-            && self.pending_chunks.is_empty()
-            && !self.is_joining(group, store)
+        let has_adopted_latest = store.epoch() as usize >= self.configurations.len();
+        let is_sending = store.outgoing_shards().next().is_some();
+        // The chunks may be for another group on this node. That only costs a needless pass.
+        let may_be_receiving = !self.pending_chunks.is_empty();
+        has_adopted_latest && !is_sending && !may_be_receiving && !self.is_joining(group, store)
     }
 
     /// Whether a new group has adopted the latest configuration but still has capacity 0, which
     /// lasts until the controller learns that it is ready.
     fn is_joining(&self, group: GroupId, store: &GroupStore<S>) -> bool {
         let last = self.configurations.last().filter(|last| last.epoch == store.epoch());
-        last.and_then(|last| last.group(group)).is_some_and(|member| member.capacity == 0)
+        last.and_then(|last| last.group(group)).is_some_and(ReplicaGroup::is_joining)
     }
 
     /// Does the outstanding work of a data group.

@@ -98,22 +98,37 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
             Some(key) if config.regions.is_some() => config.owner(config.shard(key)),
             _ => config.owner(shard),
         };
-        let owned_before_change = |pair: &&[Rc<Configuration>]| owner(&pair[0]) == Some(group);
-        let adopted = self.configurations.get(..config.epoch as usize).unwrap_or_default();
-        let (id, handoff_epoch) = match store.shard(shard).map(|local| local.phase) {
-            Some(ShardPhase::Awaited(from)) => (from, config.epoch),
-            _ => {
-                // Each pair is two consecutive configurations. Only recent ones are searched.
-                let handoff =
-                    adopted.windows(2).rev().take(CONFIG_BATCH_SIZE).find(owned_before_change);
-                let holder_config = handoff.map_or(config, |pair| &pair[1]);
-                (owner(holder_config).filter(|owner| *owner != group)?, holder_config.epoch + 1)
-            }
+        let phase = store.shard(shard).map(|local| local.phase);
+        let (id, handoff_epoch) = if let Some(ShardPhase::Awaited(source)) = phase {
+            // The source hands the shard off when it adopts the epoch that this group is in.
+            (source, config.epoch)
+        } else {
+            // The latest owner may not have the data yet, so prefer the one that followed `group`.
+            let was_owner = |config: &Configuration| owner(config) == Some(group);
+            let holder_config = self.config_after_last(config.epoch, was_owner).unwrap_or(config);
+            let holder = owner(holder_config).filter(|owner| *owner != group)?;
+            // The holder gains the shard in that configuration, and keeps it until the next.
+            (holder, holder_config.epoch + 1)
         };
         // The holder may have left the cluster, so take its nodes from the newest configuration
         // that lists it.
         let mut newest_first = self.configurations.iter().rev().chain([config]);
         let holder = newest_first.find_map(|known| known.group(id))?;
         Some(Holder { group: holder.clone(), handoff_epoch })
+    }
+
+    /// The successor of the last configuration before `epoch` that satisfies `predicate`. To bound
+    /// the cost of a rejection, only the last `CONFIG_BATCH_SIZE` epochs are searched.
+    fn config_after_last(
+        &self,
+        epoch: u32,
+        predicate: impl Fn(&Configuration) -> bool,
+    ) -> Option<&Rc<Configuration>> {
+        let history = self.configurations.get(..epoch as usize)?;
+        let mut recent_changes = history.windows(2).rev().take(CONFIG_BATCH_SIZE);
+        recent_changes.find_map(|change| match change {
+            [before, after] if predicate(before) => Some(after),
+            _ => None,
+        })
     }
 }

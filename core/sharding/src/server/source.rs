@@ -17,7 +17,7 @@ use super::{Cutover, Handler, RETRY_INTERVAL, Server, ServerContext};
 use crate::app::ShardCommand;
 use crate::catch_up::{MAX_CHUNK_BYTES, MIN_CHUNK_BYTES};
 use crate::chunk::MigrationChunk;
-use crate::configuration::{Configuration, MigrationId};
+use crate::configuration::{Configuration, MigrationId, ShardMove};
 use crate::message::{ShardingEvent, ShardingMessage};
 use crate::service::Service;
 use crate::store::{GroupStore, OutgoingShard, ShardPhase};
@@ -28,6 +28,10 @@ use shardlab_raft::host::GroupId;
 /// Per node. A single chunk may exceed this.
 const MAX_IN_FLIGHT_BYTES: u64 = 64 << 10;
 const MAX_RETRY_BACKOFF: Duration = Duration::seconds(4);
+/// The limit of `Transfer::base_timeout`, which is four times `RETRY_INTERVAL`.
+const MAX_BASE_TIMEOUT: Duration = Duration(4 * RETRY_INTERVAL.0);
+/// Stands for a round trip that has not been measured. It is too long to count as fast.
+const UNKNOWN_RTT: Duration = MAX_RETRY_BACKOFF;
 
 /// Chunks grow again when acknowledged faster than this.
 const FAST_ACK: Duration = Duration::millis(60);
@@ -69,7 +73,7 @@ pub(super) struct Transfer<S: Service> {
     retry_backoff: Duration,
     /// The size limit of the next chunk.
     chunk_bytes: u64,
-    /// Shortest round trip since the last timeout.
+    /// Shortest round trip since the last timeout, or `UNKNOWN_RTT`.
     min_rtt: Duration,
     /// The value of `retry_backoff` after an acknowledgement.
     base_timeout: Duration,
@@ -90,7 +94,7 @@ impl<S: Service> Default for Transfer<S> {
             leader_hint: None,
             retry_backoff: RETRY_INTERVAL,
             chunk_bytes: MAX_CHUNK_BYTES,
-            min_rtt: MAX_RETRY_BACKOFF,
+            min_rtt: UNKNOWN_RTT,
             base_timeout: RETRY_INTERVAL,
             timed_out: false,
             probed_at: None,
@@ -100,19 +104,23 @@ impl<S: Service> Default for Transfer<S> {
 }
 
 impl<S: Service> Transfer<S> {
-    /// Adapts the chunk size and timeout to the measured round trip. `scaled(200)` means 200 %.
+    /// The state after the target has reported `cursor`, in which nothing is in flight. The chunk
+    /// size doubles if the acknowledgement was fast, and the timeout follows the round trip.
+    /// `scaled` takes a percentage.
     fn after_ack(&self, cursor: S::Cursor, now: Time) -> Self {
         let Self { chunk_bytes: mut bytes, mut min_rtt, mut base_timeout, probed_at, .. } = *self;
-        let elapsed = self.in_flight.map_or(MAX_RETRY_BACKOFF, |chunk| now.since(chunk.sent_at));
+        let elapsed = self.in_flight.map_or(UNKNOWN_RTT, |chunk| now.since(chunk.sent_at));
+        // A probe or a rejected chunk is answered without a commit, so it is no fair sample.
+        let has_advanced = cursor != self.cursor;
         let mut growth_threshold = FAST_ACK;
         if self.timed_out {
             // Karn's algorithm: an acknowledgement after a retransmission gives no RTT sample.
-            min_rtt = MAX_RETRY_BACKOFF;
+            min_rtt = UNKNOWN_RTT;
             if bytes == MIN_CHUNK_BYTES {
                 // Chunks cannot shrink further, so allow them more time instead.
-                base_timeout = base_timeout.scaled(200).min(RETRY_INTERVAL.scaled(400));
+                base_timeout = base_timeout.scaled(200).min(MAX_BASE_TIMEOUT);
             }
-        } else if cursor != self.cursor {
+        } else if has_advanced {
             // Distant links are slow at any chunk size, so a round trip within 25 % of the minimum
             // counts as fast. The timeout shrinks towards twice the round trip.
             min_rtt = min_rtt.min(elapsed);
@@ -172,56 +180,64 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
     ) -> bool {
         let Some(current) = store.configuration() else { return true };
         let moves = current.moves(next);
-        let (mut may_stop_serving, mut may_pause_writes) = (true, true);
         let moves_away = || moves.iter().filter(|shard_move| shard_move.from == Some(group));
+        // Adopting `next` cuts over all these shards together, so the least advanced copy decides.
+        let mut cutover = Cutover::Ready;
         for shard_move in moves_away() {
-            let shard = shard_move.shard;
-            let (Some(to), Some(local)) = (shard_move.to, store.shard(shard)) else { continue };
-            if local.phase != ShardPhase::Serving {
-                continue;
+            match self.advance_pre_copy(group, store, *shard_move, &moves, next.epoch, ctx) {
+                Cutover::NotReady => cutover = Cutover::NotReady,
+                Cutover::PauseWrites if cutover == Cutover::Ready => cutover = Cutover::PauseWrites,
+                Cutover::PauseWrites | Cutover::Ready => {}
             }
-            let migration = MigrationId { shard, epoch: next.epoch };
-            // An aborted migration is over; a cancelled one (below) still awaits its abort.
-            if store.is_migration_aborted(shard, next.epoch) {
-                continue;
-            }
-            let is_cancelled = self.migration_control.is_cancel_requested(shard, next.epoch);
-            if is_cancelled || self.migration_control.is_paused(shard) {
-                (may_stop_serving, may_pause_writes) = (false, false);
-                self.suspend_transfer(group, migration, ctx);
-                if is_cancelled {
-                    self.send_abort(migration, to, ctx);
-                }
-                continue;
-            }
-            let transfer = self.transfers.entry(migration).or_default();
-            // A target is ready once it adopts `next`. A target that also loses shards first waits
-            // here for its own targets, so two groups that swap shards would wait for each other
-            // forever. Such a target therefore counts as ready.
-            let target_ready =
-                transfer.target_ready || moves.iter().any(|other| other.from == Some(to));
-            match self.handler.cutover(&local.data, &transfer.cursor, target_ready) {
-                Cutover::Ready => continue,
-                Cutover::NotReady => may_pause_writes = false,
-                Cutover::PauseWrites => {}
-            }
-            may_stop_serving = false;
-            let (epoch, data) = (next.epoch, local.data.clone());
-            let source_stopped = false;
-            self.send_next_chunk(
-                &OutgoingShard { shard, epoch, from: group, to, data },
-                source_stopped,
-                ctx,
-            );
         }
-        if !may_stop_serving && may_pause_writes {
-            // Pause writes so that the copies can catch up. Adopting `next` cuts over all these
-            // shards together, so the pause starts only when every unfinished copy asks for it.
+        if cutover == Cutover::PauseWrites {
             for shard_move in moves_away() {
                 self.handler.pause_writes(group, shard_move.shard, ctx.now);
             }
         }
-        may_stop_serving
+        cutover == Cutover::Ready
+    }
+
+    /// Continues the copy of one shard that `group` loses in `epoch`, and returns whether that
+    /// shard allows the cutover. `all_moves` lists the moves of every group in that epoch.
+    fn advance_pre_copy(
+        &mut self,
+        group: GroupId,
+        store: &GroupStore<S>,
+        ShardMove { shard, to, .. }: ShardMove,
+        all_moves: &[ShardMove],
+        epoch: u32,
+        ctx: &mut ServerContext<'_, H>,
+    ) -> Cutover {
+        // A shard with nothing to copy does not hold up the others.
+        let (Some(to), Some(local)) = (to, store.shard(shard)) else { return Cutover::Ready };
+        if local.phase != ShardPhase::Serving || store.is_migration_aborted(shard, epoch) {
+            return Cutover::Ready;
+        }
+        let migration = MigrationId { shard, epoch };
+        // Unlike an aborted migration, a cancelled one still needs the target's confirmation.
+        let is_cancelled = self.migration_control.is_cancel_requested(shard, epoch);
+        if is_cancelled || self.migration_control.is_paused(shard) {
+            self.suspend_transfer(group, migration, ctx);
+            if is_cancelled {
+                self.send_abort(migration, to, ctx);
+            }
+            return Cutover::NotReady;
+        }
+        let transfer = self.transfers.entry(migration).or_default();
+        // A target is ready once it adopts `epoch`. A target that also loses shards first waits
+        // here for its own targets, so two groups that swap shards would wait for each other
+        // forever. Such a target therefore counts as ready.
+        let target_ready =
+            transfer.target_ready || all_moves.iter().any(|other| other.from == Some(to));
+        let cutover = self.handler.cutover(&local.data, &transfer.cursor, target_ready);
+        if cutover != Cutover::Ready {
+            let data = local.data.clone();
+            let outgoing = OutgoingShard { shard, epoch, from: group, to, data };
+            let source_stopped = false;
+            self.send_next_chunk(&outgoing, source_stopped, ctx);
+        }
+        cutover
     }
 
     /// Sends the chunk after the acknowledged cursor, unless one is in flight or a limit forbids
@@ -303,6 +319,7 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
             .probed_at
             .is_some_and(|probed_at| now.since(probed_at) < self.config.poll_interval);
         let in_flight_bytes = self.in_flight_bytes(now);
+        // A lone chunk is always allowed, or one above the limit could never be sent.
         let exceeds_limit =
             in_flight_bytes > 0 && in_flight_bytes + chunk.bytes() > MAX_IN_FLIGHT_BYTES;
         (chunk.is_probe() && probed_recently) || exceeds_limit
@@ -318,15 +335,17 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         transfer: &mut Transfer<S>,
         ctx: &mut ServerContext<'_, H>,
     ) -> Option<u64> {
-        let (now, recent_window) = (ctx.now, self.config.poll_interval.scaled(200));
+        let now = ctx.now;
         let since = transfer.throttled_period.map_or(now, |period| period.first);
-        // A transfer that was deferred within `recent_window` counts as still waiting.
-        let throttled_periods =
-            || self.transfers.values().filter_map(|other| other.throttled_period);
+        // A waiting transfer is deferred again at every poll, so one that has not been for two
+        // polls is no longer waiting.
+        let recent_window = self.config.poll_interval.scaled(200);
+        let has_waited_longer = |period: ThrottledPeriod| {
+            period.first < since && now.since(period.latest) <= recent_window
+        };
         let is_retransmission = transfer.unacked_recipient.is_some();
-        let must_yield = is_retransmission
-            && throttled_periods()
-                .any(|period| period.first < since && now.since(period.latest) <= recent_window);
+        let mut periods = self.transfers.values().filter_map(|other| other.throttled_period);
+        let must_yield = is_retransmission && periods.any(has_waited_longer);
         let budget = self.allowed_chunk_bytes(transfer.chunk_bytes, ctx).filter(|_| !must_yield);
         transfer.throttled_period =
             budget.is_none().then_some(ThrottledPeriod { first: since, latest: now });
