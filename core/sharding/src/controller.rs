@@ -21,11 +21,12 @@
 //!
 //! The [crate documentation](crate) defines the other terms.
 
+mod command;
+mod groups;
 mod regions;
 #[cfg(test)]
 mod tests;
 
-use super::cause::{LoadStats, MoveCause, SplitCause};
 use super::configuration::{ConfigChange, Configuration, ReplicaGroup, ShardId};
 use super::migration_control::last_move;
 use super::topology::FailureDomains;
@@ -34,118 +35,14 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 use shardlab_base::NodeId;
-use shardlab_base::hash::tagged;
 use shardlab_raft::host::GroupId;
+
+pub use command::{ControllerCommand, ControllerError, GroupSelector, IssuedCommand};
 
 /// Includes groups that have left.
 pub const MAX_GROUPS: usize = 200;
 /// Bounds the controller's memory, since the history is never truncated.
 const MAX_CONFIGURATIONS: usize = 10_000;
-
-/// The way in which a command names a group.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum GroupSelector {
-    Group(GroupId),
-    /// The group that was created because this node joined the cluster.
-    FoundedBy(NodeId),
-}
-
-tagged!(GroupSelector { 0 Group(payload), 1 FoundedBy(payload) });
-
-/// A request for a new configuration.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum ControllerCommand {
-    /// Adds a group, spread across failure domains on the nodes with the fewest replicas.
-    Join {
-        selector: GroupSelector,
-        /// Relative weight in percent.
-        capacity: u32,
-        replicas: u32,
-        /// Candidate nodes.
-        machines: Rc<[NodeId]>,
-        /// The failure domains of those nodes.
-        zones: FailureDomains,
-    },
-    /// Reports that a joining group has a leader and has adopted this epoch. The epoch keeps a
-    /// delayed report from activating the group after it has left and joined again.
-    Ready(GroupId, u32),
-    Leave(GroupSelector),
-    Move(ShardId, GroupId),
-    /// Records that a node restarted with an empty disk.
-    NewDisk {
-        node: NodeId,
-        disk_id: u64,
-    },
-    /// Cancels the shard's migration. `Pause` and `Resume` also act on the migration.
-    Cancel(ShardId),
-    Pause(ShardId),
-    Resume(ShardId),
-    /// Sets or removes the migration rate limit, in bytes per second.
-    Throttle(Option<u64>),
-    Split {
-        key: Rc<str>,
-        cause: SplitCause,
-    },
-    /// Merges the key's region into its left neighbour.
-    Merge(Rc<str>),
-    /// Moves a shard to even out load. The statistics record the imbalance that prompted the move.
-    BalanceLoad(ShardId, GroupId, LoadStats),
-    BalanceSize {
-        shard: ShardId,
-        to: GroupId,
-        /// Sizes of the source and the target group.
-        group_bytes: [u64; 2],
-    },
-    /// Moves a region to its neighbour's group in preparation for a merge.
-    Colocate(ShardId, GroupId),
-    /// Moves one of the group's replicas from the first node to the second.
-    MoveReplica(GroupId, [NodeId; 2], MoveCause),
-    /// Marks or unmarks a node as one from which all leaders and replicas are to be moved away.
-    Drain {
-        node: NodeId,
-        drained: bool,
-    },
-    /// Moves the region that contains the key at apply time.
-    MoveKey(Rc<str>, GroupId),
-    /// Runs the inner command only if the epoch is still current.
-    IfEpoch(u32, Rc<Self>),
-    /// Runs the inner `Cancel`, `Pause` or `Resume` on the region that contains the key at apply
-    /// time. The inner command's shard ID is a placeholder.
-    ForKey(Rc<str>, Rc<Self>),
-    /// Creates an empty shard, which must have the next ID, in the ready group with the fewest
-    /// shards. Only for services that address shards by ID, since no keys are rehashed.
-    AddShard(ShardId),
-}
-
-tagged!(ControllerCommand {
-    0 Join { selector, capacity, replicas, machines, zones },
-    1 Leave(payload),
-    2 Move(a, b),
-    3 Ready(a, b),
-    4 NewDisk { node, disk_id },
-    5 Cancel(payload),
-    6 Pause(payload),
-    7 Resume(payload),
-    8 Throttle(payload),
-    9 Split { key, cause },
-    10 Merge(payload),
-    11 BalanceLoad(a, b, c),
-    12 Colocate(a, b),
-    13 MoveKey(a, b),
-    14 IfEpoch(a, b),
-    15 ForKey(a, b),
-    16 BalanceSize { shard, to, group_bytes },
-    17 MoveReplica(a, b, c),
-    18 Drain { node, drained },
-    19 AddShard(payload),
-});
-
-/// A command with the unique ID by which the controller recognizes its duplicates.
-#[derive(Clone, Debug)]
-pub struct IssuedCommand {
-    pub id: u64,
-    pub command: Rc<ControllerCommand>,
-}
 
 /// The constraints on the nodes of a new group.
 #[derive(Clone, Copy)]
@@ -164,52 +61,6 @@ enum CommandSubject {
     MigrationControl(Option<ShardId>),
     Key(Rc<str>),
     Machine(NodeId),
-}
-
-/// The reason why a command produced no configuration. See [`ControllerError::message`] for the
-/// meaning of each.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-#[repr(u8)]
-pub enum ControllerError {
-    Duplicate = 0,
-    AlreadyMember = 1,
-    UnknownGroup = 2,
-    LastGroup = 3,
-    /// The shard does not exist or is already on the target.
-    InvalidShard = 4,
-    LimitReached = 5,
-    Superseded = 6,
-    /// The command stays pending until the joining group has a leader.
-    GroupNotReady = 7,
-    InvalidBoundary = 8,
-    NotColocated = 9,
-    HashSharded = 10,
-    StaleEpoch = 11,
-    /// The shard has not moved since its creation or last split, merge or cancellation.
-    NoMigration = 12,
-    Unchanged = 13,
-}
-
-impl ControllerError {
-    #[must_use]
-    pub fn message(self) -> &'static str {
-        match self {
-            Self::Duplicate => "the command was already executed",
-            Self::AlreadyMember => "the group is already a member",
-            Self::UnknownGroup => "the group is not a member",
-            Self::LastGroup => "the last group cannot leave",
-            Self::InvalidShard => "the shard does not exist or is already on that group",
-            Self::LimitReached => "there are too many groups or configurations",
-            Self::GroupNotReady => "the group has no leader yet",
-            Self::InvalidBoundary => "no region can be split or merged at that key",
-            Self::NotColocated => "the regions belong to different groups; move one of them first",
-            Self::HashSharded => "splits and merges require range sharding",
-            Self::StaleEpoch => "the command is based on an outdated configuration",
-            Self::NoMigration => "the shard has no migration to cancel",
-            Self::Unchanged => "the setting is already in effect",
-            Self::Superseded => "a later conflicting command was already executed",
-        }
-    }
 }
 
 /// The replicated state of the controller group.
@@ -435,87 +286,6 @@ impl Controller {
         }
     }
 
-    /// Gives a joining group its capacity, and with it its share of the shards.
-    fn activate_group(
-        &self,
-        latest: &Configuration,
-        id: GroupId,
-        adopted_epoch: u32,
-    ) -> Result<Configuration, ControllerError> {
-        let mut later_configs = self.configs_after(adopted_epoch).iter();
-        let has_rejoined = later_configs.any(|config| config.reason == ConfigChange::Join(id));
-        if has_rejoined {
-            return Err(ControllerError::StaleEpoch);
-        }
-        let mut groups = latest.groups.to_vec();
-        let joining = groups.iter_mut().find(|group| group.id == id && group.is_joining());
-        let joining = joining.ok_or(ControllerError::AlreadyMember)?;
-        joining.capacity = self.groups.get(&id).map_or(0, |group| group.capacity);
-        let owners = self.rebalance_ready(latest, &groups);
-        Ok(Configuration {
-            owners,
-            groups: groups.into(),
-            ..latest.successor(ConfigChange::Ready(id))
-        })
-    }
-
-    fn remove_group(
-        &self,
-        latest: &Configuration,
-        selector: GroupSelector,
-    ) -> Result<Configuration, ControllerError> {
-        let id = self.resolve_member(latest, selector).ok_or(ControllerError::UnknownGroup)?;
-        let rest = latest.groups.iter().filter(|group| group.id != id);
-        let groups: Vec<ReplicaGroup> = rest.cloned().collect();
-        if groups.iter().all(ReplicaGroup::is_joining) {
-            return Err(ControllerError::LastGroup);
-        }
-        let owners = latest.rebalanced_owners(&groups);
-        Ok(Configuration {
-            owners,
-            groups: groups.into(),
-            ..latest.successor(ConfigChange::Leave(id))
-        })
-    }
-
-    /// Rebalances as if all groups were ready, but defers moves to those that are not.
-    fn rebalance_ready(
-        &self,
-        latest_config: &Configuration,
-        groups: &[ReplicaGroup],
-    ) -> Rc<[Option<GroupId>]> {
-        let with_full_capacity =
-            |group: &ReplicaGroup| self.groups.get(&group.id).unwrap_or(group).clone();
-        let all_ready: Vec<ReplicaGroup> = groups.iter().map(with_full_capacity).collect();
-        let planned_owners = latest_config.rebalanced_owners(&all_ready);
-        let is_joining = |id| groups.iter().any(|group| Some(group.id) == id && group.is_joining());
-        let owners = planned_owners.iter().zip(&*latest_config.owners);
-        owners
-            .map(|(planned, current)| if is_joining(*planned) { *current } else { *planned })
-            .collect()
-    }
-
-    /// The groups after one replica of group `id` has moved.
-    fn move_replica(
-        &mut self,
-        latest_config: &Configuration,
-        id: GroupId,
-        [from, to]: [NodeId; 2],
-    ) -> Result<Rc<[ReplicaGroup]>, ControllerError> {
-        let mut groups = latest_config.groups.to_vec();
-        let group =
-            groups.iter_mut().find(|group| group.id == id).ok_or(ControllerError::UnknownGroup)?;
-        if !group.machines.contains(&from) || group.machines.contains(&to) {
-            return Err(ControllerError::StaleEpoch);
-        }
-        group.machines =
-            group.machines.iter().map(|node| if *node == from { to } else { *node }).collect();
-        if let Some(registered) = self.groups.get_mut(&id) {
-            registered.machines = group.machines.clone();
-        }
-        Ok(groups.into())
-    }
-
     /// Whether an operator's command has named the group. If it is no member, only an operator
     /// should bring it back.
     #[must_use]
@@ -550,109 +320,5 @@ impl Controller {
         let before = self.configurations.get(move_config.epoch as usize - 2)?;
         let is_cancellation = matches!(move_config.reason, ConfigChange::Cancel(..));
         before.owner(shard).filter(|_| !is_cancellation)
-    }
-
-    /// Whether the command would send shards to a group that has no leader yet. It then stays
-    /// pending, and is proposed again.
-    fn must_wait_for_joining_group(
-        &self,
-        latest_config: &Configuration,
-        command: &ControllerCommand,
-    ) -> bool {
-        match command {
-            ControllerCommand::Move(_, to) | ControllerCommand::MoveKey(_, to) => {
-                latest_config.group(*to).is_some_and(ReplicaGroup::is_joining)
-            }
-            ControllerCommand::Leave(selector) => {
-                let Some(leaving) = self.resolve_member(latest_config, *selector) else {
-                    return false;
-                };
-                // The last group must not wait for anyone, since its command is to be rejected.
-                let is_last_group = latest_config.groups.len() == 1;
-                let mut others = latest_config.groups.iter().filter(|group| group.id != leaving);
-                !is_last_group && others.all(ReplicaGroup::is_joining)
-            }
-            ControllerCommand::Join { .. }
-            | ControllerCommand::Ready(..)
-            | ControllerCommand::AddShard(_)
-            | ControllerCommand::NewDisk { .. }
-            | ControllerCommand::Cancel(_)
-            | ControllerCommand::Pause(_)
-            | ControllerCommand::Resume(_)
-            | ControllerCommand::Throttle(_)
-            | ControllerCommand::Split { .. }
-            | ControllerCommand::Merge(_)
-            | ControllerCommand::BalanceLoad(..)
-            | ControllerCommand::BalanceSize { .. }
-            | ControllerCommand::Colocate(..)
-            | ControllerCommand::MoveReplica(..)
-            | ControllerCommand::Drain { .. }
-            | ControllerCommand::ForKey(..)
-            | ControllerCommand::IfEpoch(..) => false,
-        }
-    }
-
-    /// The selected group, unless it has left or never joined.
-    fn resolve_member(&self, config: &Configuration, selector: GroupSelector) -> Option<GroupId> {
-        self.resolve_group(selector).filter(|id| config.group(*id).is_some())
-    }
-
-    fn resolve_group(&self, selector: GroupSelector) -> Option<GroupId> {
-        match selector {
-            GroupSelector::Group(id) => Some(id),
-            GroupSelector::FoundedBy(founding_node) => self
-                .groups
-                .values()
-                .find(|group| group.founding_node == Some(founding_node))
-                .map(|group| group.id),
-        }
-    }
-
-    /// Records a joining group and chooses its nodes. A returning group keeps its previous ones.
-    fn register_group(
-        &mut self,
-        latest_config: &Configuration,
-        selector: GroupSelector,
-        capacity: u32,
-        placement: ReplicaPlacement<'_>,
-    ) -> Result<ReplicaGroup, ControllerError> {
-        let registered = self.resolve_group(selector).and_then(|id| self.groups.get(&id)).cloned();
-        if let Some(registered) = registered {
-            return match latest_config.group(registered.id) {
-                Some(_) => Err(ControllerError::AlreadyMember),
-                None => {
-                    let group = ReplicaGroup { capacity, ..registered };
-                    self.groups.insert(group.id, group.clone());
-                    Ok(group)
-                }
-            };
-        }
-        let ReplicaPlacement { replicas, candidates, failure_domains } = placement;
-        if self.groups.len() >= MAX_GROUPS || candidates.is_empty() {
-            return Err(ControllerError::LimitReached);
-        }
-        let (id, founding_node) = match selector {
-            GroupSelector::Group(id) => (id, None),
-            GroupSelector::FoundedBy(founding_node) => {
-                let highest = self.groups.keys().map(|id| id.0).max().unwrap_or(0);
-                (GroupId(highest + 1), Some(founding_node))
-            }
-        };
-        let replica_count = |machine| {
-            self.groups.values().filter(|group| group.machines.contains(&machine)).count()
-        };
-        let count = replicas.max(1) as usize;
-        let undrained: Vec<NodeId> = candidates
-            .iter()
-            .copied()
-            .filter(|node| !latest_config.topology.is_marked_for_drain(*node))
-            .collect();
-        // Drained nodes are used only if there are too few others.
-        let candidates = if undrained.len() < count { candidates } else { &undrained };
-        let machines =
-            failure_domains.place_replicas(count, candidates, founding_node, &replica_count).into();
-        let group = ReplicaGroup { id, capacity, machines, founding_node };
-        self.groups.insert(id, group.clone());
-        Ok(group)
     }
 }
