@@ -41,11 +41,11 @@ pub struct Bugs(u16);
 impl Bugs {
     #[must_use]
     pub fn with(self, bug: Bug) -> Self {
-        Self(self.0 | 1 << bug as u16)
+        Self(self.0 | (1 << bug as u16))
     }
 
     #[must_use]
     pub fn has(self, bug: Bug) -> bool {
-        self.0 & 1 << bug as u16 != 0
+        self.0 & (1 << bug as u16) != 0
     }
 }

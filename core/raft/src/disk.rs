@@ -112,6 +112,8 @@ impl<P: Payload> Durable<P> {
         if let Some(first_corrupt) =
             entries.into_iter().find(|index| disk.log.get(*index).is_some())
         {
+            // If the snapshot covers that entry, the log contradicts the snapshot or ends before
+            // it, since it was not compacted above. The snapshot supersedes such a log.
             data_lost |= first_corrupt > snapshot_last.index;
             disk.log.truncate(first_corrupt.prev());
         }

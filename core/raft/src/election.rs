@@ -172,8 +172,11 @@ impl<P: Payload> Node<P> {
         let up_to_date =
             candidate_last_entry >= self.log.last() || self.has_bug(Bug::SkipUpToDateCheck);
         let can_vote = if pre_vote {
+            // The vote of a later term is still free, whatever this node did in the current one.
             term > self.term
         } else {
+            // A repeated request gets the same answer, since the first reply may have been lost. A
+            // new one is refused if this node has voted, or the term already has a leader.
             self.vote == Some(from) || (self.vote.is_none() && self.leader.is_none())
         };
         if !(no_active_leader && up_to_date && can_vote) {

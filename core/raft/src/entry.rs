@@ -146,6 +146,8 @@ impl<P: Payload> Snapshot<P> {
     }
 }
 
+/// Compares digests, because a state need not implement `PartialEq`. The state counts only as far
+/// as `Payload::state_digest` covers it.
 impl<P: Payload> PartialEq for Snapshot<P> {
     fn eq(&self, other: &Self) -> bool {
         self.digest == other.digest

@@ -163,7 +163,8 @@ impl<P: Payload> Node<P> {
             {
                 return;
             }
-            // If the next entry has been compacted, the peer needs a snapshot.
+            // An append needs the entry `next` and the term of the one before it. If compaction has
+            // discarded them, the peer needs a snapshot.
             let Some(term) = self.log.term(next.prev()).filter(|_| next > self.log.base().index)
             else {
                 self.send_snapshot(peer_index, ctx);
@@ -177,6 +178,7 @@ impl<P: Payload> Node<P> {
             let (_, progress) = &mut self.leader_state.progress[peer_index];
             let prev_acked = prev.index <= progress.matched;
             progress.on_append_sent(upto, bytes);
+            // The follower can adopt the commit index only as far as this append reaches.
             progress.sent_commit = progress.sent_commit.max(commit.min(upto));
             self.send(node, Body::Append { prev, entries, commit, prev_acked }, ctx);
         }
@@ -353,6 +355,8 @@ impl<P: Payload> Node<P> {
         if caught_up {
             return;
         }
+        // The follower is reachable but behind, so some message may have been lost. Each of these
+        // calls does nothing unless the follower is in the state that it repairs.
         self.retry_snapshot_chunk(from, ctx);
         self.replicate_to(from, ctx);
         self.probe_tail(from, ctx);
@@ -366,7 +370,9 @@ impl<P: Payload> Node<P> {
         let Some(progress) = self.progress_mut(node) else { return };
         let can_probe =
             !progress.data_lost && !matches!(progress.state, ProgressState::Snapshot { .. });
-        if can_probe && progress.next > last.index && progress.matched < last.index {
+        // Everything has been sent, so no later append would expose the gap.
+        let is_tail_unacknowledged = progress.next > last.index && progress.matched < last.index;
+        if can_probe && is_tail_unacknowledged {
             let entries: Rc<[Entry<P>]> = Rc::new([]);
             self.send(node, Body::Append { prev: last, entries, commit, prev_acked: false }, ctx);
         }
@@ -445,6 +451,7 @@ impl<P: Payload> Node<P> {
             progress.sent_commit = commit.index;
             let node = *node;
             let safe_time = self.safe_time_for_peer(peer_index);
+            // Round 0 requests no reply.
             self.send(node, Body::Heartbeat { commit, round: 0, timestamp: safe_time }, ctx);
         }
     }

@@ -147,6 +147,7 @@ impl<P: Payload> Progress<P> {
         let is_recent = |time: Time| now.since(time) <= election_timeout;
         let keeping_pace = self.last_catch_up_was_timely
             && self.catch_up_round.is_some_and(|round| is_recent(round.started_at));
+        // A follower that has acknowledged nothing would otherwise pass while the log is short.
         let within_max_lag =
             self.matched > Index(0) && self.matched.0 + MAX_CAUGHT_UP_LAG >= commit.0;
         !self.data_lost
@@ -264,6 +265,8 @@ impl<P: Payload> Progress<P> {
                 if self.next.prev() != prev_log_index {
                     return false;
                 }
+                // Move back by at least one entry, and further if the hint allows it, but never
+                // into the part of the log that is known to match.
                 self.next = prev_log_index.min(hint.next()).max(self.matched.next());
                 self.state = ProgressState::Probe { paused: false };
                 true

@@ -29,11 +29,12 @@ use super::node::{Node, NodeContext, Role};
 use super::progress::Progress;
 use shardlab_base::{NodeId, Rng};
 
-/// A random id other than `previous`. On a clash, flips the top bit of `previous` instead.
+/// A random id other than `previous`. It cannot be a counter, because a wiped node has forgotten
+/// which ids it used. If the draw is `previous` or `FIRST`, the top bit of `previous` is flipped.
 pub(super) fn new_replica_id(previous: ReplicaId, rng: &mut Rng) -> ReplicaId {
     let candidate = ReplicaId(rng.next_u64() as u32);
     if candidate == previous || candidate == ReplicaId::FIRST {
-        ReplicaId(previous.0 ^ 1 << 31)
+        ReplicaId(previous.0 ^ (1 << 31))
     } else {
         candidate
     }
@@ -91,10 +92,9 @@ impl<P: Payload> Node<P> {
         let next = self.log.last().index.next();
         let latest_round = self.leader_state.round;
         let Some(progress) = self.progress_mut(from) else { return };
-        if progress.replica == replica
-            || round <= progress.first_seen_heartbeat_round
-            || round > latest_round
-        {
+        let is_round_since_reset =
+            progress.first_seen_heartbeat_round < round && round <= latest_round;
+        if progress.replica == replica || !is_round_since_reset {
             return;
         }
         let matched = progress.matched;

@@ -80,8 +80,12 @@ impl<P: Payload> Node<P> {
 
     /// Lowers `base`, the last entry that a compaction would discard, so that snapshot receivers
     /// can continue from the log. A receiver that needs over `max_catch_up_bytes` is left behind.
+    ///
+    /// For example, if `base` is 200 and two receivers resume after 100 and 150, the result is 100.
+    /// If the entries after 100 are too large, it is 150, and the first needs another snapshot.
     pub(super) fn retain_log_for_catch_up(&mut self, base: Index, now: Time) -> Index {
-        // A follower that has moved past `base` needs no more protection.
+        // `snapshot_sent` marks the followers for which entries are kept. One that has moved past
+        // `base` loses nothing by this compaction, so its mark is cleared.
         for (_, progress) in &mut self.leader_state.progress {
             progress.snapshot_sent &= progress.next <= base;
         }
@@ -91,7 +95,7 @@ impl<P: Payload> Node<P> {
         };
         let resume_points = self.snapshot_receivers(now).map(Progress::resume_index);
         let retained_base = resume_points.filter(can_retain_after).fold(base, Index::min);
-        // Nor does one that is being left behind, because it will need a new snapshot anyway.
+        // A follower that is left behind loses its mark too, because it needs a new snapshot.
         for (_, progress) in &mut self.leader_state.progress {
             progress.snapshot_sent &= progress.resume_index() >= retained_base;
         }
@@ -203,6 +207,7 @@ impl<P: Payload> Node<P> {
             self.send_snapshot_ack(from, last_included, received, offset, ctx);
             return;
         }
+        // A duplicate chunk must not shorten the received prefix.
         let received = received.max(offset + bytes);
         match attached_snapshot {
             Some(snapshot) if offset + bytes >= received => {

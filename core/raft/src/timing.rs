@@ -53,6 +53,7 @@ impl TimingOptions {
             let low = interval.0.saturating_mul(HEARTBEATS_PER_TIMEOUT);
             (Duration(low), Duration(low.saturating_mul(2)))
         });
+        // If the scenario sets a short timeout, the heartbeats must be frequent enough for it.
         let heartbeat_interval = self
             .heartbeat_interval
             .unwrap_or(interval.min(Duration(low.0 / HEARTBEATS_PER_TIMEOUT)));

@@ -63,6 +63,7 @@ impl<A: App> PeerBatches<A> {
             let items = match items.len() {
                 // `discard_deferred` has emptied this batch.
                 0 if liveness.is_none() => continue,
+                // A single item is stored inline, without an allocation.
                 0 | 1 => items.pop().map_or_else(SmallVec::new, |item| SmallVec::from([item])),
                 // `split_off` preserves the batch's capacity.
                 _ => SmallVec::from_vec(items.split_off(0)),
@@ -186,10 +187,13 @@ impl<A: App> Outbox<A> {
 
     /// Returns whether to keep batching, for at most `linger`. Arms the flush timer if needed.
     pub(super) fn defer_flush(&mut self, linger: Duration, ctx: &mut HostContext<'_, A>) -> bool {
-        if linger == Duration::ZERO || self.flush_due || self.halted || self.is_empty() {
-            // The caller will flush now. An armed timer stays pending unless it has just fired.
-            self.flush_timer_armed &= !self.flush_due;
-            self.flush_due = false;
+        let has_timer_fired = core::mem::take(&mut self.flush_due);
+        if has_timer_fired {
+            self.flush_timer_armed = false;
+        }
+        let must_flush = linger == Duration::ZERO || has_timer_fired || self.halted;
+        // An empty outbox has nothing to hold back, and so must not start the timer.
+        if must_flush || self.is_empty() {
             return false;
         }
         if !self.flush_timer_armed {

@@ -107,9 +107,11 @@ impl<A: App> Host<A> {
         let is_live = |peer| {
             peers.last_contact(peer).is_some_and(|last_contact| now.since(last_contact) < timeout)
         };
-        // Zero ticks disables quiescence. `last_entry` is where the log ended at the previous call.
-        let idle = required_idle_ticks > 0
-            && node.log.last() == hosted.last_entry
+        let is_enabled = required_idle_ticks > 0;
+        let is_log_unchanged = node.log.last() == hosted.last_entry;
+        // A silent peer would wake the group again at once, so all of them must be live.
+        let idle = is_enabled
+            && is_log_unchanged
             && node.leader_can_quiesce()
             && node.progress().iter().all(|(peer, _)| is_live(*peer));
         hosted.last_entry = node.log.last();
@@ -284,6 +286,7 @@ impl<A: App> Host<A> {
         let mismatch = peer.led_by_peer.digest != heartbeat.quiesced_digest;
         // A single mismatch may be caused by messages in flight.
         let reconcile = mismatch && peer.last_digest_mismatched;
+        // Counting starts again after a check, which gives the replies time to arrive.
         peer.last_digest_mismatched = mismatch && !reconcile;
         if !reconcile {
             return;
@@ -356,18 +359,23 @@ impl<P: Payload> Node<P> {
             && members.target.is_none()
             && members.readmitted.iter().all(|replica| !replica.pending_promotion);
         let caught_up = |node: NodeId, progress: &Progress<P>| {
-            self.counts_toward_quorum(node, progress)
-                && progress.matched == last
-                && progress.sent_commit == last
-                && matches!(progress.state, ProgressState::Replicate)
-                && progress.acked_heartbeat_round + MAX_UNACKED_ROUNDS >= self.leader_state.round
+            // A follower that lost data needs heartbeats, which drive its readmission.
+            let is_counted = self.counts_toward_quorum(node, progress);
+            let has_everything = progress.matched == last && progress.sent_commit == last;
+            let is_replicating = matches!(progress.state, ProgressState::Replicate);
+            // A live host does not prove that its replica of this group still answers.
+            let is_responsive =
+                progress.acked_heartbeat_round + MAX_UNACKED_ROUNDS >= self.leader_state.round;
+            is_counted && has_everything && is_replicating && is_responsive
         };
+        // A transfer or a read needs the timers and heartbeats that quiescence would stop.
+        let has_open_requests =
+            self.leader_state.transfer.is_some() || self.reads.pending_count() > 0;
         self.role == Role::Leader
             && self.is_io_idle()
             && membership_stable
             && (self.commit, self.applied, self.durable_index) == (last, last, last)
-            && self.leader_state.transfer.is_none()
-            && self.reads.pending_count() == 0
+            && !has_open_requests
             && self.leader_state.progress.iter().all(|(node, progress)| caught_up(*node, progress))
     }
 

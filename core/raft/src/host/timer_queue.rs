@@ -38,8 +38,9 @@ pub(super) struct TimerQueue {
 const TIMERS: [RaftTimer; 4] =
     [RaftTimer::Election, RaftTimer::Heartbeat, RaftTimer::CheckQuorum, RaftTimer::Transfer];
 
-/// Packs a timer into one integer, which compares quickly. The bits are inverted, so that earlier
-/// deadlines are greater.
+/// Packs a timer into one integer, which compares faster than a struct. From the top, it has 64
+/// bits of deadline, 32 of group and 32 of slot. The bits are inverted, so that earlier deadlines
+/// are greater. `TimerQueue::peek` unpacks the key.
 fn sort_key(due: Time, group: GroupId, slot: usize) -> u128 {
     !(u128::from(due.0) << 64 | u128::from(group.0) << 32 | slot as u128)
 }
@@ -129,7 +130,7 @@ impl TimerQueue {
         Some(ScheduledTimer {
             due: Time((key >> 64) as u64),
             group: GroupId((key >> 32) as u32),
-            timer: TIMERS[key as usize % TIMERS.len()],
+            timer: TIMERS[key as u32 as usize],
         })
     }
 

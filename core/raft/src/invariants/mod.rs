@@ -515,6 +515,7 @@ impl RaftChecker {
             for node in &mut self.nodes {
                 node.log.discard_before(first_retained);
             }
+            // The last of these commits is kept, because its term may include retained indexes.
             let evicted = self
                 .first_commits
                 .partition_point(|commit| commit.index <= first_retained)

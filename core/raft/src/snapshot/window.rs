@@ -79,10 +79,12 @@ impl SendWindow {
         }
         let is_opening =
             self.base_round_trip.is_none() && total_bytes > config.snapshot_chunk_bytes;
+        // The opening chunk is empty, so it does not advance the offset.
         if !is_opening {
             self.next_offset = total_bytes.min(offset + config.snapshot_chunk_bytes);
         }
-        let window_size = (offset >= self.first_unsent_offset).then_some(self.size);
+        let is_first_transmission = offset >= self.first_unsent_offset;
+        let window_size = is_first_transmission.then_some(self.size);
         self.first_unsent_offset = self.first_unsent_offset.max(self.next_offset);
         self.inflight.push_back(InflightChunk { offset, sent_at: now, window_size });
         Some(offset..self.next_offset)
@@ -138,6 +140,8 @@ impl SendWindow {
         let target = config.min_election_timeout().scaled(TARGET_DELAY_PERCENT);
         let max_size = config.max_inflight_bytes / config.snapshot_chunk_bytes;
         let max_size = max_size.min(config.max_inflight_appends.into());
+        // The chunk was sent one round trip ago, so comparing with the size at that time limits the
+        // change per round trip.
         let can_grow = self.size < max_size.min(2 * size_when_sent);
         let can_shrink = self.size > size_when_sent.div_ceil(2);
         if queueing_delay < target && can_grow {
