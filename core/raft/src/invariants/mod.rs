@@ -16,18 +16,19 @@
 //! fault model; they are exempt from the durability check, but not from the other invariants.
 
 mod availability;
+mod commits;
 mod completeness;
 mod definitions;
 mod entries;
 mod forks;
+mod logs;
 mod memberships;
 mod state;
 mod terms;
 mod variants;
 
 use crate::{
-    Durable, Entry, EntryId, Index, Log, Membership, Payload, RaftEvent, ReplicaId, Role, Term,
-    quorum,
+    Durable, EntryId, Index, Log, Membership, Payload, RaftEvent, ReplicaId, Role, Term, quorum,
 };
 use alloc::format;
 use alloc::rc::Rc;
@@ -35,7 +36,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 pub use availability::has_reachable_quorum;
 pub use definitions::{RaftCoverage, RaftInvariant, Violation};
-use entries::{EntryHistory, MAX_INDEXES, ObservedEntry};
+use entries::EntryHistory;
 use forks::Fork;
 use memberships::LoggedMemberships;
 use shardlab_base::{NodeId, Time};
@@ -346,8 +347,6 @@ impl RaftChecker {
         }
     }
 
-    // --- Terms and votes -------------------------------------------------------------------------
-
     fn on_role_changed(&mut self, origin: EventOrigin, role: Role, term: Term, last: EntryId) {
         let EventOrigin { seq, node, .. } = origin;
         if core::mem::take(&mut self.nodes[node.index()].just_started) {
@@ -398,13 +397,6 @@ impl RaftChecker {
         }
     }
 
-    /// The first commit event of the term in which `index` was committed.
-    fn commit_event_seq(&self, index: Index) -> Option<u32> {
-        let position =
-            self.first_commits.partition_point(|commit| commit.index <= index).checked_sub(1)?;
-        Some(self.first_commits[position].seq)
-    }
-
     fn on_voted(&mut self, origin: EventOrigin, candidate: NodeId, term: Term, replica: ReplicaId) {
         let node = origin.node;
         self.coverage.votes += u32::from(candidate != node);
@@ -423,241 +415,6 @@ impl RaftChecker {
                 term.0, earlier_vote.candidate
             );
             self.report(RaftInvariant::OneVote, origin, Some(earlier_vote.seq), message);
-        }
-    }
-
-    // --- Logs ------------------------------------------------------------------------------------
-
-    /// The log ending at `last`, as far back as the history reaches.
-    fn reconstruct_log(&self, last: EntryId) -> TermRuns {
-        if last.index == Index(0) {
-            return TermRuns::default();
-        }
-        let mut log = TermRuns::ending_at(last);
-        let mut entry_id = last;
-        while let Some(recorded) = self.entries.get(entry_id) {
-            entry_id = EntryId::new(entry_id.index.prev(), recorded.prev_term);
-            if entry_id.index <= self.entries.first_index() {
-                break;
-            }
-            log.push_front(entry_id);
-        }
-        log
-    }
-
-    fn on_appended<P: Payload>(&mut self, origin: EventOrigin, after: Index, entries: &[Entry<P>]) {
-        let node = origin.node;
-        self.coverage.appends += 1;
-        self.check_truncation(origin, after);
-        let observed = &mut self.nodes[node.index()];
-        if after > observed.log.last() {
-            let message = format!(
-                "{node} appends after index {}, but its log ends at {}",
-                after.0,
-                observed.log.last().0
-            );
-            self.report(RaftInvariant::LogMatching, origin, NO_EARLIER_EVENT, message);
-            self.nodes[node.index()].log = TermRuns::unknown(after);
-        }
-        self.nodes[node.index()].variants.truncate(after);
-        let log = &mut self.nodes[node.index()].log;
-        log.truncate(after);
-        // `None` if that part of the log is no longer tracked; the predecessor check is then
-        // skipped.
-        let mut prev_term = log.term_at(after);
-        for entry in entries {
-            let log = &mut self.nodes[node.index()].log;
-            log.push(entry.term);
-            let entry_id = EntryId::new(log.last(), entry.term);
-            self.memberships.record(entry_id, entry);
-            self.check_log_matching(origin, entry_id, entry.digest(), prev_term);
-            prev_term = Some(entry.term);
-        }
-    }
-
-    /// Compares an appended entry with the first one seen under its id, or records it as the first.
-    /// If both its payload and its predecessor's term agree, then by induction so do the logs up to
-    /// it.
-    fn check_log_matching(
-        &mut self,
-        origin: EventOrigin,
-        entry_id: EntryId,
-        digest: u64,
-        prev_term: Option<Term>,
-    ) {
-        let EventOrigin { node, seq, .. } = origin;
-        let Some(recorded) = self.entries.get(entry_id).copied() else {
-            if let Some(prev_term) = prev_term {
-                self.record_entry(ObservedEntry { entry_id, prev_term, digest, seq });
-            }
-            return;
-        };
-        let difference = if recorded.digest != digest {
-            self.nodes[node.index()].variants.insert(entry_id.index, digest);
-            "payload"
-        } else if prev_term.is_some_and(|term| term != recorded.prev_term) {
-            "predecessor"
-        } else {
-            self.coverage.replicated_entries += u64::from(recorded.seq != seq);
-            return;
-        };
-        let message =
-            format!("{node} has {entry_id} with a different {difference} than another log");
-        self.report(RaftInvariant::LogMatching, origin, Some(recorded.seq), message);
-    }
-
-    /// Adds an entry to the history. If that evicts old indexes, they are forgotten everywhere.
-    fn record_entry(&mut self, recorded: ObservedEntry) {
-        let evicted_old_entries = self.entries.insert(recorded);
-        if evicted_old_entries {
-            let first_retained = self.entries.first_index();
-            self.committed.discard_before(first_retained);
-            for node in &mut self.nodes {
-                node.log.discard_before(first_retained);
-            }
-            // The last of these commits is kept, because its term may include retained indexes.
-            let evicted = self
-                .first_commits
-                .partition_point(|commit| commit.index <= first_retained)
-                .saturating_sub(1);
-            self.first_commits.drain(..evicted);
-        }
-    }
-
-    /// Checks that discarding the entries after `after` affects neither committed entries nor a
-    /// leader's log.
-    fn check_truncation(&mut self, origin: EventOrigin, after: Index) {
-        let node = origin.node;
-        let observed = &self.nodes[node.index()];
-        let (commit, last) = (observed.commit, observed.log.last());
-        if after < commit.index.min(last) {
-            let message = format!(
-                "{node} truncates its log after index {}, but its commit index is {}",
-                after.0, commit.index.0
-            );
-            self.report(RaftInvariant::CommitStability, origin, Some(commit.seq), message);
-        }
-        if self.nodes[node.index()].is_leader && after < last {
-            let message =
-                format!("{node} truncates its log after index {} while it is the leader", after.0);
-            self.report(RaftInvariant::LeaderAppendOnly, origin, NO_EARLIER_EVENT, message);
-        }
-    }
-
-    fn on_truncated(&mut self, origin: EventOrigin, after: Index) {
-        self.coverage.truncations += 1;
-        self.check_truncation(origin, after);
-        self.nodes[origin.node.index()].log.truncate(after);
-    }
-
-    fn on_snapshot_installed(&mut self, origin: EventOrigin, entry_id: EntryId) {
-        self.coverage.snapshots_installed += 1;
-        let node = origin.node;
-        let commit = self.nodes[node.index()].commit;
-        if entry_id.index < commit.index {
-            let message = format!(
-                "{node} installs a snapshot at {entry_id}, but its commit index is {}",
-                commit.index.0
-            );
-            self.report(RaftInvariant::CommitStability, origin, Some(commit.seq), message);
-        }
-        if self.nodes[node.index()].is_leader {
-            let message =
-                format!("{node} installs a snapshot at {entry_id} while it is the leader");
-            self.report(RaftInvariant::LeaderAppendOnly, origin, NO_EARLIER_EVENT, message);
-        }
-        self.nodes[node.index()].log = self.reconstruct_log(entry_id);
-        self.nodes[node.index()].installed_upto = entry_id.index;
-    }
-
-    // --- Commits ---------------------------------------------------------------------------------
-
-    fn on_committed(&mut self, origin: EventOrigin, upto: Index) {
-        let EventOrigin { node, seq, .. } = origin;
-        let observed = &mut self.nodes[node.index()];
-        let ObservedCommit { index: previous, seq: commit_seq } = observed.commit;
-        if upto < previous {
-            let message =
-                format!("{node} lowers its commit index from {} to {}", previous.0, upto.0);
-            self.report(RaftInvariant::Monotonicity, origin, Some(commit_seq), message);
-            return;
-        }
-        observed.commit = ObservedCommit { index: upto, seq };
-        let term = observed.term;
-        // Counts commits of indexes that were already committed, which can be cross-checked.
-        self.coverage.repeated_commits +=
-            u64::from(upto > previous && previous < self.committed.last());
-        self.check_state_machine_safety(origin, previous, upto);
-        self.check_later_leaders(origin, previous, upto);
-        self.follow_fork(node, previous, upto);
-        self.extend_committed(origin, term, upto);
-    }
-
-    /// The entries that a node commits, above `previous` and up to `upto`, must be in its log and
-    /// must equal those that any node has committed before.
-    fn check_state_machine_safety(&mut self, origin: EventOrigin, previous: Index, upto: Index) {
-        let node = origin.node;
-        let last = self.nodes[node.index()].log.last();
-        if upto > last {
-            let message =
-                format!("{node} commits index {}, but its log ends at {}", upto.0, last.0);
-            self.report(RaftInvariant::StateMachineSafety, origin, NO_EARLIER_EVENT, message);
-        }
-        let ObservedNode { log, variants, installed_upto, .. } = &self.nodes[node.index()];
-        let payload_conflict = variants.first_conflict(
-            &self.committed_variants,
-            previous.max(*installed_upto),
-            upto.min(self.committed.last()),
-        );
-        if let Some(index) = log.first_conflict(&self.committed, previous, upto) {
-            let (own_term, committed_term) = (log.term_at(index), self.committed.term_at(index));
-            let message = format!(
-                "{node} commits {}@{}, but {}@{} is already committed",
-                index.0,
-                own_term.unwrap_or_default().0,
-                index.0,
-                committed_term.unwrap_or_default().0
-            );
-            let conflicting_seq = self.commit_event_seq(index);
-            self.report(RaftInvariant::StateMachineSafety, origin, conflicting_seq, message);
-        } else if let Some(index) = payload_conflict {
-            let message = format!(
-                "{node} commits entry {} with a different payload than is already committed",
-                index.0
-            );
-            let conflicting_seq = self.commit_event_seq(index);
-            self.report(RaftInvariant::StateMachineSafety, origin, conflicting_seq, message);
-        }
-    }
-
-    /// Extends `committed` from the log of a node that has committed up to `upto` during `term`.
-    fn extend_committed(&mut self, origin: EventOrigin, term: Term, upto: Index) {
-        let previous_commit = self.committed.last();
-        let ObservedNode { log, variants, .. } = &self.nodes[origin.node.index()];
-        let upto = upto.min(log.last());
-        if upto <= previous_commit {
-            return;
-        }
-        self.committed_variants.extend_from(variants, previous_commit, upto);
-        self.coverage.commits = self.coverage.commits.saturating_add(upto.0 - previous_commit.0);
-        // Bound the loop in case a faulty node reports a huge index.
-        let first_tracked = previous_commit.0.max(upto.0.saturating_sub(MAX_INDEXES)) + 1;
-        for index in first_tracked..=upto.0 {
-            match log.term_at(Index(index)) {
-                Some(term) if self.committed.last().0 + 1 == index => self.committed.push(term),
-                // Earlier indexes were skipped or their terms are unknown, so restart from here.
-                Some(term) => {
-                    self.committed = TermRuns::ending_at(EntryId::new(Index(index), term));
-                }
-                None => {}
-            }
-        }
-        if self.first_commits.last().is_none_or(|commit| commit.term < term) {
-            self.first_commits.push(FirstCommit {
-                index: previous_commit.next(),
-                term,
-                seq: origin.seq,
-            });
         }
     }
 }
