@@ -161,6 +161,7 @@ const MAX_DECIMALS: u32 = 6;
 /// Formats with about three significant digits plus `extra_decimals`.
 fn format_decimal(millionths: i64, extra_decimals: u32) -> String {
     let magnitude = millionths.unsigned_abs();
+    // The ranges are in millionths, so 0.000012, 0.0012, 1.23, 12.3 and 123 each take one arm.
     let places = match magnitude {
         // Never round a nonzero value to zero.
         1..100 => MAX_DECIMALS,

@@ -30,9 +30,14 @@ fn mul_wide_portable(a: u64, b: u64) -> WideProduct {
     let (a_high, a_low) = (a >> 32, a & LOW_MASK);
     let (b_high, b_low) = (b >> 32, b & LOW_MASK);
     let (high_by_low, low_by_high, low) = (a_high * b_low, a_low * b_high, a.wrapping_mul(b));
-    // Bits 32 to 63 sum the cross products' low halves and `a_low * b_low >> 32`, giving
-    // `(carry << 32) + (low >> 32)`. That last addend is below 2^32, so omitting it and rounding up
-    // (adding `LOW_MASK`) yields the same carry.
+    // Long multiplication in base 2^32 finds the second digit of the product, `low >> 32`, and its
+    // carry by adding three numbers:
+    //
+    //     (high_by_low & LOW_MASK) + (low_by_high & LOW_MASK) + (a_low * b_low >> 32)
+    //         = (carry << 32) + (low >> 32)
+    //
+    // The digit is already known, so this can be solved for the carry. The third number is at most
+    // `LOW_MASK`, and using that bound in its place adds less than 2^32, which the shift discards.
     let carry =
         ((high_by_low & LOW_MASK) + (low_by_high & LOW_MASK) + LOW_MASK - (low >> 32)) >> 32;
     let high = a_high * b_high + (high_by_low >> 32) + (low_by_high >> 32) + carry;

@@ -66,6 +66,10 @@ impl HyperLogLog {
     }
 
     /// Estimated number of distinct keys.
+    ///
+    /// A register of rank r suggests about 2^r keys. The harmonic mean of these guesses, which one
+    /// lucky hash cannot distort, is m / Σ 2^-rank. Multiplying by the m registers and by `ALPHA`
+    /// gives the estimate. Empty registers would bias the sum, so `sigma` supplies their share.
     #[must_use]
     pub fn count(&self) -> u64 {
         let mut registers_per_rank = [0_u32; 65];

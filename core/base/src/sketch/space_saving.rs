@@ -77,6 +77,16 @@ impl CounterIndex {
         slot
     }
 
+    /// The ID of the counter that tracks `hash`.
+    fn get(&self, hash: u64, hashes: &[u64]) -> Option<u32> {
+        self.0[self.slot(hash, hashes)].checked_sub(1)
+    }
+
+    fn insert(&mut self, hash: u64, counter_id: u32, hashes: &[u64]) {
+        let slot = self.slot(hash, hashes);
+        self.0[slot] = counter_id + 1;
+    }
+
     /// Removes `hash`, and shifts later entries back into the hole so that no tombstone is needed.
     fn remove(&mut self, hash: u64, hashes: &[u64]) {
         let mut hole = self.slot(hash, hashes);
@@ -120,8 +130,7 @@ impl SpaceSaving {
     /// Counts `weight` occurrences of `key`. Keys are identified by `hash` alone.
     pub fn add(&mut self, hash: u64, key: &str, weight: u64) {
         self.total = self.total.saturating_add(weight);
-        let slot = self.index.slot(hash, &self.hashes);
-        if let Some(counter_id) = self.index.0[slot].checked_sub(1) {
+        if let Some(counter_id) = self.index.get(hash, &self.hashes) {
             let counter = &mut self.counters[counter_id as usize];
             counter.count = counter.count.saturating_add(weight);
             let entry = HeapEntry { count: counter.count, counter_id };
@@ -133,9 +142,7 @@ impl SpaceSaving {
         } else {
             self.replace_smallest(hash, key, weight)
         };
-        // An eviction may have shifted entries of the index, so the slot is looked up again.
-        let slot = self.index.slot(hash, &self.hashes);
-        self.index.0[slot] = counter_id + 1;
+        self.index.insert(hash, counter_id, &self.hashes);
     }
 
     /// Gives `key` an unused counter, and returns its ID.

@@ -41,6 +41,13 @@ fn detect_delimiter(prefix: &[u8]) -> u8 {
     DELIMITERS[most_frequent]
 }
 
+/// What follows a cell.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum CellEnd {
+    Delimiter,
+    EndOfRow,
+}
+
 /// Splits chunks of input into cells.
 #[derive(Clone, Debug)]
 struct CellReader {
@@ -68,13 +75,14 @@ impl CellReader {
         }
     }
 
-    /// Reads a cell and returns whether it ends the row; `None` if the chunk is exhausted.
-    fn next(&mut self, chunk: &mut &[u8], is_last_chunk: bool) -> Option<bool> {
+    /// Reads a cell, which `cell` then returns; `None` if the chunk is exhausted.
+    fn next(&mut self, chunk: &mut &[u8], is_last_chunk: bool) -> Option<CellEnd> {
         if self.is_cell_complete {
             (self.length, self.quoted, self.is_cell_complete) = (0, None, false);
         }
         // `csv_core` treats empty input as end of file, so pass it only for the last chunk.
         while is_last_chunk || !chunk.is_empty() {
+            // `csv_core` strips quotes without reporting them, so look ahead for one.
             if self.quoted.is_none() {
                 let first = chunk.iter().find(|byte| !SKIPPED_PREFIX.contains(byte));
                 self.quoted = first.map(|byte| *byte == b'"');
@@ -89,7 +97,7 @@ impl CellReader {
                 ReadFieldResult::OutputFull => self.text.resize(self.text.len() * 2, 0),
                 ReadFieldResult::Field { record_end } => {
                     self.is_cell_complete = true;
-                    return Some(record_end);
+                    return Some(if record_end { CellEnd::EndOfRow } else { CellEnd::Delimiter });
                 }
             }
         }
@@ -105,9 +113,9 @@ impl CellReader {
     fn first_row(mut self, mut prefix: &[u8]) -> Vec<Vec<u8>> {
         let mut row = Vec::new();
         let is_last_chunk = true;
-        while let Some(ends_row) = self.next(&mut prefix, is_last_chunk) {
+        while let Some(end) = self.next(&mut prefix, is_last_chunk) {
             row.push(self.cell().to_vec());
-            if ends_row {
+            if end == CellEnd::EndOfRow {
                 break;
             }
         }
@@ -137,7 +145,7 @@ impl RowReader {
             self.is_row_complete = false;
         }
         while !self.is_row_complete {
-            self.is_row_complete = self.cells.next(chunk, is_last_chunk)?;
+            self.is_row_complete = self.cells.next(chunk, is_last_chunk)? == CellEnd::EndOfRow;
             self.row.push(self.cells.cell().to_vec());
         }
         Some(&self.row)
@@ -185,7 +193,7 @@ impl ColumnReader {
     /// The next non-empty cell, or `None` if the chunk is exhausted. The last chunk may be empty.
     pub fn next(&mut self, chunk: &mut &[u8], is_last_chunk: bool) -> Option<&[u8]> {
         loop {
-            let ends_row = self.cells.next(chunk, is_last_chunk)?;
+            let ends_row = self.cells.next(chunk, is_last_chunk)? == CellEnd::EndOfRow;
             let current_column = self.current_column;
             if self.first_multiline_row.is_none() && self.cells.cell().contains(&b'\n') {
                 self.first_multiline_row = Some(self.completed_rows + 1);
