@@ -5,7 +5,7 @@
 //! appends or truncates.
 
 use super::*;
-use crate::{EntryData, Membership};
+use crate::{Entry, EntryData, Membership};
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Default)]
 struct TestPayload;
