@@ -17,8 +17,8 @@
 //! - `{row}` is the row of a subject such as `t1.x`.
 //! - `key[s]` and `[entry|entries]` agree in number with the value.
 
-use super::KeywordEntry;
-use crate::number::DisplayUnit;
+use super::{KeywordEntry, parse_quantity};
+use crate::number::{DisplayUnit, to_millionths};
 
 /// A quantity that `expect` can compare, such as `lost` in `expect lost = 0`.
 ///
@@ -194,8 +194,10 @@ impl KeywordEntry for MetricDoc {
     }
 }
 
+/// Whether a displayed percentage, such as `100.4 %` or `1,200 %`, is above 100 %.
 fn exceeds_whole(percentage: &str) -> bool {
-    percentage.trim_end_matches(" %").parse::<u32>().is_ok_and(|percent| percent > 100)
+    let digits = percentage.trim_end_matches(" %").replace(',', "");
+    parse_quantity(&digits).is_some_and(|percent| percent.millionths > to_millionths(100))
 }
 
 #[cfg(test)]
@@ -209,5 +211,7 @@ mod tests {
         assert_eq!(["0 %", "10 %"].map(|value| at_zero.sentence_for(value)), ["none", "usual"]);
         let above = metric.with_sentence_above_whole("over");
         assert_eq!(["100 %", "101 %"].map(|value| above.sentence_for(value)), ["usual", "over"]);
+        assert_eq!(["100.4 %", "1,200 %"].map(|value| above.sentence_for(value)), ["over"; 2]);
+        assert_eq!(above.sentence_for("at most 150 %"), "usual");
     }
 }
