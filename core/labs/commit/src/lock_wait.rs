@@ -45,11 +45,13 @@ impl BankNode {
         branch: &Rc<TxnBranch>,
         ctx: Ctx<'_, '_>,
     ) -> bool {
+        // A stale attempt is about to be rejected, so it has nothing to wait for.
         if self.settings.locking == LockPolicy::NoWait || self.state.has_seen(branch.txn) {
             return false;
         }
         let holder = branch.legs.iter().find_map(|leg| self.state.lock_holder(leg.account));
         let Some(holder) = holder else { return false };
+        // A duplicate request keeps the place of the first in the queue.
         if self.waiters.iter().all(|waiter| waiter.branch.txn != branch.txn) {
             self.waiters.push(LockWaiter { from, branch: branch.clone(), holder });
             self.emit(branch.txn, BankEventKind::LockWait(holder), ctx);

@@ -335,21 +335,25 @@ impl BankNode {
         incarnation: Time,
         ctx: Ctx<'_, '_>,
     ) {
-        // A later incarnation means that this node is a deposed Raft leader. `try_begin` fails for
-        // a duplicate or outdated attempt.
-        if incarnation > self.incarnation || !self.state.try_begin(transfer.txn) {
+        // A client knows of a later incarnation only if this node is a deposed Raft leader.
+        if incarnation > self.incarnation {
             return;
         }
+        let is_new_attempt = self.state.try_begin(transfer.txn);
+        if !is_new_attempt {
+            return;
+        }
+        let may_have_run_before = incarnation < self.incarnation;
         match self.settings.protocol {
             // Votes are durable and final, so collecting them again is safe.
             Protocol::Parallel => self.begin_two_phase(from, transfer, ctx),
-            Protocol::Percolator if incarnation == self.incarnation => {
-                self.begin_percolator(from, transfer, ctx);
+            Protocol::Percolator if may_have_run_before => {
+                self.look_up_percolator_outcome(from, transfer, ctx);
             }
-            Protocol::Percolator => self.look_up_percolator_outcome(from, transfer, ctx),
+            Protocol::Percolator => self.begin_percolator(from, transfer, ctx),
             // Had the earlier incarnation committed this attempt, the log would record it and
             // `try_begin` would have rejected it as a duplicate. Reporting failure is thus safe.
-            _ if incarnation != self.incarnation => {
+            _ if may_have_run_before => {
                 self.respond(from, transfer.txn, TransferOutcome::CoordinatorRestarted, ctx);
             }
             Protocol::TwoPhase if self.settings.is_one_phase(&transfer) => {

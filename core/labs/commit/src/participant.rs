@@ -38,6 +38,7 @@ pub(super) struct Decision {
 impl BankNode {
     /// Why this shard cannot run the branch now; `None` if it can.
     pub(super) fn rejection_reason(&self, branch: &TxnBranch) -> Option<TransferOutcome> {
+        // This planted bug lets a second transfer spend the money that a prepared one has promised.
         let checks_locks = !self.has_bug(Bug::UnlockAtPrepare);
         for leg in &*branch.legs {
             if checks_locks && self.state.lock_holder(leg.account).is_some() {
@@ -124,14 +125,17 @@ impl BankNode {
         let commit = decision.commit;
         let finish_event = self.finish_branch(txn, decision, ctx);
         let was_prepared = finish_event.is_some();
-        if commit && !was_prepared {
-            // A repeated commit is acknowledged only once the first one's record is durable.
-            ctx.fence();
-        } else if !was_prepared {
-            // The abort may have overtaken the prepare, which must then be rejected.
-            self.state.mark_seen(txn);
+        if !was_prepared {
+            if commit {
+                // A repeated commit is acknowledged only once the first one's record is durable.
+                ctx.fence();
+            } else {
+                // The abort may have overtaken the prepare, which must then be rejected.
+                self.state.mark_seen(txn);
+            }
         }
         let needs_ack = match self.settings.protocol {
+            // The coordinator has no record to discard, since the prepares imply the outcome.
             Protocol::Parallel => false,
             Protocol::Percolator => {
                 // Only the primary, which alone keeps outcomes, acknowledges. The planted bug
@@ -167,6 +171,7 @@ impl BankNode {
         self.schedule_lock_waiter_wakeup(ctx);
         let keeps_outcome = self.keeps_outcome(&branch, ctx);
         if !commit {
+            // An abort is not forced. If a crash loses it, the branch is in doubt again and aborts.
             self.append_to_wal(WalRecord::Aborted { txn, keep_outcome: keeps_outcome }, ctx);
             return Some(BankEventKind::Aborted);
         }

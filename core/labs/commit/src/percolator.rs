@@ -163,6 +163,7 @@ impl BankNode {
         let is_primary =
             active.participants.first().is_some_and(|participant| participant.shard == from);
         match active.phase {
+            // Only the planted bug `PrimaryLast` reaches this phase.
             CoordinatorPhase::CommittingSecondaries => {
                 active.phase = CoordinatorPhase::CommittingPrimary;
                 self.send_commit(txn, Recipients::Primary, ctx);
@@ -208,11 +209,12 @@ impl BankNode {
             // durable.
             Some(_) => ctx.fence(),
         }
-        let timestamp = outcome.and_then(LoggedOutcome::commit_ts);
+        let commit_ts = outcome.and_then(LoggedOutcome::commit_ts);
+        let committed = commit_ts.is_some();
+        // A secondary must carry the outcome out, whereas a coordinator only reports it.
         let is_from_secondary = from != ctx.id && self.settings.shards.contains(&from);
-        let committed = timestamp.is_some();
         let reply = if is_from_secondary {
-            let commit_ts = timestamp.unwrap_or(NO_TIMESTAMP);
+            let commit_ts = commit_ts.unwrap_or(NO_TIMESTAMP);
             Message::Decision { txn, commit: committed, commit_ts }
         } else {
             Message::Ack { txn, committed }

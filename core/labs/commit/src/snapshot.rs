@@ -83,8 +83,13 @@ impl VisibleWrites {
 
     /// Whether this read saw a write that the `other` did not.
     pub(super) fn is_ahead_of(&self, other: &Self) -> bool {
-        let mut missing = other.hidden.iter().copied().chain(other.end..self.end);
-        missing.any(|position| position < self.end && self.hidden.binary_search(&position).is_err())
+        // The other read missed the writes that it hid, and those applied after it ran.
+        let mut missed_by_other = other.hidden.iter().copied().chain(other.end..self.end);
+        missed_by_other.any(|position| self.contains(position))
+    }
+
+    fn contains(&self, position: u64) -> bool {
+        position < self.end && self.hidden.binary_search(&position).is_err()
     }
 }
 
@@ -162,6 +167,8 @@ impl BankNode {
         {
             return;
         }
+        // Later commits must get timestamps above this read. An oracle guarantees that by itself,
+        // but a clock may lag, so the shard has to remember the read.
         if self.settings.clock != TimestampSource::Oracle
             && query.read_ts > self.state.max_timestamp
         {

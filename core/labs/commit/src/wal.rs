@@ -29,9 +29,13 @@ pub(super) const HEADER_BYTES: u64 = 32;
 pub(super) const ACCOUNT_BYTES: u64 = 12;
 /// Commits retained per shard, so that a snapshot read can reconstruct an earlier `total_balance`.
 const MAX_RECENT_COMMITS: usize = 512;
-// Values for the `sign` argument of `apply_legs`.
-const APPLY: i64 = 1;
-const UNDO: i64 = -1;
+
+/// Whether legs take effect, or are reversed by a saga's compensation.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Direction {
+    Apply,
+    Undo,
+}
 
 /// The latest version of a bank account.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -284,6 +288,8 @@ impl DurableState {
         }
     }
 
+    /// Applies a record without consuming an LSN. `try_begin` is called for its side effect: a
+    /// coordinator that recovers a record must still recognize its request as a duplicate.
     pub fn apply(&mut self, record: &WalRecord) {
         match record {
             WalRecord::Prepared(prepared) => {
@@ -293,7 +299,7 @@ impl DurableState {
             WalRecord::Committed { txn, commit_ts, keep_outcome } => {
                 self.execution_queue.retain(|queued| queued.transfer.txn != *txn);
                 if let Some(prepared) = self.prepared.remove(txn) {
-                    self.apply_legs(*txn, &prepared.branch.legs, APPLY, *commit_ts);
+                    self.apply_legs(*txn, &prepared.branch.legs, Direction::Apply, *commit_ts);
                 }
                 if *keep_outcome {
                     self.outcomes.insert(*txn, LoggedOutcome::Committed { commit_ts: *commit_ts });
@@ -301,7 +307,7 @@ impl DurableState {
             }
             WalRecord::OnePhaseCommitted { transfer, commit_ts } => {
                 self.try_begin(transfer.txn);
-                self.apply_legs(transfer.txn, &transfer.legs, APPLY, *commit_ts);
+                self.apply_legs(transfer.txn, &transfer.legs, Direction::Apply, *commit_ts);
             }
             WalRecord::Aborted { txn, keep_outcome } => {
                 self.execution_queue.retain(|queued| queued.transfer.txn != *txn);
@@ -312,14 +318,14 @@ impl DurableState {
                 }
             }
             WalRecord::StepApplied(branch) => {
-                self.apply_legs(branch.txn, &branch.legs, APPLY, NO_TIMESTAMP);
+                self.apply_legs(branch.txn, &branch.legs, Direction::Apply, NO_TIMESTAMP);
                 self.set_step_status(branch, SagaStepStatus::Applied);
             }
             WalRecord::StepCompensated(branch) => {
                 // A step without an entry never ran. The participant filters out duplicate
                 // compensations before logging, so an existing entry means `Applied`.
                 if self.saga_steps.contains_key(&branch.step_id()) {
-                    self.apply_legs(branch.txn, &branch.legs, UNDO, NO_TIMESTAMP);
+                    self.apply_legs(branch.txn, &branch.legs, Direction::Undo, NO_TIMESTAMP);
                 }
                 self.set_step_status(branch, SagaStepStatus::Compensated);
             }
@@ -360,7 +366,7 @@ impl DurableState {
             }
             WalRecord::Withdrawn(transfer) => {
                 self.try_begin(transfer.txn);
-                self.apply_legs(transfer.txn, &transfer.legs, APPLY, NO_TIMESTAMP);
+                self.apply_legs(transfer.txn, &transfer.legs, Direction::Apply, NO_TIMESTAMP);
                 // The last leg credits the payee with the amount withdrawn.
                 self.withdrawn += transfer.legs.last().map_or(0, |leg| leg.delta);
             }
@@ -412,14 +418,18 @@ impl DurableState {
         }
     }
 
-    /// Changes the balances as one write. `sign` is `APPLY` or `UNDO`.
-    fn apply_legs(&mut self, txn: AttemptId, legs: &[Leg], sign: i64, timestamp: u64) {
+    /// Changes the balances as one write, and records that write for snapshot reads and checkers.
+    fn apply_legs(&mut self, txn: AttemptId, legs: &[Leg], direction: Direction, timestamp: u64) {
+        let sign: i64 = match direction {
+            Direction::Apply => 1,
+            Direction::Undo => -1,
+        };
         let before = self.total_balance;
         let accounts = legs.iter().filter_map(|leg| self.accounts.get(&leg.account));
         let predecessor_ts = accounts.map(|account| account.commit_ts).max().unwrap_or(0);
         for leg in legs {
             self.adjust_balance(leg.account, sign * leg.delta, timestamp);
-            if sign == APPLY {
+            if direction == Direction::Apply {
                 self.applied_legs.push(AppliedLeg { txn, account: leg.account });
             }
         }
@@ -429,6 +439,7 @@ impl DurableState {
         self.write_count += 1;
         let delta = self.total_balance - before;
         self.weighted_sum = self.weighted_sum.wrapping_add(weighted_change(txn, delta));
+        // A write without a timestamp is visible to every read, so it never has to be left out.
         if timestamp == NO_TIMESTAMP {
             return record_attempt(&mut self.settled_attempts, txn);
         }

@@ -131,6 +131,8 @@ impl RunningGroups<'_, '_> {
         if current_epoch >= epoch {
             return false;
         }
+        // Only the most advanced replicas tell what the group awaits. The source of each awaited
+        // shard is its owner in the configuration before theirs.
         stores.retain(|store| store.epoch() == current_epoch);
         let mut history = servers.iter().flat_map(|server| server.configurations());
         let Some(previous) = history.find(|config| config.epoch + 1 == current_epoch) else {
@@ -219,6 +221,8 @@ pub(super) fn outage(
     let mut quorum_members: BTreeMap<GroupId, Vec<NodeId>> = BTreeMap::new();
     for group in &healthy_groups {
         let running = &running_by_group[group];
+        // A member is on the quorum's side if the members that it reaches form a quorum. If it
+        // reaches all of them, that is known already, because the group is healthy.
         let is_with_quorum = |node: &NodeId| {
             let mut reachable = running.clone();
             reachable.retain(|peer, _| peer == node || !cluster.are_disconnected(*node, *peer));

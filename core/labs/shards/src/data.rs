@@ -201,10 +201,11 @@ impl ShardData {
     /// superseded versions are retained.
     pub fn ingest(&mut self, items: &[Item], keep_versions: bool) {
         for item in items {
+            // Of the stored and the arriving version, the newer one becomes or stays current.
             let older = match self.item(&item.key).map(|stored| stored.version) {
                 Some(stored) if stored == item.version => None,
                 Some(stored) if stored > item.version => Some(Rc::new(item.clone())),
-                _ => {
+                Some(_) | None => {
                     self.digest = StableHasher::of(&(self.digest, &item.key, item.version.0));
                     self.put(item.clone())
                 }

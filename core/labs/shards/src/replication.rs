@@ -85,7 +85,8 @@ pub(super) fn raft_membership(
 }
 
 /// The keys whose acknowledged version is on fewer running nodes than a group has replicas. A
-/// deleted key counts only while some replica still has an older value.
+/// deleted key counts only while some replica still has an older value. `None` if the cluster has
+/// no data group.
 pub(super) fn under_replicated(
     cluster: ClusterView<'_, Process>,
     ledger: &ReplicaLedger,
@@ -114,9 +115,12 @@ pub(super) fn under_replicated(
         let has_enough = groups.values().any(|states| {
             states.iter().filter(|state| stores(state, key, *version)).count() >= replicas
         });
+        // The value that replaced a misplaced write may be older and yet have a higher version, so
+        // a lost write can appear to have enough copies.
+        let is_missing = !has_enough || ledger.is_reported_lost(key);
+        // A missing tombstone does harm only if there is an old value that could come back.
         let is_deleted = ledger.latest_ack(key).is_some_and(|ack| ack.is_tombstone);
-        // The value that replaced a misplaced write may be older and yet have a higher version.
-        (!has_enough || ledger.is_reported_lost(key)) && (!is_deleted || has_value(key))
+        is_missing && (!is_deleted || has_value(key))
     };
     // In these groups, a missing copy is merely on its way.
     let healthy: Vec<GroupId> = groups
@@ -236,12 +240,10 @@ pub(super) fn lost_deletes(states: &[Rc<ReplicaState>], ledger: &ReplicaLedger) 
 /// The shards that a replica serves or has yet to hand over. A region that is left over from a
 /// skipped merge is omitted, because no request reaches it.
 fn shard_contents(state: &ReplicaState) -> impl Iterator<Item = &ShardData> {
-    let config = state.store.configuration().filter(|config| config.regions.is_some());
-    let local = state
-        .store
-        .shards()
-        .filter(move |(id, _)| config.is_none_or(|config| config.owner(*id).is_some()))
-        .map(|(_, shard)| &*shard.data);
+    let range_config = state.store.configuration().filter(|config| config.regions.is_some());
+    let is_left_over = move |id| range_config.is_some_and(|config| config.owner(id).is_none());
+    let reachable = state.store.shards().filter(move |(id, _)| !is_left_over(*id));
+    let local = reachable.map(|(_, shard)| &*shard.data);
     local.chain(state.store.outgoing_shards().map(|outgoing| &*outgoing.data))
 }
 

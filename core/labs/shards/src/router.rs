@@ -142,15 +142,19 @@ impl ShardRouter {
         now: Time,
     ) -> bool {
         let key = pending.scan.as_ref().map_or(&pending.request.operation.key, |scan| &scan.from);
+        // Splits and merges may make the server's region for this key differ from the client's, and
+        // the override must be stored under the one by which the client routes.
         let shard = self.region(key).unwrap_or(rejection.hint.shard);
         let rejected_by = rejection.hint.group;
         let rejections = pending.rejections.entry(shard).or_default();
         let hinted_holder = rejections.next_target(rejection, self.configuration.epoch);
-        // Skip a group whose circuit breaker is open. The current owner needs no override.
-        let holder = hinted_holder.filter(|holder| {
-            self.breaker.open_groups(now).all(|open_group| open_group != holder.id)
-        });
-        let holder = holder.filter(|holder| Some(holder.id) != self.configuration.owner(shard));
+        let is_worth_trying = |holder: GroupId| {
+            let has_open_breaker = self.breaker.open_groups(now).any(|group| group == holder);
+            // Requests go to the current owner anyway, so it needs no override.
+            let is_owner = Some(holder) == self.configuration.owner(shard);
+            !has_open_breaker && !is_owner
+        };
+        let holder = hinted_holder.filter(|holder| is_worth_trying(holder.id));
         // The remembered previous owner no longer serves the shard; replace it with the holder.
         if self.previous_owners.get(&shard).is_some_and(|previous| previous.id == rejected_by) {
             let previous_owners = Rc::make_mut(&mut self.previous_owners);
@@ -183,11 +187,8 @@ impl ShardRouter {
 
     /// Routes the shards of a down group to their previous owners.
     fn fall_back_to_previous_owners(&mut self, group: GroupId) {
-        if !self
-            .configuration
-            .group(group)
-            .is_some_and(|owner| self.breaker.is_group_suspected(owner))
-        {
+        let owner = self.configuration.group(group);
+        if !owner.is_some_and(|owner| self.breaker.is_group_suspected(owner)) {
             return;
         }
         for (shard, previous) in self.previous_owners.iter() {
@@ -199,11 +200,14 @@ impl ShardRouter {
 
     /// Forgets previous owners once the current owner's leader has responded.
     fn confirm_owner(&mut self, shard: ShardId, responder: NodeId) {
-        let leader = || self.leaders.get(&self.configuration.owner(shard)?);
-        if self.previous_owners.contains_key(&shard)
-            && !self.route_overrides.contains_key(&shard)
-            && leader() == Some(&responder)
-        {
+        if !self.previous_owners.contains_key(&shard) {
+            return;
+        }
+        // Under an override, the response came from a previous owner, even if the same node happens
+        // to lead both groups.
+        let was_sent_to_owner = !self.route_overrides.contains_key(&shard);
+        let owner_leader = self.configuration.owner(shard).and_then(|id| self.leaders.get(&id));
+        if was_sent_to_owner && owner_leader == Some(&responder) {
             Rc::make_mut(&mut self.previous_owners).remove(&shard);
         }
     }
@@ -234,6 +238,7 @@ impl ShardRouter {
             self.breaker.record_success(group);
         }
         let config = &self.configuration;
+        // A round asks only one region, or else every hash shard.
         let is_round_complete = config.regions.is_some()
             || config.shards().all(|shard| scan.has_responded(shard.0.into()));
         if is_round_complete {
@@ -267,6 +272,7 @@ impl ShardRouter {
             self.rotate_leader(group);
         }
         let delay = pending.retry_delay(leader.is_some());
+        // If this group is a previous owner and cannot answer promptly, try the current one next.
         if delay.is_some() {
             self.clear_overrides(group);
         }
@@ -280,6 +286,7 @@ impl ShardRouter {
         for shard in previous.shards() {
             let (old_owner, new_owner) = (previous.owner(shard), self.configuration.owner(shard));
             let earlier_owner = self.previous_owners.get(&shard);
+            // If the shard has returned to the earlier owner, that is no longer an alternative.
             let keeps_earlier_owner =
                 earlier_owner.is_some_and(|earlier| Some(earlier.id) != new_owner);
             if old_owner != new_owner
@@ -288,6 +295,14 @@ impl ShardRouter {
             {
                 Rc::make_mut(&mut self.previous_owners).insert(shard, old_owner.clone());
             }
+        }
+    }
+
+    /// If the key's shard is being routed to a previous owner, forgets that owner.
+    fn route_to_current_owner(&mut self, key: &Key) {
+        let shard = self.configuration.shard(key);
+        if self.route_overrides.remove(&shard).is_some() {
+            Rc::make_mut(&mut self.previous_owners).remove(&shard);
         }
     }
 
@@ -511,11 +526,7 @@ impl Router for ShardRouter {
                 // longer serves the shard.
                 if !self.settings.controllers.contains(&from) {
                     for operation in in_flight.values() {
-                        let shard =
-                            self.configuration.shard(&operation.route_state.request.operation.key);
-                        if self.route_overrides.remove(&shard).is_some() {
-                            Rc::make_mut(&mut self.previous_owners).remove(&shard);
-                        }
+                        self.route_to_current_owner(&operation.route_state.request.operation.key);
                     }
                 }
                 None

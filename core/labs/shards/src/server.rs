@@ -338,6 +338,7 @@ impl KvHandler {
         let Some(retention) = server.handler.config.features.version_retention else { return };
         // MVCC timestamps are in milliseconds, and `retention` is in microseconds.
         let oldest_ms = MvccTimestamp::before(ctx.wall, retention).0;
+        // Rounding keeps the horizon the same for a while, so that few log entries are needed.
         let step_ms = (retention.0 / 1_000 / 4).max(1);
         let horizon = MvccTimestamp(oldest_ms - oldest_ms % step_ms);
         let has_garbage = |group: &GroupId| {

@@ -152,6 +152,7 @@ pub fn size_balancing_round<R: Copy + Ord, S: Copy + Ord>(
             break;
         }
         let difference = source_bytes - target_bytes;
+        // A region as large as the difference would merely reverse the imbalance.
         let movable = regions_of(from).filter(|region| (1..difference).contains(&region.load));
         if let Some(largest) = movable.max_by_key(|region| region.load) {
             let step = BalanceStep { region: largest.id, from, to, moves_data: true };
@@ -191,13 +192,16 @@ fn shed_load<R: Copy + Ord, S: Copy + Ord>(
             // A target that has a replica can take over ownership, but cannot take a second
             // replica.
             let is_allowed = if moves_data { allow_move(step) } else { kind == LoadKind::Owner };
-            if !is_allowed || target_load + load + rules.min_gain >= source_load {
+            let is_improvement = target_load + load + rules.min_gain < source_load;
+            if !is_allowed || !is_improvement {
                 continue;
             }
-            // The lowest rank wins: prefer moving no data, then the largest drop in the sum of
-            // squared loads (half of which is computed here), then the lowest IDs for determinism.
+            // Moving load x from a store with s to one with t lowers the sum of squared loads by
+            // s² + t² - (s - x)² - (t + x)² = 2x(s - t - x). The factor 2 does not affect the rank.
             let variance_reduction =
                 u128::from(load) * u128::from(source_load - target_load - load);
+            // The lowest rank wins: prefer moving no data, then the largest reduction, then the
+            // lowest IDs for determinism.
             let rank = (moves_data, Reverse(variance_reduction), step);
             if best.is_none_or(|best_rank| rank < best_rank) {
                 best = Some(rank);

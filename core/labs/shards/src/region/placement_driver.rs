@@ -46,7 +46,7 @@ pub enum PlacementAction {
 pub struct NodeHealth<'h> {
     /// A group's leader, if it reported recently and has adopted the latest shard assignment.
     pub leader: &'h dyn Fn(GroupId) -> Option<NodeId>,
-    /// True if the group last reported no migration in progress.
+    /// True if the group last reported no migration or membership change in progress.
     pub is_settled: &'h dyn Fn(GroupId) -> bool,
     /// Responsive nodes that are not drained.
     pub eligible_nodes: &'h [NodeId],
@@ -56,6 +56,20 @@ pub struct NodeHealth<'h> {
     pub unreachable_node: &'h dyn Fn(GroupId) -> Option<NodeId>,
     /// A node that recently failed to take over leadership.
     pub failed_transferee: Option<NodeId>,
+}
+
+/// The load that one pass of `balance_nodes` evens out.
+#[derive(Clone, Copy)]
+enum BalancePass {
+    /// A group's load counts only on its leader's node.
+    Leaders,
+    /// A group's load counts on the node of each of its replicas.
+    Replicas,
+}
+
+/// A group has no capacity until it has started and is ready for shards.
+fn is_joining(group: &ReplicaGroup) -> bool {
+    group.capacity == 0
 }
 
 /// The most urgent action; `None` while waiting for reports or joining groups.
@@ -83,22 +97,10 @@ pub fn next_action(
     // The remaining goals are not urgent, and need a complete picture.
     let all_reported = shards.len() == config.shards().count()
         && shards.iter().all(|shard| shard.report.load.is_some());
-    if !all_reported || config.groups.iter().any(|group| group.capacity == 0) {
+    if !all_reported || config.groups.iter().any(is_joining) {
         return None;
     }
-    let shards_of = |group: GroupId| shards.iter().filter(move |shard| shard.group == group);
-    // Restore one region per group: a split leaves a group with two, and a merge leaves one empty.
-    let surplus_shard = config.groups.iter().find_map(|group| shards_of(group.id).nth(1));
-    let empty = config.groups.iter().find(|group| shards_of(group.id).next().is_none());
-    let command = match (surplus_shard, empty) {
-        (Some(surplus), Some(empty)) if (health.leader)(empty.id).is_some() => {
-            Some(ControllerCommand::Move(surplus.report.shard, empty.id))
-        }
-        (_, Some(empty)) => Some(ControllerCommand::Leave(GroupSelector::Group(empty.id))),
-        (Some(_), None) => add_group(controller, config, health.eligible_nodes),
-        (None, None) => None,
-    };
-    if let Some(command) = command {
+    if let Some(command) = restore_one_region_per_group(controller, config, shards, health) {
         return Some(PlacementAction::Command(command));
     }
     if let Some(command) = config.groups.iter().find_map(|group| diversify(config, group, health)) {
@@ -108,8 +110,32 @@ pub fn next_action(
         return Some(blocked_drain);
     }
     balance_nodes(config, health, &|group| {
-        shards_of(group).filter_map(|shard| shard.report.load).map(|rate| rate.mean).sum()
+        let group_shards = shards.iter().filter(|shard| shard.group == group);
+        group_shards.filter_map(|shard| shard.report.load).map(|rate| rate.mean).sum()
     })
+}
+
+/// Takes one step towards one region per group. A split leaves a group with a surplus region, and a
+/// merge leaves a group empty.
+fn restore_one_region_per_group(
+    controller: &Controller,
+    config: &Configuration,
+    shards: &[ShardSummary],
+    health: &NodeHealth<'_>,
+) -> Option<ControllerCommand> {
+    let shards_of = |group: GroupId| shards.iter().filter(move |shard| shard.group == group);
+    let surplus_shard = config.groups.iter().find_map(|group| shards_of(group.id).nth(1));
+    let empty_group = config.groups.iter().find(|group| shards_of(group.id).next().is_none());
+    match (surplus_shard, empty_group) {
+        (Some(surplus), Some(empty)) if (health.leader)(empty.id).is_some() => {
+            Some(ControllerCommand::Move(surplus.report.shard, empty.id))
+        }
+        // The empty group is not needed, or has no leader that could receive the region.
+        (_, Some(empty)) => Some(ControllerCommand::Leave(GroupSelector::Group(empty.id))),
+        // The new group starts empty, so a later call moves the surplus region to it.
+        (Some(_), None) => add_group(controller, config, health.eligible_nodes),
+        (None, None) => None,
+    }
 }
 
 /// Moves a replica off a down node, or removes the group if it has not started.
@@ -119,7 +145,7 @@ fn repair(
     health: &NodeHealth<'_>,
 ) -> Option<ControllerCommand> {
     let from = group.machines.iter().copied().find(|node| (health.is_down)(*node))?;
-    if group.capacity == 0 {
+    if is_joining(group) {
         return Some(ControllerCommand::Leave(GroupSelector::Group(group.id)));
     }
     // A membership change needs a leader.
@@ -138,6 +164,7 @@ fn abandon_move(
 ) -> Option<ControllerCommand> {
     let target =
         (health.unreachable_node)(group.id).filter(|node| group.machines.contains(node))?;
+    // The configuration already lists `target`, so only the history tells where the replica was.
     let origin =
         controller.configs_after(0).iter().rev().find_map(|config| match config.reason {
             ConfigChange::MoveReplica(id, [from, to], _) if (id, to) == (group.id, target) => {
@@ -182,7 +209,7 @@ fn drain(
 ) -> Option<PlacementAction> {
     let from =
         group.machines.iter().copied().find(|node| config.topology.is_marked_for_drain(*node))?;
-    if group.capacity == 0 || !(health.is_settled)(group.id) {
+    if is_joining(group) || !(health.is_settled)(group.id) {
         return None;
     }
     let can_lead = |node: &NodeId| {
@@ -271,12 +298,15 @@ fn balance_nodes(
         config.group(region).is_some_and(|group| colocation(group, to) <= colocation(group, from))
     };
     let mut is_balanced = true;
-    for balance_leaders in [true, false] {
+    for pass in [BalancePass::Leaders, BalancePass::Replicas] {
         let region = |group: &ReplicaGroup| {
             let (id, leader) = (group.id, (health.leader)(group.id)?);
             let followers = group.machines.iter().copied().filter(|node| *node != leader).collect();
             // `load` falls on the leader only, and `replica_load` on every replica.
-            let (load, replica_load) = if balance_leaders { (load(id), 0) } else { (0, load(id)) };
+            let (load, replica_load) = match pass {
+                BalancePass::Leaders => (load(id), 0),
+                BalancePass::Replicas => (0, load(id)),
+            };
             Some(RegionLoad { id, load, replica_load, owner: leader, followers })
         };
         let regions: Vec<_> = config.groups.iter().map(region).collect::<Option<_>>()?;

@@ -85,7 +85,7 @@ pub struct GroupReport {
     pub group: GroupId,
     /// The version of the shard configuration that the group has adopted.
     pub epoch: u32,
-    /// No migration is in progress.
+    /// No migration or membership change is in progress.
     pub is_settled: bool,
     /// The term in which the reporting node leads the group.
     pub term: Term,
@@ -94,6 +94,7 @@ pub struct GroupReport {
     pub shards: Vec<ShardReport>,
 }
 
+/// Feeds the trace hash. It omits `term`, `silent_node` and `load_split`, which `Eq` does compare.
 impl Hash for GroupReport {
     fn hash<H: Hasher>(&self, state: &mut H) {
         (self.group, self.epoch, self.is_settled).hash(state);
@@ -142,7 +143,7 @@ tagged!(HoldReason {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RebalancePlan {
     pub commands: Vec<ControllerCommand>,
-    /// Empty if reports are incomplete.
+    /// [`plan`] leaves this empty until every shard has been reported and measured.
     pub hold_reasons: Vec<HoldReason>,
 }
 
@@ -168,6 +169,7 @@ pub fn plan(
     {
         plan_balance(config, shards, policy, &mut plan);
     }
+    // A reason drawn from partial measurements could be wrong, so none is shown.
     if !all_reported || shards.iter().any(|shard| shard.report.load.is_none()) {
         plan.hold_reasons.clear();
     }
@@ -284,28 +286,16 @@ fn plan_balance(
     let ready = config.groups.iter().filter(|group| group.capacity > 0);
     let groups: Vec<GroupId> = ready.map(|group| group.id).collect();
     if policy.balance == BalanceMode::Size {
-        let gap = SIZE_GAP_REGIONS * policy.limits.split_bytes;
-        let moves = balance::size_balancing_round(&regions, &groups, gap);
-        if moves.is_empty() {
-            plan.hold_reasons.push(HoldReason::Balanced);
-        }
-        for SizeMove { step, source_bytes, target_bytes } in moves {
-            plan.commands.push(ControllerCommand::BalanceSize {
-                shard: step.region,
-                to: step.to,
-                group_bytes: [source_bytes, target_bytes],
-            });
-        }
+        plan_size_balance(&regions, &groups, &policy.limits, plan);
         return;
     }
-    let total_load: u64 = regions.iter().map(|region| region.load).sum();
-    // A move must improve the balance by a tenth of the mean load. The longer a cluster stays
-    // unchanged, the likelier some measurement is a random outlier, so then the improvement must
-    // also reach three standard deviations of a Poisson count.
-    let mean = total_load / groups.len().max(1) as u64;
-    let is_stable = shards.iter().all(|shard| shard.stats.since_change > STABLE_AFTER);
-    let noise = if is_stable { 3 * mean.isqrt() } else { 0 };
-    let min_gain = if policy.balance == BalanceMode::Load { (mean / 10).max(noise) } else { 0 };
+    // Counts are exact, so any improvement is real.
+    let min_gain = if policy.balance == BalanceMode::Load {
+        let total_load: u64 = regions.iter().map(|region| region.load).sum();
+        min_load_gain(total_load / groups.len().max(1) as u64, shards)
+    } else {
+        0
+    };
     match balance(
         &regions,
         &groups,
@@ -317,6 +307,39 @@ fn plan_balance(
         Err(NoMove::Balanced(_)) => plan.hold_reasons.push(HoldReason::Balanced),
         Err(NoMove::NoImprovement(_)) => plan.hold_reasons.push(HoldReason::NoImprovement),
     }
+}
+
+/// Plans one round of moves from the fullest groups to the emptiest. A region's `load` is its size.
+fn plan_size_balance(
+    regions: &[balance::RegionLoad<ShardId, GroupId>],
+    groups: &[GroupId],
+    limits: &RegionLimits,
+    plan: &mut RebalancePlan,
+) {
+    let gap = SIZE_GAP_REGIONS * limits.split_bytes;
+    let moves = balance::size_balancing_round(regions, groups, gap);
+    if moves.is_empty() {
+        plan.hold_reasons.push(HoldReason::Balanced);
+    }
+    for SizeMove { step, source_bytes, target_bytes } in moves {
+        plan.commands.push(ControllerCommand::BalanceSize {
+            shard: step.region,
+            to: step.to,
+            group_bytes: [source_bytes, target_bytes],
+        });
+    }
+}
+
+/// The improvement that a move must bring, in operations per second: a tenth of the mean load.
+///
+/// The longer a cluster stays unchanged, the likelier it is that some measurement is a random
+/// outlier. In a stable cluster, the improvement must therefore also reach three standard
+/// deviations. Requests are taken to arrive at random (a Poisson process), so one deviation is the
+/// square root of the mean. For example, a mean of 400 demands a gain of 40, or 60 once stable.
+fn min_load_gain(mean_group_load: u64, shards: &[ShardSummary]) -> u64 {
+    let is_stable = shards.iter().all(|shard| shard.stats.since_change > STABLE_AFTER);
+    let noise = if is_stable { 3 * mean_group_load.isqrt() } else { 0 };
+    (mean_group_load / 10).max(noise)
 }
 
 #[cfg(test)]

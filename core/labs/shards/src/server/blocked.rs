@@ -32,14 +32,26 @@ pub(super) struct BlockedRequest {
     routed: RoutedRequest,
     since: Time,
     last_fetch_sent_at: Time,
-    /// If set, the request waits until the group has adopted this epoch and the shard has been
-    /// handed off. Otherwise it waits only for its key.
-    awaited_epoch: Option<u32>,
+    awaited: Awaited,
+}
+
+/// The data for which a request is blocked.
+#[derive(Clone, Copy, Debug)]
+enum Awaited {
+    /// The request's key, which is being fetched from the source.
+    Key,
+    /// The whole shard. The group must first adopt `epoch`, and then receive the handoff.
+    Shard { epoch: u32 },
 }
 
 impl BlockedRequest {
-    fn new(routed: RoutedRequest, awaited_epoch: Option<u32>, now: Time) -> Self {
-        Self { routed, since: now, last_fetch_sent_at: now, awaited_epoch }
+    fn new(routed: RoutedRequest, awaited: Awaited, now: Time) -> Self {
+        Self { routed, since: now, last_fetch_sent_at: now, awaited }
+    }
+
+    /// Whether the first fetch went unanswered, so that `retry_fetches` has repeated it.
+    fn is_retrying(&self) -> bool {
+        self.last_fetch_sent_at > self.since
     }
 }
 
@@ -55,7 +67,7 @@ impl KvHandler {
         }
         let key = routed.request.operation.key.clone();
         ctx.trace(ShardEvent::AwaitingKey { group: routed.group, shard: routed.shard, key });
-        let blocked = BlockedRequest::new(routed, /* awaited_epoch */ None, ctx.now);
+        let blocked = BlockedRequest::new(routed, Awaited::Key, ctx.now);
         Self::fetch_key(server, &blocked, ctx);
         server.handler.blocked.push(blocked);
     }
@@ -69,7 +81,7 @@ impl KvHandler {
     ) {
         server.discover_epoch(epoch, ctx);
         server.handler.blocked.retain(|blocked| !blocked.routed.is_same_operation(&routed));
-        server.handler.blocked.push(BlockedRequest::new(routed, Some(epoch), ctx.now));
+        server.handler.blocked.push(BlockedRequest::new(routed, Awaited::Shard { epoch }, ctx.now));
     }
 
     fn fetch_key(server: &mut Server, blocked: &BlockedRequest, ctx: &mut ProcessContext<'_>) {
@@ -84,7 +96,7 @@ impl KvHandler {
         // The presumed leader may be down, so a retry asks every replica. The followers answer with
         // redirects, which correct the guess for later fetches.
         let mut recipients = Vec::from_iter(server.presumed_leader(source_group, ctx.id));
-        if blocked.last_fetch_sent_at > blocked.since {
+        if blocked.is_retrying() {
             recipients.extend(server.machines(source_group).iter().copied());
             recipients.sort();
             recipients.dedup();
@@ -114,9 +126,9 @@ impl KvHandler {
                 return true;
             }
             let key = &routed.request.operation.key;
-            match blocked.awaited_epoch {
-                Some(epoch) => store.epoch() < epoch || store.awaits(routed.shard),
-                None => KvService::pending_fetch_source(store, routed.shard, key).is_some(),
+            match blocked.awaited {
+                Awaited::Shard { epoch } => store.epoch() < epoch || store.awaits(routed.shard),
+                Awaited::Key => KvService::pending_fetch_source(store, routed.shard, key).is_some(),
             }
         };
         let (blocked, unblocked): (Vec<BlockedRequest>, Vec<BlockedRequest>) =

@@ -87,6 +87,8 @@ impl KvHandler {
         let migration = MigrationId { shard, epoch: store.epoch() + 1 };
         let is_being_copied = server.transfer_cursor(migration).is_some();
         let Some(local) = store.shard(shard).filter(|_| is_being_copied) else { return false };
+        // A stream needs each write once. Under dual writes, a duplicate is sent again, because its
+        // client must not be answered before the target has the write.
         if strategy.uses_stream() && !is_duplicate {
             server.handler.streams.entry(migration).or_default().push(item);
             return false;
@@ -161,11 +163,11 @@ impl KvHandler {
             write.chunk.migration() == migration && write.version() == version
         });
         let Some(acked) = server.transfer_cursor(migration) else { return };
-        // Adopt the target's cursor if dual writes have advanced it between two rounds.
-        if cursor.round == acked.round
-            && cursor.last_key.is_none()
-            && cursor.from_version > acked.from_version
-        {
+        // The target moves its cursor past consecutive dual writes. Adopting that cursor saves
+        // copying them again, but only between two rounds: a round in progress keeps its bounds.
+        let is_between_rounds = cursor.round == acked.round && cursor.last_key.is_none();
+        let has_advanced = cursor.from_version > acked.from_version;
+        if is_between_rounds && has_advanced {
             server.set_transfer_cursor(migration, cursor);
         }
     }
@@ -258,6 +260,7 @@ impl KvHandler {
         }
     }
 
+    /// Sends all unacknowledged writes for the target `group` to its presumed leader again.
     pub(super) fn resend_dual_writes(
         server: &mut Server,
         group: GroupId,

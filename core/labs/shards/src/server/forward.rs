@@ -64,8 +64,9 @@ impl KvHandler {
         let Some(replica) = server.local_leader(group) else { return };
         let Some(config) = replica.state().store.configuration().cloned() else { return };
         let sender_epoch = previous_hop.map_or(0, |hop| hop.epoch);
-        let to =
-            config.owner(shard).filter(|owner| *owner != group && config.epoch >= sender_epoch);
+        // A group that is behind the sender knows an outdated owner, perhaps the sender itself.
+        let is_up_to_date = config.epoch >= sender_epoch;
+        let to = config.owner(shard).filter(|owner| *owner != group && is_up_to_date);
         ctx.trace(ShardEvent::Forwarded { shard, key: routed.request.operation.key.clone(), to });
         let forward = ForwardedRequest {
             client,
@@ -90,6 +91,7 @@ impl KvHandler {
             );
         };
         // If the shard was reassigned repeatedly, its data may not have reached `owner` yet.
+        // The copy names `owner` as the group that has the original, so the search skips it.
         let search = ForwardedRequest { via: owner, ..forward.clone() };
         Self::search_previous_owner(server, &search, shard, owner, MAX_SEARCH_HOPS, ctx);
         let Some(target) = server.presumed_leader(owner, ctx.id) else { return };
@@ -98,9 +100,10 @@ impl KvHandler {
         ctx.send(client, Message::Sharding(ShardingMessage::Configurations([config].into())));
     }
 
-    /// Sends a copy to the shard's likely holder, unless that is `visited`, a group that already
-    /// gets the request, or `hops_left` is zero. In an original request, `via` is the group that
-    /// forwarded it; in a copy, it is the group that has the original.
+    /// Sends a copy of the request to the shard's likely holder, which may still serve it.
+    ///
+    /// No copy goes to `visited`, a group that has seen the request or is about to. The search also
+    /// ends when `hops_left` is zero, since groups at different epochs could name each other.
     fn search_previous_owner(
         server: &Server,
         forwarded: &ForwardedRequest,
@@ -132,6 +135,8 @@ impl KvHandler {
         }
     }
 
+    /// Executes a forwarded request if the shard is served here. Otherwise an original is forwarded
+    /// again or queued, whereas a searching copy only continues its search.
     pub(super) fn on_forwarded(
         server: &mut Server,
         forwarded: &ForwardedRequest,

@@ -133,6 +133,7 @@ impl Planner {
         self.last_seen.insert(from, now);
         let Some(report) = report else { return };
         let previous = self.reports.get(&report.group);
+        // A delayed report, or one from a deposed leader, must not replace that of a later epoch.
         if previous.is_none_or(|previous| previous.report.epoch <= report.epoch) {
             self.reports
                 .insert(report.group, ReceivedReport { received_at: now, report: report.clone() });
@@ -157,12 +158,13 @@ impl Planner {
     /// Records when shards moved or split, so that the planner leaves them alone for a while. A new
     /// leader does not know when past changes happened, so it dates them all to `now`.
     fn observe_changes(&mut self, controller: &Controller, now: Time) {
-        let from = self.observed_epoch.saturating_sub(1);
-        let configs = controller.configs_after(from);
+        // Include the last observed configuration, to compare the first new one with it.
+        let configs = controller.configs_after(self.observed_epoch.saturating_sub(1));
         for pair in configs.windows(2) {
-            let moves = pair[0].moves(&pair[1]);
+            let [previous, next] = pair else { continue };
+            let moves = previous.moves(next);
             let mut changed_shards: Vec<ShardId> = moves.iter().map(|moved| moved.shard).collect();
-            match pair[1].reason {
+            match next.reason {
                 ConfigChange::Split { left, right, .. } => changed_shards.extend([left, right]),
                 // `Colocate` moves a shard to its neighbor's group so that the two can merge.
                 // Recording that move as a change would delay the merge.
@@ -175,6 +177,7 @@ impl Planner {
                 self.last_change = now;
             }
         }
+        // Epochs start at 1, so the latest equals the number of configurations.
         let latest_epoch = controller.configs_after(0).len();
         if self.observed_epoch as usize != latest_epoch {
             // Forget the traced reasons, so that those that still apply are traced again.
@@ -258,6 +261,7 @@ impl Planner {
         }
         match self.next_placement_action(controller, summaries, now) {
             Some(PlacementAction::Command(command)) => {
+                // These moves wait until the previous change has had time to take effect.
                 let needs_measurement = matches!(
                     command,
                     ControllerCommand::MoveReplica(.., MoveCause::Load(_) | MoveCause::NodeDown)
@@ -362,12 +366,13 @@ impl KvHandler {
             let wanted_nodes =
                 pending_membership(group, replica).filter(|_| server.moves_replicas());
             let is_changing_membership = wanted_nodes.is_some();
-            // Look for a wanted member from which the leader has not heard lately.
+            // A membership change stalls on a wanted member that does not answer the leader.
             let silent_node = node.progress().iter().find_map(|(peer, progress)| {
+                let is_wanted_peer = *peer != ctx.id && wanted_nodes?.contains(peer);
                 let is_silent = progress
                     .last_contact
                     .is_none_or(|contact_at| ctx.now.since(contact_at) >= REPORT_TTL);
-                (is_silent && *peer != ctx.id && wanted_nodes?.contains(peer)).then_some(*peer)
+                (is_wanted_peer && is_silent).then_some(*peer)
             });
             let (store, term) = (&state.store, node.term());
             let has_migration = !store.is_settled() || store.outgoing_shards().next().is_some();
@@ -480,6 +485,7 @@ impl KvHandler {
         let Some(first) = commands.first() else { return };
         let planner = &mut server.handler.planner;
         let by_size = matches!(first, ControllerCommand::BalanceSize { .. });
+        // Balancing by count uses `BalanceLoad` too, but a count needs no time to be measured.
         let by_load =
             matches!(first, ControllerCommand::BalanceLoad(..)) && mode == BalanceMode::Load;
         let awaits_measurement = by_load && ctx.now.since(planner.last_change) < REMEASURE_TIME;
@@ -491,6 +497,7 @@ impl KvHandler {
         }
         planner.last_command_epoch = latest_epoch;
         planner.last_command_at = ctx.now;
+        // The moves of a round of size balancing involve different groups, so they run together.
         let count = if by_size { commands.len() } else { 1 };
         // Each command creates one epoch, so it applies only directly after its predecessor.
         for (epoch, command) in (latest_epoch..).zip(commands).take(count) {

@@ -42,6 +42,8 @@ impl KvService {
             return (copy.cursor.round, copy.cursor.next_client)
                 == (chunk.start.round, chunk.start.next_client);
         }
+        // Dual writes move the target's cursor without the source's knowledge, so the two may then
+        // differ although no version is missing.
         copy.cursor == chunk.start
             || (copy.state.has_dual_writes && copy.cursor.can_continue_with(chunk))
     }
@@ -64,7 +66,8 @@ impl KvService {
     /// Moves the cursor past dual writes with consecutive versions, so that the next round need not
     /// copy them. Applies only once a round has completed and none is under way (no `last_key`).
     pub(crate) fn advance_cursor(copy: &mut IncomingShard) {
-        if copy.cursor.round == 0 || copy.cursor.last_key.is_some() || !copy.state.has_dual_writes {
+        let is_between_rounds = copy.cursor.round > 0 && copy.cursor.last_key.is_none();
+        if !is_between_rounds || !copy.state.has_dual_writes {
             return;
         }
         for version in &copy.state.dual_write_versions {
@@ -77,7 +80,8 @@ impl KvService {
         copy.state.dual_write_versions.retain(|version| *version > from);
     }
 
-    /// Installs dual writes, fetched keys, batches of client state and backfill chunks.
+    /// Installs dual writes, fetched keys, batches of client state and backfill chunks. Returns
+    /// `None`, and changes nothing, if the chunk does not fit the state of the copy.
     pub(crate) fn install_special(
         store: &mut GroupStore,
         chunk: &MigrationChunk,
@@ -92,6 +96,7 @@ impl KvService {
             return Some(InstallResult::Copied);
         }
         if chunk.batch.is_dual_write {
+            // A dual write belongs in the incoming copy, which is over once the shard is served.
             if is_fetching {
                 return None;
             }
