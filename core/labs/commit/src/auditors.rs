@@ -188,6 +188,7 @@ impl Clients {
         let (Some(subtotals), Some(started_at)) = (subtotals, auditor.started_at) else { return };
         // `uncertain_ts` is a shard's newest commit within the uncertainty interval.
         match subtotals.iter().map(|subtotal| subtotal.uncertain_ts).max() {
+            // No read has been sent yet.
             None => {}
             Some(NO_UNCERTAINTY) => {
                 let audit = Rc::new(AuditResult { subtotals, latency: ctx.now.since(started_at) });

@@ -47,9 +47,11 @@ impl BankNode {
     /// check its own funds before calling this.
     fn calvin_outcome(&self, transfer: &Transfer, this_node: NodeId) -> Option<bool> {
         let results = self.funds_checks.get(&transfer.txn);
+        // One shard without funds settles the outcome, whatever the others will report.
         if results.is_some_and(|results| results.values().any(|has_funds| !has_funds)) {
             return Some(false);
         }
+        // A shard sends itself no read result. Had it lacked the funds, it would have aborted.
         self.missing_reads(transfer).iter().all(|shard| *shard == this_node).then_some(true)
     }
 
@@ -92,6 +94,7 @@ impl BankNode {
             }
         } else if self.settings.shards.contains(&ctx.id) && !self.state.outcomes.contains_key(&txn)
         {
+            // This node is a shard that has yet to finish the transfer, or even to receive it.
             self.funds_checks.entry(txn).or_default().insert(from, has_funds);
             self.run_queue(ctx);
         }
@@ -125,6 +128,7 @@ impl BankNode {
     /// write; acknowledgments do.
     pub(super) fn run_queue(&mut self, ctx: Ctx<'_, '_>) {
         self.begin_batch();
+        // Each `Queued` record raises `max_timestamp`, which may release the next transfer.
         while let Some(next) = self.reorder_buffer.remove(&self.state.max_timestamp) {
             self.append_to_wal(WalRecord::Queued(next), ctx);
         }

@@ -181,15 +181,19 @@ impl Clients {
             let account = ctx.rng.below(u64::from(*accounts)) as u32;
             // Accounts must share a shard if `shards_per_txn` is 1, and must not otherwise.
             let is_compatible = |other: &u32| {
-                *other != account && (other % shards == account % shards) == (shards_per_txn == 1)
+                let is_same_shard = other % shards == account % shards;
+                let is_well_placed =
+                    if shards_per_txn == 1 { is_same_shard } else { !is_same_shard };
+                *other != account && is_well_placed
             };
             if chosen.iter().all(is_compatible) {
                 chosen.push(account);
             }
         }
-        let last = chosen.len() - 1;
+        // The payers come first, so their number is also the index of the payee.
+        let payer_count = chosen.len() - 1;
         let leg = |(index, account)| {
-            let delta = if index == last { amount * last as i64 } else { -amount };
+            let delta = if index < payer_count { -amount } else { amount * payer_count as i64 };
             Leg::new(account, delta)
         };
         chosen.into_iter().enumerate().map(leg).collect()

@@ -36,6 +36,10 @@ const MAX_BUFFERED_INPUTS: usize = 256;
 /// Leaves a margin for clock drift below the minimum election timeout of 150 ms.
 const ORACLE_LEASE: Duration = Duration::millis(120);
 
+/// The LSN of the empty entry that implements a fence. Replay skips that entry, because this is
+/// never the next LSN expected.
+const FENCE_LSN: u64 = u64::MAX;
+
 /// The Raft application whose commands are a `BankNode`'s WAL entries.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct ReplicatedWal;
@@ -188,8 +192,9 @@ impl GroupMember {
             AttemptId::NONE,
             BankEventKind::BecameLeader(Rc::new(takeover)),
         ));
-        // Announce every leader except the initial one: the first replica in the first term.
-        if (ctx.id, incarnation) != (group, Time::ZERO) {
+        // Everyone assumes that the first replica leads the first term, so that needs no notice.
+        let is_initial_leader = ctx.id == group && incarnation == Time::ZERO;
+        if !is_initial_leader {
             let other_groups =
                 self.settings.groups.iter().filter(|replicas| !replicas.contains(&group));
             for node in other_groups.flatten().chain([&self.settings.client_node]) {
@@ -229,6 +234,7 @@ fn classify_effects(
     let (mut classified, mut entries) = (Vec::new(), Vec::new());
     let mut write_position = 0;
     for effect in effects {
+        // The position stops advancing at the first entry.
         if entries.is_empty() {
             write_position = classified.len();
         }
@@ -236,8 +242,7 @@ fn classify_effects(
             Effect::Persist(DiskWrite::Wal(entry)) => entries.push(entry),
             Effect::Fence if has_lease => classified.push(PrimaryEffect::Fence),
             Effect::Fence if entries.is_empty() => {
-                // Replay skips this entry, because its LSN is never the next one expected.
-                entries.push(WalEntry { lsn: u64::MAX, record: WalRecord::Batch(Rc::default()) });
+                entries.push(WalEntry { lsn: FENCE_LSN, record: WalRecord::Batch(Rc::default()) });
             }
             // The step's own write already holds back the effects that follow.
             Effect::Fence => {}

@@ -40,8 +40,11 @@ fn current_step(saga: &ActiveTransfer) -> Option<&Participant> {
     }
 }
 
-/// Moves the credits of all debiting shards but the last into separate final steps. Debiting shards
-/// already come first.
+/// Moves the credits of all debiting shards but the last into separate final steps, so that no
+/// credit precedes a step that can fail. Debiting shards already come first.
+///
+/// For example, the steps "n1: debit a, credit c" and "n2: debit b" become "n1: debit a",
+/// "n2: debit b" and "n1: credit c".
 fn order_steps(mut steps: Vec<Participant>) -> Vec<Participant> {
     let debit_steps = steps.iter().filter(|step| has_debit(step)).count();
     let mut deferred_credits = Vec::new();

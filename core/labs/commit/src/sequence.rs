@@ -125,6 +125,7 @@ pub fn sequence(session: &Session, cluster: usize, name: &str) -> Option<Sequenc
     while is_finished && rows.last().is_some_and(|row| row.kind.is_fault()) {
         rows.pop();
     }
+    // The scan should have reached the end of the transfer or, if it is still running, the present.
     let needed_seq = if is_finished { last.seq } else { now_seq };
     let is_truncated = rows.len() > MAX_ROWS || end_seq < needed_seq;
     rows.truncate(MAX_ROWS);
@@ -242,9 +243,10 @@ impl Builder<'_, '_> {
                 // The step describes the write better than the generic row does.
                 self.rows.remove(&RowKey::of_event(event.cause));
             }
-            let is_replicated = self.ledger.settings.replicas(step.node).is_some()
+            // Under Raft, a commit and not a disk write causes the step, so its cost must tell.
+            let has_replicated_write = self.ledger.settings.replicas(step.node).is_some()
                 && traced.get::<Process>().is_some_and(|bank_event| bank_event.forced_writes > 0);
-            let kind = RowKind::Step { is_logged: follows_write || is_replicated, lock };
+            let kind = RowKind::Step { is_logged: follows_write || has_replicated_write, lock };
             // A node traces a step after sending the messages that result from it, so the row goes
             // at their common cause.
             let cause = self.session.timeline().trace().get(event.cause);

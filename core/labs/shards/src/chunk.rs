@@ -39,6 +39,13 @@ pub struct CopyCursor {
 }
 
 impl CopyCursor {
+    /// Whether a round has completed and the next has not begun. The target then has the whole
+    /// shard, except for the writes from `from_version` on.
+    #[must_use]
+    pub fn is_between_rounds(&self) -> bool {
+        self.round > 0 && self.last_key.is_none()
+    }
+
     /// True if the copy is fully caught up with `data`.
     #[must_use]
     pub fn is_caught_up_with(&self, data: &ShardData) -> bool {
@@ -50,11 +57,13 @@ impl CopyCursor {
     /// The chunk still fits if that version lies within the range that it covers.
     #[must_use]
     pub fn can_continue_with(&self, chunk: &MigrationChunk) -> bool {
-        let between_rounds =
+        // A chunk that holds part of a round covers only some keys, so it cannot close a gap.
+        let is_whole_round =
             [self, &chunk.start, &chunk.end].iter().all(|cursor| cursor.last_key.is_none());
-        between_rounds
-            && (self.round, self.next_client) == (chunk.start.round, chunk.start.next_client)
-            && (chunk.start.from_version..=chunk.end.from_version).contains(&self.from_version)
+        let is_same_step =
+            self.round == chunk.start.round && self.next_client == chunk.start.next_client;
+        let covered_versions = chunk.start.from_version..=chunk.end.from_version;
+        is_whole_round && is_same_step && covered_versions.contains(&self.from_version)
     }
 
     /// Whether `key` has been copied. Valid only for on-demand migration, in which the target
@@ -114,6 +123,8 @@ impl KvBatch {
     }
 }
 
+/// Feeds the trace hash. A key and a version identify an item, so values are omitted, as is the
+/// client state.
 impl Hash for KvBatch {
     fn hash<H: Hasher>(&self, state: &mut H) {
         (&self.requested_key, self.is_dual_write).hash(state);

@@ -716,13 +716,15 @@ impl MetricsCollector for ShardMetrics {
         if name == "unserved" {
             return self.latest_config().is_none().then_some("no configuration was committed");
         }
-        let is_unexercised = match name {
+        let needs_completed_migration = match name {
+            // An unfinished migration has a downtime too, once its source has stopped serving.
             "shard-downtime" | "key-downtime" => {
                 self.migrations.iter().all(|record| record.source_stopped_at.is_none())
             }
-            _ => name == "shard-bytes",
+            "shard-bytes" => true,
+            _ => false,
         };
-        if is_unexercised && self.completed_migrations().next().is_none() {
+        if needs_completed_migration && self.completed_migrations().next().is_none() {
             return Some("no shard was migrated");
         }
         (name == "key-downtime" && !self.has_requests()).then_some("no client asked for a key")

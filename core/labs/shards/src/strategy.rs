@@ -188,7 +188,7 @@ impl MigrationProtocol for DualWrite {
         let is_delta_dual_written = source.first_dual_write.is_some_and(|first| {
             cursor.from_version >= first || is_next_version(cursor.from_version, first)
         });
-        if !stopped && cursor.round > 0 && cursor.last_key.is_none() && is_delta_dual_written {
+        if !stopped && cursor.is_between_rounds() && is_delta_dual_written {
             // Dual writes have been advancing the target's cursor, so there is nothing to copy. An
             // empty batch makes the target report how far it has got.
             let (batch, end) = (KvBatch::default(), cursor.clone());
@@ -241,8 +241,7 @@ impl MigrationProtocol for AtomicSlot {
         target_ready: bool,
     ) -> bool {
         target_ready
-            && cursor.round > 0
-            && cursor.last_key.is_none()
+            && cursor.is_between_rounds()
             && lag_within::<KvService>(data, cursor, PAUSE_LAG_BYTES)
     }
 }

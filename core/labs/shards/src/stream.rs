@@ -49,8 +49,7 @@ impl WriteStream {
     }
 
     /// Up to `max_bytes` of writes after the cursor (at least one write), and the advanced cursor.
-    /// `None` if the next write is not buffered, or the cursor is in round 0 or partway through a
-    /// shard scan (`last_key` is set).
+    /// `None` if the next write is not buffered, or a scan of the shard has yet to finish.
     #[must_use]
     pub fn next_batch(
         &self,
@@ -59,7 +58,7 @@ impl WriteStream {
     ) -> Option<(Vec<Item>, CopyCursor)> {
         let first = self.items.partition_point(|item| item.version.0 < cursor.from_version);
         let is_contiguous = is_next_version(cursor.from_version, self.items.get(first)?.version.0);
-        if cursor.round == 0 || cursor.last_key.is_some() || !is_contiguous {
+        if !cursor.is_between_rounds() || !is_contiguous {
             return None;
         }
         let mut remaining = max_bytes;

@@ -179,6 +179,9 @@ impl ShardData {
     }
 
     /// The version for a write at `now`: above the last write (`self.version`) and every read.
+    ///
+    /// The counter always advances by one, on which `is_next_version` relies. For example, after
+    /// version `5_000_007`, a write at 9 ms gets `9_000_008`, and one at 3 ms gets `5_000_008`.
     pub(super) fn next_version(&self, now: MvccTimestamp) -> u64 {
         let next = self.version + 1;
         let timestamp_ms = now.0.max(self.read_window.max_read_ts.0 + 1);

@@ -138,20 +138,24 @@ impl Handler for KvHandler {
             !store.has_received(chunk.shard, chunk.epoch)
                 && !store.has_aborted_incoming(chunk.shard, chunk.epoch)
         };
-        if chunk.batch.is_dual_write && server.store(chunk.to).is_some_and(is_unfinished) {
-            server.discover_epoch(chunk.epoch, ctx);
-            server
-                .handler
-                .incoming_dual_writes
-                .push(IncomingDualWrite { sender: from, chunk: chunk.clone() });
-        } else if chunk.batch.requested_key.is_none() {
+        // A dual write that arrives after the migration has ended is left to the shared protocol.
+        let is_wanted_dual_write =
+            chunk.batch.is_dual_write && server.store(chunk.to).is_some_and(is_unfinished);
+        let is_fetch_reply = chunk.batch.requested_key.is_some();
+        if !is_wanted_dual_write && !is_fetch_reply {
             return false;
+        }
+        if is_wanted_dual_write {
+            server.discover_epoch(chunk.epoch, ctx);
+            let write = IncomingDualWrite { sender: from, chunk: chunk.clone() };
+            server.handler.incoming_dual_writes.push(write);
         }
         server.propose_idempotent(chunk.to, ShardCommand::Install(chunk.clone()), ctx.now);
         true
     }
 
     fn retry_migrations(server: &mut Server, ctx: &mut ProcessContext<'_>) {
+        // Forget the dual writes of groups that this node no longer leads. The source resends them.
         let mut dual_writes = core::mem::take(&mut server.handler.incoming_dual_writes);
         dual_writes.retain(|write| server.local_leader(write.chunk.to).is_some());
         server.handler.incoming_dual_writes = dual_writes;
@@ -228,6 +232,6 @@ impl KvHandler {
             | MigrationStrategy::CatchUp
             | MigrationStrategy::OnDemand => false,
         };
-        is_enabled && cursor.round > 0 && cursor.last_key.is_none()
+        is_enabled && cursor.is_between_rounds()
     }
 }

@@ -165,9 +165,9 @@ impl KvHandler {
         let Some(acked) = server.transfer_cursor(migration) else { return };
         // The target moves its cursor past consecutive dual writes. Adopting that cursor saves
         // copying them again, but only between two rounds: a round in progress keeps its bounds.
-        let is_between_rounds = cursor.round == acked.round && cursor.last_key.is_none();
+        let is_at_round_start = cursor.round == acked.round && cursor.last_key.is_none();
         let has_advanced = cursor.from_version > acked.from_version;
-        if is_between_rounds && has_advanced {
+        if is_at_round_start && has_advanced {
             server.set_transfer_cursor(migration, cursor);
         }
     }

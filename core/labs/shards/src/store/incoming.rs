@@ -66,8 +66,7 @@ impl KvService {
     /// Moves the cursor past dual writes with consecutive versions, so that the next round need not
     /// copy them. Applies only once a round has completed and none is under way (no `last_key`).
     pub(crate) fn advance_cursor(copy: &mut IncomingShard) {
-        let is_between_rounds = copy.cursor.round > 0 && copy.cursor.last_key.is_none();
-        if !is_between_rounds || !copy.state.has_dual_writes {
+        if !copy.cursor.is_between_rounds() || !copy.state.has_dual_writes {
             return;
         }
         for version in &copy.state.dual_write_versions {
