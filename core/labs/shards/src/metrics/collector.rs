@@ -1,0 +1,282 @@
+//! The runtime's interface to [`ShardMetrics`]. It feeds in trace events and completed operations,
+//! and asks for the value of each metric by the keyword that scenarios use.
+
+use super::{MigrationRecord, ShardMetrics};
+use crate::message::{ShardEvent, ShardingEvent};
+use crate::monitor::{self, GAUGES};
+use alloc::vec::Vec;
+use shardlab_base::number::{Number, fraction_millionths};
+use shardlab_base::{Duration, NodeId, Time};
+use shardlab_runtime::client::metrics::CompletedOp;
+use shardlab_runtime::lab::{Alert, MetricsCollector};
+use shardlab_runtime::metric::CommonMetrics;
+
+impl ShardMetrics {
+    /// For a metric of an optional feature, a test of whether a cluster uses that feature.
+    fn feature_test(metric: &str) -> Option<fn(&Self) -> bool> {
+        let uses_feature: fn(&Self) -> bool = match metric {
+            "region-count" | "region-splits" | "region-merges" => Self::is_range_sharded,
+            "verified-moves" | "checksum-mismatches" => Self::has_compared_checksums,
+            "group-count" | "leader-moves" | "replica-moves" => {
+                |metrics: &Self| metrics.features.group_per_shard
+            }
+            "forwarded" => |metrics: &Self| metrics.features.forward_requests,
+            "collected-versions" | "snapshot-too-old" => {
+                |metrics: &Self| metrics.features.version_retention.is_some()
+            }
+            "group-load" => Self::is_auto_balanced,
+            _ => return None,
+        };
+        Some(uses_feature)
+    }
+
+    fn has_compared_checksums(&self) -> bool {
+        self.migrations.iter().any(|record| record.is_verified || record.checksum_failures > 0)
+    }
+}
+
+impl MetricsCollector for ShardMetrics {
+    type Event = ShardEvent;
+
+    fn record_event(
+        &mut self,
+        node: NodeId,
+        at: Time,
+        seq: u32,
+        event: &ShardEvent,
+        common: &mut CommonMetrics,
+    ) {
+        let (group, index, result) = match event {
+            ShardEvent::Sharding(ShardingEvent::Applied { group, index, result }) => {
+                (*group, *index, result)
+            }
+            ShardEvent::Rejected { shard, key, .. } => {
+                self.wrong_group_requests += 1;
+                return self.begin_wait(*shard, key, /* awaits_fetch */ false, at);
+            }
+            ShardEvent::Forwarded { shard, key, to } => {
+                // `to` is `None` if the group queued the request instead of forwarding it.
+                self.forwarded_requests += u64::from(to.is_some());
+                return self.begin_wait(*shard, key, /* awaits_fetch */ false, at);
+            }
+            ShardEvent::WritePaused { shard, key, .. } => {
+                return self.on_write_paused(*shard, key, at);
+            }
+            ShardEvent::AwaitingKey { shard, key, .. } => {
+                return self.begin_wait(*shard, key, /* awaits_fetch */ true, at);
+            }
+            ShardEvent::Sharding(ShardingEvent::RoleChanged { group, role, term }) => {
+                return self.on_role_change(node, *group, *role, *term, at);
+            }
+            ShardEvent::PlannerIdle(hold_reasons) => {
+                (self.has_planner, self.hold_reasons) = (true, hold_reasons.clone());
+                return;
+            }
+            ShardEvent::LeaderTransfer(transfer) => {
+                // In a leader transfer, the step's `region` is the Raft group.
+                let step = transfer.step;
+                self.pending_transfers.insert(step.region, step.to);
+                return;
+            }
+            ShardEvent::Sharding(ShardingEvent::ReplicaRemoved(group)) => {
+                return self
+                    .replicas_awaiting_deletion
+                    .retain(|replica| *replica != (*group, node));
+            }
+            ShardEvent::Sharding(ShardingEvent::MigrationStarted(_))
+            | ShardEvent::CommandReceived { .. }
+            | ShardEvent::FutureTimestampRejected(_) => return,
+        };
+        self.sample_gauges(at);
+        self.monitor.record_apply(group, node, index);
+        if self.applied.advance(group, index) {
+            self.on_applied(group, index, result, at, seq, common);
+        }
+    }
+
+    fn record_completion(
+        &mut self,
+        CompletedOp { key, kind, latency: elapsed, is_answered }: &CompletedOp,
+        at: Time,
+    ) {
+        self.sample_gauges(at);
+        let Some(latest) = self.latest_config() else { return };
+        let (shard, by_range) = (latest.shard(key), latest.regions.is_some());
+        // A scatter-gather scan goes to every group, so it is attributed to none.
+        let scatters = latest.needs_scatter(*kind);
+        let group = latest.owner(shard).filter(|_| !scatters);
+        self.outages.check_startup(at);
+        self.outages.record_operation(group, is_answered.then_some(*elapsed));
+        // Skip operations that the client rejected without sending them; their latency is zero.
+        if *is_answered || *elapsed > Duration::ZERO {
+            self.monitor.record_operation(*elapsed, scatters);
+        }
+        self.heat.record_completion(at, shard, *elapsed, *is_answered);
+        if by_range {
+            self.key_heat.record_completion(at, key.text().into(), *elapsed, *is_answered);
+        }
+    }
+
+    fn record_end(&mut self) {
+        self.has_run_ended = true;
+    }
+
+    fn alerts(&self, now: Time) -> Vec<Alert> {
+        monitor::alerts(&self.gauge_samples(now))
+    }
+
+    /// The `seq` of the trace event that best explains the metric.
+    fn evidence(&self, name: &str, _: &CommonMetrics) -> Option<u32> {
+        self.longest_downtime.filter(|_| name == "shard-downtime").map(|downtime| downtime.seq)
+    }
+
+    /// Why the metric has no samples, so that an expectation on it would prove nothing.
+    fn vacuous_reason(&self, name: &str) -> Option<&'static str> {
+        let lacks_operations = match name {
+            "worst-p99" | "scatter-ratio" => !self.monitor.has_operations(),
+            "affected-directly" | "affected-indirectly" => self.outages.operations == 0,
+            _ => false,
+        };
+        if lacks_operations {
+            return Some("no operation completed");
+        }
+        if name == "hot-shard" {
+            let latest = self.latest_config();
+            let can_compare = latest.is_some_and(|latest| self.monitor.has_loads(&latest.groups));
+            return (!can_compare).then_some("too few operations completed to compare the groups");
+        }
+        if name == "keys-affected" {
+            return (!self.outages.has_keys()).then_some("no preloaded key was ever served");
+        }
+        if name == "unserved" {
+            return self.latest_config().is_none().then_some("no configuration was committed");
+        }
+        let needs_completed_migration = match name {
+            // An unfinished migration has a downtime too, once its source has stopped serving.
+            "shard-downtime" | "key-downtime" => {
+                self.migrations.iter().all(|record| record.source_stopped_at.is_none())
+            }
+            "shard-bytes" => true,
+            _ => false,
+        };
+        if needs_completed_migration && self.completed_migrations().next().is_none() {
+            return Some("no shard was migrated");
+        }
+        (name == "key-downtime" && !self.has_requests()).then_some("no client asked for a key")
+    }
+
+    fn unknown_value_reason(&self, name: &str, _: Option<&str>, now: Time) -> Option<&'static str> {
+        match name {
+            "keys-affected" if self.outages.is_starting() => {
+                Some("a group never began to serve, and its keys are not counted")
+            }
+            "group-load" if self.is_auto_balanced() && self.group_load_imbalance(now) == 0 => {
+                Some("no operation was served in the last two seconds")
+            }
+            "alerts" if self.gauge_samples(now).is_empty() => {
+                Some("the gauges are sampled once per second, and no sample was taken")
+            }
+            _ => None,
+        }
+    }
+
+    /// The value of the metric `name` over all `clusters`.
+    fn aggregate<'m>(
+        name: &str,
+        clusters: &(impl Iterator<Item = &'m Self> + Clone),
+        now: Time,
+    ) -> Option<Number> {
+        let sum = |value_of: &dyn Fn(&Self) -> u64| -> u64 { clusters.clone().map(value_of).sum() };
+        // Inapplicable metrics are absent rather than zero.
+        if Self::feature_test(name).is_some_and(|uses_feature| !clusters.clone().any(uses_feature))
+        {
+            return None;
+        }
+        Some(match name {
+            "configurations" => Number::count(sum(&|metrics| metrics.configurations.len() as u64)),
+            "shard-moves" => {
+                Number::count(sum(&|metrics| metrics.completed_migrations().count() as u64))
+            }
+            "cancelled-moves" => {
+                let is_cancelled = |record: &&MigrationRecord| record.cancelled_at.is_some();
+                // Each cancellation marks a migration and its return move.
+                Number::count(sum(&|metrics| {
+                    metrics.migrations.iter().filter(is_cancelled).count() as u64 / 2
+                }))
+            }
+            "verified-moves" => Number::count(sum(&|metrics| {
+                metrics.completed_migrations().filter(|record| record.is_verified).count() as u64
+            })),
+            "checksum-mismatches" => Number::count(sum(&|metrics| {
+                metrics.migrations.iter().map(|record| record.checksum_failures).sum()
+            })),
+            // Bytes transferred by completed migrations.
+            "shard-bytes" => Number::bytes(sum(&|metrics| {
+                metrics.completed_migrations().map(|record| record.copied_bytes).sum()
+            })),
+            "shard-downtime" => {
+                let downtime = clusters.clone().flat_map(|metrics| {
+                    metrics.migrations.iter().map(|record| record.downtime(now).0)
+                });
+                Number::time(downtime.max().unwrap_or(0))
+            }
+            "key-downtime" => {
+                let migrations = clusters.clone().flat_map(|metrics| metrics.migrations.iter());
+                let waits =
+                    migrations.flat_map(|record| record.key_waits.values().map(|wait| wait.0));
+                let ongoing = clusters.clone().map(|metrics| metrics.longest_open_wait(now).0);
+                Number::time(waits.chain(ongoing).max().unwrap_or(0))
+            }
+            "wrong-shard-errors" => Number::count(sum(&|metrics| metrics.wrong_group_requests)),
+            "forwarded" => Number::count(sum(&|metrics| metrics.forwarded_requests)),
+            "collected-versions" => Number::count(sum(&|metrics| metrics.collected_versions)),
+            "snapshot-too-old" => Number::count(sum(&|metrics| metrics.too_old_reads)),
+            "write-outage" => {
+                let longest = clusters.clone().map(|metrics| metrics.outages.longest(now).0);
+                // Zero would suggest a healthy cluster even if every operation failed.
+                let all_failed =
+                    clusters.clone().any(|metrics| metrics.outages.have_all_operations_failed());
+                Number::time(longest.max().filter(|micros| *micros > 0 || !all_failed)?)
+            }
+            "keys-affected" => {
+                let shares =
+                    clusters.clone().map(|metrics| metrics.outages.unwritable_keys_ppm(now));
+                Number::fraction(shares.max().unwrap_or(0))
+            }
+            "affected-directly" | "affected-indirectly" => {
+                let degraded = if name == "affected-directly" {
+                    sum(&|metrics| metrics.outages.directly_affected_ops)
+                } else {
+                    sum(&|metrics| metrics.outages.indirectly_affected_ops)
+                };
+                let operations = sum(&|metrics| metrics.outages.operations);
+                Number::fraction(fraction_millionths(degraded, operations.max(1)))
+            }
+            "alerts" => Number::count(sum(&|metrics| {
+                metrics.alerts(now).iter().filter(|alert| !alert.is_resolved).count() as u64
+            })),
+            "unserved" => Number::count(sum(&|metrics| metrics.unserved_shards().count() as u64)),
+            "region-count" => Number::count(sum(&|metrics| {
+                metrics.latest_config().map_or(0, |config| config.shards().count()) as u64
+            })),
+            "group-count" => Number::count(sum(&|metrics| {
+                metrics.latest_config().map_or(0, |config| config.groups.len()) as u64
+            })),
+            "leader-moves" => Number::count(sum(&|metrics| metrics.leader_moves)),
+            "replica-moves" => Number::count(sum(&Self::replica_moves)),
+            "region-splits" => Number::count(sum(&Self::split_count)),
+            "region-merges" => Number::count(sum(&Self::merge_count)),
+            "group-load" => {
+                // Without load there is no ratio, and zero would suggest a perfect balance.
+                let ratios = clusters.clone().map(|metrics| metrics.group_load_imbalance(now));
+                Number::ratio(ratios.max().filter(|ratio| *ratio > 0)?)
+            }
+            _ => {
+                // The remaining metrics are the peaks of the health gauges.
+                let gauge_index = GAUGES.iter().position(|gauge| gauge.metric == name)?;
+                let peak = |metrics: &Self| metrics.gauge_peak(gauge_index, now);
+                (GAUGES[gauge_index].to_number)(clusters.clone().filter_map(peak).max()?)
+            }
+        })
+    }
+}
