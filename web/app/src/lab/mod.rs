@@ -4,12 +4,13 @@
 //! - `stage`, `sheet` and `legend` draw the clusters, and `inspector` describes the selected item.
 //! - `playback_controls` and `timeline` move through the run, and `series` plots a metric on it.
 //! - `results` sums up the run, with the help of `scorecard`, `load` and `before_after`. `metrics`
-//!   lists every measurement.
+//!   lists every measurement, and `comparison` chooses those by which clusters are ranked.
 //! - `branches` compares the run with a saved one. `variants` reruns it in a web worker: with other
 //!   seeds for `seed_variance`, and with other values of a parameter for `curves`.
 
 pub mod before_after;
 pub mod branches;
+pub mod comparison;
 pub mod curves;
 pub mod inspector;
 pub mod legend;

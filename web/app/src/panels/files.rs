@@ -6,18 +6,22 @@
 //! names a file that is not attached, `MissingFilePrompt` looks in that storage, and otherwise asks
 //! the user for it.
 
+mod key_column;
+mod storage;
+
 use leptos::html;
 use leptos::prelude::*;
 use leptos::task::spawn_local;
-use wasm_bindgen::{JsCast, JsValue};
 use wasm_bindgen_futures::JsFuture;
 use web_sys::{DragEvent, Event};
 use web_sys::{File, HtmlInputElement};
 
+use self::key_column::KeyColumn;
+use self::storage::{load_file, store_file};
 use shardlab_layout::unit;
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::key_source::lacks_column;
-use shardlab_ui::player::session::{Edit, MAX_FILE_KEYS, Session, csv, quoted};
+use shardlab_ui::player::session::{Edit, Session, csv, quoted};
 use shardlab_ui::widgets::button::Button;
 use shardlab_ui::widgets::notice::{Notice, NoticeLevel};
 
@@ -211,66 +215,6 @@ impl KeyImport {
     }
 }
 
-/// One column of the user's file, rewritten as a CSV file of its own.
-///
-/// The selector that found the column in the original must also find it here. So a column chosen by
-/// name gets a header row, and one chosen by position gets empty columns in front.
-#[derive(Default)]
-struct KeyColumn {
-    csv: Vec<u8>,
-    /// The number of empty columns before the key in each row.
-    padding: usize,
-    key_count: usize,
-    non_utf8_count: usize,
-    /// The first row with a field that spans lines, which often means that a quote is not closed.
-    multiline_row: Option<usize>,
-}
-
-impl KeyColumn {
-    fn new(selector: &str) -> Self {
-        let mut column = Self::default();
-        match selector.parse::<usize>() {
-            Ok(position) => column.padding = position.saturating_sub(1),
-            Err(_) => csv::push_row(&mut column.csv, [selector]),
-        }
-        column
-    }
-
-    fn is_full(&self) -> bool {
-        self.key_count >= MAX_FILE_KEYS
-    }
-
-    fn push(&mut self, key: &[u8]) {
-        self.non_utf8_count += usize::from(std::str::from_utf8(key).is_err());
-        csv::push_row(&mut self.csv, std::iter::repeat_n(&[][..], self.padding).chain([key]));
-        self.key_count += 1;
-    }
-
-    /// The message that reports the import of this column from the file `name`.
-    fn describe(&self, name: &str) -> String {
-        let count = unit::with_commas(self.key_count as u64);
-        let mut sentences = Vec::new();
-        if let Some(row) = self.multiline_row {
-            sentences.push(format!(
-                "A field in row {row} spans several lines. If this is unintended, a closing quote \
-                 is missing and some keys were skipped."
-            ));
-        }
-        sentences.push(format!(
-            "Imported {count} keys from {name}. They stay in this browser; shared links contain \
-             only the file name."
-        ));
-        if self.non_utf8_count > 0 {
-            let count = unit::with_commas(self.non_utf8_count as u64);
-            sentences.push(format!("{count} of them are not UTF-8 and are placed by their bytes."));
-        }
-        if self.is_full() {
-            sentences.push(format!("Only the first {count} keys are used."));
-        }
-        sentences.join(" ")
-    }
-}
-
 /// Attaches a file to the session, which restarts the run, and restores the playback position.
 fn attach_file(player: Player, name: &str, bytes: &[u8]) {
     player.mutate(|session| {
@@ -297,22 +241,6 @@ pub async fn read_chunk(file: &File, from: f64, to: f64) -> Option<Vec<u8>> {
     let blob = file.slice_with_f64_and_f64(from, to.min(file.size())).ok()?;
     let buffer = JsFuture::from(blob.array_buffer()).await.ok()?;
     Some(js_sys::Uint8Array::new(&buffer).to_vec())
-}
-
-/// Writes a file to browser storage, or reads it if `bytes` is null. Calls `shardlabFile`, which
-/// `static/load.mjs` defines.
-async fn access_stored_file(name: &str, bytes: &JsValue) -> Option<Vec<u8>> {
-    let function =
-        js_sys::Reflect::get(&js_sys::global(), &JsValue::from_str("shardlabFile")).ok()?;
-    let function: js_sys::Function = function.dyn_into().ok()?;
-    let promise = function.call2(&JsValue::NULL, &JsValue::from_str(name), bytes).ok()?;
-    let found = JsFuture::from(promise.dyn_into::<js_sys::Promise>().ok()?).await.ok()?;
-    found.is_object().then(|| js_sys::Uint8Array::new(&found).to_vec())
-}
-
-async fn store_file(name: &str, bytes: &[u8]) {
-    // If storage is unavailable, the user is asked for the file again next time.
-    let _ = access_stored_file(name, &js_sys::Uint8Array::from(bytes)).await;
 }
 
 #[component]
@@ -432,7 +360,7 @@ pub fn MissingFilePrompt(player: Player, notice: RwSignal<Option<Notice>>) -> im
     Effect::new(move || {
         for name in missing.get() {
             spawn_local(async move {
-                if let Some(bytes) = access_stored_file(&name, &JsValue::NULL).await
+                if let Some(bytes) = load_file(&name).await
                     && !player.text.is_disposed()
                 {
                     attach_file(player, &name, &bytes);

@@ -1,209 +1,33 @@
 //! The space-time (Lamport) diagram: a horizontal *lifeline* for each node, and an arrow for each
 //! message, from the time at which it was sent to the time at which it arrives.
 //!
-//! A whole run has far too many messages, so the diagram shows a window that ends at the playhead.
-//! It walks back through the trace until it has `MAX_MESSAGES`, finding each one's send event as
-//! the cause of its arrival. The window starts at the earliest of those sends. Background messages,
-//! such as an idle cluster's heartbeats, are left out. Lengths are in pixels.
+//! `diagram` chooses the messages near the playhead, and this file draws them. Lengths are in
+//! pixels.
+
+mod diagram;
 
 use leptos::html;
 use leptos::prelude::*;
 
+use self::diagram::Diagram;
 use shardlab_layout::point::format_px;
 use shardlab_layout::space_time::{Endpoint, MessageSegment, lifeline_y, message_segment};
 use shardlab_layout::timeline::{TimeScale, ticks};
-use shardlab_ui::player::session::{
-    EventCategory, EventView, NodeId, Role, Session, Snapshot, TimelineLane,
-};
+use shardlab_ui::player::session::NodeId;
 use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::widgets::measure::use_element_size;
 
-const MAX_MESSAGES: usize = 90;
-/// How many of the latest events are searched for messages.
-const LOOKBACK_EVENTS: usize = 900;
-const MAX_LIFELINES: usize = 24;
 const LABEL_WIDTH: f64 = 96.0;
 const AXIS_HEIGHT: f64 = 26.0;
 const RIGHT_MARGIN: f64 = 12.0;
 const BOTTOM_MARGIN: f64 = 8.0;
 const MIN_PLOT_SIDE: f64 = 40.0;
-/// How far back the diagram reaches if no message has arrived recently.
-const DEFAULT_SPAN_MICROS: u64 = 10_000;
-const MIN_SPAN_MICROS: u64 = 1_000;
 const MIN_TICK_GAP: f64 = 110.0;
 
 const TRIANGLE_PATH: &str = "M0 -6L6 5H-6Z";
 const CIRCLE_PATH: &str = "M-4 0A4 4 0 1 1 4 0A4 4 0 1 1 -4 0Z";
 const CROSS_PATH: &str = "M-4 -4L4 4M4 -4L-4 4";
 const ARROWHEAD_PATH: &str = "M-7 -3.5L0 0L-7 3.5";
-
-/// A delivered, lost or in-flight message.
-#[derive(Clone, Debug, PartialEq)]
-struct MessageArrow {
-    /// Sequence number of the arrival or loss event, or of the send event while in flight.
-    seq: u32,
-    sent_micros: u64,
-    sender: NodeId,
-    arrival_micros: u64,
-    receiver: NodeId,
-    lost: bool,
-    color_class: &'static str,
-    text: String,
-}
-
-/// A protocol event or fault on a lifeline.
-#[derive(Clone, Debug, PartialEq)]
-struct EventDot {
-    seq: u32,
-    micros: u64,
-    node: NodeId,
-    fault: bool,
-    text: String,
-}
-
-#[derive(Clone, Debug, PartialEq)]
-struct Lifeline {
-    node: NodeId,
-    name: String,
-}
-
-/// The contents of the diagram, before they are scaled to the screen.
-#[derive(Clone, Debug, Default, PartialEq)]
-struct Diagram {
-    lifelines: Vec<Lifeline>,
-    messages: Vec<MessageArrow>,
-    dots: Vec<EventDot>,
-    /// `start..end` is the window of time shown, in microseconds.
-    start: u64,
-    end: u64,
-}
-
-impl Diagram {
-    /// Builds the diagram from the events just before the playhead.
-    fn build(session: &Session, snapshot: &Snapshot) -> Self {
-        let now = session.now().0;
-        let events = session.recent_foreground_events(LOOKBACK_EVENTS);
-        let mut diagram = Self { lifelines: lifelines(snapshot), ..Self::default() };
-        diagram.add_finished_messages(&events);
-        let first_send = diagram.messages.iter().map(|message| message.sent_micros).min();
-        let start = first_send.unwrap_or(now.saturating_sub(DEFAULT_SPAN_MICROS));
-        diagram.add_messages_in_flight(session, snapshot);
-        diagram.add_dots(&events, start);
-        diagram.start = start.min(now.saturating_sub(MIN_SPAN_MICROS));
-        diagram.end = diagram.window_end(now);
-        diagram
-    }
-
-    /// The position of the node's lifeline from the top, if it has one.
-    fn row(&self, node: NodeId) -> Option<usize> {
-        self.lifelines.iter().position(|lifeline| lifeline.node == node)
-    }
-
-    fn has_lifeline(&self, node: NodeId) -> bool {
-        self.row(node).is_some()
-    }
-
-    /// Adds the latest messages that were delivered or lost. `events` is sorted by sequence number.
-    fn add_finished_messages(&mut self, events: &[EventView]) {
-        let by_seq = |seq: u32| {
-            events.binary_search_by_key(&seq, |event| event.seq).ok().map(|index| &events[index])
-        };
-        for event in events.iter().rev().filter(|event| event.lane == TimelineLane::Network) {
-            // An arrival or loss is caused by its send event; other network events are skipped.
-            let Some(send_event) = event.cause.and_then(by_seq) else { continue };
-            let EventCategory::Sent(class) = send_event.category else { continue };
-            let (sender, receiver) = (send_event.node, event.node);
-            if sender == receiver || !self.has_lifeline(sender) || !self.has_lifeline(receiver) {
-                continue;
-            }
-            self.messages.push(MessageArrow {
-                seq: event.seq,
-                sent_micros: send_event.at.0,
-                sender,
-                arrival_micros: event.at.0,
-                receiver,
-                lost: event.category == EventCategory::Lost,
-                color_class: class.color_group().css_class(),
-                text: send_event.text.clone(),
-            });
-            if self.messages.len() >= MAX_MESSAGES {
-                break;
-            }
-        }
-    }
-
-    fn add_messages_in_flight(&mut self, session: &Session, snapshot: &Snapshot) {
-        let in_flight = snapshot.in_flight.iter();
-        let foreground = in_flight.filter(|message| !session.sends_background_message(message.seq));
-        for message in foreground.take(MAX_MESSAGES) {
-            if self.has_lifeline(message.from) && self.has_lifeline(message.to) {
-                self.messages.push(MessageArrow {
-                    seq: message.seq,
-                    sent_micros: message.sent_at.0,
-                    sender: message.from,
-                    arrival_micros: message.due.0,
-                    receiver: message.to,
-                    lost: false,
-                    color_class: message.class.color_group().css_class(),
-                    text: message.text.clone(),
-                });
-            }
-        }
-    }
-
-    /// Adds the protocol events and faults from the time `start` on.
-    fn add_dots(&mut self, events: &[EventView], start: u64) {
-        for event in events {
-            let is_notable = matches!(event.lane, TimelineLane::Protocol | TimelineLane::Fault);
-            if is_notable && event.at.0 >= start && self.has_lifeline(event.node) {
-                self.dots.push(EventDot {
-                    seq: event.seq,
-                    micros: event.at.0,
-                    node: event.node,
-                    fault: event.lane == TimelineLane::Fault,
-                    text: event.text.clone(),
-                });
-            }
-        }
-    }
-
-    fn window_end(&self, now: u64) -> u64 {
-        let start = self.start;
-        let arrivals = self.messages.iter().map(|arrow| arrow.arrival_micros);
-        let last = arrivals.chain(self.dots.iter().map(|dot| dot.micros)).max();
-        // Limit trailing idle time to a quarter of the active time, so that messages stay legible.
-        let end = last.map_or(now, |last| now.min(start + last.saturating_sub(start) / 4 * 5));
-        // Leave a margin for in-flight messages: a twelfth of the visible span, plus 100 µs.
-        end + (end - start) / 12 + 100
-    }
-
-    fn selected_message(&self, player: Player) -> Option<&MessageArrow> {
-        self.messages.iter().find(|arrow| player.is_selected(&SelectedItem::Event(arrow.seq)))
-    }
-
-    /// The sequence number of the message before or after the selected one. Without a selection,
-    /// this is the last or the first message.
-    fn adjacent_message(&self, player: Player, is_backward: bool) -> Option<u32> {
-        let current = self.selected_message(player).map(|arrow| arrow.seq);
-        let seqs = self.messages.iter().map(|arrow| arrow.seq);
-        if is_backward {
-            seqs.filter(|seq| current.is_none_or(|current| *seq < current)).max()
-        } else {
-            seqs.filter(|seq| current.is_none_or(|current| *seq > current)).min()
-        }
-    }
-}
-
-/// The nodes to draw from top to bottom, with the clients first.
-fn lifelines(snapshot: &Snapshot) -> Vec<Lifeline> {
-    let mut lifelines = Vec::new();
-    for role in [Role::Client, Role::Controller, Role::Storage, Role::Replica, Role::IdGenerator] {
-        let nodes = snapshot.nodes.iter().filter(|node| node.role == role);
-        lifelines.extend(nodes.map(|node| Lifeline { node: node.id, name: node.name.clone() }));
-    }
-    lifelines.truncate(MAX_LIFELINES);
-    lifelines
-}
 
 /// Selects the item in place of the current selection, or deselects it if it is selected.
 fn select(player: Player, item: SelectedItem) {

@@ -7,7 +7,7 @@
 use leptos::prelude::*;
 
 use super::overlay::OverlayRun;
-use crate::lab::metrics::{compare_metrics, select_comparison_spec};
+use crate::lab::comparison::{compare_metrics, select_comparison_spec};
 use shardlab_layout::comparison::ComparedMetric;
 use shardlab_layout::comparison_spec::ComparisonSpec;
 use shardlab_ui::player::Player;

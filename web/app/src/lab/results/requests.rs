@@ -8,7 +8,7 @@ use leptos::prelude::*;
 
 use super::model::RunResults;
 use super::stats::completed_count;
-use crate::lab::metrics::expectation_bands;
+use crate::lab::comparison::expectation_bands;
 use shardlab_layout::chart::{AxisSpec, ExpectedBand, Plot, PlotSeries};
 use shardlab_layout::summary::MIN_QUANTILE_SAMPLES;
 use shardlab_ui::player::Player;

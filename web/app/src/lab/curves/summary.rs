@@ -1,0 +1,65 @@
+//! Describes the result of a parameter sweep in a few sentences, which appear above its charts.
+
+use super::plotting::numeric_variants;
+use shardlab_layout::placement_comparison::{VARIATION_CURVE, VNODES_PARAMETER};
+use shardlab_layout::scaling::{self, describe};
+use shardlab_layout::summary::{SweepLatency, describe_knee};
+use shardlab_worker::parameter_sweep::VariantResult;
+
+/// Describes how the number of virtual nodes affects balance.
+fn vnode_summary(variants: &[VariantResult], cluster_name: &str) -> Option<String> {
+    let samples = numeric_variants(variants);
+    let (low, high) = (samples.first()?.variant, samples.last()?.variant);
+    let formatted = |variant: &VariantResult| {
+        Some(variant.metric(VARIATION_CURVE.metric, cluster_name)?.formatted.clone())
+    };
+    Some(format!(
+        "From {} to {} virtual nodes, the coefficient of variation goes from {} to {}. In \
+         theory, quadrupling the virtual nodes halves it.",
+        low.value,
+        high.value,
+        formatted(low)?,
+        formatted(high)?,
+    ))
+}
+
+/// Describes how a cluster scales with the parameter.
+fn scaling_summary(
+    variants: &[VariantResult],
+    cluster_name: &str,
+    parameter: &str,
+) -> Option<String> {
+    if parameter == VNODES_PARAMETER {
+        return vnode_summary(variants, cluster_name);
+    }
+    let ("clients" | "nodes") = parameter else { return None };
+    let point = |variant: &VariantResult| {
+        let throughput = variant.metric("throughput", cluster_name)?.value;
+        Some(scaling::Sample { n: variant.numeric_value?, throughput })
+    };
+    describe(&variants.iter().filter_map(point).collect::<Vec<_>>(), parameter)
+}
+
+/// Describes each cluster's scaling and its *knee*, the value at which latency begins to climb.
+pub(super) fn summarize(
+    variants: &[VariantResult],
+    cluster_names: &[String],
+    parameter: &str,
+) -> String {
+    let mut summaries = Vec::new();
+    for name in cluster_names {
+        // Time metrics are in seconds.
+        let latency = |variant: &VariantResult| {
+            let p99_micros = variant.metric("p99", name)?.value * 1e6;
+            Some(SweepLatency { value: variant.value.clone(), p99_micros })
+        };
+        let latencies: Vec<_> = variants.iter().filter_map(latency).collect();
+        let knee = describe_knee(&latencies, parameter);
+        let scaling = scaling_summary(variants, name, parameter);
+        let text = Vec::from_iter(knee.into_iter().chain(scaling)).join(" ");
+        if !text.is_empty() {
+            summaries.push(if cluster_names.len() > 1 { format!("{name}: {text}") } else { text });
+        }
+    }
+    summaries.join(" ")
+}

@@ -1,0 +1,187 @@
+//! Chooses the nodes, messages and events that the space-time diagram shows.
+//!
+//! A whole run has far too many messages, so the diagram shows a window that ends at the playhead.
+//! It walks back through the trace until it has `MAX_MESSAGES`, finding each one's send event as
+//! the cause of its arrival. The window starts at the earliest of those sends. Background messages,
+//! such as an idle cluster's heartbeats, are left out.
+
+use shardlab_ui::player::session::{
+    EventCategory, EventView, NodeId, Role, Session, Snapshot, TimelineLane,
+};
+use shardlab_ui::player::{Player, SelectedItem};
+
+const MAX_MESSAGES: usize = 90;
+/// How many of the latest events are searched for messages.
+const LOOKBACK_EVENTS: usize = 900;
+const MAX_LIFELINES: usize = 24;
+/// How far back the diagram reaches if no message has arrived recently.
+const DEFAULT_SPAN_MICROS: u64 = 10_000;
+const MIN_SPAN_MICROS: u64 = 1_000;
+
+/// A delivered, lost or in-flight message.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct MessageArrow {
+    /// Sequence number of the arrival or loss event, or of the send event while in flight.
+    pub(super) seq: u32,
+    pub(super) sent_micros: u64,
+    pub(super) sender: NodeId,
+    pub(super) arrival_micros: u64,
+    pub(super) receiver: NodeId,
+    pub(super) lost: bool,
+    pub(super) color_class: &'static str,
+    pub(super) text: String,
+}
+
+/// A protocol event or fault on a lifeline.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct EventDot {
+    pub(super) seq: u32,
+    pub(super) micros: u64,
+    pub(super) node: NodeId,
+    pub(super) fault: bool,
+    pub(super) text: String,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(super) struct Lifeline {
+    pub(super) node: NodeId,
+    pub(super) name: String,
+}
+
+/// The contents of the diagram, before they are scaled to the screen.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(super) struct Diagram {
+    pub(super) lifelines: Vec<Lifeline>,
+    pub(super) messages: Vec<MessageArrow>,
+    pub(super) dots: Vec<EventDot>,
+    /// `start..end` is the window of time shown, in microseconds.
+    pub(super) start: u64,
+    pub(super) end: u64,
+}
+
+impl Diagram {
+    /// Builds the diagram from the events just before the playhead.
+    pub(super) fn build(session: &Session, snapshot: &Snapshot) -> Self {
+        let now = session.now().0;
+        let events = session.recent_foreground_events(LOOKBACK_EVENTS);
+        let mut diagram = Self { lifelines: lifelines(snapshot), ..Self::default() };
+        diagram.add_finished_messages(&events);
+        let first_send = diagram.messages.iter().map(|message| message.sent_micros).min();
+        let start = first_send.unwrap_or(now.saturating_sub(DEFAULT_SPAN_MICROS));
+        diagram.add_messages_in_flight(session, snapshot);
+        diagram.add_dots(&events, start);
+        diagram.start = start.min(now.saturating_sub(MIN_SPAN_MICROS));
+        diagram.end = diagram.window_end(now);
+        diagram
+    }
+
+    /// The position of the node's lifeline from the top, if it has one.
+    pub(super) fn row(&self, node: NodeId) -> Option<usize> {
+        self.lifelines.iter().position(|lifeline| lifeline.node == node)
+    }
+
+    fn has_lifeline(&self, node: NodeId) -> bool {
+        self.row(node).is_some()
+    }
+
+    /// Adds the latest messages that were delivered or lost. `events` is sorted by sequence number.
+    fn add_finished_messages(&mut self, events: &[EventView]) {
+        let by_seq = |seq: u32| {
+            events.binary_search_by_key(&seq, |event| event.seq).ok().map(|index| &events[index])
+        };
+        for event in events.iter().rev().filter(|event| event.lane == TimelineLane::Network) {
+            // An arrival or loss is caused by its send event; other network events are skipped.
+            let Some(send_event) = event.cause.and_then(by_seq) else { continue };
+            let EventCategory::Sent(class) = send_event.category else { continue };
+            let (sender, receiver) = (send_event.node, event.node);
+            if sender == receiver || !self.has_lifeline(sender) || !self.has_lifeline(receiver) {
+                continue;
+            }
+            self.messages.push(MessageArrow {
+                seq: event.seq,
+                sent_micros: send_event.at.0,
+                sender,
+                arrival_micros: event.at.0,
+                receiver,
+                lost: event.category == EventCategory::Lost,
+                color_class: class.color_group().css_class(),
+                text: send_event.text.clone(),
+            });
+            if self.messages.len() >= MAX_MESSAGES {
+                break;
+            }
+        }
+    }
+
+    fn add_messages_in_flight(&mut self, session: &Session, snapshot: &Snapshot) {
+        let in_flight = snapshot.in_flight.iter();
+        let foreground = in_flight.filter(|message| !session.sends_background_message(message.seq));
+        for message in foreground.take(MAX_MESSAGES) {
+            if self.has_lifeline(message.from) && self.has_lifeline(message.to) {
+                self.messages.push(MessageArrow {
+                    seq: message.seq,
+                    sent_micros: message.sent_at.0,
+                    sender: message.from,
+                    arrival_micros: message.due.0,
+                    receiver: message.to,
+                    lost: false,
+                    color_class: message.class.color_group().css_class(),
+                    text: message.text.clone(),
+                });
+            }
+        }
+    }
+
+    /// Adds the protocol events and faults from the time `start` on.
+    fn add_dots(&mut self, events: &[EventView], start: u64) {
+        for event in events {
+            let is_notable = matches!(event.lane, TimelineLane::Protocol | TimelineLane::Fault);
+            if is_notable && event.at.0 >= start && self.has_lifeline(event.node) {
+                self.dots.push(EventDot {
+                    seq: event.seq,
+                    micros: event.at.0,
+                    node: event.node,
+                    fault: event.lane == TimelineLane::Fault,
+                    text: event.text.clone(),
+                });
+            }
+        }
+    }
+
+    fn window_end(&self, now: u64) -> u64 {
+        let start = self.start;
+        let arrivals = self.messages.iter().map(|arrow| arrow.arrival_micros);
+        let last = arrivals.chain(self.dots.iter().map(|dot| dot.micros)).max();
+        // Limit trailing idle time to a quarter of the active time, so that messages stay legible.
+        let end = last.map_or(now, |last| now.min(start + last.saturating_sub(start) / 4 * 5));
+        // Leave a margin for in-flight messages: a twelfth of the visible span, plus 100 µs.
+        end + (end - start) / 12 + 100
+    }
+
+    pub(super) fn selected_message(&self, player: Player) -> Option<&MessageArrow> {
+        self.messages.iter().find(|arrow| player.is_selected(&SelectedItem::Event(arrow.seq)))
+    }
+
+    /// The sequence number of the message before or after the selected one. Without a selection,
+    /// this is the last or the first message.
+    pub(super) fn adjacent_message(&self, player: Player, is_backward: bool) -> Option<u32> {
+        let current = self.selected_message(player).map(|arrow| arrow.seq);
+        let seqs = self.messages.iter().map(|arrow| arrow.seq);
+        if is_backward {
+            seqs.filter(|seq| current.is_none_or(|current| *seq < current)).max()
+        } else {
+            seqs.filter(|seq| current.is_none_or(|current| *seq > current)).min()
+        }
+    }
+}
+
+/// The nodes to draw from top to bottom, with the clients first.
+fn lifelines(snapshot: &Snapshot) -> Vec<Lifeline> {
+    let mut lifelines = Vec::new();
+    for role in [Role::Client, Role::Controller, Role::Storage, Role::Replica, Role::IdGenerator] {
+        let nodes = snapshot.nodes.iter().filter(|node| node.role == role);
+        lifelines.extend(nodes.map(|node| Lifeline { node: node.id, name: node.name.clone() }));
+    }
+    lifelines.truncate(MAX_LIFELINES);
+    lifelines
+}
