@@ -195,10 +195,10 @@ fn OpenScenario(url_state: ReadSignal<UrlState>, on_other_scenario: Callback<()>
             return;
         }
         let ResolvedLink { text, notice } = resolve_link(&url_state.encoded_scenario);
-        if url_state.embed == is_embedded
-            && notice.is_none()
-            && same_scenario(&player.text.read_untracked(), &text)
-        {
+        // The layout and the notice are fixed when the page is mounted, so changing either needs a
+        // new page.
+        let needs_new_page = url_state.embed != is_embedded || notice.is_some();
+        if !needs_new_page && same_scenario(&player.text.read_untracked(), &text) {
             autosave.rebase(&text);
             restore(player, &text, url_state);
             synced_link.set_value(url_state.encoded_scenario.clone());
@@ -233,21 +233,24 @@ fn restore(player: Player, text: &str, url_state: &UrlState) {
         .set(url_state.stage_mode.unwrap_or_else(|| player.read(StageMode::default_for)));
 }
 
-/// Writes the player's state to the URL. A changed scenario adds a history entry, unless it
-/// replaces a gallery link. All other changes overwrite the current entry.
+/// Writes the player's state to the URL. `synced_link` is the link that the URL had when it was
+/// last read or written.
+///
+/// An edit adds a history entry, so that Back undoes it. Any other change, such as a seek,
+/// overwrites the current entry.
 fn write_url(state: &UrlState, synced_link: StoredValue<String>) {
     let current = url::current();
-    // An unexpected link may be a navigation whose `hashchange` event is still pending. Skip one
-    // update.
-    if current.encoded_scenario != state.encoded_scenario
-        && current.encoded_scenario != *synced_link.read_value()
-    {
+    let links_differ = current.encoded_scenario != state.encoded_scenario;
+    // If the URL is the side that has changed, the user has navigated and the `hashchange` event
+    // may still be pending. Writing now would undo the navigation, so skip one update.
+    let has_url_changed = current.encoded_scenario != *synced_link.read_value();
+    if links_differ && has_url_changed {
         synced_link.set_value(current.encoded_scenario);
         return;
     }
-    if current.encoded_scenario != state.encoded_scenario
-        && url::gallery_name(&current.encoded_scenario).is_none()
-    {
+    // A gallery link names its scenario instead of encoding it, so it differs without any edit.
+    let is_edited = links_differ && url::gallery_name(&current.encoded_scenario).is_none();
+    if is_edited {
         url::push(state);
     } else if current != *state {
         url::replace(state);

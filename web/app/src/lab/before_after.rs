@@ -23,7 +23,18 @@ struct SplitChoice {
     label: String,
 }
 
-/// The first faults of the run. Simultaneous faults count once.
+/// Where the run is split.
+#[derive(Clone, Copy, PartialEq)]
+enum Split {
+    At {
+        micros: u64,
+    },
+    /// The split moves with the playhead.
+    Playhead,
+}
+
+/// The first faults of the run. Simultaneous faults count once, and those at time zero are
+/// skipped, since nothing precedes them.
 fn first_faults(lanes: &TimelineLanes) -> Vec<SplitChoice> {
     let mut choices: Vec<SplitChoice> = Vec::new();
     for fault in lanes.faults.iter().filter(|fault| fault.at.0 > 0) {
@@ -59,20 +70,23 @@ pub fn BeforeAfter(
         }
         choices
     });
-    // `None` defaults to the first fault; `Some(None)` follows the playhead.
-    let selected = RwSignal::new(None::<Option<u64>>);
-    let fixed_split_time = Memo::new(move |_| {
-        let first = || split_choices.with(|choices| choices.first().map(|choice| choice.micros));
-        selected.get().unwrap_or_else(first)
+    // `None` until the user chooses, so that the default follows edits of the scenario.
+    let selected = RwSignal::new(None::<Split>);
+    let split = Memo::new(move |_| {
+        selected.get().unwrap_or_else(|| {
+            let first = split_choices.with(|choices| choices.first().map(|choice| choice.micros));
+            first.map_or(Split::Playhead, |micros| Split::At { micros })
+        })
     });
     let node = NodeRef::<html::Section>::new();
     let visible = use_visibility(node);
-    let split_time = Memo::new(move |_| {
-        fixed_split_time.get().unwrap_or_else(|| {
-            // Follow the playhead, except while this section is off screen during playback.
+    let split_time = Memo::new(move |_| match split.get() {
+        Split::At { micros } => micros,
+        Split::Playhead => {
+            // Skip the updates while this section is off screen during playback.
             player.track_while_visible(visible);
             player.clock.get_untracked()
-        })
+        }
     });
     let comparisons = Memo::new(move |_| {
         revision.track();
@@ -89,18 +103,18 @@ pub fn BeforeAfter(
             unit::timestamp(split_time.get() / 2)
         )
     });
-    // The button without a time follows the playhead.
-    let button = move |micros: Option<u64>, label: String| {
-        let pressed = Memo::new(move |_| fixed_split_time.get() == micros);
-        let press = move |()| selected.set(Some(micros));
+    let button = move |choice: Split, label: String| {
+        let pressed = Memo::new(move |_| split.get() == choice);
+        let press = move |()| selected.set(Some(choice));
         view! { <Button label=label class="small" pressed=pressed on_press=press /> }
     };
     let buttons = move || {
         let mut buttons = Vec::new();
         for SplitChoice { micros, label } in split_choices.get() {
-            buttons.push(button(Some(micros), format!("{}: {label}", unit::timestamp(micros))));
+            let label = format!("{}: {label}", unit::timestamp(micros));
+            buttons.push(button(Split::At { micros }, label));
         }
-        buttons.push(button(None, "Current time".to_owned()));
+        buttons.push(button(Split::Playhead, "Current time".to_owned()));
         buttons
     };
     let tables = move || {

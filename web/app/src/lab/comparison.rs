@@ -15,7 +15,7 @@ use shardlab_ui::lab::Labs;
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::{MetricView, Session};
 
-/// Selects the metrics by which the clusters of a run are compared.
+/// Selects the profile of a run. The first of these cases that applies decides.
 #[must_use]
 pub fn select_comparison_spec(labs: &'static Labs, session: &Session) -> &'static ComparisonSpec {
     // A cluster with a built-in workload generates its own load, without a `traffic` statement.
@@ -24,21 +24,22 @@ pub fn select_comparison_spec(labs: &'static Labs, session: &Session) -> &'stati
         .active_clusters()
         .any(|spec| spec.lab_spec.capabilities().has_builtin_workload());
     let mut lab_profiles = labs.used_by(session).filter_map(|lab_ui| lab_ui.comparison);
-    match lab_profiles.find(|profile| has_builtin_workload || profile.applies_without_workload) {
-        Some(lab_profile) => lab_profile,
-        None if has_builtin_workload => &REQUEST_COMPARISON,
-        // The Raft lab reaches this arm; its clusters are compared by read latency and staleness.
-        None if labs.used_by(session).any(|lab_ui| lab_ui.has_live_metrics) => &READ_COMPARISON,
-        // Precomputed clusters only assign keys to nodes, so there are no requests to compare.
-        None if session
-            .scenario()
-            .key_holding_clusters()
-            .all(|spec| spec.lab_spec.lab().is_analysis()) =>
-        {
-            &PLACEMENT_COMPARISON
-        }
-        None => &REQUEST_COMPARISON,
+    let applicable =
+        lab_profiles.find(|profile| has_builtin_workload || profile.applies_without_workload);
+    if let Some(lab_profile) = applicable {
+        return lab_profile;
     }
+    if has_builtin_workload {
+        return &REQUEST_COMPARISON;
+    }
+    // This case is the Raft lab's, whose clusters are compared by read latency and staleness.
+    if labs.used_by(session).any(|lab_ui| lab_ui.has_live_metrics) {
+        return &READ_COMPARISON;
+    }
+    // A placement analysis only assigns keys to nodes, so there are no requests to compare.
+    let mut clusters = session.scenario().key_holding_clusters();
+    let is_placement_analysis = clusters.all(|spec| spec.lab_spec.lab().is_analysis());
+    if is_placement_analysis { &PLACEMENT_COMPARISON } else { &REQUEST_COMPARISON }
 }
 
 /// The ranges that expectations allow for a duration metric, per cluster and overall. `scale`
@@ -62,7 +63,9 @@ pub fn expectation_bands(
             high: high / 1e6 * scale,
         })
     };
-    cluster_names.iter().map(Some).chain([None]).filter_map(band).collect()
+    // `None` stands for an expectation that names no cluster.
+    let subjects = cluster_names.iter().map(Some).chain([None]);
+    subjects.filter_map(band).collect()
 }
 
 /// The metrics of a comparison, each with one cell for every cluster.

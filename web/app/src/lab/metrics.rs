@@ -1,8 +1,8 @@
 //! The Metrics panel, which lists every measurement of the run.
 //!
 //! With one cluster, the panel is a plain list. With several, it first ranks them by the *primary*
-//! metrics, which the `comparison` module chooses, and then lists the other metrics side by
-//! side. *Current* values cover the run up to the playhead, and *final* values cover all of it. The
+//! metrics, which the `comparison` module chooses, and then lists the other metrics side by side.
+//! *Current* values cover the run up to the playhead, and *final* values cover all of it. The
 //! crate's documentation defines the other terms.
 
 use leptos::html;

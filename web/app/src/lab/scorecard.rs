@@ -76,8 +76,10 @@ fn object<'s>(scenario: &Scenario, subject: &'s str) -> Option<&'s str> {
 fn measure(session: &Session, keyword: &str, object: Option<&str>) -> Vec<Option<Number>> {
     let source = session.metric_source(session.timeline().frontier());
     let value = |cluster: &str| {
-        let path =
-            Vec::from_iter([cluster].into_iter().filter(|name| !name.is_empty()).chain(object));
+        // The subject reads `cluster.object`. Either part may be missing, since a scenario need not
+        // name its cluster.
+        let cluster = Some(cluster).filter(|name| !name.is_empty());
+        let path: Vec<&str> = cluster.into_iter().chain(object).collect();
         source.evaluate(&MetricName {
             keyword: keyword.to_owned(),
             subject: (!path.is_empty()).then(|| path.join(".")),
@@ -99,9 +101,12 @@ fn extrapolate(number: Number, factor: u64) -> String {
 }
 
 fn rows(session: &Session) -> Vec<Row> {
-    let (scenario, mut rows) = (session.scenario(), Vec::new());
+    let scenario = session.scenario();
+    let mut rows = Vec::new();
     for Mention { keyword, object } in mentioned_metrics(scenario) {
         let values = measure(session, keyword, object);
+        // The maximum is a divisor, so it is kept positive. If no cluster has the metric, it gets
+        // no row.
         let Some(max) = values.iter().flatten().map(|value| value.millionths.max(1)).max() else {
             continue;
         };
@@ -114,8 +119,11 @@ fn rows(session: &Session) -> Vec<Row> {
         };
         let description =
             keywords::find_metric(scenario.labs, keyword).map_or("", |metric| metric.help);
-        let label =
-            Vec::from_iter(object.into_iter().chain([keyword])).join(": ").replace('-', " ");
+        let label = match object {
+            Some(object) => format!("{object}: {keyword}"),
+            None => keyword.to_owned(),
+        };
+        let label = label.replace('-', " ");
         rows.push(Row { label: label.clone(), description, cells: cells(&|value| value.format()) });
         if let Some(scale) = &scenario.scale
             && scale.metrics.iter().any(|scaled| scaled == keyword)

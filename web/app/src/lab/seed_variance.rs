@@ -67,9 +67,15 @@ impl SeedVariance {
         mut metrics: Vec<ComparedMetric>,
         cluster_names: &[String],
     ) -> Vec<ComparedMetric> {
-        for metric in metrics.iter_mut().filter(|_| self.is_seed_dependent.get()) {
+        if !self.is_seed_dependent.get() {
+            return metrics;
+        }
+        for metric in &mut metrics {
             let ranges: Vec<_> = self.runs.results.with(|results| {
-                let runs = if results.len() < SEED_COUNT as usize { &[] } else { &results[..] };
+                // A few seeds would understate the ranges, so they count as none. A cluster
+                // without a range keeps no mark.
+                let has_all_seeds = results.len() >= SEED_COUNT as usize;
+                let runs = if has_all_seeds { &results[..] } else { &[] };
                 let bounds = |range: SeedRange<'_>| ValueRange {
                     min: range.min.value,
                     max: range.max.value,

@@ -39,6 +39,13 @@ const MAX_FULL_HEIGHT_LANES: usize = 3;
 /// The wheel distance that zooms by a factor of e.
 const WHEEL_DELTA_PER_ZOOM: f64 = 400.0;
 
+/// The first and last time shown, in microseconds.
+#[derive(Clone, Copy)]
+struct ZoomRange {
+    start: u64,
+    end: u64,
+}
+
 /// A lane that a lab adds for one of its clusters.
 struct ClusterLane {
     cluster: usize,
@@ -84,11 +91,11 @@ pub fn Timeline(
         player.run_revision.track();
         player.read(|session| session.series(&selected_series.get()).unwrap_or_default())
     });
-    // The first and last time shown, or `None` for the whole run.
-    let zoom_range = RwSignal::new(None::<(u64, u64)>);
+    // `None` shows the whole run, even if an edit changes its length.
+    let zoom_range = RwSignal::new(None::<ZoomRange>);
     let scale = Memo::new(move |_| {
-        let (start, range_end) = zoom_range.get().unwrap_or((0, end.get()));
-        TimeScale::new(start, range_end, size.get().width)
+        let range = zoom_range.get().unwrap_or(ZoomRange { start: 0, end: end.get() });
+        TimeScale::new(range.start, range.end, size.get().width)
     });
     let playhead_fraction =
         Memo::new(move |_| scale.get().x(player.render_time()) / scale.get().width);
@@ -111,11 +118,13 @@ pub fn Timeline(
         }
     };
     let zoom_on_wheel = move |event: WheelEvent| {
+        // Without a modifier key, the wheel scrolls the page as usual.
         if !(event.ctrl_key() || event.meta_key() || event.shift_key()) {
             return;
         }
         event.prevent_default();
         let current_scale = scale.get_untracked();
+        // Browsers report the wheel as horizontal while Shift is held.
         let delta = if event.delta_y() == 0.0 { event.delta_x() } else { event.delta_y() };
         let x = lanes_element.get_untracked().map_or(0.0, |element| {
             f64::from(event.client_x()) - element.get_bounding_client_rect().left()
@@ -123,7 +132,8 @@ pub fn Timeline(
         let run_end = end.get_untracked();
         let zoomed = current_scale.zoom(x, f64::exp(-delta / WHEEL_DELTA_PER_ZOOM), run_end);
         let shows_whole_run = zoomed.start == 0 && zoomed.end >= run_end;
-        zoom_range.set((!shows_whole_run).then_some((zoomed.start, zoomed.end)));
+        let range = ZoomRange { start: zoomed.start, end: zoomed.end };
+        zoom_range.set((!shows_whole_run).then_some(range));
     };
     let lane_clusters = player.watch_text(move |session| {
         let lanes = cluster_lanes(player.labs, session);

@@ -7,7 +7,7 @@ use leptos::prelude::*;
 use wasm_bindgen::JsCast;
 use web_sys::KeyboardEvent;
 
-use crate::panels::caption;
+use crate::panels::caption::{Direction, seek_adjacent_caption};
 use shardlab_ui::player::session::{PowerState, Role};
 use shardlab_ui::player::{Player, SelectedItem};
 
@@ -90,10 +90,8 @@ pub fn handle_key(player: Player, event: &KeyboardEvent) -> Option<PageCommand> 
         " " | "k" | "K" => player.toggle_playback(),
         "." => player.step_event(),
         "," => player.step_back(),
-        ">" | "<" => {
-            let forward = key == ">";
-            caption::seek_adjacent_caption(player, forward);
-        }
+        ">" => seek_adjacent_caption(player, Direction::Forward),
+        "<" => seek_adjacent_caption(player, Direction::Backward),
         "m" | "M" => player.step_message(),
         "ArrowRight" => player.seek(now + step),
         "ArrowLeft" => player.seek(now.saturating_sub(step)),
@@ -101,8 +99,8 @@ pub fn handle_key(player: Player, event: &KeyboardEvent) -> Option<PageCommand> 
         "End" => player.seek(end),
         "[" => player.adjust_speed(-1),
         "]" => player.adjust_speed(1),
-        "n" | "N" => jump_to_marker(player, now, /* forward */ true),
-        "p" | "P" => jump_to_marker(player, now, /* forward */ false),
+        "n" | "N" => jump_to_marker(player, now, Direction::Forward),
+        "p" | "P" => jump_to_marker(player, now, Direction::Backward),
         "c" | "C" => toggle_crash(player),
         "x" | "X" => act_on_selected(player, |name| format!("partition {name}")),
         "l" | "L" => act_on_selected(player, |name| format!("leave {name}")),
@@ -134,14 +132,13 @@ pub fn handle_key(player: Player, event: &KeyboardEvent) -> Option<PageCommand> 
 }
 
 /// Seeks to the next or previous fault, protocol event or caption in the timeline's lanes.
-fn jump_to_marker(player: Player, now: u64, forward: bool) {
+fn jump_to_marker(player: Player, now: u64, direction: Direction) {
     let target = player.timeline_lanes.with_untracked(|lanes| {
         let marks = lanes.faults.iter().chain(&lanes.protocol_events).chain(&lanes.captions);
         let times = marks.map(|mark| mark.at.0);
-        if forward {
-            times.filter(|time| *time > now).min()
-        } else {
-            times.filter(|time| *time < now).max()
+        match direction {
+            Direction::Forward => times.filter(|time| *time > now).min(),
+            Direction::Backward => times.filter(|time| *time < now).max(),
         }
     });
     if let Some(time) = target {
@@ -178,13 +175,12 @@ fn toggle_crash(player: Player) {
 /// Toggles the selection of a data node, counting from 1. The digit 0 matches none.
 fn select_nth_node(player: Player, digit: &str) {
     let ordinal: usize = digit.parse().unwrap_or(0);
+    let Some(index) = ordinal.checked_sub(1) else { return };
     let name = player.snapshot.with_untracked(|snapshot| {
-        snapshot
-            .nodes
-            .iter()
-            .filter(|node| matches!(node.role, Role::Storage | Role::Replica))
-            .nth(ordinal.wrapping_sub(1))
-            .map(|node| node.name.clone())
+        let nodes = snapshot.nodes.iter();
+        let mut data_nodes =
+            nodes.filter(|node| matches!(node.role, Role::Storage | Role::Replica));
+        data_nodes.nth(index).map(|node| node.name.clone())
     });
     if let Some(name) = name {
         let extend_selection = false;

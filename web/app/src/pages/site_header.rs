@@ -10,13 +10,20 @@ use super::gallery::EXAMPLES_ROUTE;
 /// The first segment of the course's routes.
 pub const LEARN_ROUTE: &str = "learn";
 
-/// The label, route and `data-role` of each link.
-const SECTIONS: [(&str, &str, &str); 5] = [
-    ("Learn", LEARN_ROUTE, "learn-link"),
-    ("Playground", url::NEW_ROUTE, "playground-link"),
-    ("Advisor", url::ADVISOR_ROUTE, "advisor-link"),
-    ("Planner", url::PLANNER_ROUTE, "planner-link"),
-    ("Examples", EXAMPLES_ROUTE, "examples-link"),
+/// A link in the site's navigation.
+struct Section {
+    label: &'static str,
+    route: &'static str,
+    /// The `data-role` attribute, for tests.
+    role: &'static str,
+}
+
+const SECTIONS: [Section; 5] = [
+    Section { label: "Learn", route: LEARN_ROUTE, role: "learn-link" },
+    Section { label: "Playground", route: url::NEW_ROUTE, role: "playground-link" },
+    Section { label: "Advisor", route: url::ADVISOR_ROUTE, role: "advisor-link" },
+    Section { label: "Planner", route: url::PLANNER_ROUTE, role: "planner-link" },
+    Section { label: "Examples", route: EXAMPLES_ROUTE, role: "examples-link" },
 ];
 
 #[component]
@@ -34,7 +41,7 @@ pub fn SiteHeader() -> impl IntoView {
 #[component]
 pub fn SiteNav() -> impl IntoView {
     let current = url::current().encoded_scenario;
-    let link = |(label, route, role): (&'static str, &str, &'static str)| {
+    let link = |Section { label, route, role }: Section| {
         let aria_current = (current.split('/').next() == Some(route)).then_some("page");
         view! { <a href=format!("#{route}") data-role=role aria-current=aria_current>{label}</a> }
     };

@@ -26,24 +26,30 @@ fn caption_times(marks: &[MarkerView]) -> Vec<u64> {
     times
 }
 
-/// Seeks to the next or previous caption; the end of the run follows the last one. Returns whether
-/// there was a target.
-pub fn seek_adjacent_caption(player: Player, forward: bool) -> bool {
+/// A direction in simulated time.
+#[derive(Clone, Copy)]
+pub enum Direction {
+    Forward,
+    Backward,
+}
+
+/// Seeks to the next or previous caption, if there is one. The end of the run follows the last one.
+pub fn seek_adjacent_caption(player: Player, direction: Direction) {
     let now = player.clock.get_untracked();
     let times = player.timeline_lanes.with_untracked(|lanes| caption_times(&lanes.captions));
-    let target = if forward {
-        let end = player.read(|session| session.end().0);
-        let has_captions = !times.is_empty();
-        let next_caption = times.into_iter().find(|time| *time > now);
-        next_caption.or((has_captions && now < end).then_some(end))
-    } else {
-        times.into_iter().rfind(|time| *time < now)
+    let target = match direction {
+        Direction::Forward => {
+            let end = player.read(|session| session.end().0);
+            let has_captions = !times.is_empty();
+            let next_caption = times.into_iter().find(|time| *time > now);
+            next_caption.or((has_captions && now < end).then_some(end))
+        }
+        Direction::Backward => times.into_iter().rfind(|time| *time < now),
     };
     if let Some(time) = target {
         player.pause();
         player.seek(time);
     }
-    target.is_some()
 }
 
 #[component]
@@ -85,10 +91,10 @@ pub fn CaptionSteps(
         <Show when=move || times.with(|times| !times.is_empty())>
             <div class="steps" role="group" aria-label="Caption steps" data-role="steps">
                 <Button label="Previous step" icon="back" icon_only=true class="plain small" shortcut="<" data_role="step-previous"
-                    disabled=at_start on_press=move |()| { seek_adjacent_caption(player, /* forward */ false); } />
+                    disabled=at_start on_press=move |()| seek_adjacent_caption(player, Direction::Backward) />
                 <span class="steps-position" data-role="steps-position" class:muted=move || !player.shows_captions.get()>{position}</span>
                 <Button label="Next step" icon="next" icon_only=true class="plain small" shortcut=">" data_role="step-next"
-                    disabled=at_end on_press=move |()| { seek_adjacent_caption(player, /* forward */ true); } />
+                    disabled=at_end on_press=move |()| seek_adjacent_caption(player, Direction::Forward) />
                 <Button label="Edit from here" icon="branch" class="plain small" data_role="edit-from-here" on_press=edit_from_here />
                 <Button label=toggle_label class="plain small" data_role="hide-steps" on_press=move |()| player.shows_captions.update(|shown| *shown = !*shown) />
             </div>

@@ -105,6 +105,7 @@ impl KeyImport {
             self.columns.set(if has_multiple { columns } else { Vec::new() });
             match selector {
                 Some(column) => self.read_column(column),
+                // Wait for the user to choose a column.
                 None if has_multiple => {}
                 None => self.read_column("1".to_owned()),
             }
@@ -177,8 +178,10 @@ impl KeyImport {
     async fn finish(self, name: &str, selector: &str, column: &KeyColumn, generation: u32) {
         store_file(name, &column.csv).await;
         // While the file was being stored, the import may have been cancelled or replaced, or the
-        // player closed.
-        let is_cancelled = self.generation.try_get_value().is_some_and(|now| now != generation);
+        // player closed. Closing only the panel disposes `generation`, but does not cancel an
+        // import that has come this far.
+        let is_cancelled =
+            self.generation.try_get_value().is_some_and(|latest| latest != generation);
         if is_cancelled || self.player.text.is_disposed() {
             return;
         }
@@ -198,20 +201,22 @@ impl KeyImport {
         let count = unit::with_commas(keys.len() as u64);
         // In the scenario, each key is quoted and takes one more byte for a separator.
         let length = |key: &&str| Some(quoted(key)?.len() + 1);
-        let error = match keys.iter().map(length).sum::<Option<usize>>() {
-            None => "Pasted keys cannot contain quotation marks. Import them from a file instead."
-                .to_owned(),
-            Some(0) => "The list is empty. Enter one key per line.".to_owned(),
-            Some(bytes) if bytes > MAX_PASTED_BYTES => {
-                format!("{count} keys are too many for a link. Import them from a file instead.")
-            }
-            Some(_) => {
-                self.player.apply_edit(&Edit::LoadKeys(&keys));
-                let message = format!("Added {count} keys to the scenario.");
-                return self.report(NoticeLevel::Success, message);
-            }
+        let Some(bytes) = keys.iter().map(length).sum::<Option<usize>>() else {
+            let message =
+                "Pasted keys cannot contain quotation marks. Import them from a file instead.";
+            return self.report(NoticeLevel::Error, message.to_owned());
         };
-        self.report(NoticeLevel::Error, error);
+        if keys.is_empty() {
+            let message = "The list is empty. Enter one key per line.";
+            return self.report(NoticeLevel::Error, message.to_owned());
+        }
+        if bytes > MAX_PASTED_BYTES {
+            let message =
+                format!("{count} keys are too many for a link. Import them from a file instead.");
+            return self.report(NoticeLevel::Error, message);
+        }
+        self.player.apply_edit(&Edit::LoadKeys(&keys));
+        self.report(NoticeLevel::Success, format!("Added {count} keys to the scenario."));
     }
 }
 

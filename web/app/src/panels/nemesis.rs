@@ -8,8 +8,55 @@ use shardlab_layout::fault_mix::{FAULT_MIXES, fault_keywords};
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::{Edit, Session};
 
-/// Option value for a `nemesis` line that matches no preset.
-const CUSTOM_MIX: &str = "own";
+/// An entry of the menu.
+#[derive(Clone, Copy, PartialEq)]
+enum MixChoice {
+    /// The scenario has no `nemesis` statement.
+    ScriptedOnly,
+    /// An index into `FAULT_MIXES`.
+    Preset(usize),
+    /// A `nemesis` statement that matches no preset.
+    Custom,
+}
+
+impl MixChoice {
+    /// The entry for a scenario whose `nemesis` statement, if it has one, lists `faults`.
+    fn for_faults(faults: Option<&str>, has_consensus_group: bool) -> Self {
+        let Some(faults) = faults else { return Self::ScriptedOnly };
+        // A preset has additional fault keywords if there is a consensus group.
+        let preset =
+            FAULT_MIXES.iter().position(|mix| fault_keywords(mix, has_consensus_group) == faults);
+        preset.map_or(Self::Custom, Self::Preset)
+    }
+
+    /// The `value` attribute of the entry's `<option>`.
+    fn option_value(self) -> String {
+        match self {
+            Self::ScriptedOnly => String::new(),
+            Self::Preset(index) => index.to_string(),
+            Self::Custom => "own".to_owned(),
+        }
+    }
+
+    fn from_option_value(value: &str) -> Self {
+        match value.parse::<usize>() {
+            Ok(index) if index < FAULT_MIXES.len() => Self::Preset(index),
+            _ if value.is_empty() => Self::ScriptedOnly,
+            _ => Self::Custom,
+        }
+    }
+
+    fn description(self) -> &'static str {
+        match self {
+            Self::ScriptedOnly => {
+                "Selecting a mix adds a nemesis statement, which you can undo. The seed determines \
+                 the time and target of each fault."
+            }
+            Self::Preset(index) => FAULT_MIXES[index].description,
+            Self::Custom => "The scenario defines a custom fault mix.",
+        }
+    }
+}
 
 /// The kinds of fault target that a scenario offers.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize)]
@@ -33,42 +80,47 @@ fn targets(session: &Session) -> FaultTargets {
 pub fn Nemesis(player: Player) -> impl IntoView {
     let targets = player.watch_text(targets);
     let configured_faults = player.watch_text(Session::nemesis_faults);
-    // An option's value is an index into `FAULT_MIXES`, `CUSTOM_MIX`, or empty for no nemesis.
-    let selected_value = Memo::new(move |_| {
+    let current = Memo::new(move |_| {
         let has_consensus_group = targets.get().has_consensus_group;
-        match configured_faults.get() {
-            None => String::new(),
-            Some(configured) => {
-                // A preset has additional fault keywords if there is a consensus group.
-                let preset = FAULT_MIXES
-                    .iter()
-                    .position(|mix| fault_keywords(mix, has_consensus_group) == configured);
-                preset.map_or_else(|| CUSTOM_MIX.to_owned(), |index| index.to_string())
-            }
-        }
+        MixChoice::for_faults(configured_faults.get().as_deref(), has_consensus_group)
     });
     let on_change = move |event: web_sys::Event| {
-        let value = event_target_value(&event);
-        let mix = value.parse::<usize>().ok().and_then(|index| FAULT_MIXES.get(index));
-        if value == CUSTOM_MIX {
-            return;
-        }
-        let faults =
-            mix.map(|mix| fault_keywords(mix, targets.get_untracked().has_consensus_group));
+        let has_consensus_group = targets.get_untracked().has_consensus_group;
+        let faults = match MixChoice::from_option_value(&event_target_value(&event)) {
+            MixChoice::ScriptedOnly => None,
+            MixChoice::Preset(index) => {
+                Some(fault_keywords(&FAULT_MIXES[index], has_consensus_group))
+            }
+            // This entry is offered only while the scenario already has a custom mix.
+            MixChoice::Custom => return,
+        };
         player.apply_edit(&Edit::Nemesis(faults.as_deref()));
     };
     let description = move || {
         if !targets.get().simulates_nodes {
             return "This scenario has no simulated nodes to inject faults into.".to_owned();
         }
-        let current = selected_value.get();
-        match current.parse::<usize>().ok().and_then(|index| FAULT_MIXES.get(index)) {
-            Some(mix) => mix.description.to_owned(),
-            None if current == CUSTOM_MIX => "The scenario defines a custom fault mix.".to_owned(),
-            None => "Selecting a mix adds a nemesis statement, which you can undo. The seed \
-             determines the time and target of each fault."
-                .to_owned(),
+        current.get().description().to_owned()
+    };
+    let options = move || {
+        let (current, has_consensus_group) = (current.get(), targets.get().has_consensus_group);
+        let option = |choice: MixChoice, name: &'static str, disabled: bool| {
+            let (value, selected) = (choice.option_value(), choice == current);
+            view! { <option value=value prop:selected=selected disabled=disabled>{name}</option> }
+        };
+        let mut options = vec![option(
+            MixChoice::ScriptedOnly,
+            "Scripted faults only",
+            /* disabled */ false,
+        )];
+        for (index, mix) in FAULT_MIXES.iter().enumerate() {
+            let lacks_targets = mix.requires_consensus && !has_consensus_group;
+            options.push(option(MixChoice::Preset(index), mix.name, lacks_targets));
         }
+        if current == MixChoice::Custom {
+            options.push(option(MixChoice::Custom, "Custom", /* disabled */ false));
+        }
+        options
     };
     view! {
         <div class="nemesis">
@@ -82,18 +134,7 @@ pub fn Nemesis(player: Player) -> impl IntoView {
                     on:change=on_change
                     on:keydown=|event| event.stop_propagation()
                 >
-                    {move || {
-                        let (current, has_consensus_group) = (selected_value.get(), targets.get().has_consensus_group);
-                        let option = |value: String, name: &'static str, disabled: bool| {
-                            let selected = value == current;
-                            view! { <option value=value prop:selected=selected disabled=disabled>{name}</option> }
-                        };
-                        let mixes = FAULT_MIXES.iter().enumerate();
-                        let mixes = mixes.map(|(index, mix)| option(index.to_string(), mix.name, mix.requires_consensus && !has_consensus_group));
-                        let custom = (current == CUSTOM_MIX).then(|| option(CUSTOM_MIX.to_owned(), "Custom", /* disabled */ false));
-                        let none = option(String::new(), "Scripted faults only", /* disabled */ false);
-                        std::iter::once(none).chain(mixes).chain(custom).collect_view()
-                    }}
+                    {options}
                 </select>
             </label>
             <p class="muted" id="nemesis-description" data-role="nemesis-description">{description}</p>

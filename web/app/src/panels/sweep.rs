@@ -97,15 +97,20 @@ impl Sweep {
 
 /// Classifies the outcome of a seed.
 fn outcome(report: &SeedReport) -> SeedStatus {
-    match report {
-        SeedReport { holds: true, .. } => SeedStatus::Passed,
-        SeedReport { failure_details, .. } if !failure_details.is_empty() => SeedStatus::Failed,
-        SeedReport { untested, undecided: 0, truncated: None, error: None, .. }
-            if !untested.is_empty() =>
-        {
-            SeedStatus::Untested
-        }
-        _ => SeedStatus::Unknown,
+    if report.holds {
+        return SeedStatus::Passed;
+    }
+    if !report.failure_details.is_empty() {
+        return SeedStatus::Failed;
+    }
+    // An invariant counts as untested only in a run that was otherwise conclusive. A truncated run,
+    // for example, might have exercised it later.
+    let is_conclusive =
+        report.undecided == 0 && report.truncated.is_none() && report.error.is_none();
+    if is_conclusive && !report.untested.is_empty() {
+        SeedStatus::Untested
+    } else {
+        SeedStatus::Unknown
     }
 }
 
@@ -200,23 +205,26 @@ fn summary(sweep: Sweep) -> String {
         if untested > 0 {
             text.push_str(&format!(", {untested} with untested invariants"));
         }
-        let unknown = count(SeedStatus::Unknown);
-        if unknown > 0 {
-            text.push_str(&format!(", {unknown} undecided"));
-            let truncated = |seed: &&SeedReport| {
-                seed.truncated.is_some() && outcome(seed) == SeedStatus::Unknown
-            };
-            let truncated = seeds.iter().filter(truncated).count();
-            if truncated > 0 {
-                text.push_str(&format!(" ({truncated} truncated)"));
-            }
-            let first = seeds.iter().find(|seed| outcome(seed) == SeedStatus::Unknown);
-            if let Some(reason) = first.and_then(undecided_reason) {
-                text.push_str(&format!(". {reason}"));
-            }
-        }
+        text.push_str(&undecided_summary(seeds));
         text
     })
+}
+
+/// The end of the summary, such as ", 3 undecided (2 truncated)" followed by the first reason.
+/// Empty if every seed is decided.
+fn undecided_summary(reports: &[SeedReport]) -> String {
+    let undecided: Vec<&SeedReport> =
+        reports.iter().filter(|report| outcome(report) == SeedStatus::Unknown).collect();
+    let Some(first) = undecided.first() else { return String::new() };
+    let mut text = format!(", {} undecided", undecided.len());
+    let truncated = undecided.iter().filter(|report| report.truncated.is_some()).count();
+    if truncated > 0 {
+        text.push_str(&format!(" ({truncated} truncated)"));
+    }
+    if let Some(reason) = undecided_reason(first) {
+        text.push_str(&format!(". {reason}"));
+    }
+    text
 }
 
 /// A cell per seed, with placeholders for pending seeds.

@@ -40,7 +40,9 @@ async fn advise(job: AdviseJob) -> Result<(), Failure> {
     send_progress("Ranking designs".into(), 0.0);
     let mut advisor = Advisor::new(input, options)?;
     let finalists = advisor.ranking.candidates.len();
+    // The design whose playground link the page has been sent.
     let mut linked_design = None;
+    // There is one more answer than there are simulations, since the first precedes them all.
     for simulated in 0..=finalists {
         let report = advisor.report();
         send(AdviseResponse::Answer(Box::new(answer(&advisor, &report))));

@@ -54,15 +54,14 @@ pub(super) fn plot(
     }
 
     // Throughput keeps a linear x axis, so that sublinear scaling is visible as a bend.
+    // A sweep of virtual nodes gets log-log axes, on which its line of theory is straight.
     let is_x_logarithmic = !is_throughput
         && x_range.is_some_and(|range| {
             let (low, high) = range.into_inner();
-            low > 0.0 && (varies_vnodes || high / low >= X_LOG_SCALE_RATIO)
+            let has_logarithm = low > 0.0;
+            has_logarithm && (varies_vnodes || high / low >= X_LOG_SCALE_RATIO)
         });
-    let y_values = || lines.iter().flat_map(|line| &line.points).filter_map(|(_, y)| *y);
-    let max = y_values().fold(0.0, f64::max);
-    let min = y_values().filter(|value| *value > 0.0).fold(f64::MAX, f64::min);
-    let is_y_logarithmic = varies_vnodes || max > min * Y_LOG_SCALE_RATIO;
+    let is_y_logarithmic = varies_vnodes || has_wide_y_range(&lines);
     Plot {
         title: format!("{} by {parameter}", capitalize(curve.title)),
         x_axis: AxisSpec {
@@ -75,6 +74,14 @@ pub(super) fn plot(
         shaded_ranges: Vec::new(),
         bands: Vec::new(),
     }
+}
+
+/// Whether the positive values differ so much that a linear axis would flatten the small ones.
+fn has_wide_y_range(lines: &[PlotSeries]) -> bool {
+    let y_values = || lines.iter().flat_map(|line| &line.points).filter_map(|(_, y)| *y);
+    let max = y_values().fold(0.0, f64::max);
+    let min = y_values().filter(|value| *value > 0.0).fold(f64::MAX, f64::min);
+    max > min * Y_LOG_SCALE_RATIO
 }
 
 /// A variant that can be plotted, because its value of the parameter is the number `x`.

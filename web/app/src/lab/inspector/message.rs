@@ -24,6 +24,13 @@ struct Message {
     details: InFlightMessageView,
 }
 
+/// One end of a message: the node, and the time at which it sends or receives the message.
+#[derive(Clone, PartialEq)]
+struct Endpoint {
+    node: String,
+    micros: u64,
+}
+
 impl Message {
     /// Returns `None` if the message is not in flight.
     fn find(snapshot: &Snapshot, seq: u32) -> Option<Self> {
@@ -79,13 +86,15 @@ pub fn MessagePanel(
     // This memo omits the arrival rank, so the buttons are not rebuilt as other messages arrive.
     let endpoints = Memo::new(move |_| {
         let Message { sender, receiver, details } = message.get()?;
-        Some((sender, receiver, details.sent_at.0, details.due.0))
+        let sender = Endpoint { node: sender, micros: details.sent_at.0 };
+        let receiver = Endpoint { node: receiver, micros: details.due.0 };
+        Some([sender, receiver])
     });
     let crash_controls = move || {
-        let (sender, receiver, sent_at, arrives_at) = endpoints.get()?;
+        let [sender, receiver] = endpoints.get()?;
         Some(view! {
-            {crash_buttons(player, &sender, sent_at, "sending")}
-            {crash_buttons(player, &receiver, arrives_at, "delivery")}
+            {crash_buttons(player, &sender.node, sender.micros, "sending")}
+            {crash_buttons(player, &receiver.node, receiver.micros, "delivery")}
         })
     };
     let title = move || match message.get() {

@@ -3,8 +3,9 @@
 //! A run can be summed up in many ways, so the most specific one that applies is used:
 //!
 //! 1. The lab's own summary of its comparison.
-//! 2. How the clusters differ in the metrics that the scenario's expectations mention.
-//! 3. The violation that the scenario expects, since it exists to demonstrate that.
+//! 2. The violation that the scenario expects, since it exists to demonstrate that.
+//! 3. How the clusters differ in the metrics that the scenario's expectations mention. If 2 also
+//!    applies, both are shown.
 //! 4. The last caption, if there are too few requests for statistics.
 //! 5. The throughput and latency of the requests.
 //!

@@ -14,15 +14,30 @@ use shardlab_ui::player::Player;
 use shardlab_ui::player::session::{LatencyView, Session};
 use shardlab_ui::widgets::button::Button;
 
-/// The name that every branch has as an overlay.
-const FORK_NAME: &str = "fork";
+/// Where an overlaid scenario comes from.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Serialize)]
+enum OverlaySource {
+    Branch,
+    /// The current scenario with this seed.
+    Seed(u64),
+}
+
+impl OverlaySource {
+    /// The overlay's name in a chart's legend.
+    fn name(self) -> String {
+        match self {
+            Self::Branch => "fork".to_owned(),
+            Self::Seed(seed) => format!("seed {seed}"),
+        }
+    }
+}
 
 /// The results of the overlaid run.
 pub struct OverlayRun {
     latencies: Vec<LatencyView>,
     /// A sentence about the run's requests, or empty if there is nothing to say.
     summary: String,
-    name: String,
+    source: OverlaySource,
 }
 
 impl OverlayRun {
@@ -34,9 +49,9 @@ impl OverlayRun {
         let is_single_cluster = self.latencies.len() == 1;
         for cluster in &self.latencies {
             let name = if is_single_cluster {
-                self.name.clone()
+                self.source.name()
             } else {
-                format!("{}, {}", cluster.name, self.name)
+                format!("{}, {}", cluster.name, self.source.name())
             };
             latencies.push(LatencyView { name, ..cluster.clone() });
         }
@@ -44,13 +59,13 @@ impl OverlayRun {
 
     /// Appends this run's summary to that of the current run.
     pub(super) fn extend_summary(&self, current: String) -> String {
-        let Self { summary, name, .. } = self;
+        let Self { summary, source, .. } = self;
         if summary.is_empty() {
-            current
-        } else if name == FORK_NAME {
-            format!("{current} In the fork: {summary}")
-        } else {
-            format!("{current} With {name}: {summary}")
+            return current;
+        }
+        match source {
+            OverlaySource::Branch => format!("{current} In the fork: {summary}"),
+            OverlaySource::Seed(seed) => format!("{current} With seed {seed}: {summary}"),
         }
     }
 }
@@ -58,7 +73,7 @@ impl OverlayRun {
 /// A scenario that the user can overlay.
 #[derive(Clone, PartialEq, Eq, Hash, Serialize)]
 struct OverlayChoice {
-    name: String,
+    source: OverlaySource,
     scenario: String,
 }
 
@@ -72,26 +87,27 @@ pub(super) fn OverlayPicker(
     let seeds = player.watch_text(|session| {
         let seeds = [1, 2].map(|offset| session.scenario().seed.wrapping_add(offset));
         seeds.map(|seed| OverlayChoice {
-            name: format!("seed {seed}"),
+            source: OverlaySource::Seed(seed),
             scenario: session.text_with_seed(seed),
         })
     });
     let selected = RwSignal::new(None::<OverlayChoice>);
     Effect::new(move || {
         // An edit changes the scenarios of the seeds, which invalidates a selected one.
-        let is_stale =
-            |choice: &OverlayChoice| choice.name != FORK_NAME && !seeds.get().contains(choice);
+        let is_stale = |choice: &OverlayChoice| {
+            choice.source != OverlaySource::Branch && !seeds.get().contains(choice)
+        };
         seeds.track();
         if selected.with_untracked(|choice| choice.as_ref().is_some_and(is_stale)) {
             selected.set(None);
         }
     });
     let branch_button = move |name: String, scenario: String| {
-        let choice = OverlayChoice { name: FORK_NAME.to_owned(), scenario };
+        let choice = OverlayChoice { source: OverlaySource::Branch, scenario };
         toggle_button(selected, choice, format!("Overlay {name}"), "overlay-branch")
     };
     let seed_button = move |choice: OverlayChoice| {
-        let label = format!("Overlay {}", choice.name);
+        let label = format!("Overlay {}", choice.source.name());
         toggle_button(selected, choice, label, "overlay-seed")
     };
     view! {
@@ -127,7 +143,7 @@ fn Overlay(
     choice: OverlayChoice,
     overlay: RwSignal<Option<OverlayRun>>,
 ) -> impl IntoView {
-    let OverlayChoice { name, scenario } = choice;
+    let OverlayChoice { source, scenario } = choice;
     let overlay_player = player.open_with_same_files(&scenario);
     let revision = use_aggregation(overlay_player);
     Effect::new(move || {
@@ -141,7 +157,7 @@ fn Overlay(
                 unit::timestamp(halt.0)
             );
         }
-        overlay.set(Some(OverlayRun { latencies, summary, name: name.clone() }));
+        overlay.set(Some(OverlayRun { latencies, summary, source }));
     });
     on_cleanup(move || {
         overlay.try_set(None);

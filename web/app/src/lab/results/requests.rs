@@ -60,6 +60,7 @@ impl RequestPlots {
             cluster_names.with(|names| expectation_bands(player, names, metric, scale))
         };
         let latency = Memo::new(move |_| {
+            // A single cluster shows all quantiles, but only the expected range of its p99.
             let banded = if has_multiple_series.get() { quantile.get() } else { P99_INDEX };
             // The metric for p99.9 is named `p999`.
             let bands = bands_for(&QUANTILES[banded].replace('.', ""), MICROS_PER_SECOND);
@@ -143,36 +144,37 @@ fn bucket_midpoint(bucket_width: Duration, index: usize) -> f64 {
     (index as f64 + 0.5) * bucket_width.0 as f64
 }
 
-/// Latency over time: one quantile for several clusters, or all quantiles for one.
-fn latency_plot(latencies: &[LatencyView], quantile: usize, bands: Vec<ExpectedBand>) -> Plot {
-    let line = |name: &str, palette_index: usize, stats: &LatencyView, quantile: usize| {
-        let point = |(index, times): (usize, &Option<[Duration; 3]>)| {
-            (
-                bucket_midpoint(stats.bucket_width, index),
-                times.map(|times| times[quantile].0 as f64),
-            )
-        };
-        PlotSeries {
-            name: name.to_owned(),
-            palette_index,
-            points: stats.percentiles.iter().enumerate().map(point).collect(),
+/// One quantile of a cluster's latency in each time bucket. `quantile` indexes `QUANTILES`. A
+/// bucket without responses has no value.
+fn quantile_points(stats: &LatencyView, quantile: usize) -> Vec<(f64, Option<f64>)> {
+    let mut points = Vec::new();
+    for (bucket, latencies) in stats.percentiles.iter().enumerate() {
+        let latency = latencies.map(|latencies| latencies[quantile].0 as f64);
+        points.push((bucket_midpoint(stats.bucket_width, bucket), latency));
+    }
+    points
+}
+
+/// Latency over time: all quantiles of a single cluster, or the selected quantile of several.
+fn latency_plot(
+    latencies: &[LatencyView],
+    selected_quantile: usize,
+    bands: Vec<ExpectedBand>,
+) -> Plot {
+    let mut lines = Vec::new();
+    let title = if let [cluster] = latencies {
+        // The highest quantile comes first, so that the legend has the order of the lines.
+        for (quantile, name) in QUANTILES.into_iter().enumerate().rev() {
+            let points = quantile_points(cluster, quantile);
+            lines.push(PlotSeries { name: name.to_owned(), palette_index: quantile, points });
         }
-    };
-    let (title, lines): (String, Vec<PlotSeries>) = match latencies {
-        [cluster] => {
-            // Highest quantile first, to match the order of the lines.
-            let all = QUANTILES.iter().enumerate().rev();
-            (
-                "Latency".to_owned(),
-                all.map(|(index, name)| line(name, index, cluster, index)).collect(),
-            )
+        "Latency".to_owned()
+    } else {
+        for (palette_index, cluster) in latencies.iter().enumerate() {
+            let points = quantile_points(cluster, selected_quantile);
+            lines.push(PlotSeries { name: cluster.name.clone(), palette_index, points });
         }
-        clusters => {
-            let all = clusters.iter().enumerate();
-            let lines =
-                all.map(|(index, stats)| line(&stats.name, index, stats, quantile)).collect();
-            (format!("Latency, {}", QUANTILES[quantile]), lines)
-        }
+        format!("Latency, {}", QUANTILES[selected_quantile])
     };
     let values = || lines.iter().flat_map(|line| &line.points).filter_map(|(_, y)| *y);
     let (min, max) = values().fold((f64::MAX, 0.0_f64), |(min, max), y| (min.min(y), max.max(y)));

@@ -45,6 +45,7 @@ fn verdict_markers(verdicts: &[(MarkerView, Outcome)], scale: TimeScale) -> Vec<
             None => markers.push(VerdictMarker { x, outcome, micros, seq: mark.seq, label }),
         }
     }
+    // Working from the right, push each marker left until it clears its neighbor.
     let mut right_neighbor_x = scale.width;
     for marker in markers.iter_mut().rev() {
         marker.x = marker.x.min(right_neighbor_x - VERDICT_MARKER_WIDTH);

@@ -84,17 +84,24 @@ impl GalleryFilter {
 fn index_topic(topic: &'static Topic) -> impl Iterator<Item = IndexedCard> {
     topic.examples.iter().enumerate().map(move |(position, example)| {
         let document = |header: &'static ScenarioHeader| {
-            let is_main = header.name == example.main.name;
-            let is_featured = is_main && position < FEATURED_PER_TOPIC;
-            let is_basic = header.level() == Level::Basics;
-            let is_introduction = is_featured && topic.title == TOPICS[0].title;
-            let signs =
-                [is_main, is_featured, is_basic, is_introduction, !header.has_planted_bug()];
-            let prominence = signs.map(u32::from).iter().sum::<u32>() * PROMINENCE_BONUS;
+            let prominence = prominence(header, topic, position);
             Document { header, fields: weighted_fields(header, topic), prominence }
         };
         IndexedCard { example, documents: example.scenarios().map(document).collect() }
     })
+}
+
+/// The bonus of a scenario on the card at `position` in `topic`. It lets a broad query, such as
+/// "raft", find the scenarios that a newcomer should see first.
+fn prominence(header: &ScenarioHeader, topic: &Topic, position: usize) -> u32 {
+    let is_main = header.name == topic.examples[position].main.name;
+    let is_featured = is_main && position < FEATURED_PER_TOPIC;
+    // The gallery's first topic is its introduction.
+    let is_introduction = is_featured && topic.title == TOPICS[0].title;
+    let is_basic = header.level() == Level::Basics;
+    let is_correct_protocol = !header.has_planted_bug();
+    let signs = [is_main, is_featured, is_introduction, is_basic, is_correct_protocol];
+    signs.map(u32::from).iter().sum::<u32>() * PROMINENCE_BONUS
 }
 
 fn weighted_fields(header: &ScenarioHeader, topic: &Topic) -> [WeightedField; 6] {

@@ -5,7 +5,7 @@ use shardlab_builder::{Change, Kind, SectionId, sections};
 use shardlab_ui::player::{Player, StageMode};
 use shardlab_ui::widgets::button::Button;
 
-use super::Form;
+use super::{Form, Origin};
 
 /// The label of the Build form's control that sets the number of nodes.
 const NODES: &str = "Nodes";
@@ -29,7 +29,11 @@ pub fn AddNode(player: Player) -> impl IntoView {
         let nodes = player.read(|session| {
             session.scenario().cluster(0).map_or(0, |cluster| cluster.common.nodes)
         });
-        form.submit(QUORUM, NODES, Change::Set { label: NODES, value: &(nodes + 1).to_string() });
+        form.submit(
+            QUORUM,
+            Origin::Control(NODES),
+            Change::Set { label: NODES, value: &(nodes + 1).to_string() },
+        );
     };
     view! {
         <div class="stage-add-node">
@@ -38,7 +42,7 @@ pub fn AddNode(player: Player) -> impl IntoView {
             </Show>
             <Show when=move || is_drawn() && *kinds.read() == [Kind::Quorum]>
                 <Button label="Add a node and rerun" icon="plus" class="small" data_role="quorum-add" on_press=grow />
-                {form.feedback_view(QUORUM, NODES)}
+                {form.feedback_view(QUORUM, Origin::Control(NODES))}
             </Show>
         </div>
     }

@@ -6,7 +6,7 @@ use shardlab_builder::{Change, Choice, ControlView, SectionId};
 use shardlab_ui::widgets::icon::Icon;
 use web_sys::{Event, HtmlSelectElement};
 
-use super::Form;
+use super::{Form, Origin};
 
 /// The row of the control with this label in the section `id`, followed by any feedback on it.
 pub(super) fn control_row(
@@ -16,7 +16,8 @@ pub(super) fn control_row(
     control: Memo<ControlView>,
 ) -> impl IntoView {
     let element_id = format!("builder-{:?}-{}-{}", id.kind, id.index, label.replace(' ', "-"));
-    let set = move |value: &str| form.submit(id, label, Change::Set { label, value });
+    let set =
+        move |value: &str| form.submit(id, Origin::Control(label), Change::Set { label, value });
     let choose = move |event: Event| {
         let select = event_target::<HtmlSelectElement>(&event);
         set(&select.value());
@@ -52,6 +53,6 @@ pub(super) fn control_row(
                 {stepper("Increase", "plus", 1)}
             </div>
         </div>
-        {form.feedback_view(id, label)}
+        {form.feedback_view(id, Origin::Control(label))}
     }
 }

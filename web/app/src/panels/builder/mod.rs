@@ -21,15 +21,21 @@ use crate::saved::Autosave;
 use control::control_row;
 
 const PANEL_ID: &str = "builder";
-/// The label under which feedback on a section's buttons is shown.
-const BUTTONS: &str = "";
+
+/// The part of a section that made a change, and beside which the feedback on it is shown.
+#[derive(Clone, Copy, PartialEq)]
+enum Origin {
+    /// The Add, Remove and Duplicate buttons.
+    Buttons,
+    /// The control with this label.
+    Control(&'static str),
+}
 
 /// An error or warning about the latest change.
 #[derive(Clone)]
 struct Feedback {
     section: SectionId,
-    /// The label of the control that was changed, or `BUTTONS`.
-    label: &'static str,
+    origin: Origin,
     message: String,
     /// The feedback disappears once the scenario differs from this text.
     scenario: String,
@@ -47,7 +53,7 @@ impl Form {
         Self { player, feedback: RwSignal::new(None) }
     }
 
-    fn submit(self, id: SectionId, label: &'static str, change: Change<'_>) {
+    fn submit(self, id: SectionId, origin: Origin, change: Change<'_>) {
         let Self { player, feedback } = self;
         let text = player.text.get_untracked();
         let message = match apply(player.labs.simulation_registry, &text, id, change) {
@@ -58,14 +64,14 @@ impl Form {
             Err(reason) => Some(format!("not changed: {reason}")),
         };
         let scenario = player.text.get_untracked();
-        feedback.set(message.map(|message| Feedback { section: id, label, message, scenario }));
+        feedback.set(message.map(|message| Feedback { section: id, origin, message, scenario }));
     }
 
-    fn feedback_view(self, id: SectionId, label: &'static str) -> impl IntoView {
+    fn feedback_view(self, id: SectionId, origin: Origin) -> impl IntoView {
         move || {
             let feedback = self.feedback.get()?;
             let is_current = feedback.section == id
-                && feedback.label == label
+                && feedback.origin == origin
                 && feedback.scenario == *self.player.text.read();
             let message = format_as_sentence(&feedback.message.replace('`', ""));
             is_current.then(|| view! {
@@ -119,7 +125,7 @@ fn FormSection(form: Form, id: SectionId, section: Memo<Option<Section>>) -> imp
     };
     let button = move |label: &'static str, change: Change<'static>| {
         let press = move |()| {
-            form.submit(id, BUTTONS, change);
+            form.submit(id, Origin::Buttons, change);
             // The other buttons disappear when pressed.
             if !matches!(change, Change::Duplicate) {
                 focus(PANEL_ID);
@@ -135,7 +141,7 @@ fn FormSection(form: Form, id: SectionId, section: Memo<Option<Section>>) -> imp
                 <Show when=move || section.get().is_some_and(|section| section.can_remove)>{button("Remove", Change::Remove)}</Show>
                 {id.kind.is_cluster().then(|| button("Duplicate", Change::Duplicate))}
             </div>
-            {form.feedback_view(id, BUTTONS)}
+            {form.feedback_view(id, Origin::Buttons)}
             <For each=controls key=|control| control.label let:initial>
                 {control_row(form, id, initial.label, control(initial.label))}
             </For>

@@ -23,6 +23,7 @@ use shardlab_ui::widgets::focus::focusable;
 use shardlab_ui::widgets::measure::use_element_size;
 
 const CLIENT_COLUMN_WIDTH: f64 = 72.0;
+const RIGHT_MARGIN: f64 = 12.0;
 const AXIS_HEIGHT: f64 = 28.0;
 const WIDTH_PER_BAR: f64 = 26.0;
 const MAX_WIDTH: f64 = 5_000.0;
@@ -41,12 +42,7 @@ pub(super) fn history_diagram(
     let bars = Memo::new(move |_| report.get().map(|report| report.bars).unwrap_or_default());
     let layout = Memo::new(move |_| {
         let bars = bars.read();
-        let preferred_width = (bars.len() as f64 * WIDTH_PER_BAR).min(MAX_WIDTH);
-        let is_short = bars.len() <= MAX_SHORT_HISTORY_BARS;
-        let min_width = if is_short { MIN_SHORT_HISTORY_WIDTH } else { MIN_LONG_HISTORY_WIDTH };
-        let container_width = size.get().width;
-        let width =
-            (container_width - CLIENT_COLUMN_WIDTH - 12.0).max(preferred_width).max(min_width);
+        let width = plot_width(bars.len(), size.get().width);
         lay_out(&bars, width, AXIS_HEIGHT)
     });
     view! {
@@ -83,6 +79,16 @@ pub(super) fn history_diagram(
             </svg>
         </div>
     }
+}
+
+/// The width of the area that holds the bars. It fills the container, and grows beyond it, with a
+/// scroll bar, if the bars would otherwise be too narrow to read.
+fn plot_width(bar_count: usize, container_width: f64) -> f64 {
+    let available = container_width - CLIENT_COLUMN_WIDTH - RIGHT_MARGIN;
+    let preferred = (bar_count as f64 * WIDTH_PER_BAR).min(MAX_WIDTH);
+    let is_short = bar_count <= MAX_SHORT_HISTORY_BARS;
+    let minimum = if is_short { MIN_SHORT_HISTORY_WIDTH } else { MIN_LONG_HISTORY_WIDTH };
+    available.max(preferred).max(minimum)
 }
 
 /// Markers for the faults within the visible time range, taken from the playback timeline's lanes.
@@ -135,6 +141,9 @@ fn operation_bar(
         // An operation that never returned has no right edge.
         format!("M{right} {top}H{left}V{bottom}H{right}")
     };
+    // The clickable area includes the label above the bar, and is wide enough for a finger.
+    let (hit_top, hit_width) = (format_px(y - 14.0), format_px(width.max(24.0)));
+    let label_x = format_px(if geometry.align_end { end } else { x });
     let (for_focus, for_click) = (bar.clone(), bar.clone());
     view! {
         <g class=class use:focusable role="button" aria-label=description.clone() data-role="operation"
@@ -143,9 +152,9 @@ fn operation_bar(
             on:keydown=move_focus
         >
             <title>{description.clone()}</title>
-            <rect class="operation-hit-area" x=format_px(x) y=format_px(y - 14.0) width=format_px(width.max(24.0)) height="34"></rect>
+            <rect class="operation-hit-area" x=format_px(x) y=hit_top width=hit_width height="34"></rect>
             <path class="operation-bar" d=path></path>
-            <text class="operation-label" x=format_px(if geometry.align_end { end } else { x }) y=format_px(y - 5.0)
+            <text class="operation-label" x=label_x y=format_px(y - 5.0)
                 text-anchor=geometry.align_end.then_some("end")>{label}</text>
             {bar.is_unlinearizable.then(|| view! {
                 <path class="operation-cross" d="M-5 -5L5 5M5 -5L-5 5" transform=format!("translate({},{})", format_px(x + width / 2.0), format_px(y + BAR_HEIGHT / 2.0))></path>

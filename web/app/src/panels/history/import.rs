@@ -25,9 +25,9 @@ pub(super) struct CheckProgress {
 /// An imported history and its check. The default value has nothing imported.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Import {
-    /// The display name of the import. Empty if nothing is imported, in which case the panel shows
+    /// The display name of the import. `None` if nothing is imported, in which case the panel shows
     /// the history of the running simulation.
-    pub(super) name: RwSignal<String>,
+    pub(super) name: RwSignal<Option<String>>,
     pub(super) report: RwSignal<Option<HistoryReport>>,
     pub(super) progress: RwSignal<CheckProgress>,
     /// Set once the check has finished.
@@ -43,7 +43,7 @@ impl Import {
     pub(super) fn close(self) {
         self.worker.reset();
         self.generation.update_value(|generation| *generation += 1);
-        self.name.set(String::new());
+        self.name.set(None);
         self.report.set(None);
         self.progress.set(CheckProgress::default());
         self.elapsed_ms.set(None);
@@ -51,7 +51,7 @@ impl Import {
     }
 
     pub(super) fn is_open(self) -> bool {
-        self.name.with(|name| !name.is_empty())
+        self.name.with(Option::is_some)
     }
 
     pub(super) fn is_checking(self) -> bool {
@@ -64,7 +64,7 @@ impl Import {
 
     pub(super) fn open_file(self, file: File) {
         self.close();
-        self.name.set(file.name());
+        self.name.set(Some(file.name()));
         if file.size() > MAX_FILE_BYTES {
             let size = unit::bytes(file.size());
             return self.reject(file_error(format!("the file is too large ({size})")));
@@ -84,7 +84,7 @@ impl Import {
 
     pub(super) fn open_text(self, text: &str) {
         self.close();
-        self.name.set("Pasted history".to_owned());
+        self.name.set(Some("Pasted history".to_owned()));
         self.check(text.as_bytes().into());
     }
 

@@ -12,6 +12,7 @@ mod import;
 
 use leptos::html;
 use leptos::prelude::*;
+use serde::Serialize;
 use web_sys::{DragEvent, Event, HtmlInputElement};
 
 use diagram::history_diagram;
@@ -69,6 +70,22 @@ impl HistoryState {
     }
 }
 
+/// A simulated cluster that has a history.
+#[derive(Clone, PartialEq, Serialize)]
+struct ClusterChoice {
+    /// The cluster's position in the scenario.
+    index: usize,
+    name: String,
+}
+
+fn cluster_choices(session: &Session) -> Vec<ClusterChoice> {
+    let choice = |index: usize| {
+        let name = session.scenario().clusters.get(index).map(|cluster| cluster.name.clone());
+        ClusterChoice { index, name: name.unwrap_or_default() }
+    };
+    session.clusters_with_history().into_iter().map(choice).collect()
+}
+
 #[component]
 pub fn HistoryView(player: Player) -> impl IntoView {
     // The check runs incrementally in the player's frame loop, so wake that loop.
@@ -85,20 +102,12 @@ pub fn HistoryView(player: Player) -> impl IntoView {
         focused: RwSignal::new(None),
         is_awaiting_import: RwSignal::new(open_import),
     };
-    // The index and name of each cluster that has a history.
-    let clusters = player.watch_whole_run(|session| {
-        let scenario = session.scenario();
-        let with_name = |index: usize| {
-            let name = scenario.clusters.get(index).map(|cluster| cluster.name.clone());
-            (index, name.unwrap_or_default())
-        };
-        session.clusters_with_history().into_iter().map(with_name).collect::<Vec<_>>()
-    });
+    let clusters = player.watch_whole_run(cluster_choices);
     Effect::new(move || {
         // Fall back to the first cluster that has a history.
         let selected = clusters.with(|clusters| {
             let current = state.cluster.get_untracked();
-            let indices = || clusters.iter().map(|(index, _)| *index);
+            let indices = || clusters.iter().map(|cluster| cluster.index);
             indices().find(|index| *index == current).or_else(|| indices().next())
         });
         state.cluster.set(selected.unwrap_or(0));
@@ -134,7 +143,7 @@ pub fn HistoryView(player: Player) -> impl IntoView {
             {move || report.with(|report| report.as_ref().map(|history| verdict_header(state, history)))}
             <Show when=move || clusters.with(|all| all.len() > 1) && !state.is_imported()>
                 <div class="switch history-clusters" role="group" aria-label="Cluster">
-                    {move || clusters.get().into_iter().map(|(index, name)| view! {
+                    {move || clusters.get().into_iter().map(|ClusterChoice { index, name }| view! {
                         <button type="button" aria-pressed=move || (state.cluster.get() == index).to_string()
                             on:click=move |_| { state.cluster.set(index); state.reset_selection(); }>{name}</button>
                     }).collect_view()}
@@ -171,7 +180,7 @@ fn ImportStatus(state: HistoryState) -> impl IntoView {
     };
     view! {
         <div class="history-file" data-role="history-file">
-            <strong>{move || import.name.get()}</strong>
+            <strong>{move || import.name.get().unwrap_or_default()}</strong>
             <Show when=move || import.is_checking()>
                 <progress aria-label="Operations checked"
                     max=move || import.progress.get().total.max(1).to_string()
@@ -205,6 +214,8 @@ fn verdict_header(state: HistoryState, history: &HistoryReport) -> impl IntoView
         None => ("state waiting", "?"),
     };
     let bar_count = history.bars.len() as u32;
+    // The request for a counterexample has no effect if the key has none, so check that the bars
+    // really are one.
     let is_counterexample = state.counterexample_only.get()
         && history.counterexample_len > 0
         && bar_count == history.counterexample_len;
@@ -278,17 +289,24 @@ fn operation_details(
         None if bar.is_unlinearizable => "cannot be linearized".to_owned(),
         None => "not part of the linearization".to_owned(),
     };
-    let (return_event_seq, extend_selection) = (bar.return_id, false);
+    let returned = match bar.returned_at {
+        Some(time) => format_time_or_line(time, bar.return_id),
+        None => "never (may still take effect)".to_owned(),
+    };
+    let return_seq = bar.return_id;
+    let inspect_return = move |()| {
+        state.player.toggle_selection(SelectedItem::Event(return_seq), /* extend */ false);
+    };
     view! {
         <h2>{format!("{}: {}", bar.client, bar.label)}</h2>
         <dl class="rows">
             <div><dt>"Called"</dt><dd>{format_time_or_line(bar.from, bar.call_id)}</dd></div>
-            <div><dt>"Returned"</dt><dd>{bar.returned_at.map_or_else(|| "never (may still take effect)".to_owned(), |to| format_time_or_line(to, bar.return_id))}</dd></div>
+            <div><dt>"Returned"</dt><dd>{returned}</dd></div>
             <div><dt>"Response"</dt><dd>{bar.response.clone()}</dd></div>
             <div><dt>"Linearization"</dt><dd>{position}</dd></div>
         </dl>
         {(!is_imported).then(|| view! {
-            <Button label="Why?" class="small" data_role="history-causes" on_press=move |()| state.player.toggle_selection(SelectedItem::Event(return_event_seq), extend_selection) />
+            <Button label="Why?" class="small" data_role="history-causes" on_press=inspect_return />
         })}
     }
 }

@@ -17,6 +17,7 @@ const MAX_LIFELINES: usize = 24;
 /// How far back the diagram reaches if no message has arrived recently.
 const DEFAULT_SPAN_MICROS: u64 = 10_000;
 const MIN_SPAN_MICROS: u64 = 1_000;
+const MIN_MARGIN_MICROS: u64 = 100;
 
 /// A delivered, lost or in-flight message.
 #[derive(Clone, Debug, PartialEq)]
@@ -42,6 +43,7 @@ pub(super) struct EventDot {
     pub(super) text: String,
 }
 
+/// The horizontal line on which a node's messages start and end.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Lifeline {
     pub(super) node: NodeId,
@@ -148,14 +150,20 @@ impl Diagram {
         }
     }
 
+    /// The end of the window, which is near the playhead `now` unless the cluster has gone idle.
     fn window_end(&self, now: u64) -> u64 {
         let start = self.start;
         let arrivals = self.messages.iter().map(|arrow| arrow.arrival_micros);
-        let last = arrivals.chain(self.dots.iter().map(|dot| dot.micros)).max();
-        // Limit trailing idle time to a quarter of the active time, so that messages stay legible.
-        let end = last.map_or(now, |last| now.min(start + last.saturating_sub(start) / 4 * 5));
-        // Leave a margin for in-flight messages: a twelfth of the visible span, plus 100 µs.
-        end + (end - start) / 12 + 100
+        let last_activity = arrivals.chain(self.dots.iter().map(|dot| dot.micros)).max();
+        // A long idle period would squeeze the messages against the left edge, so it is cut off at
+        // a quarter of the active time.
+        let end = last_activity.map_or(now, |last_activity| {
+            let active_micros = last_activity.saturating_sub(start);
+            now.min(start + active_micros / 4 * 5)
+        });
+        // Messages in flight end after the playhead, so they need a margin on the right.
+        let margin = (end - start) / 12 + MIN_MARGIN_MICROS;
+        end + margin
     }
 
     pub(super) fn selected_message(&self, player: Player) -> Option<&MessageArrow> {

@@ -18,6 +18,8 @@ pub fn Answer(player: Player, #[prop(into)] on_details: Callback<()>) -> impl In
     let errors = player.watch_text(error_count);
     let hidden_from = player.verdicts_hidden_from();
     let is_masked = Memo::new(move |_| {
+        // Until all checks are complete, a verdict may still turn out to lie ahead of the playhead.
+        // Afterwards the player knows, and hides either all verdicts or those from some time on.
         let may_be_ahead = !is_complete.get() && !player.verdicts_revealed.get();
         may_be_ahead || player.hides_verdicts() || hidden_from.get().is_some()
     });

@@ -33,7 +33,7 @@ pub struct Finding {
     /// Replaces `sentence` until playback reaches the verdict.
     pub(super) masked_sentence: String,
     pub(super) is_invariant: bool,
-    /// One of `DESIGN_ROLES`. Unset if any expectation is unmet, as the cure may no longer be one.
+    /// One of `DESIGN_ROLES`. Set only if all three hold and no other expectation has failed.
     pub(super) role: Option<&'static str>,
     keyword: String,
     priority: Priority,
@@ -59,10 +59,7 @@ pub fn findings(session: &Session) -> Vec<Finding> {
     let scenario = session.scenario();
     let clusters = Clusters::new(session.text(), scenario.cluster_names());
     let verdicts = session.verdicts();
-    let has_roles = is_design(session)
-        && scenario.expectations.len() >= DESIGN_ROLES.len()
-        && verdicts.iter().take(DESIGN_ROLES.len()).all(|verdict| verdict.holds == Some(true))
-        && verdicts.iter().all(|verdict| verdict.outcome() != Outcome::Failed);
+    let has_roles = has_design_roles(session, &verdicts);
     let finding = |(index, verdict): (usize, &Verdict)| {
         let expectation = scenario.expectations.get(index);
         let check = check(scenario.labs, verdict, expectation, &clusters);
@@ -77,6 +74,17 @@ pub fn findings(session: &Session) -> Vec<Finding> {
         }
     };
     verdicts.iter().enumerate().map(finding).collect()
+}
+
+/// Whether the first verdicts may be presented as the problem, cure and cost of a design.
+fn has_design_roles(session: &Session, verdicts: &[Verdict]) -> bool {
+    // Implicit verdicts follow the written ones, and cannot fill a role.
+    let has_expectation_per_role = session.scenario().expectations.len() >= DESIGN_ROLES.len();
+    let roles_hold =
+        verdicts.iter().take(DESIGN_ROLES.len()).all(|verdict| verdict.holds == Some(true));
+    // The headline of a design shows only its roles, so it would hide any other failure.
+    let has_failure = verdicts.iter().any(|verdict| verdict.outcome() == Outcome::Failed);
+    is_design(session) && has_expectation_per_role && roles_hold && !has_failure
 }
 
 /// Describes a verdict in the form from which its sentence is worded. `expectation` is `None` for
@@ -172,11 +180,14 @@ fn priority(check: &Check<'_>, is_implicit: bool) -> Priority {
 }
 
 impl Finding {
-    /// Whether both report the same result for the same metric or invariant, of any subject.
-    fn repeats(&self, other: &Self) -> bool {
-        let has_same_value = self.is_invariant || self.verdict.measured == other.verdict.measured;
+    /// Whether `other` would tell a reader of this finding nothing new.
+    fn covers(&self, other: &Self) -> bool {
+        // Two checks of the same metric or invariant may differ only in their subject. An invariant
+        // has no value to compare, so its priority, which reflects its outcome, must suffice.
         let is_same_check = self.keyword == other.keyword && self.priority == other.priority;
-        // A violation such as "(19 stale reads)" already quotes the matching metric.
+        let has_same_value = self.is_invariant || self.verdict.measured == other.verdict.measured;
+        // A violation such as "(19 stale reads)" already quotes the matching metric, though without
+        // thousands separators.
         let quotes_value = other.priority == Priority::Measurement
             && self.sentence.contains(&format!("({} ", other.verdict.measured.replace(',', "")));
         (is_same_check && has_same_value) || quotes_value
@@ -194,7 +205,8 @@ pub fn highlights(mut findings: Vec<Finding>) -> Vec<Finding> {
     }
     findings.sort_by_key(|finding| finding.priority);
     let Some(lead) = findings.first().cloned() else { return findings };
-    // The sort is stable, so this moves the lead's counterparts ahead of the other passing checks.
+    // A counterpart measures the same thing as the lead, usually in another cluster. The sort is
+    // stable and puts `false` first, so this moves counterparts ahead of the other passing checks.
     findings.sort_by_key(|finding| {
         let needs_attention = finding.priority <= Priority::Inconclusive;
         let is_counterpart = finding.keyword == lead.keyword;
@@ -203,8 +215,8 @@ pub fn highlights(mut findings: Vec<Finding>) -> Vec<Finding> {
     let mut length = lead.sentence.chars().count();
     let mut selected = vec![lead];
     for finding in findings {
-        // The lead is still in the list, and is skipped here because it repeats itself.
-        let is_repetition = selected.iter().any(|earlier| earlier.repeats(&finding));
+        // The lead is still in the list, and is skipped here because it covers itself.
+        let is_repetition = selected.iter().any(|earlier| earlier.covers(&finding));
         if finding.priority == Priority::Implicit || is_repetition {
             continue;
         }

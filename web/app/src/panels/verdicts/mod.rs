@@ -64,23 +64,27 @@ pub fn mask_unrevealed(verdict: Verdict, hidden_from: Option<Time>) -> Verdict {
     }
 }
 
-/// A summary such as "2 of 3 as expected".
+/// A summary such as "2 of 3 as expected". `truncated` says that a resource limit ended the run, so
+/// that undecided verdicts will stay undecided.
 #[must_use]
 pub fn summary(verdicts: &[Verdict], truncated: bool) -> String {
     let passed = verdicts.iter().filter(|verdict| verdict.holds == Some(true)).count();
     let has_undecided = verdicts.iter().any(|verdict| verdict.holds.is_none());
     let untested = verdicts.iter().filter(|verdict| verdict.is_untested()).count();
-    match verdicts.len() {
-        0 => String::new(),
-        total if untested > 0 && !has_undecided => {
-            format!("{passed} of {total} as expected, {untested} untested")
-        }
-        total if has_undecided && truncated => {
-            format!("{passed} of {total} as expected, run truncated")
-        }
-        _ if verdicts.iter().all(|verdict| verdict.holds.is_none()) => "not decided yet".to_owned(),
-        total if has_undecided => format!("{passed} of {total} as expected so far"),
-        total => format!("{passed} of {total} as expected"),
+    let total = verdicts.len();
+    if total == 0 {
+        return String::new();
+    }
+    let tally = format!("{passed} of {total} as expected");
+    if !has_undecided {
+        return if untested > 0 { format!("{tally}, {untested} untested") } else { tally };
+    }
+    if truncated {
+        format!("{tally}, run truncated")
+    } else if verdicts.iter().all(|verdict| verdict.holds.is_none()) {
+        "not decided yet".to_owned()
+    } else {
+        format!("{tally} so far")
     }
 }
 
@@ -176,6 +180,7 @@ fn VerdictRow(
     let is_violation = finding.is_invariant
         && verdict.basis == VerdictBasis::Measured
         && verdict.holds == Some(verdict.negated);
+    // `measured` then describes the violation, which the sentence may already quote.
     let counterexample = (is_violation && !sentence.contains(&verdict.measured))
         .then(|| format!("Found: {}.", verdict.measured));
     let note = counterexample.or(untested_note.filter(|_| passed));
