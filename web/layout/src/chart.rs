@@ -7,10 +7,15 @@
 //!
 //! Factors close to one, such as `1.000_001`, absorb floating-point rounding in comparisons.
 
-use std::fmt::Write as _;
-use std::ops::Range;
+mod heat_map;
+mod labels;
 
-use super::point::{Point, Size, format_px};
+use std::fmt::Write as _;
+
+pub use heat_map::{SHADES, heat_map_paths};
+pub use labels::{place_scatter_labels, spread_labels};
+
+use super::point::{Point, format_px};
 use super::timeline::round_step;
 use super::unit;
 
@@ -371,125 +376,10 @@ pub fn line_path(points: &[(f64, Option<f64>)], x_axis: Axis, y_axis: Axis) -> S
     path
 }
 
-/// Shifts labels so that they are at least `gap` apart within `low..=high`, preserving order.
-#[must_use]
-pub fn spread_labels(preferred: &[f64], gap: f64, low: f64, high: f64) -> Vec<f64> {
-    let mut order: Vec<usize> = (0..preferred.len()).collect();
-    order.sort_by(|a, b| preferred[*a].total_cmp(&preferred[*b]));
-    let mut positions = preferred.to_vec();
-    // Push each label past its predecessor. That may push the last ones beyond `high`, so a second
-    // pass pushes them back in the same way.
-    let mut min = low;
-    for index in &order {
-        positions[*index] = positions[*index].max(min);
-        min = positions[*index] + gap;
-    }
-    let mut max = high;
-    for index in order.iter().rev() {
-        positions[*index] = positions[*index].min(max);
-        max = positions[*index] - gap;
-    }
-    positions
-}
-
-/// The room that a scatter point or its label takes. All are one line of text high.
-#[derive(Clone, Copy)]
-struct Footprint {
-    left: f64,
-    middle_y: f64,
-    width: f64,
-}
-
-impl Footprint {
-    fn is_clear_of(self, other: Self) -> bool {
-        /// Slightly less than a label's height, because glyphs do not fill it.
-        const MIN_VERTICAL_DISTANCE: f64 = 11.0;
-        (self.middle_y - other.middle_y).abs() >= MIN_VERTICAL_DISTANCE
-            || self.left + self.width <= other.left
-            || other.left + other.width <= self.left
-    }
-}
-
-/// Greedily places each label near its point, within `x_bounds`, so that it covers no point and no
-/// earlier label. Returns the middle of each label's left edge, or `None` if it found no room.
-#[must_use]
-pub fn place_scatter_labels(
-    points: &[Point],
-    widths: &[f64],
-    x_bounds: Range<f64>,
-) -> Vec<Option<Point>> {
-    const POINT_SIZE: f64 = 8.0;
-    const LABEL_DISTANCE: f64 = 8.0;
-    const VERTICAL_OFFSETS: [f64; 9] = [0.0, -7.0, 7.0, -14.0, 14.0, -28.0, 28.0, -42.0, 42.0];
-    let point_footprint = |point: &Point| Footprint {
-        left: point.x - POINT_SIZE / 2.0,
-        middle_y: point.y,
-        width: POINT_SIZE,
-    };
-    let mut occupied: Vec<Footprint> = points.iter().map(point_footprint).collect();
-    let place = |(point, &width): (&Point, &f64)| {
-        // Try the right side and then the left, at growing vertical distances.
-        let sides = [LABEL_DISTANCE, -LABEL_DISTANCE - width];
-        let mut candidates = VERTICAL_OFFSETS.into_iter().flat_map(|dy| {
-            sides.map(|dx| Footprint { left: point.x + dx, middle_y: point.y + dy, width })
-        });
-        let free = candidates.find(|label| {
-            let is_in_bounds = label.left >= x_bounds.start && label.left + width <= x_bounds.end;
-            is_in_bounds && occupied.iter().all(|other| label.is_clear_of(*other))
-        })?;
-        occupied.push(free);
-        Some(Point::new(free.left, free.middle_y))
-    };
-    points.iter().zip(widths).map(place).collect()
-}
-
-/// The number of color intensities in a heat map.
-pub const SHADES: usize = 5;
-
-/// One SVG path per shade, lightest first; zero cells are omitted. Each shade covers an equal part
-/// of `0..=max`. With `log`, a cell is instead one shade lighter for each halving from `max`.
-#[must_use]
-pub fn heat_map_paths(
-    rows: &[&[u64]],
-    columns: usize,
-    Size { width, height }: Size,
-    log: bool,
-) -> [String; SHADES] {
-    let max = rows.iter().flat_map(|row| row.iter()).max().copied().unwrap_or(0).max(1);
-    let (cell_width, cell_height) =
-        (width / columns.max(1) as f64, height / rows.len().max(1) as f64);
-    let mut paths: [String; SHADES] = Default::default();
-    for (row, cells) in rows.iter().enumerate() {
-        // Shades count from 1, and 0 stands for a cell that is not drawn.
-        let shade = |cell: u64| match cell {
-            0 => 0,
-            _ if log => SHADES.saturating_sub((max / cell).ilog2() as usize).max(1),
-            _ => (u128::from(cell) * SHADES as u128).div_ceil(u128::from(max)) as usize,
-        };
-        let mut from = 0;
-        while from < cells.len() {
-            // Merge adjacent cells of the same shade.
-            let level = shade(cells[from]);
-            let run_length = cells[from..].iter().take_while(|cell| shade(**cell) == level).count();
-            if level > 0 {
-                let (x, y) =
-                    (format_px(from as f64 * cell_width), format_px(row as f64 * cell_height));
-                // Leave a 1 px gap between rows.
-                let (run_width, run_height) = (
-                    format_px(run_length as f64 * cell_width),
-                    format_px((cell_height - 1.0).max(0.5)),
-                );
-                let _ = write!(paths[level - 1], "M{x} {y}h{run_width}v{run_height}h-{run_width}z");
-            }
-            from += run_length;
-        }
-    }
-    paths
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::point::Size;
 
     #[test]
     fn legend_lists_expected_bands() {

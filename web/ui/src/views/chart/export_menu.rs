@@ -1,0 +1,90 @@
+//! The menu that exports a chart or a group of tables. Every export includes the link that replays
+//! the run, so that its numbers can be reproduced.
+
+use leptos::html;
+use leptos::prelude::*;
+
+use crate::export::{self, Captions, SvgImage};
+use crate::player::session::csv;
+use crate::widgets::button::Button;
+use crate::widgets::menu::Menu;
+
+/// Menu for CSV, SVG and PNG export.
+#[component]
+pub(super) fn ExportMenu(
+    #[prop(into)] title: Signal<String>,
+    /// The element to export, which contains either a chart or tables.
+    drawing: NodeRef<html::Div>,
+    /// Produces the rows of the CSV export.
+    #[prop(into)]
+    table: Callback<(), Vec<Vec<String>>>,
+) -> impl IntoView {
+    let link = move || {
+        let base = crate::url::current();
+        crate::url::absolute(&base)
+    };
+    let capture = move || {
+        let drawing = drawing.get_untracked()?;
+        let (title, footer, link) = (title.get_untracked(), document().title(), link());
+        let Some(chart) = drawing.query_selector(".chart-drawing svg").ok()? else {
+            return Some(SvgImage::from_tables(
+                &drawing,
+                Captions { title: &title, footer: &footer, link: &link },
+            ));
+        };
+        // The preceding element is the readout line, which shows the legend.
+        let legend = drawing.previous_element_sibling()?.text_content()?;
+        let extra_height = 0.0;
+        SvgImage::capture(
+            &chart,
+            Captions { title: &title, footer: &footer, link: &link },
+            extra_height,
+            &legend,
+        )
+    };
+    let export_csv = move |()| {
+        let mut rows = table.run(());
+        // Comparison tables mark their best and worst values with these symbols.
+        rows.iter_mut().flatten().for_each(|cell| cell.retain(|ch| !['★', '▼'].contains(&ch)));
+        // Append two columns: the chart's title and, under `run`, the link that replays the run.
+        let width = rows.iter().map(Vec::len).max().unwrap_or(0);
+        for (index, line) in rows.iter_mut().enumerate() {
+            line.resize(width, String::new());
+            line.extend(match index {
+                0 => ["title".to_owned(), "run".to_owned()],
+                1 => [title.get_untracked(), link()],
+                _ => Default::default(),
+            });
+        }
+        let mut text = Vec::new();
+        rows.iter().for_each(|line| csv::push_row(&mut text, line));
+        export::download_text(
+            &(export::file_stem(&title.get_untracked()) + ".csv"),
+            "text/csv",
+            &String::from_utf8_lossy(&text),
+        );
+    };
+    view! {
+        <Menu label="Export this chart" icon="export">
+            <Button label="Export CSV" data_role="chart-csv" on_press=export_csv />
+            <Button label="Export SVG" data_role="chart-svg" on_press=move |()| export::download_svg(capture().as_ref(), &title.get_untracked()) />
+            <Button label="Export PNG" data_role="chart-png" on_press=move |()| export::download_png(capture().map(|image| image.with_printed_link(&link())).as_ref(), &title.get_untracked()) />
+        </Menu>
+    }
+}
+
+/// Wraps tables with a title and an export menu.
+#[component]
+pub fn Tables(#[prop(into)] title: Signal<String>, children: Children) -> impl IntoView {
+    let node = NodeRef::<html::Div>::new();
+    let table = move |()| {
+        node.get_untracked().map_or_else(Vec::new, |root| {
+            // Tables that contain bar charts export raw numbers; others export the displayed text.
+            export::tables::numeric_rows(&root).unwrap_or_else(|| export::tables::text_rows(&root))
+        })
+    };
+    view! {
+        <div class="chart-head" data-role="tables-head"><h3>{move || title.get()}</h3><ExportMenu title=title drawing=node table=table /></div>
+        <div node_ref=node>{children()}</div>
+    }
+}

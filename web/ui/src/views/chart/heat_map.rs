@@ -1,0 +1,154 @@
+//! A heat map with one row per item and one column per interval of simulated time, called a
+//! *bucket*. The parent module supplies the frame, and defines *cursor* and *readout*.
+
+use leptos::html;
+use leptos::prelude::*;
+use shardlab_layout::chart::{Axis, heat_map_paths};
+use shardlab_layout::history::truncate;
+use shardlab_layout::point::{Point, Size, format_fixed, format_px};
+use shardlab_layout::unit;
+
+use super::{ChartFrame, MARGIN_BOTTOM, MARGIN_LEFT, MARGIN_TOP, vertical_line, x_tick_labels};
+use crate::player::Player;
+use crate::widgets::measure::use_element_size;
+
+/// Describes how a heat map's values are formatted and shaded.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub struct HeatScale {
+    /// A unit that `unit::format_value` understands.
+    pub unit: &'static str,
+    /// Displays bucket totals as rates.
+    pub per_second: bool,
+    /// Each lighter shade stands for half the value.
+    pub log: bool,
+}
+
+/// A quantity over time for each of several items, such as the requests that each node received.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct HeatMapData {
+    pub title: &'static str,
+    pub scale: HeatScale,
+    pub row_names: Vec<String>,
+    /// Each row holds one total per time bucket.
+    pub rows: Vec<Vec<u64>>,
+    pub bucket_micros: f64,
+    /// End of the last bucket, in microseconds.
+    pub end_micros: f64,
+}
+
+impl HeatMapData {
+    fn format_value(&self, amount: u64) -> String {
+        let factor = if self.scale.per_second { 1e6 / self.bucket_micros.max(1.0) } else { 1.0 };
+        unit::format_value(amount as f64 * factor, self.scale.unit)
+    }
+
+    fn max_value(&self) -> u64 {
+        self.rows.iter().flatten().max().copied().unwrap_or(0)
+    }
+
+    /// A header, and then one row per time bucket with its totals rather than rates.
+    fn csv_rows(&self) -> Vec<Vec<String>> {
+        let unit = self.scale.unit.trim_end_matches("/s");
+        let mut header = vec!["time (us)".to_owned()];
+        header.extend(self.row_names.iter().map(|name| format!("{name} ({unit})")));
+        let mut lines = vec![header];
+        for bucket in 0..self.rows.iter().map(Vec::len).max().unwrap_or(0) {
+            let start_micros = bucket as f64 * self.bucket_micros;
+            let total = |row: &Vec<u64>| row.get(bucket).copied().unwrap_or(0).to_string();
+            let mut line = vec![format_fixed(start_micros, /* decimals */ 1)];
+            line.extend(self.rows.iter().map(total));
+            lines.push(line);
+        }
+        lines
+    }
+}
+
+/// The shaded cells of a heat map, and the names of its rows.
+fn heat_cells(heat: &HeatMapData, x_axis: Axis, row_height: f64) -> impl IntoView + use<> {
+    const TEXT_HEIGHT: f64 = 12.0;
+    const MAX_NAME_CHARS: usize = 11;
+    let rows: Vec<&[u64]> = heat.rows.iter().map(Vec::as_slice).collect();
+    let columns = (heat.end_micros / heat.bucket_micros.max(1.0)).ceil() as usize;
+    let size =
+        Size { width: x_axis.end_px - x_axis.start_px, height: row_height * rows.len() as f64 };
+    let paths = heat_map_paths(&rows, columns, size, heat.scale.log);
+    let shades = paths.into_iter().enumerate().map(|(shade, path)| {
+        view! { <path class=format!("heat-{}", shade + 1) d=path></path> }
+    });
+    // Skip names when rows are shorter than the text.
+    let stride = ((TEXT_HEIGHT / row_height).ceil() as usize).max(1);
+    let names = heat.row_names.iter().enumerate().step_by(stride).map(|(index, name)| {
+        let y = MARGIN_TOP + (index as f64 + 0.5) * row_height;
+        let name = truncate(name, MAX_NAME_CHARS);
+        view! { <text class="chart-tick" x=format_px(x_axis.start_px - 6.0) y=format_px(y) text-anchor="end" dominant-baseline="middle">{name}</text> }
+    });
+    let (shades, names) = (shades.collect_view(), names.collect_view());
+    let position = format!("translate({} {})", format_px(x_axis.start_px), format_px(MARGIN_TOP));
+    view! { <g transform=position>{shades}</g>{names} }
+}
+
+/// A heat map over simulated time. Clicking it seeks to that time.
+#[component]
+pub fn HeatMap(player: Player, #[prop(into)] heat: Signal<HeatMapData>) -> impl IntoView {
+    let node = NodeRef::<html::Div>::new();
+    let size = use_element_size(node);
+    let cursor = RwSignal::new(None::<Point>);
+    let row_height = Memo::new(move |_| {
+        let rows = heat.with(|heat| heat.rows.len()).max(1) as f64;
+        // Rows share a target height of 180 pixels, within limits that keep them legible.
+        (180.0 / rows).clamp(3.0, 16.0)
+    });
+    let height = Memo::new(move |_| {
+        heat.with(|heat| heat.rows.len()) as f64 * row_height.get() + MARGIN_TOP + MARGIN_BOTTOM
+    });
+    let x_axis = Memo::new(move |_| {
+        let end_px = size.get().width.max(MARGIN_LEFT + 60.0) - 8.0;
+        Axis {
+            low: 0.0,
+            high: heat.with(|heat| heat.end_micros).max(1.0),
+            log: false,
+            start_px: MARGIN_LEFT + 22.0,
+            end_px,
+        }
+    });
+    let cell_readout = move |x: f64, y: f64| {
+        let row = ((y - MARGIN_TOP) / row_height.get()) as usize;
+        let time = x_axis.get().to_value(x);
+        heat.with(|heat| {
+            let row = row.min(heat.rows.len().saturating_sub(1));
+            let column = (time / heat.bucket_micros.max(1.0)) as usize;
+            let amount = heat.rows.get(row).and_then(|row| row.get(column)).copied().unwrap_or(0);
+            let name = heat.row_names.get(row).map_or("", String::as_str);
+            format!("{name} at {}: {}", unit::time(time), heat.format_value(amount))
+        })
+    };
+    let readout = Memo::new(move |_| match cursor.get() {
+        None => heat.with(|heat| {
+            let log_note =
+                if heat.scale.log { "; each fainter shade halves the value" } else { "" };
+            format!("Strongest shade: {}{log_note}", heat.format_value(heat.max_value()))
+        }),
+        Some(Point { x, y }) => cell_readout(x, y),
+    });
+    let seek_to_pixel = move |x: f64| {
+        player.pause();
+        player.seek(x_axis.get_untracked().to_value(x) as u64);
+    };
+    let table = move |()| heat.with_untracked(HeatMapData::csv_rows);
+    let cells = move || {
+        let (x_axis, row_height) = (x_axis.get(), row_height.get());
+        heat.with(|heat| heat_cells(heat, x_axis, row_height))
+    };
+    view! {
+        <ChartFrame title=Memo::new(move |_| heat.with(|heat| heat.title.to_owned())) readout=readout node=node height=height cursor=cursor
+            x_axis=x_axis on_pick=seek_to_pixel table=table
+        >
+            <svg width=move || format_px(size.get().width) height=move || format_px(height.get()) aria-hidden="true">
+                {cells}
+                {move || x_tick_labels(x_axis.get(), height.get(), &|value| if value == 0.0 { "0".to_owned() } else { unit::time(value) })}
+                {move || vertical_line("chart-now", x_axis.get().to_pixel(player.render_time() as f64), height.get())}
+                {move || cursor.get().map(|cursor| vertical_line("chart-cursor", cursor.x.max(x_axis.get().start_px), height.get()))}
+            </svg>
+        </ChartFrame>
+    }
+}
