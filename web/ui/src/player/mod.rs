@@ -11,8 +11,10 @@
 //!
 //! A *narrated* scenario is one with captions. The crate root defines the other terms.
 
+pub mod breakpoint;
 mod pacing;
 pub mod playback;
+mod refresh;
 pub mod selection;
 pub mod speed;
 pub mod stage_mode;
@@ -68,7 +70,7 @@ pub struct Player {
     pub shows_captions: RwSignal<bool>,
     pacer: StoredValue<pacing::Pacer>,
     /// Set while playback runs until a matching event.
-    pub breakpoint: RwSignal<Option<playback::Breakpoint>>,
+    pub breakpoint: RwSignal<Option<breakpoint::Breakpoint>>,
     /// A "run until" query that had not matched by the end of the run.
     pub unmatched_run_until: RwSignal<Option<String>>,
     /// The nodes, events or other items that the user has selected; at most two.
@@ -92,6 +94,7 @@ pub struct Player {
     animating: RwSignal<bool>,
     pub(crate) reduced_motion: Signal<bool>,
     frame_state: StoredValue<playback::FrameState>,
+    refresh_state: StoredValue<refresh::RefreshState>,
     shared_memos: StoredValue<SharedMemos, LocalStorage>,
 }
 
@@ -166,6 +169,7 @@ impl Player {
             selection: RwSignal::new(Vec::new()),
             snapshot,
             frame_state: StoredValue::new(playback::FrameState::default()),
+            refresh_state: StoredValue::new(refresh::RefreshState::default()),
         };
         player.drive_frames();
         player
@@ -269,21 +273,7 @@ impl Player {
         if self.clock.get_untracked() != now {
             self.clock.set(now);
         }
-        // Both polls are wall-clock rate limiters: they return whether an update is due.
-        let refresh_due = self.poll_refresh();
-        if self.revision.get_untracked() != revision
-            && (refresh_due || !self.rendering_throttled.get_untracked())
-        {
-            self.revision.set(revision);
-        }
-        let coarse_refresh_due = if self.rendering_throttled.get_untracked() {
-            self.poll_coarse_refresh()
-        } else {
-            refresh_due
-        };
-        if self.coarse_revision.get_untracked() != revision && coarse_refresh_due {
-            self.coarse_revision.set(revision);
-        }
+        self.publish_revision(revision);
         // Playback or simulating ahead may have finished the work that `progress` reports.
         self.sync_progress();
     }
@@ -380,10 +370,14 @@ impl Player {
         !self.verdicts_revealed.get() && self.stage_mode.get() != StageMode::Results
     }
 
-    /// Verdicts decided at or after this time are not shown yet.
+    /// The time of the first verdict ahead of the playhead, from which on verdicts are hidden.
+    /// `None` if none are hidden. Unlike the clock, this changes only when a verdict is passed.
     pub fn verdicts_hidden_from(self) -> Memo<Option<Time>> {
         Memo::new(move |_| {
-            let now = Time(self.hides_future_verdicts().then(|| self.clock.get())?);
+            if !self.hides_future_verdicts() {
+                return None;
+            }
+            let now = Time(self.clock.get());
             self.timeline_lanes.with(|lanes| {
                 let decision_times = lanes.verdicts.iter().map(|(marker, _)| marker.at);
                 decision_times.filter(|time| *time > now).min()
@@ -391,7 +385,8 @@ impl Player {
         })
     }
 
-    /// Memoizes a query that depends only on the scenario text.
+    /// Memoizes a query that is rerun when the scenario text changes, but not during playback,
+    /// unless the query itself tracks other signals.
     pub fn watch_text<T: ViewModel>(
         self,
         query: impl Fn(&Session) -> T + Send + Sync + 'static,

@@ -9,7 +9,7 @@
 //! Three mechanisms keep the page responsive under a heavy run:
 //!
 //! - Playback is *throttled* when there are too many events to animate individually. Views then
-//!   refresh only a few times a second.
+//!   refresh only a few times a second, as the `refresh` module decides.
 //! - A slow start-up or seek becomes the session's *pending work*, which look-ahead completes.
 //! - The run *halts* before an event that takes so long to simulate that it would freeze the page.
 //!
@@ -17,9 +17,8 @@
 
 use leptos::prelude::*;
 use leptos_use_raf_fn::{Pausable, UseRafFnOptions, use_raf_fn_with_options};
-use shardlab_runtime::session::{EventView, Session};
+use shardlab_runtime::session::Session;
 use std::cell::Cell;
-use std::sync::Arc;
 
 use super::{Player, StageMode, session, speed};
 use session::{Duration, Time};
@@ -44,30 +43,14 @@ const ADVANCE_BUDGET_MS: f64 = 24.0;
 const ADVANCE_STEPS: u64 = 8;
 /// The events simulated between two checks of the wall clock.
 const LOOKAHEAD_BATCH_EVENTS: u32 = 100;
-/// The events read from the trace at a time while searching for a breakpoint.
-const BREAKPOINT_BATCH_EVENTS: u32 = 512;
 /// Interval between updates of views of the whole run, such as the timeline, during look-ahead.
 const RUN_REFRESH_MS: f64 = 220.0;
 /// If the user prefers reduced motion, the playhead jumps at this interval instead of gliding.
 const REDUCED_MOTION_STEP_MS: f64 = 500.0;
-/// Interval between updates of rate-limited views of the current state during playback.
-const REFRESH_MS: f64 = 120.0;
 
 thread_local! {
     /// Timestamp of the last frame in which any player looked ahead.
     static LAST_LOOKAHEAD_FRAME_MS: Cell<f64> = const { Cell::new(0.0) };
-}
-
-type EventPredicate = dyn Fn(&Session, &EventView) -> bool + Send + Sync;
-
-/// Pauses playback at the first trace event that satisfies a predicate.
-#[derive(Clone)]
-pub struct Breakpoint {
-    /// Shown to the user if the run ends without a match.
-    description: String,
-    predicate: Arc<EventPredicate>,
-    /// Whether the matching event becomes the selection.
-    selects_event: bool,
 }
 
 /// Bookkeeping of the frame loop. The `_at` fields are wall-clock timestamps in milliseconds.
@@ -79,14 +62,6 @@ pub struct FrameState {
     lookahead_done: bool,
     /// The fraction of a simulated microsecond carried over to the next frame.
     fractional_micros: f64,
-    /// When the stage and other views of the current state were last updated.
-    refreshed_at: f64,
-    /// Position in the trace at the last refresh, used to measure the event rate.
-    refreshed_seq: u32,
-    /// No refresh has happened since playback started.
-    just_started: bool,
-    /// When `poll_coarse_refresh` last allowed an update of labels and tables.
-    coarse_refreshed_at: f64,
     /// Another player drives the clock.
     is_follower: bool,
     /// Subtracted from the look-ahead budget after late frames.
@@ -111,54 +86,6 @@ impl Player {
         }
     }
 
-    /// Whether a refresh is due: always while paused or as playback starts, otherwise every
-    /// `REFRESH_MS`. Each refresh also re-evaluates `rendering_throttled`.
-    pub(crate) fn poll_refresh(self) -> bool {
-        let now = wall_clock_ms();
-        let Some(state) = self.frame_state.try_get_value() else { return false };
-        let (playing, elapsed) = (self.playing.get_untracked(), now - state.refreshed_at);
-        if playing && elapsed <= REFRESH_MS && !state.just_started {
-            return false;
-        }
-        let (seq, node_count) =
-            self.read(|session| (session.seq_after(session.now()), session.node_count()));
-        // Playback has only just started, so count the coming events that look-ahead has computed.
-        let (events, millis) = if state.just_started {
-            let speed = speed::SPEEDS[self.speed_index.get_untracked()];
-            let interval = Duration((REFRESH_MS * 1000.0 * speed) as u64);
-            let seq_at_next_refresh =
-                self.read(|session| session.seq_after(session.now() + interval));
-            (seq_at_next_refresh - seq, REFRESH_MS)
-        } else {
-            (seq.saturating_sub(state.refreshed_seq), elapsed.max(1.0))
-        };
-        let rate = f64::from(events) * 1000.0 / millis;
-        let was_throttled = self.rendering_throttled.get_untracked();
-        let throttled = playing && speed::should_throttle(was_throttled, rate, node_count);
-        if throttled != was_throttled {
-            self.rendering_throttled.set(throttled);
-        }
-        self.frame_state.update_value(|state| {
-            state.refreshed_at = now;
-            state.refreshed_seq = seq;
-            state.just_started = false;
-        });
-        true
-    }
-
-    /// Whether textual views are due for an update in throttled mode. They update less often than
-    /// the stage and never right after it, because both updates would not fit in one frame.
-    pub(crate) fn poll_coarse_refresh(self) -> bool {
-        let now = wall_clock_ms();
-        let Some(state) = self.frame_state.try_get_value() else { return false };
-        let is_due = now - state.coarse_refreshed_at > 2.5 * REFRESH_MS
-            && now - state.refreshed_at > REFRESH_MS / 3.0;
-        if is_due {
-            self.frame_state.update_value(|state| state.coarse_refreshed_at = now);
-        }
-        is_due
-    }
-
     /// Calls [`Self::on_frame`] on every animation frame while `animating` is set.
     pub(super) fn drive_frames(self) {
         let options = UseRafFnOptions::default().immediate(false);
@@ -178,15 +105,7 @@ impl Player {
         self.advance_in_frame(&mut state, elapsed);
         self.look_ahead_in_frame(&mut state, timestamp_ms, elapsed);
         let has_work = self.playing.get_untracked() || !state.lookahead_done;
-        // Write back only these fields: a refresh during this frame may have changed the others.
-        self.frame_state.update_value(|stored| {
-            stored.last_frame_at = state.last_frame_at;
-            stored.run_refreshed_at = state.run_refreshed_at;
-            stored.lookahead_done = state.lookahead_done;
-            stored.fractional_micros = state.fractional_micros;
-            stored.lookahead_backoff_ms = state.lookahead_backoff_ms;
-            stored.pending_ms = state.pending_ms;
-        });
+        self.frame_state.update_value(|stored| *stored = state);
         if !has_work {
             self.animating.set(false);
         }
@@ -218,8 +137,13 @@ impl Player {
         let adjustment_ms = if is_late { 2.0 } else { -0.05 };
         state.lookahead_backoff_ms =
             (state.lookahead_backoff_ms + adjustment_ms).clamp(0.0, LOOKAHEAD_PLAYING_MS - 1.0);
-        // Only one player on the page looks ahead per frame.
-        if state.lookahead_done || LAST_LOOKAHEAD_FRAME_MS.replace(timestamp_ms) >= timestamp_ms {
+        if state.lookahead_done {
+            return;
+        }
+        // The budget is for the whole page, so only one player looks ahead per frame. All callbacks
+        // of a frame get the same timestamp, and the first player to record it takes the turn.
+        let is_turn_taken = LAST_LOOKAHEAD_FRAME_MS.replace(timestamp_ms) >= timestamp_ms;
+        if is_turn_taken {
             return;
         }
         let budget_ms = if !is_animated {
@@ -250,10 +174,11 @@ impl Player {
                 done = session.compute(LOOKAHEAD_BATCH_EVENTS);
             }
         });
-        if is_starting_or_seeking || self.read(Session::halted_at) != self.halted_at.get_untracked()
-        {
+        let has_halt_changed = self.read(Session::halted_at) != self.halted_at.get_untracked();
+        if is_starting_or_seeking || has_halt_changed {
             // Render in a separate task: drawing a large cluster costs as much as computing it.
             let notify_views = move || {
+                // The player may have been disposed before the task runs.
                 if self.frame_state.try_get_value().is_some() {
                     self.sync_signals();
                 }
@@ -290,47 +215,15 @@ impl Player {
             }
             (session.now().0, session.end().0)
         });
-        if let Some(breakpoint) = self.breakpoint.get_untracked()
-            && let Some(event) = self.find_breakpoint(&breakpoint, before, now)
-        {
-            self.breakpoint.set(None);
-            self.playing.set(false);
-            // The frame has advanced past the event, so go back to it.
-            self.seek(event.at.0);
-            if breakpoint.selects_event {
-                self.selection.set(vec![super::SelectedItem::Event(event.seq)]);
-            }
+        if self.stop_at_breakpoint(before, now) {
             return;
         }
         if now >= end {
-            if let Some(breakpoint) = self.breakpoint.get_untracked() {
-                self.unmatched_run_until.set(Some(breakpoint.description));
-            }
-            self.breakpoint.set(None);
+            self.abandon_breakpoint();
             self.pause();
         } else if self.read(Session::is_at_halt) {
             self.pause();
         }
-    }
-
-    /// The first matching event in `(from, to]`.
-    fn find_breakpoint(self, breakpoint: &Breakpoint, from: u64, to: u64) -> Option<EventView> {
-        self.read(|session| {
-            let mut seq = session.seq_after(Time(from));
-            loop {
-                let events = session.events(seq, BREAKPOINT_BATCH_EVENTS);
-                let last = events.last()?.seq;
-                for event in events {
-                    if event.at.0 > to {
-                        return None;
-                    }
-                    if (breakpoint.predicate)(session, &event) {
-                        return Some(event);
-                    }
-                }
-                seq = last + 1;
-            }
-        })
     }
 
     /// Starts playback, rewinding first if the run has ended.
@@ -338,7 +231,7 @@ impl Player {
         if self.read(|session| session.now() >= session.end()) {
             self.seek(0);
         }
-        self.frame_state.update_value(|state| state.just_started = true);
+        self.force_next_refresh();
         self.pacer.write_value().continue_from(self.clock.get_untracked());
         self.playing.set(true);
         self.request_frames();
@@ -418,38 +311,6 @@ impl Player {
             step(session);
         });
         self.request_frames();
-    }
-
-    /// Plays until a trace event's node name, kind and text contain every word of `query`. If
-    /// `query` is one of the known event `kinds`, only an event of that kind matches.
-    pub fn run_until(self, query: &str, kinds: &[&str]) {
-        let query = query.trim();
-        if query.is_empty() {
-            return;
-        }
-        let terms: Vec<String> =
-            query.to_ascii_lowercase().split_whitespace().map(str::to_owned).collect();
-        let required_kind = kinds.contains(&query).then(|| query.to_owned());
-        self.run_until_event(query, move |_, event| {
-            let line =
-                format!("{} {} {}", event.node_name, event.kind, event.text).to_ascii_lowercase();
-            required_kind.as_ref().is_none_or(|kind| event.kind == kind)
-                && terms.iter().all(|term| line.contains(term.as_str()))
-        });
-        if let Some(breakpoint) = &mut *self.breakpoint.write() {
-            breakpoint.selects_event = true;
-        }
-    }
-
-    /// Plays until a trace event satisfies `predicate`.
-    pub fn run_until_event(
-        self,
-        description: &str,
-        predicate: impl Fn(&Session, &EventView) -> bool + Send + Sync + 'static,
-    ) {
-        let (description, predicate) = (description.to_owned(), Arc::new(predicate));
-        self.breakpoint.set(Some(Breakpoint { description, predicate, selects_event: false }));
-        self.play();
     }
 
     /// Moves `steps` entries up or down the list of speeds.

@@ -1,0 +1,101 @@
+//! "Run until": playback that pauses at the first trace event that matches a condition.
+//!
+//! The simulator knows nothing of breakpoints. After each frame, the player searches the events
+//! that the frame passed, and seeks back to the first match.
+
+use leptos::prelude::*;
+use std::sync::Arc;
+
+use super::session::{EventView, Session, Time};
+use super::{Player, SelectedItem};
+
+/// The events read from the trace at a time while searching for a breakpoint.
+const BREAKPOINT_BATCH_EVENTS: u32 = 512;
+
+type EventPredicate = dyn Fn(&Session, &EventView) -> bool + Send + Sync;
+
+/// Pauses playback at the first trace event that satisfies a predicate.
+#[derive(Clone)]
+pub struct Breakpoint {
+    /// Shown to the user if the run ends without a match.
+    description: String,
+    predicate: Arc<EventPredicate>,
+    /// Whether the matching event becomes the selection.
+    selects_event: bool,
+}
+
+impl Player {
+    /// Plays until a trace event's node name, kind and text contain every word of `query`. If
+    /// `query` is one of the known event `kinds`, only an event of that kind matches.
+    pub fn run_until(self, query: &str, kinds: &[&str]) {
+        let query = query.trim();
+        if query.is_empty() {
+            return;
+        }
+        let terms: Vec<String> =
+            query.to_ascii_lowercase().split_whitespace().map(str::to_owned).collect();
+        let required_kind = kinds.contains(&query).then(|| query.to_owned());
+        self.run_until_event(query, move |_, event| {
+            let line =
+                format!("{} {} {}", event.node_name, event.kind, event.text).to_ascii_lowercase();
+            required_kind.as_ref().is_none_or(|kind| event.kind == kind)
+                && terms.iter().all(|term| line.contains(term.as_str()))
+        });
+        if let Some(breakpoint) = &mut *self.breakpoint.write() {
+            breakpoint.selects_event = true;
+        }
+    }
+
+    /// Plays until a trace event satisfies `predicate`.
+    pub fn run_until_event(
+        self,
+        description: &str,
+        predicate: impl Fn(&Session, &EventView) -> bool + Send + Sync + 'static,
+    ) {
+        let (description, predicate) = (description.to_owned(), Arc::new(predicate));
+        self.breakpoint.set(Some(Breakpoint { description, predicate, selects_event: false }));
+        self.play();
+    }
+
+    /// Pauses at the first matching event in `(from, to]`, and returns whether there was one.
+    pub(super) fn stop_at_breakpoint(self, from: u64, to: u64) -> bool {
+        let Some(breakpoint) = self.breakpoint.get_untracked() else { return false };
+        let Some(event) = self.find_breakpoint(&breakpoint, from, to) else { return false };
+        self.breakpoint.set(None);
+        self.playing.set(false);
+        // The frame has advanced past the event, so go back to it.
+        self.seek(event.at.0);
+        if breakpoint.selects_event {
+            self.selection.set(vec![SelectedItem::Event(event.seq)]);
+        }
+        true
+    }
+
+    /// Removes the breakpoint at the end of the run, and tells the user that nothing matched.
+    pub(super) fn abandon_breakpoint(self) {
+        if let Some(breakpoint) = self.breakpoint.get_untracked() {
+            self.unmatched_run_until.set(Some(breakpoint.description));
+        }
+        self.breakpoint.set(None);
+    }
+
+    /// The first matching event in `(from, to]`.
+    fn find_breakpoint(self, breakpoint: &Breakpoint, from: u64, to: u64) -> Option<EventView> {
+        self.read(|session| {
+            let mut seq = session.seq_after(Time(from));
+            loop {
+                let events = session.events(seq, BREAKPOINT_BATCH_EVENTS);
+                let last = events.last()?.seq;
+                for event in events {
+                    if event.at.0 > to {
+                        return None;
+                    }
+                    if (breakpoint.predicate)(session, &event) {
+                        return Some(event);
+                    }
+                }
+                seq = last + 1;
+            }
+        })
+    }
+}
