@@ -115,6 +115,7 @@ pub fn capture_visible_drawing(overlay_svg: impl Fn(&Element) -> String) -> Opti
         let micros = clock.get_attribute("data-at")?.parse().ok()?;
         Some(format!("{page_title}, at {}", shardlab_layout::unit::timestamp(micros)))
     })?;
+    // The page's legend explains the message symbols, which a chart does not have.
     let legend = document().query_selector(".lab .legend").ok()?.filter(|_| chart.is_none());
     let legend_height = legend.as_ref().map_or(0.0, |legend| f64::from(legend.scroll_height()));
     let mut image = SvgImage::capture(
@@ -149,24 +150,13 @@ impl SvgImage {
         // The title lies at negative y, so that the drawing keeps its coordinates.
         let title_height = CAPTION_HEIGHT;
         // Use the colors of the current theme.
-        let background = document().create_element_ns(Some(SVG_NAMESPACE), "rect").ok()?;
         let root = document().body()?.parent_element()?;
         let colors = window().get_computed_style(&root).ok()??;
-        let set = |name, value: &str| background.set_attribute(name, value).ok();
-        set("y", &format!("{}", -title_height as i64))?;
-        set("width", "100%")?;
-        set("height", "100%")?;
-        set("fill", &colors.get_property_value("background-color").ok()?)?;
+        let background_color = colors.get_property_value("background-color").ok()?;
+        let background = background_rect(-title_height, &background_color)?;
         let text_color = colors.get_property_value("color").ok()?;
-        let text_line = |text: &str, y: f64, font_weight: u32| -> Option<web_sys::Node> {
-            let line = document().create_element_ns(Some(SVG_NAMESPACE), "text").ok()?;
-            line.set_text_content(Some(text));
-            let style = format!("fill:{text_color};font:{font_weight} 13px system-ui,sans-serif");
-            line.unchecked_ref::<web_sys::HtmlElement>().style().set_css_text(&style);
-            line.set_attribute("x", "8").ok()?;
-            line.set_attribute("y", &format!("{}", y as i64)).ok()?;
-            Some(line.into())
-        };
+        let text_line =
+            |text: &str, y: f64, font_weight: u32| caption_line(text, y, font_weight, &text_color);
         // Add the note, the footer and the title.
         for line in wrap(note, (width / CHAR_WIDTH) as usize) {
             height += LINE_HEIGHT;
@@ -180,16 +170,43 @@ impl SvgImage {
         copy.append_child(&link).ok()?;
         // One caption row each for the title and the footer.
         height += 2.0 * CAPTION_HEIGHT;
+        // Turn the copy into a document of its own, whose view includes the captions.
         copy.set_attribute("xmlns", SVG_NAMESPACE).ok()?;
-        let view_box =
-            [0.0, -title_height, width, height].map(|edge| (edge.round() as i64).to_string());
-        copy.set_attribute("viewBox", &view_box.join(" ")).ok()?;
-        copy.set_attribute("width", &view_box[2]).ok()?;
-        copy.set_attribute("height", &view_box[3]).ok()?;
+        let [left, top, view_width, view_height] =
+            [0.0, -title_height, width, height].map(|pixels| (pixels.round() as i64).to_string());
+        copy.set_attribute("viewBox", &format!("{left} {top} {view_width} {view_height}")).ok()?;
+        copy.set_attribute("width", &view_width).ok()?;
+        copy.set_attribute("height", &view_height).ok()?;
         copy.prepend_with_node_1(&background).ok()?;
         let text = web_sys::XmlSerializer::new().ok()?.serialize_to_string(&copy).ok()?;
         Some(Self { text, width, height })
     }
+}
+
+/// A rectangle that fills an image whose upper edge is at y = `top`.
+fn background_rect(top: f64, color: &str) -> Option<Element> {
+    let rect = document().create_element_ns(Some(SVG_NAMESPACE), "rect").ok()?;
+    rect.set_attribute("y", &(top as i64).to_string()).ok()?;
+    rect.set_attribute("width", "100%").ok()?;
+    rect.set_attribute("height", "100%").ok()?;
+    rect.set_attribute("fill", color).ok()?;
+    Some(rect)
+}
+
+/// A left-aligned line of text on the baseline `y`.
+fn caption_line(text: &str, y: f64, font_weight: u32, color: &str) -> Option<web_sys::Node> {
+    let line = document().create_element_ns(Some(SVG_NAMESPACE), "text").ok()?;
+    line.set_text_content(Some(text));
+    set_style(&line, &format!("fill:{color};font:{font_weight} 13px system-ui,sans-serif"));
+    line.set_attribute("x", "8").ok()?;
+    line.set_attribute("y", &(y as i64).to_string()).ok()?;
+    Some(line.into())
+}
+
+/// Sets an inline style. The Content Security Policy blocks the `style` attribute, but allows the
+/// `style` property. An SVG element has that property too, so the cast is harmless.
+fn set_style(element: &Element, css: &str) {
+    element.unchecked_ref::<web_sys::HtmlElement>().style().set_css_text(css);
 }
 
 /// Breaks `text` after the last space within `max_chars`. If a line has no such space, it takes all
@@ -218,8 +235,7 @@ fn inline_styles(source: &Element, copy: &Element) {
             (is_set || is_paint).then(|| format!("{name}:{value};"))
         };
         let css: String = INLINED_STYLES.iter().filter_map(declaration).collect();
-        // The Content Security Policy blocks the `style` attribute, but allows this API.
-        copy.unchecked_ref::<web_sys::HtmlElement>().style().set_css_text(&css);
+        set_style(copy, &css);
     }
     let (from, to) = (source.children(), copy.children());
     for index in 0..from.length().min(to.length()) {

@@ -50,12 +50,14 @@ struct KeyCopy {
 
 fn sampled_keys(session: &Session, cluster: usize) -> Vec<KeyCopy> {
     let Some(spec) = session.scenario().clusters.get(cluster) else { return Vec::new() };
+    // The declaration gives the initial node count, whatever has joined or left since.
     let modulus = u64::from(spec.common.nodes).max(1);
     let mut copies = Vec::new();
     for key in session.sample_keys(cluster as u32, SAMPLED_KEYS) {
-        // The first copy started on the node of the key's remainder, and the others on its
-        // successors. Node names count from `n1`.
-        let initial_owner = |rank| format!("n{}", (key.position % modulus + rank) % modulus + 1);
+        // The first copy started on the node of the key's remainder, and each further copy on the
+        // next node. With 4 nodes and 2 replicas, remainder 3 gives `n4` and `n1`.
+        let remainder = key.position % modulus;
+        let initial_owner = |replica: u64| format!("n{}", (remainder + replica) % modulus + 1);
         let initial: Vec<_> =
             (0..u64::from(spec.common.replicas).max(1)).map(initial_owner).collect();
         for holder in key.holders {

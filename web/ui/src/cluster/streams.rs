@@ -18,6 +18,8 @@ use shardlab_layout::unit;
 const RIBBON_BEND: f64 = -0.22;
 /// Nodes in a row need a higher arch to clear those between them.
 const ROW_RIBBON_BEND: f64 = -0.95;
+/// The width of a ribbon whose stream has just ended.
+const IDLE_WIDTH_PX: f64 = 1.5;
 const NO_SIDEWAYS_SHIFT: f64 = 0.0;
 const DASH_SPEED_PX_PER_SECOND: f64 = 48.0;
 /// The dash animation repeats with this period.
@@ -28,6 +30,16 @@ const DASH_CYCLE_MICROS: u64 = 4_000_000;
 struct Link<T> {
     from: T,
     to: T,
+}
+
+/// The progress of one stream, and the rate against which its ribbon's width is scaled.
+#[derive(Clone, Copy, PartialEq)]
+struct StreamProgress {
+    transferred_keys: f64,
+    unsent_keys: f64,
+    bytes_per_second: f64,
+    /// The rate of the fastest stream in any cluster, so that clusters can be compared.
+    max_bytes_per_second: f64,
 }
 
 #[component]
@@ -62,11 +74,16 @@ fn StreamMark(
     to: u32,
     thumbnail: bool,
 ) -> impl IntoView {
-    let stream_and_max_rate = player.watch_snapshot(move |snapshot| {
+    let progress = player.watch_snapshot(move |snapshot| {
         let streams = || snapshot.streams.iter();
         let stream = streams().find(|stream| stream.from.0 == from && stream.to.0 == to)?;
         let max_rate = streams().map(|stream| stream.bytes_per_second).max().unwrap_or(0);
-        Some((*stream, max_rate))
+        Some(StreamProgress {
+            transferred_keys: stream.keys as f64,
+            unsent_keys: stream.unsent_keys as f64,
+            bytes_per_second: stream.bytes_per_second as f64,
+            max_bytes_per_second: max_rate as f64,
+        })
     });
     let names = player.watch_snapshot(move |snapshot| {
         let name = |id: u32| {
@@ -83,23 +100,19 @@ fn StreamMark(
         })
     };
     let width = move || {
-        stream_and_max_rate.get().map_or(1.5, |(stream, max_rate)| {
-            stream_width(stream.bytes_per_second as f64, max_rate as f64)
+        progress.get().map_or(IDLE_WIDTH_PX, |progress| {
+            stream_width(progress.bytes_per_second, progress.max_bytes_per_second)
         })
     };
     let description = move || {
-        stream_and_max_rate
-            .get()
-            .map(|(stream, _)| {
-                let Link { from, to } = names.get();
-                format!(
-                    "{from} streams keys to {to}: {} transferred, {} remaining, {}/s",
-                    unit::count(stream.keys as f64),
-                    unit::count(stream.unsent_keys as f64),
-                    unit::bytes(stream.bytes_per_second as f64)
-                )
-            })
-            .unwrap_or_default()
+        let Some(progress) = progress.get() else { return String::new() };
+        let Link { from, to } = names.get();
+        format!(
+            "{from} streams keys to {to}: {} transferred, {} remaining, {}/s",
+            unit::count(progress.transferred_keys),
+            unit::count(progress.unsent_keys),
+            unit::bytes(progress.bytes_per_second)
+        )
     };
     let selection = move || {
         let Link { from, to } = names.get_untracked();

@@ -93,7 +93,7 @@ struct Traffic {
 
 impl Traffic {
     fn watch(player: Player) -> Memo<Self> {
-        let next_unseen_event_seq = StoredValue::new(0_u32);
+        let next_unseen_event_seq = StoredValue::new(None::<u32>);
         Memo::new(move |_| {
             let now = player.clock.get();
             // Also recompute when the scenario's text is edited or throttling changes.
@@ -101,7 +101,7 @@ impl Traffic {
             player.rendering_throttled.track();
             let end = player.read(|session| session.seq_after(session.now()));
             let mut deliveries = deliveries_between(player, next_unseen_event_seq.get_value(), end);
-            next_unseen_event_seq.set_value(end);
+            next_unseen_event_seq.set_value(Some(end));
             // One line per link.
             deliveries.sort_by_key(|arrival| (arrival.from, arrival.to));
             deliveries.dedup_by_key(|arrival| (arrival.from, arrival.to));
@@ -139,10 +139,13 @@ impl Traffic {
 /// A frame that covers more trace events reads only the latest ones.
 const MAX_EVENTS_PER_FRAME: u32 = 160;
 
-/// The deliveries among the trace events `since..end`. There are none while paused, after a
-/// backward seek, and on the first frame, when `since` is 0.
-fn deliveries_between(player: Player, since: u32, end: u32) -> Vec<Arrival> {
-    if !player.playing.get_untracked() || since > end || since == 0 {
+/// The deliveries among the trace events `since..end`. `since` is `None` on the first frame.
+fn deliveries_between(player: Player, since: Option<u32>, end: u32) -> Vec<Arrival> {
+    // Events that precede the first frame, or that a run begins with, did not pass during playback.
+    let Some(since) = since.filter(|since| *since > 0) else { return Vec::new() };
+    // While paused, time changes only by seeking or stepping, which should leave no trails.
+    let has_moved_backward = since > end;
+    if !player.playing.get_untracked() || has_moved_backward {
         return Vec::new();
     }
     let start = since.max(end.saturating_sub(MAX_EVENTS_PER_FRAME));

@@ -72,10 +72,15 @@ fn push_text(svg: &mut String, x: usize, y: usize, weight: u32, text: &str) {
         write!(svg, r#"<text x="{x}" y="{y}" font-weight="{weight}">{}</text>"#, escape_xml(text));
 }
 
+/// Whether a row from [`text_rows`] is a caption. A table row with one cell is treated like one.
+fn is_caption(line: &[String]) -> bool {
+    line.len() == 1
+}
+
 /// The width of each column in characters, including a gap. Captions do not count.
 fn column_widths(lines: &[Vec<String>]) -> Vec<usize> {
     let mut widths = vec![0; lines.iter().map(Vec::len).max().unwrap_or(0)];
-    for line in lines.iter().filter(|line| line.len() > 1) {
+    for line in lines.iter().filter(|line| !is_caption(line)) {
         for (width, cell) in widths.iter_mut().zip(line) {
             *width = (cell.chars().count() + 2).max(*width);
         }
@@ -127,20 +132,19 @@ impl SvgImage {
         let mut width_chars = captions.footer.len().max(captions.title.len());
         push_text(&mut svg, CHAR_WIDTH, y, BOLD_FONT_WEIGHT, captions.title);
         for (row, line) in query_all(root, ROW_SELECTOR).iter().zip(&lines) {
-            let (mut x_chars, is_caption) = (1, line.len() == 1);
+            let is_caption = is_caption(line);
+            let weight = if is_caption { BOLD_FONT_WEIGHT } else { NORMAL_FONT_WEIGHT };
+            // The horizontal position counts characters, and starts after a margin of one.
+            let mut x_chars = 1;
             y += if is_caption { LINE_HEIGHT * 3 / 2 } else { LINE_HEIGHT };
             for (width, cell) in widths.iter().zip(line) {
-                push_text(
-                    &mut svg,
-                    x_chars * CHAR_WIDTH,
-                    y,
-                    if is_caption { BOLD_FONT_WEIGHT } else { NORMAL_FONT_WEIGHT },
-                    cell,
-                );
+                push_text(&mut svg, x_chars * CHAR_WIDTH, y, weight, cell);
+                // A caption may be wider than the first column.
                 x_chars += cell.chars().count().max(*width);
             }
-            if let parts @ [_, ..] = &query_all(row, ".bar-track > *")[..] {
-                for part in parts {
+            let bar_parts = query_all(row, ".bar-track > *");
+            if !bar_parts.is_empty() {
+                for part in &bar_parts {
                     push_bar_part(&mut svg, part, x_chars * CHAR_WIDTH, y);
                 }
                 x_chars += BAR_WIDTH_CHARS;

@@ -77,8 +77,10 @@ pub fn label_by_kind(message: &InFlightMessageView) -> Option<String> {
 /// The factor by which the whole picture, including its text, is scaled after layout.
 fn zoom(available: Size, node_count: usize, is_thumbnail: bool) -> f64 {
     if is_thumbnail {
+        // Shrinking the text gives a larger cluster more room in the layout.
         return if node_count > 8 { 0.58 } else { 0.85 };
     }
+    // A picture with the whole stage to itself would look sparse at its normal size.
     let has_whole_stage = available.width > 1_200.0 && available.height > 400.0;
     if has_whole_stage { 1.25 } else { 1.0 }
 }

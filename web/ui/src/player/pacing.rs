@@ -50,10 +50,11 @@ impl Player {
     pub(super) fn frame_advance(self, elapsed_ms: f64) -> f64 {
         let base = speed::SPEEDS[self.speed_index.get_untracked()];
         let (now, mut pacer) = (self.clock.get_untracked(), self.pacer.write_value());
-        if !self.auto_speed.get_untracked()
-            || self.breakpoint.with_untracked(Option::is_some)
-            || self.stage_mode.get_untracked() == StageMode::Results
-        {
+        // Nobody watches the messages while running to a breakpoint or reading the results, so
+        // neither should wait at captions or slow down for bursts.
+        let has_breakpoint = self.breakpoint.with_untracked(Option::is_some);
+        let shows_results = self.stage_mode.get_untracked() == StageMode::Results;
+        if !self.auto_speed.get_untracked() || has_breakpoint || shows_results {
             pacer.continue_from(now);
             return elapsed_ms * 1e3 * base;
         }
@@ -78,6 +79,7 @@ impl Player {
 
 /// The sorted times of all captions, and of faults and protocol events if they are rare.
 fn key_moments(lanes: &TimelineLanes) -> Vec<u64> {
+    // Markers less than one bucket of the timeline apart form a burst, such as an election's votes.
     let sparse = [&lanes.faults, &lanes.protocol_events].into_iter().filter(|lane| {
         let bursts =
             lane.chunk_by(|earlier, later| later.at.since(earlier.at) < lanes.bucket_width);
@@ -104,6 +106,7 @@ fn flight_time(session: &Session, seq: u32) -> Option<Range<u64>> {
         return None;
     }
     let delivery = session.event(seq)?;
+    // The cause of a delivery is the event that sent the message.
     let send = delivery.cause.filter(|send| !session.sends_background_message(*send))?;
     Some(session.event(send)?.at.0..delivery.at.0)
 }

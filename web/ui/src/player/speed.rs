@@ -39,6 +39,7 @@ fn ratio(a: f64, b: f64) -> f64 {
 /// the hysteresis prevents flicker.
 #[must_use]
 pub fn should_throttle(was_throttled: bool, rate: f64, nodes: usize) -> bool {
+    /// A larger cluster is slow to redraw however few events it has.
     const MAX_NODES: usize = 150;
     const MAX_EVENT_RATE: f64 = 2_400.0;
     let max_rate = if was_throttled { MAX_EVENT_RATE / 2.0 } else { MAX_EVENT_RATE };

@@ -77,20 +77,15 @@ pub fn EventList(player: Player, #[prop(into)] events: Signal<Vec<EventView>>) -
 
 /// Collapses consecutive identical events on a node into the last one, with a count.
 fn collapse_repeats(chain: Vec<EventView>) -> Vec<EventView> {
-    let mut lines: Vec<(EventView, usize)> = Vec::new();
-    for event in chain {
-        match lines.last_mut() {
-            Some((line, count)) if line.node_name == event.node_name && line.text == event.text => {
-                (*line, *count) = (event, *count + 1);
-            }
-            _ => lines.push((event, 1)),
+    let is_repeat = |a: &EventView, b: &EventView| a.node_name == b.node_name && a.text == b.text;
+    let collapse = |repeats: &[EventView]| {
+        let mut last = repeats[repeats.len() - 1].clone();
+        if repeats.len() > 1 {
+            last.text = format!("{}, {} times", last.text, repeats.len());
         }
-    }
-    let with_count = |(event, count): (EventView, usize)| match count {
-        1 => event,
-        _ => EventView { text: format!("{}, {count} times", event.text), ..event },
+        last
     };
-    lines.into_iter().map(with_count).collect()
+    chain.chunk_by(is_repeat).map(collapse).collect()
 }
 
 /// The causal chain of an event, root cause first.

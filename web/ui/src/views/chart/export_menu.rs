@@ -43,25 +43,11 @@ pub(super) fn ExportMenu(
         )
     };
     let export_csv = move |()| {
-        let mut rows = table.run(());
-        // Comparison tables mark their best and worst values with these symbols.
-        rows.iter_mut().flatten().for_each(|cell| cell.retain(|ch| !['★', '▼'].contains(&ch)));
-        // Append two columns: the chart's title and, under `run`, the link that replays the run.
-        let width = rows.iter().map(Vec::len).max().unwrap_or(0);
-        for (index, line) in rows.iter_mut().enumerate() {
-            line.resize(width, String::new());
-            line.extend(match index {
-                0 => ["title".to_owned(), "run".to_owned()],
-                1 => [title.get_untracked(), link()],
-                _ => Default::default(),
-            });
-        }
-        let mut text = Vec::new();
-        rows.iter().for_each(|line| csv::push_row(&mut text, line));
+        let text = csv_with_source(table.run(()), title.get_untracked(), link());
         export::download_text(
             &(export::file_stem(&title.get_untracked()) + ".csv"),
             "text/csv",
-            &String::from_utf8_lossy(&text),
+            &text,
         );
     };
     view! {
@@ -71,6 +57,22 @@ pub(super) fn ExportMenu(
             <Button label="Export PNG" data_role="chart-png" on_press=move |()| export::download_png(capture().map(|image| image.with_printed_link(&link())).as_ref(), &title.get_untracked()) />
         </Menu>
     }
+}
+
+/// Formats a header and data rows as CSV. CSV has no comments, so the title and the link to the
+/// run go into two extra columns, which only the first data row fills.
+fn csv_with_source(mut rows: Vec<Vec<String>>, title: String, link: String) -> String {
+    // Comparison tables mark their best and worst values with these symbols.
+    rows.iter_mut().flatten().for_each(|cell| cell.retain(|ch| !['★', '▼'].contains(&ch)));
+    let width = rows.iter().map(Vec::len).max().unwrap_or(0);
+    let mut extra_cells = [["title".to_owned(), "run".to_owned()], [title, link]].into_iter();
+    for row in &mut rows {
+        row.resize(width, String::new());
+        row.extend(extra_cells.next().unwrap_or_default());
+    }
+    let mut text = Vec::new();
+    rows.iter().for_each(|row| csv::push_row(&mut text, row));
+    String::from_utf8_lossy(&text).into_owned()
 }
 
 /// Wraps tables with a title and an export menu.
