@@ -78,10 +78,12 @@ pub fn fit(frame: Rect, title_height: f64, count: usize) -> BucketLayout {
         anchor: "middle",
     };
     let (buckets, nodes) = columns.map(|x| (bucket(x), node(x))).unzip();
+    // There is no ring, but its radius still scales the clients' symbols and their spacing.
     let radius = height.min(frame.width) * 0.35;
     let geometry = RingGeometry {
         center,
         radius,
+        radius_y: radius,
         band_width: 0.0,
         node_radius,
         spacing,

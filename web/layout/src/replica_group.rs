@@ -67,8 +67,8 @@ pub fn split_frame(frame: Rect, log_rows: usize) -> FrameAreas {
     } else {
         preferred_log_height.min(frame.height * 0.5)
     };
-    let log_height =
-        if log_rows > 0 && frame.height - log_height < MIN_RING_HEIGHT { 0.0 } else { log_height };
+    let crowds_out_ring = log_rows > 0 && frame.height - log_height < MIN_RING_HEIGHT;
+    let log_height = if crowds_out_ring { 0.0 } else { log_height };
     let ring_height = frame.height - log_height;
     let logs = Rect { y: frame.y + ring_height, height: log_height, ..frame };
     FrameAreas { ring: Rect { height: ring_height, ..frame }, logs }
@@ -82,8 +82,7 @@ pub fn angles(count: usize) -> Vec<f64> {
 }
 
 /// Fits `count` nodes on an ellipse, reserving `title_height` pixels on top and optionally space
-/// for labels and clients. The result reuses the hash ring's geometry type, which has only one
-/// radius: `radius` holds the x radius, and `band_width` the y radius.
+/// for labels and clients.
 #[must_use]
 pub fn fit(
     frame: Rect,
@@ -105,6 +104,7 @@ pub fn fit(
         (width.min(height) * 0.095).clamp(if with_labels { 11.0 } else { 8.0 }, 24.0);
     // Leave space for the leader's crown and the election timer arcs.
     let radius_y = (height / 2.0 - preferred_node_radius - 12.0).clamp(12.0, 190.0);
+    // In a wide frame, the cap keeps the ellipse from becoming so flat that it reads as two rows.
     let radius_x = (width / 2.0 - preferred_node_radius - label_margin)
         .max(18.0)
         .min((radius_y * 1.5).max(120.0));
@@ -133,7 +133,8 @@ pub fn fit(
     RingGeometry {
         center,
         radius: radius_x,
-        band_width: radius_y,
+        radius_y,
+        band_width: 0.0,
         node_radius,
         spacing,
         nodes,

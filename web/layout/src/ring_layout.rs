@@ -20,7 +20,10 @@ pub struct RingGeometry {
     pub center: Point,
     /// Radius of the ownership band's center line.
     pub radius: f64,
-    /// Width of the ownership band.
+    /// Equals `radius`, except in a Raft group. Its nodes lie on an ellipse, whose horizontal and
+    /// vertical radii are `radius` and this.
+    pub radius_y: f64,
+    /// Width of the ownership band; zero in the drawings that have none.
     pub band_width: f64,
     pub node_radius: f64,
     /// Minimum distance between node centers.
@@ -121,6 +124,8 @@ pub fn labels_overlap(nodes: &[NodePosition], node_radius: f64) -> bool {
         let (own_corner, other_corner) = (label_top_left(node), label_top_left(other));
         let hits_label = (own_corner.x - other_corner.x).abs() < width
             && (own_corner.y - other_corner.y).abs() < height;
+        // Treating the other node as a square, it touches the label if its center lies within the
+        // label's rectangle grown by the node's radius.
         let (x, y) = (other.center.x - own_corner.x, other.center.y - own_corner.y);
         let hits_node = (-node_radius..width + node_radius).contains(&x)
             && (-node_radius..height + node_radius).contains(&y);
@@ -157,6 +162,8 @@ fn lay_out(frame: Rect, title_height: f64, angles: &[f64], labels: LabelPlacemen
     let margin_y = if show_labels { node_radius + 44.0 } else { node_radius + 8.0 };
     let orbit_radius = (height / 2.0 - margin_y).min(width / 2.0 - margin_x);
     let band_width = (side * 0.036).clamp(7.0, 20.0);
+    // The band lies just inside the nodes. In a tiny frame it keeps a minimum size instead, and
+    // pushes the orbit outward.
     let radius =
         (orbit_radius - node_radius - band_width * 0.5 - (side * 0.016).max(4.0)).max(16.0);
     let orbit_radius = orbit_radius.max(radius + band_width);
@@ -173,7 +180,17 @@ fn lay_out(frame: Rect, title_height: f64, angles: &[f64], labels: LabelPlacemen
         })
         .collect();
     let spacing = min_angle_gap.min(TAU / count) * orbit_radius;
-    RingGeometry { center, radius, band_width, node_radius, spacing, nodes, show_labels, top }
+    RingGeometry {
+        center,
+        radius,
+        radius_y: radius,
+        band_width,
+        node_radius,
+        spacing,
+        nodes,
+        show_labels,
+        top,
+    }
 }
 
 /// Adds a label to the node at `center`. Labels go outside the ring: beside the node, or above or

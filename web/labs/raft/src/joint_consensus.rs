@@ -29,14 +29,12 @@ fn outline_path(layout: &ClusterLayout, voters: &[NodeId], gap: f64) -> String {
     // `storage_ids` lists the cluster's replicas in drawing order.
     let is_voter: Vec<bool> =
         layout.storage_ids.iter().map(|id| voters.contains(&NodeId(*id))).collect();
-    // Replicas lie on an ellipse. The geometry type is shared with the hash ring drawing: here
-    // `radius` is the x radius and `band_width` the y radius.
     let geometry = &layout.geometry;
     let inset = geometry.node_radius + gap;
     let outline = Ellipse {
         center: geometry.center,
         radius_x: geometry.radius - inset,
-        radius_y: geometry.band_width - inset,
+        radius_y: geometry.radius_y - inset,
     };
     membership_path(outline, &is_voter)
 }
@@ -74,7 +72,7 @@ pub fn JointConsensus(
             <g class="outlines" data-role="joint">
                 <path class="voters-new" d=new_outline></path>
                 <path class="voters-old" d=old_outline></path>
-                <Show when=move || !is_thumbnail && layout.with(|layout| layout.geometry.band_width > MIN_Y_RADIUS_FOR_LEGEND_PX)>
+                <Show when=move || !is_thumbnail && layout.with(|layout| layout.geometry.radius_y > MIN_Y_RADIUS_FOR_LEGEND_PX)>
                     <text class="outline-label" x=x y=move || y(-6.0) text-anchor="middle">"old voters ╌╌"</text>
                     <text class="outline-label" x=x y=move || y(10.0) text-anchor="middle">"new voters ──"</text>
                 </Show>

@@ -53,13 +53,37 @@ pub struct NodeBox {
     pub note: Note,
 }
 
+/// The part that a replica plays in its shard. Dots are drawn in the order of the variants.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum ReplicaRole {
+    #[default]
+    Follower,
+    /// A copy that a migration is still filling.
+    Incoming,
+    Leader,
+    /// The machine is down, whatever role the replica had.
+    Offline,
+}
+
+impl ReplicaRole {
+    /// The word in tooltips, which is also the CSS class.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Follower => "follower",
+            Self::Incoming => "incoming",
+            Self::Leader => "leader",
+            Self::Offline => "offline",
+        }
+    }
+}
+
 /// Determines the CSS classes of a tile or dot.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ReplicaStyle {
     /// One-based index into the node palette.
     pub hue: usize,
-    /// `leader`, `follower`, `incoming` or `offline`.
-    pub role: &'static str,
+    pub role: ReplicaRole,
     pub tone: Tone,
     pub is_selected: bool,
 }
@@ -129,13 +153,13 @@ impl<'m> Machine<'m> {
 
     fn style(&self, shard: &Shard, group: &Group, selected: Option<&str>) -> ReplicaStyle {
         let role = if self.node.is_down {
-            "offline"
+            ReplicaRole::Offline
         } else if shard.is_incoming {
-            "incoming"
+            ReplicaRole::Incoming
         } else if self.leads(group) {
-            "leader"
+            ReplicaRole::Leader
         } else {
-            "follower"
+            ReplicaRole::Follower
         };
         // The replica takes its most severe tone. A group without a leader is waiting.
         let tones = shard.details.iter().map(|(tone, _)| *tone);
@@ -149,7 +173,8 @@ impl<'m> Machine<'m> {
     }
 
     fn tile(&self, shard: &Shard, group: &Group, frame: Rect, style: ReplicaStyle) -> Tile {
-        let star = if style.role == "leader" && group.members.len() > 1 { "★" } else { "" };
+        let star =
+            if style.role == ReplicaRole::Leader && group.members.len() > 1 { "★" } else { "" };
         let leaderless = if group.leader.is_none() { ", no leader" } else { "" };
         let (name, node) = (&shard.name, &self.node.name);
         Tile {
@@ -165,7 +190,7 @@ impl<'m> Machine<'m> {
             heading: format!("{name}{star}"),
             description: format!(
                 "{name} on {node}, {}{leaderless}: {}",
-                style.role,
+                style.role.name(),
                 shard.summary()
             ),
             ..Tile::default()
@@ -174,18 +199,21 @@ impl<'m> Machine<'m> {
 }
 
 impl Tile {
+    /// Adds the text that only a tile at `Detail::Full` has room for.
     fn add_details(&mut self, shard: &Shard, group: &Group) {
         let max_chars = (self.frame.width - 6.0) / CHAR_WIDTH;
         let details = shard.details.iter().cloned();
         self.details =
             details.map(|(tone, text)| (tone, unit::truncate(text, max_chars))).collect();
-        let awaits_leader = group.leader.is_none() && self.style.role == "follower";
+        // The tile has no line to spare, so this notice replaces the first detail.
+        let awaits_leader = group.leader.is_none() && self.style.role == ReplicaRole::Follower;
         if awaits_leader && let Some(line) = self.details.first_mut() {
             *line = (Tone::Waiting, "no leader".to_owned());
         }
+        // The rate shares the heading's line. Only the leader shows it, so that it appears once.
         let load = format!("{}/s", shard.requests_per_second);
         let fits = (load.len() + self.heading.len()) as f64 <= max_chars;
-        if self.style.role == "leader" && shard.requests_per_second > 0 && fits {
+        if self.style.role == ReplicaRole::Leader && shard.requests_per_second > 0 && fits {
             self.load = load;
         }
     }
@@ -259,7 +287,7 @@ impl Scene {
             if grid.detail == Detail::Full {
                 tile.add_details(shard, group);
             }
-            if style.role == "leader" {
+            if style.role == ReplicaRole::Leader {
                 self.add_load_bar(frame, shard.requests_per_second as f64 / full_load);
             }
             self.tiles.push(tile);
@@ -366,7 +394,7 @@ mod tests {
 
     #[test]
     fn each_member_shows_its_replica() {
-        let roles: Vec<_> = scene(1).tiles.iter().map(|tile| tile.style.role).collect();
+        let roles: Vec<_> = scene(1).tiles.iter().map(|tile| tile.style.role.name()).collect();
         assert_eq!(roles, ["offline", "leader", "follower"]);
     }
 

@@ -138,7 +138,7 @@ fn replica_class(
     ReplicaStyle { hue, role, tone, is_selected }: ReplicaStyle,
 ) -> String {
     let selected = if is_selected { " selected" } else { "" };
-    format!("{base} picture-hue-{hue} {role} {}{selected}", tone.class())
+    format!("{base} picture-hue-{hue} {} {}{selected}", role.name(), tone.class())
 }
 
 pub(super) fn replicas(picture: Picture, scene: Memo<Scene>) -> AnyView {
