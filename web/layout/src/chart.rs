@@ -56,6 +56,7 @@ impl Axis {
         let high = if high > 0.0 { high } else { 1.0 };
         let top = round_up(high);
         if log {
+            // Span at least a decade, so that the axis includes a power of ten to label.
             let low = round_down(low);
             Self { low, high: top.max(low * 10.0), log, start_px, end_px }
         } else {
@@ -253,9 +254,11 @@ impl Plot {
     pub fn axes(&self, left: f64, right: f64, top: f64, bottom: f64) -> Axes {
         let points = || self.lines.iter().flat_map(|line| &line.points);
         let mut x_axis = Axis::fit(points().map(|(x, _)| *x), self.x_axis.log, left, right);
-        // End the x axis at the last point instead of rounding up, but keep it above `low`.
-        x_axis.high = points().map(|(x, _)| *x).fold(0.0, f64::max).max(x_axis.low * 2.0);
-        x_axis.high = x_axis.high.max(f64::MIN_POSITIVE);
+        // End the x axis at the last point instead of rounding up. Positions are divided by the
+        // axis's extent, which must therefore not be empty: a logarithmic axis spans at least a
+        // factor of two, and a linear one, whose `low` is zero, at least a tiny amount.
+        let last_x = points().map(|(x, _)| *x).fold(0.0, f64::max);
+        x_axis.high = last_x.max(x_axis.low * 2.0).max(f64::MIN_POSITIVE);
         let y_axis = Axis::fit(points().filter_map(|(_, y)| *y), self.y_axis.log, bottom, top);
         Axes { x: x_axis, y: y_axis }
     }

@@ -129,6 +129,7 @@ fn group_by_metric<'m>(
 
 fn rank_metrics(primary: &mut [ComparedMetric]) {
     for metric in primary.iter_mut() {
+        // The other listed metrics are costs, such as latencies and counts of messages.
         let higher_is_better = metric.name == "throughput";
         rank_cells(&mut metric.cells, higher_is_better);
     }
@@ -221,7 +222,9 @@ pub(super) fn rank_cells(cells: &mut [MetricCell], higher_is_better: bool) {
 
 /// Clears ranks that may be noise. `ranges` holds each cluster's range over runs with other seeds.
 /// A rank stays only if the cluster's range overlaps that of no differently ranked cluster, and the
-/// ranges are ordered as the displayed values are.
+/// ranges are ordered as the displayed values are. For example, 8 ms loses its best rank against
+/// 9 ms if the ranges are 7 to 10 ms and 8 to 11 ms. A cluster without a range loses its own rank,
+/// but does not affect the others.
 pub fn retain_robust_ranks(cells: &mut [MetricCell], ranges: &[Option<ValueRange>]) {
     // Each rank is judged against the original ranks of the others.
     let original = cells.to_vec();
@@ -232,11 +235,13 @@ pub fn retain_robust_ranks(cells: &mut [MetricCell], ranges: &[Option<ValueRange
         };
         let is_robust = original.iter().zip(ranges).all(|(other, other_range)| {
             let Some(other_range) = other_range else { return true };
+            // The gap between the ranges must lie on the side that the displayed values suggest.
             let is_separated = if cell.millionths < other.millionths {
                 range.max < other_range.min
             } else {
                 other_range.max < range.min
             };
+            // Clusters that share a rank, including the cell itself, may overlap.
             other.rank == cell.rank || is_separated
         });
         if !is_robust {

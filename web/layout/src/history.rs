@@ -176,30 +176,51 @@ fn place_row(
         let lane = free_lane.unwrap_or(lanes.len());
         let lane_end = LaneEnd { returned_at: bar.returned_at.unwrap_or(u64::MAX), bar_index };
         if free_lane.is_some() {
-            // Clip the previous bar and its label.
+            // Widened bars may overlap although their operations do not. Start this one late enough
+            // to leave a sliver of the previous one, and then cut that one off here.
             let previous = &mut positions[lanes[lane].bar_index];
             x = x.max(previous.x + MIN_BAR_OFFSET);
             end = end.max(x + MIN_BAR_OFFSET);
-            previous.width = previous.width.min(x - previous.x - 1.0);
-            previous.max_chars = ((x - previous.x - MIN_BAR_OFFSET) / CHAR_WIDTH) as usize;
+            previous.clip_before(x);
             lanes[lane] = lane_end;
         } else {
             lanes.push(lane_end);
         }
         let y = row.top + lane as f64 * LANE_HEIGHT + LABEL_HEIGHT;
 
-        // A label that would run off the right edge is right-aligned, if that gives it more room.
-        let chars_to_right = ((scale.width - x) / CHAR_WIDTH) as usize;
-        let room_to_left = (end - occupied_until(positions, y)).max(0.0);
-        let chars_to_left = (room_to_left / BOLD_CHAR_WIDTH) as usize;
-        // Two extra characters allow for the "✗ " before an unlinearizable operation's label.
-        let needed = bar.label.chars().count() + 2;
-        let align_end = chars_to_right < needed && chars_to_left > chars_to_right;
-        let max_chars = if align_end { chars_to_left } else { chars_to_right };
+        let LabelRoom { max_chars, align_end } =
+            label_room(&bar.label, scale.width - x, end - occupied_until(positions, y));
         positions[bar_index] =
             BarLayout { x, width: end - x, y, max_chars, align_end, linearization_x: None };
     }
     lanes.len()
+}
+
+impl BarLayout {
+    /// Shortens the bar and its label to end before the lane's next bar, which starts at `next_x`.
+    fn clip_before(&mut self, next_x: f64) {
+        let room = next_x - self.x;
+        self.width = self.width.min(room - 1.0);
+        self.max_chars = ((room - MIN_BAR_OFFSET) / CHAR_WIDTH) as usize;
+    }
+}
+
+/// The alignment of a bar's label, and the characters that fit with it.
+struct LabelRoom {
+    max_chars: usize,
+    align_end: bool,
+}
+
+/// A label normally starts with its bar, and has `rightward_px` up to the diagram's edge. If that
+/// is too little, it may instead end with its bar, and use the `leftward_px` that are free there.
+fn label_room(label: &str, rightward_px: f64, leftward_px: f64) -> LabelRoom {
+    let chars_to_right = (rightward_px / CHAR_WIDTH) as usize;
+    // Assume the wider bold font, since an overflow to the left would cover another label.
+    let chars_to_left = (leftward_px.max(0.0) / BOLD_CHAR_WIDTH) as usize;
+    // Two extra characters allow for the "✗ " before an unlinearizable operation's label.
+    let needed = label.chars().count() + 2;
+    let align_end = chars_to_right < needed && chars_to_left > chars_to_right;
+    LabelRoom { max_chars: if align_end { chars_to_left } else { chars_to_right }, align_end }
 }
 
 /// The x up to which the bars already placed in the lane at `y`, and their labels, need room.

@@ -36,7 +36,7 @@ pub struct Schedule {
     active: Vec<Range<u64>>,
 }
 
-/// A speed, and the time at which it stops applying.
+/// A speed, and the time at which it stops applying, which is `u64::MAX` if none is known.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Pace {
     pub speed: f64,
@@ -98,16 +98,17 @@ impl Schedule {
         if now < self.run.start {
             return skip(0..self.run.start, SETUP_DURATION);
         }
-        let scan_ended_idle = self
-            .active
-            .last()
-            .is_none_or(|period| period.end + self.window_width() < self.scanned_until);
-        // A burst may lie just ahead, so let the scan catch up.
-        if now >= self.scanned_until && scan_ended_idle {
-            return Pace { speed: base / UNSCANNED_SLOWDOWN, until: u64::MAX };
+        if now >= self.scanned_until {
+            // Playback has overtaken the scan. If the run was busy there, it probably still is.
+            // If it was idle, a burst may lie just ahead, so slow down to let the scan catch up.
+            let ended_long_ago =
+                |period: &Range<u64>| period.end + self.window_width() < self.scanned_until;
+            let was_idle = self.active.last().is_none_or(ended_long_ago);
+            let speed = if was_idle { base / UNSCANNED_SLOWDOWN } else { base };
+            return Pace { speed, until: u64::MAX };
         }
         // Some labs send no messages, which does not make them idle.
-        if now >= self.scanned_until || self.active.is_empty() {
+        if self.active.is_empty() {
             return Pace { speed: base, until: u64::MAX };
         }
         let (past, rest) =
@@ -116,6 +117,7 @@ impl Schedule {
             Some(period) if period.start <= now => {
                 Pace { speed: self.active_speed().min(base), until: period.end }
             }
+            // `now` lies in the idle period between the past activity and the next.
             next => {
                 let start = past.last().map_or(self.run.start, |period| period.end);
                 let end = next.map_or(self.scanned_until, |period| period.start);

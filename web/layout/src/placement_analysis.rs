@@ -56,13 +56,12 @@ impl RingZoom {
 /// The column count that makes cells roughly square.
 #[must_use]
 pub fn grid_column_count(count: usize, frame: Rect) -> usize {
-    let mut columns = 1;
-    while columns < count
-        && frame.width / columns as f64 > frame.height / count.div_ceil(columns) as f64
-    {
-        columns += 1;
-    }
-    columns
+    // Each further column makes the cells narrower and, by saving rows, taller.
+    let is_no_wider_than_tall = |columns: &usize| {
+        let rows = count.div_ceil(*columns);
+        frame.width / *columns as f64 <= frame.height / rows as f64
+    };
+    (1..count).find(is_no_wider_than_tall).unwrap_or(count.max(1))
 }
 
 /// One SVG path for all of `owner`'s cells, merging horizontal runs. `owners` is indexed by cell.

@@ -82,14 +82,20 @@ pub(super) fn rank_by_keys_moved(primary: &mut [ComparedMetric]) {
     };
     let mut ranked: Vec<MetricCell> = cells.iter().zip(&balance).map(exclude_imbalanced).collect();
     rank_cells(&mut ranked, /* higher_is_better */ false);
-    // Let everything near the minimum tie for best, unless that is every placement.
+    // Let everything near the minimum tie for best. If that is every placement, a rank would say
+    // nothing, so none gets one.
     let values = || ranked.iter().filter(|cell| cell.is_present).map(|cell| cell.millionths);
     let min = values().min().unwrap_or(0);
     let is_near_min = |value: i64| value <= min + min / TIE_DIVISOR;
     let has_clear_difference = !values().all(is_near_min);
     for (cell, ranked) in cells.iter_mut().zip(&ranked) {
-        let rank = if is_near_min(ranked.millionths) { Some(Rank::Best) } else { ranked.rank };
-        cell.rank = rank.filter(|_| has_clear_difference && ranked.is_present);
+        cell.rank = if !ranked.is_present || !has_clear_difference {
+            None
+        } else if is_near_min(ranked.millionths) {
+            Some(Rank::Best)
+        } else {
+            ranked.rank
+        };
     }
 }
 

@@ -245,7 +245,8 @@ pub fn density_path(
 }
 
 /// Moves the `preferred` angles until neighbors are at least `gap` radians apart, preserving their
-/// cyclic order. The gap is capped just below even spacing, so that a solution exists.
+/// cyclic order. The gap is capped just below even spacing, so that a solution exists. The number
+/// of passes is limited, so a large crowd may remain somewhat closer.
 #[must_use]
 pub fn spread_angles(preferred: &[f64], gap: f64) -> Vec<f64> {
     const MAX_ITERATIONS: usize = 200;
@@ -254,12 +255,9 @@ pub fn spread_angles(preferred: &[f64], gap: f64) -> Vec<f64> {
         return preferred.to_vec();
     }
     let gap = gap.min(TAU / count as f64 * 0.999);
-    // Insertion sort; there are few nodes.
-    let mut order: Vec<usize> = Vec::with_capacity(count);
-    for index in 0..count {
-        let rank = order.iter().take_while(|&&other| preferred[other] <= preferred[index]).count();
-        order.insert(rank, index);
-    }
+    // `order` lists the input's indexes clockwise, and `angles` is in that order.
+    let mut order: Vec<usize> = (0..count).collect();
+    order.sort_by(|a, b| preferred[*a].total_cmp(&preferred[*b]));
     let mut angles: Vec<f64> =
         order.iter().map(|&index| preferred[index].rem_euclid(TAU)).collect();
     // Push each crowded pair apart equally. That can crowd their other neighbors, so repeat until
@@ -268,6 +266,7 @@ pub fn spread_angles(preferred: &[f64], gap: f64) -> Vec<f64> {
         let mut moved = false;
         for left in 0..count {
             let right = (left + 1) % count;
+            // The last angle's neighbor is the first, one turn later.
             let wrap = if right == 0 { TAU } else { 0.0 };
             let space = angles[right] + wrap - angles[left];
             if space < gap - 1e-9 {

@@ -8,7 +8,13 @@
 //! X(N) = λN / (1 + σ(N − 1) + κN(N − 1))
 //! ```
 //!
-//! N / X is linear in 1, N − 1 and N(N − 1), so linear least squares yields the coefficients. A
+//! This is not linear in its coefficients, but it becomes so when rearranged:
+//!
+//! ```text
+//! N / X = 1/λ + (σ/λ)(N − 1) + (κ/λ)N(N − 1)
+//! ```
+//!
+//! Linear least squares yields these three weights, and dividing by the first gives σ and κ. A
 //! negative cost is meaningless, so [`fit`] also tries the models that lack σ or κ, and keeps the
 //! best valid one. For example, σ = 0.05 and κ = 0.002 predict a peak at √((1 − σ) / κ), or about
 //! 22 nodes.
@@ -42,6 +48,7 @@ fn solve(mut rows: [[f64; 4]; 3]) -> Option<[f64; 3]> {
         if rows[i][i].abs() < 1e-12 {
             return None;
         }
+        // Eliminate unknown `i` from the other equations, which leaves a diagonal matrix.
         for j in 0..3 {
             if j != i {
                 let (factor, pivot_row) = (rows[j][i] / rows[i][i], rows[i]);
@@ -110,7 +117,9 @@ fn plateau_start(samples: &[Sample]) -> Option<f64> {
 /// `costs`; `None` if a coefficient is negative.
 fn fit_terms(samples: &[Sample], costs: Costs) -> Option<UslModel> {
     let enabled = [true, costs.contention, costs.coherency];
-    // The normal equations, as an augmented matrix.
+    // Least squares solves the normal equations AᵀAw = Aᵀb for the weights w, where A has one row
+    // of `terms` per sample and b holds the target values. Columns 0 to 2 of `rows` accumulate AᵀA,
+    // and column 3 accumulates Aᵀb.
     let mut rows = [[0.0; 4]; 3];
     for &Sample { n, throughput } in samples {
         // Dividing the equation by N / X makes the error relative and the target value 1.
@@ -139,12 +148,13 @@ pub fn fit(samples: &[Sample]) -> Option<UslModel> {
     }
     let error = |model: &UslModel| model.max_error(&samples);
     let models = CANDIDATES.into_iter().filter_map(|costs| fit_terms(&samples, costs));
-    // Accept a peak within the measured range only if a decline was observed or the fit is close.
-    let is_within = |peak: f64| samples.iter().any(|sample| sample.n >= peak);
+    // A loose fit to throughput that merely levels off can put a peak among the samples, and so
+    // claim a decline that never happened. Such a peak needs evidence.
+    let is_measured = |peak: f64| samples.iter().any(|sample| sample.n >= peak);
+    let has_observed_decline = declines(&samples);
     let models = models.filter(|model| {
-        declines(&samples)
-            || error(model) <= CLOSE_FIT_ERROR
-            || !model.optimal_n().is_some_and(is_within)
+        let peaks_among_samples = model.optimal_n().is_some_and(is_measured);
+        !peaks_among_samples || has_observed_decline || error(model) <= CLOSE_FIT_ERROR
     });
     // Ties go to the simpler model.
     let best =

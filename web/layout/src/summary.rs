@@ -149,8 +149,8 @@ fn summarize_timeouts(responsive: &[&RequestStats]) -> String {
     )
 }
 
-/// Compares the fastest cluster without stale reads to the slowest.
-/// If all clusters have stale reads, the fastest overall is used.
+/// Compares the fastest cluster to the slowest. Stale reads are cheap, so a cluster that served any
+/// does not count as the fastest, unless all did.
 fn compare_latency(responsive: &[&RequestStats]) -> String {
     let all = || responsive.iter().copied();
     let consistent: Vec<&RequestStats> = all().filter(|cluster| cluster.stale_reads == 0).collect();
@@ -162,23 +162,10 @@ fn compare_latency(responsive: &[&RequestStats]) -> String {
     if slowest.p99 == 0.0 {
         return "Latencies are similar: p99 is zero.".to_owned();
     }
-    // If the tails are similar, the medians may still differ.
-    let by_median = |a: &&RequestStats, b: &&RequestStats| a.p50.total_cmp(&b.p50);
-    if ratio < SIMILAR_RATIO
-        && let (Some(low), Some(high)) = (all().min_by(by_median), all().max_by(by_median))
-        && high.p50 > low.p50 * SIMILAR_RATIO
-    {
-        return format!(
-            "The median latency is {} on “{}” and {} on “{}”; p99 is at most {}.",
-            unit::time(low.p50),
-            low.name,
-            unit::time(high.p50),
-            high.name,
-            unit::time(slowest.p99)
-        );
-    }
     if ratio < SIMILAR_RATIO {
-        return format!("Latencies are similar: p99 is at most {}.", unit::time(slowest.p99));
+        return compare_medians(responsive, slowest.p99).unwrap_or_else(|| {
+            format!("Latencies are similar: p99 is at most {}.", unit::time(slowest.p99))
+        });
     }
     // Closed-loop clients understate latency, so such a cluster is not really the faster one.
     if fastest.closed_loop && !slowest.closed_loop {
@@ -204,6 +191,24 @@ fn compare_latency(responsive: &[&RequestStats]) -> String {
         unit::time(slowest.p99),
         unit::significant(ratio),
     )
+}
+
+/// Contrasts the medians of clusters whose p99 does not tell them apart; `None` if the medians are
+/// similar too.
+fn compare_medians(responsive: &[&RequestStats], max_p99: f64) -> Option<String> {
+    let by_median = |a: &&RequestStats, b: &&RequestStats| a.p50.total_cmp(&b.p50);
+    let low = responsive.iter().copied().min_by(by_median)?;
+    let high = responsive.iter().copied().max_by(by_median)?;
+    (high.p50 > low.p50 * SIMILAR_RATIO).then(|| {
+        format!(
+            "The median latency is {} on “{}” and {} on “{}”; p99 is at most {}.",
+            unit::time(low.p50),
+            low.name,
+            unit::time(high.p50),
+            high.name,
+            unit::time(max_p99)
+        )
+    })
 }
 
 /// The latency measured at one step of a parameter sweep.

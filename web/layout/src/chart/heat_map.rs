@@ -10,8 +10,24 @@ use crate::point::{Size, format_px};
 /// The number of color intensities in a heat map.
 pub const SHADES: usize = 5;
 
-/// One SVG path per shade, lightest first; zero cells are omitted. Each shade covers an equal part
-/// of `0..=max`. With `log`, a cell is instead one shade lighter for each halving from `max`.
+/// The shade of a cell, from 0 for the lightest; `None` for zero, which is not drawn.
+///
+/// Each shade covers an equal part of `1..=max`. With `log`, a cell is instead one shade lighter
+/// for each halving from `max`: below a maximum of 1,000, 900 gets shade 4 and 240 gets shade 2.
+fn shade(value: u64, max: u64, log: bool) -> Option<usize> {
+    if value == 0 {
+        None
+    } else if log {
+        let halvings = (max / value).ilog2() as usize;
+        Some((SHADES - 1).saturating_sub(halvings))
+    } else {
+        let parts_reached = (u128::from(value) * SHADES as u128).div_ceil(u128::from(max));
+        Some(parts_reached as usize - 1)
+    }
+}
+
+/// One SVG path per shade, lightest first, for a grid of `columns` columns that fills the size.
+/// The largest value gets the strongest shade, and `log` selects a logarithmic scale below it.
 #[must_use]
 pub fn heat_map_paths(
     rows: &[&[u64]],
@@ -23,29 +39,18 @@ pub fn heat_map_paths(
     let (cell_width, cell_height) =
         (width / columns.max(1) as f64, height / rows.len().max(1) as f64);
     let mut paths: [String; SHADES] = Default::default();
+    // Leave a 1 px gap between rows.
+    let run_height = format_px((cell_height - 1.0).max(0.5));
     for (row, cells) in rows.iter().enumerate() {
-        // Shades count from 1, and 0 stands for a cell that is not drawn.
-        let shade = |cell: u64| match cell {
-            0 => 0,
-            _ if log => SHADES.saturating_sub((max / cell).ilog2() as usize).max(1),
-            _ => (u128::from(cell) * SHADES as u128).div_ceil(u128::from(max)) as usize,
-        };
-        let mut from = 0;
-        while from < cells.len() {
-            // Merge adjacent cells of the same shade.
-            let level = shade(cells[from]);
-            let run_length = cells[from..].iter().take_while(|cell| shade(**cell) == level).count();
-            if level > 0 {
-                let (x, y) =
-                    (format_px(from as f64 * cell_width), format_px(row as f64 * cell_height));
-                // Leave a 1 px gap between rows.
-                let (run_width, run_height) = (
-                    format_px(run_length as f64 * cell_width),
-                    format_px((cell_height - 1.0).max(0.5)),
-                );
-                let _ = write!(paths[level - 1], "M{x} {y}h{run_width}v{run_height}h-{run_width}z");
+        let mut column = 0;
+        for run in cells.chunk_by(|a, b| shade(*a, max, log) == shade(*b, max, log)) {
+            if let Some(shade) = shade(run[0], max, log) {
+                let x = format_px(column as f64 * cell_width);
+                let y = format_px(row as f64 * cell_height);
+                let run_width = format_px(run.len() as f64 * cell_width);
+                let _ = write!(paths[shade], "M{x} {y}h{run_width}v{run_height}h-{run_width}z");
             }
-            from += run_length;
+            column += run.len();
         }
     }
     paths

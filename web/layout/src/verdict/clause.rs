@@ -53,6 +53,8 @@ impl Clause {
         let (first, second) = (Self::metric(left, left_value), Self::metric(right, right_value));
         let is_same_measure =
             left.keyword == right.keyword && left.subject.row == right.subject.row;
+        // A measure need not be repeated for a second subject. Otherwise the second clause is given
+        // in full, with its scope unless the start of the sentence has already named that.
         let rest = match (right.subject.full_name(), &second.scope) {
             (Some(name), _) if is_same_measure && left_value == right_value => {
                 format!(", the same as for {name}")
@@ -112,7 +114,8 @@ fn without_rate(value: &str) -> &str {
     value.trim_end_matches("/s").trim_end()
 }
 
-/// Resolves `key[s]` and `[entry|entries]`.
+/// Resolves `key[s]` and `[entry|entries]`. Splitting at the brackets leaves their contents at the
+/// odd indexes. The parts in between have no `|`, so `plural` is their whole text.
 fn inflect(template: &str, is_singular: bool) -> String {
     let parts = template.split(['[', ']']).enumerate().map(|(index, part)| {
         let (singular, plural) = part.split_once('|').unwrap_or(("", part));

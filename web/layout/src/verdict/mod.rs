@@ -114,6 +114,7 @@ impl Check<'_> {
 
     /// The claim with its deadline, which may be the only part that the run left open.
     fn timed_claim(&self) -> Clause {
+        // A comparison of two metrics is quoted from the source, which includes the deadline.
         let quotes_text = matches!(self.condition, Some(Condition { other: Some(_), .. }));
         match self.deadline() {
             Some(deadline) if !quotes_text => self.claim().suffix(&format!(" within {deadline}")),
@@ -166,6 +167,8 @@ impl Check<'_> {
 
     /// The end of a failure's sentence, such as "; expected at most 3".
     fn unmet_condition(&self, condition: &Condition<'_>) -> String {
+        // A negated expectation wanted the bound to be missed, and the sentence for `sometimes`
+        // already states it. Both quote the source instead.
         if self.negated || self.quantifier == Quantifier::Sometimes {
             return format!("; expected “{}”", self.text);
         }

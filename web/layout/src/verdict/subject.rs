@@ -74,8 +74,12 @@ impl<'a> Clusters<'a> {
     #[must_use]
     pub fn subject(&self, path: Option<&str>) -> Subject {
         let mut parts = path.into_iter().flat_map(|path| path.split('.')).peekable();
-        // The first part is consumed only if it names a cluster.
-        let cluster = self.0.iter().find(|cluster| parts.next_if_eq(&cluster.name).is_some());
+        // The cluster's name is optional, so the first part may already be the object.
+        let first_part = parts.peek().copied();
+        let cluster = self.0.iter().find(|cluster| Some(cluster.name) == first_part);
+        if cluster.is_some() {
+            parts.next();
+        }
         let has_several_clusters = self.0.len() > 1;
         Subject {
             cluster: cluster.filter(|_| has_several_clusters).map(|cluster| self.describe(cluster)),
@@ -85,7 +89,8 @@ impl<'a> Clusters<'a> {
         }
     }
 
-    /// A one-letter name says nothing, so such a cluster is called by what distinguishes it.
+    /// A one-letter name says nothing, so such a cluster is called by what distinguishes it: its
+    /// kind, or else an option that only it has, or else its lack of the others' options.
     fn describe(&self, cluster: &Declaration<'_>) -> String {
         if cluster.name.chars().count() > 1 {
             return cluster_name(cluster.name);
