@@ -134,6 +134,7 @@ pub fn HistoryView(player: Player) -> impl IntoView {
                 event.prevent_default();
                 let files = event.data_transfer().and_then(|data| data.files());
                 if let Some(file) = files.and_then(|files| files.get(0)) {
+                    state.reset_selection();
                     state.import.open_file(file);
                 }
             }
