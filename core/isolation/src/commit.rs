@@ -88,11 +88,15 @@ impl Engine {
     /// their snapshot and always pass.
     pub(super) fn validation_conflict(&self, id: TransactionId) -> Option<CommitConflict> {
         let txn = &self.transactions[id.index()];
-        let snapshot = txn.snapshot.filter(|_| txn.has_writes)?;
-        let (validates_reads, ignores_deletes) =
-            (self.rules(id).validates_reads, self.bugs.has(Bug::IgnoreConcurrentDeletes));
+        if !txn.has_writes {
+            return None;
+        }
+        let snapshot = txn.snapshot?;
+        let validates_reads = self.rules(id).validates_reads;
+        let ignores_deletes = self.bugs.has(Bug::IgnoreConcurrentDeletes);
         let has_own_write = |row: &Row| row.versions.iter().any(|version| version.writer == id);
-        // At a level that does not validate reads, `read_predicates` holds only reads for update.
+        // A level that validates reads lists every statement in `read_predicates`, including the
+        // writes. At the others it holds only reads for update, so written rows are added here.
         let needs_validation = |key: Key, row: &Row| {
             let was_read = txn.read_predicates.iter().any(|filter| filter.covers_key(key));
             was_read || (!validates_reads && has_own_write(row))

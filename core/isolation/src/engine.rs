@@ -143,7 +143,8 @@ impl Engine {
             return status;
         }
 
-        // A plain read that cannot block and needs no logging completes at once.
+        // A plain read completes at once, unless it needs an `ActiveStatement`: to wait for a lock,
+        // to collect versions for the log, or to wait for a writer under timestamp ordering.
         let rules = self.rules(id);
         let uses_lock_table = self.uses_lock_table(id, statement);
         if let Statement::Read(filter) = statement
@@ -170,6 +171,7 @@ impl Engine {
             if logs_snapshot_reads { self.visible_versions(id, statement) } else { Vec::new() };
         let active_statement =
             ActiveStatement { rows, read_versions, ..ActiveStatement::new(statement) };
+        // SSI learns of the read before any row is written, and may abort the reader at once.
         if let Some(filter) = read_filter(statement)
             && self.is_read_tracked(id, filter)
             && !self.track_read(id, filter)
@@ -207,6 +209,7 @@ impl Engine {
         } else if rules.read_policy == ReadPolicy::StatementSnapshot
             || self.bugs.has(Bug::SnapshotPerStatement)
         {
+            // Drop the previous statement's snapshot, so that a new one is taken below.
             transaction.snapshot = None;
         } else if row_snapshot.is_some() {
             transaction.snapshot = row_snapshot;
@@ -289,6 +292,7 @@ impl Engine {
                 return blockers.is_empty()
                     || self.first_forbidden_blocker(*id, &blockers).is_some();
             }
+            // An implicit lock ends with a rollback to a savepoint or with its transaction.
             active_statement.lock_released
                 || active_statement.waits_for.is_some_and(|other| !self.is_active(other))
         };

@@ -62,6 +62,7 @@ impl Engine {
             let row_id = seen.row_id;
             self.transactions[id.index()].current_key = row_id.key;
             if let Some(lock) = self.rows.get(&row_id).and_then(|row| self.blocking_lock(id, row)) {
+                // Waiting is pointless if an earlier commit already dooms this statement.
                 if let Some(updater) = self.concurrent_updater(id, seen) {
                     return self.fail(id, TxnError::ConcurrentUpdate(updater));
                 }
@@ -150,7 +151,8 @@ impl Engine {
         if self.is_ssi_tracked(id) && same_key().any(|(_, row)| is_visible(row)) {
             return self.fail(id, TxnError::SerializationFailure);
         }
-        // Optimistic writers of a key all use the same row.
+        // Optimistic writers of a key all use the same row. They cannot see each other's inserts,
+        // and validation finds a concurrent one only among the versions of a row that they wrote.
         let incarnation = if self.rules(id).write_policy == WritePolicy::Optimistic {
             0
         } else {
@@ -228,8 +230,10 @@ impl Engine {
             if self.transactions[id.index()].level != IsolationLevel::ReadCommitted {
                 return Err(TxnError::ConcurrentUpdate(newest.writer));
             }
-            if !current.is_some_and(|value| filter.matches(row_id.key, value)) {
-                // PostgreSQL keeps the lock it took for the recheck (EvalPlanQual).
+            // READ COMMITTED rechecks the filter on the new version (PostgreSQL's EvalPlanQual).
+            let still_matches = current.is_some_and(|value| filter.matches(row_id.key, value));
+            if !still_matches {
+                // The row is left out, but PostgreSQL keeps the lock that it took for the recheck.
                 if current.is_some() {
                     self.lock_row(id, row_id);
                 }
@@ -308,6 +312,7 @@ impl Engine {
             row.versions.push(version);
             row.versions.len()
         });
+        // A superseded version or a tombstone will eventually be garbage.
         if version_count > 1 || new.is_none() {
             self.gc_candidates.push(row_id);
         }

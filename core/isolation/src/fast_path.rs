@@ -35,14 +35,19 @@ impl Engine {
             Statement::Update(Filter::Key(key), assignment) => (key, Some(assignment)),
             _ => return None,
         };
-        if self.has_reinserted_keys || self.access_log.is_enabled() || self.bugs != Bugs::default()
-        {
+        // This path finds a row by its key alone, so a key must not have several incarnations.
+        if self.has_reinserted_keys {
+            return None;
+        }
+        // Only the general path logs accesses and implements the planted bugs.
+        if self.access_log.is_enabled() || self.bugs != Bugs::default() {
             return None;
         }
         let txn = self.transactions.get_mut(id.index())?;
         let is_ready = txn.state == TxnState::Active
             && txn.active_statement.is_none()
             && !txn.has_failed_statement;
+        // The general path reports the errors, and enforces the rules for read-only transactions.
         if !is_ready || txn.read_only_safety.is_some() {
             return None;
         }
@@ -59,6 +64,7 @@ impl Engine {
         let tracks_read = uses_ssi && (assignment.is_none() || !txn.savepoints.is_empty());
         let position = self.rows.position_of_key(key)?;
         let newest = self.rows.latest(position);
+        // A deleted row, or one whose latest version is invisible, needs its version chain.
         let value = newest.value().filter(|_| self.is_latest_visible(id, newest))?;
         if assignment.is_some() && newest.is_locked {
             return None;

@@ -101,16 +101,20 @@ impl Engine {
                 removed
             });
             let versions = &rows.row_at(position).versions;
-            let oldest = versions.first().filter(|version| is_below_watermark(version));
-            if let Some(tombstone) = oldest.filter(|version| version.value.is_none()) {
-                access_log.record_collected_tombstone(row_id.key, tombstone.id);
+            let has_several_versions = versions.len() > 1;
+            // Only the oldest remaining version can be below the watermark.
+            let Some(tombstone) = versions.first().filter(|oldest| oldest.value.is_none()) else {
+                return has_several_versions;
+            };
+            if !is_below_watermark(tombstone) {
+                return true;
             }
-            let is_tombstone = versions.len() == 1 && versions[0].value.is_none();
-            if is_tombstone && is_below_watermark(&versions[0]) {
+            // Every snapshot sees this deletion, so the row is of use only if it was written again.
+            access_log.record_collected_tombstone(row_id.key, tombstone.id);
+            if !has_several_versions {
                 rows.remove(row_id);
-                return false;
             }
-            is_tombstone || versions.len() > 1
+            has_several_versions
         });
         removed
     }

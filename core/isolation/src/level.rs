@@ -154,6 +154,8 @@ impl IsolationLevel {
     #[must_use]
     pub fn survives_statement_error(self) -> bool {
         let rules = self.rules();
+        // These policies model products that abort the transaction on any error, as PostgreSQL
+        // does. YugabyteDB's serializable level does too, and is recognized by `no_wait`.
         let aborts_on_error = matches!(
             rules.write_policy,
             WritePolicy::Mvcc | WritePolicy::Optimistic | WritePolicy::TimestampOrdered

@@ -116,6 +116,7 @@ impl Engine {
                 return self.fail(id, failure);
             }
             Err(Interruption::AbortTransaction(failure)) => return self.fail(id, failure),
+            // Only the statement fails. The transaction keeps its earlier writes and locks.
             Err(Interruption::AbortStatement(failure)) => {
                 if let TxnError::Locked(other) = failure {
                     self.report_conflict(id, other);
@@ -140,9 +141,7 @@ impl Engine {
             self.visit_row(id, key, plan, active_statement)?;
             active_statement.cursor = Some(key);
         }
-        if plan.scope == LockScope::Ranges
-            && self.rules(id).write_policy != WritePolicy::FirstUpdaterWins
-        {
+        if plan.scope == LockScope::Ranges {
             self.lock_remaining_gaps(id, filter, plan.scan_mode);
         }
         Ok(())
@@ -267,6 +266,8 @@ impl Engine {
             }
             result => result?,
         }
+        // A scan also locks the gap before the row (a next-key lock). A lookup of an existing key
+        // needs no gap lock, since no insert can add to its result.
         if plan.scope == LockScope::Ranges && !plan.filter.is_point_lookup() {
             self.lock_gap(id, self.gap(key), plan.scan_mode);
         }
@@ -281,10 +282,13 @@ impl Engine {
                         self.apply_to_match(id, key, value, active_statement)?;
                         plan.scope > LockScope::Short
                     }
+                    // Another transaction could make this row match, which would be a phantom.
+                    // Only the scope that prevents phantoms therefore keeps it locked.
                     None => plan.scope == LockScope::Ranges,
                 }
             }
         };
+        // A lock that an earlier statement took is not this one's to release.
         if !keeps_lock && !already_held {
             self.locks.release(id, target, plan.scan_mode);
         }
@@ -408,13 +412,15 @@ impl Engine {
             return StatementStatus::Blocked(other);
         };
         // InnoDB aborts the transaction that is cheaper to roll back; other databases abort `id`.
-        // `lock_mode_count` is the number of distinct lock modes that it holds or requests.
+        // The cost is the number of versions written plus that of the distinct lock modes used.
         let rollback_cost = |txn: TransactionId| {
             let is_written_by_txn = |version: &&Version| version.writer == txn;
             let versions = self.rows.iter().flat_map(|(_, row)| &row.versions);
             versions.filter(is_written_by_txn).count() + self.locks.lock_mode_count(txn)
         };
-        if !self.rules(id).innodb_locking || rollback_cost(waiter) >= rollback_cost(id) {
+        let aborts_waiter =
+            self.rules(id).innodb_locking && rollback_cost(waiter) < rollback_cost(id);
+        if !aborts_waiter {
             self.report_deadlock(id, blockers);
             return self.fail(id, TxnError::Deadlock);
         }

@@ -51,11 +51,20 @@ impl ReadSet {
         self.pruned_count + self.reads.len() as u64
     }
 
+    /// Whether the log retains a read that is not a single-key lookup. If it does not, a write need
+    /// only look at the bucket of its key.
+    #[inline(always)]
+    fn has_predicate_reads(&self) -> bool {
+        self.last_predicate_read > self.pruned_count
+    }
+
     /// The retained reads in a bucket's chain, newest first.
     #[inline]
     fn bucket_reads(&self, bucket: usize) -> impl Iterator<Item = &TrackedRead> {
         let mut next = self.heads.get(bucket).copied().unwrap_or(0);
         core::iter::from_fn(move || {
+            // `reads[0]` has the sequence number `pruned_count + 1`. A lower number belongs to a
+            // pruned read, or is the 0 that stands for none, and ends the chain in either case.
             let index = next.checked_sub(self.pruned_count + 1)?;
             let read = self.reads.get(index as usize)?;
             next = read.previous;
@@ -86,8 +95,7 @@ impl ReadSet {
     /// True only if no other transaction has read `key`. It may be false although none has.
     #[inline(always)]
     pub(super) fn is_sole_reader(&self, id: TransactionId, key: Key) -> bool {
-        self.last_predicate_read <= self.pruned_count
-            && self.bucket_reads(bucket_of(key)).all(|read| read.txn == id)
+        !self.has_predicate_reads() && self.bucket_reads(bucket_of(key)).all(|read| read.txn == id)
     }
 
     /// Visits each transaction whose read matches the old or new value, possibly more than once.
@@ -103,7 +111,7 @@ impl ReadSet {
                 visit(read.txn);
             }
         }
-        if self.last_predicate_read <= self.pruned_count {
+        if !self.has_predicate_reads() {
             return;
         }
         for value in change.values() {

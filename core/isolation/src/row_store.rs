@@ -206,6 +206,8 @@ impl RowStore {
         self.pages[page].rows.remove(slot);
         if self.pages[page].ids.is_empty() {
             self.pages.remove(page);
+            // Drop the page's lower bound, which gives its range to the previous page. The first
+            // page has none, so the second loses its bound instead and becomes the first.
             if !self.fences.is_empty() {
                 self.fences.remove(page.saturating_sub(1));
             }

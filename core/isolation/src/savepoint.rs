@@ -79,6 +79,7 @@ impl Engine {
                     transaction.has_failed_statement = false;
                     self.roll_back_to(id, savepoint);
                 }
+                // The transaction has already failed, so there is nothing more to roll back.
                 None if is_finished || transaction.has_failed_statement => {
                     return StatementStatus::Failed(TxnError::NoSavepoint);
                 }

@@ -194,6 +194,9 @@ impl SsiTracker {
 
     /// Whether the edge `reader` → `writer` is the first of a dangerous structure, because the
     /// writer has an edge to a T3 that committed before both.
+    ///
+    /// In a real cycle, T3 is the first of the three to commit, so any other order is harmless. T3
+    /// may be the reader itself, which is why equal timestamps count as committing later.
     fn is_writer_pivot(
         &self,
         reader: TransactionId,
@@ -211,7 +214,8 @@ impl SsiTracker {
     }
 
     /// Whether the edge `reader` → `writer` is the second of a dangerous structure, because the
-    /// writer has committed, and did so before a T1 that has an edge to the reader.
+    /// writer has committed, and did so before a T1 that has an edge to the reader. A T1 that has
+    /// aborted, or is doomed to, cannot be part of a cycle.
     fn is_reader_pivot(
         &self,
         reader: TransactionId,
@@ -244,10 +248,13 @@ impl SsiTracker {
         }
         let Some(edges) = self.edges.get(&id) else { return true };
         for pivot in edges.readers.0.iter().copied() {
+            // A pivot that has committed did so before T3, which is harmless. One that has aborted
+            // or is doomed needs no further action.
             if txns[pivot.index()].state != TxnState::Active || self.is_doomed(pivot) {
                 continue;
             }
-            // A T1 that is declared read-only is harmless, since its snapshot predates this commit.
+            // T1 is dangerous if it is `id` itself, or may still commit after it. One that is
+            // declared read-only is harmless, since its snapshot predates this commit.
             let dangerous = self.readers_overwritten_by(pivot).iter().copied().any(|t1| {
                 let txn = &txns[t1.index()];
                 let may_commit_writes = txn.state == TxnState::Active
@@ -296,6 +303,8 @@ impl Engine {
             return;
         }
         let matches = |value: Option<Value>| value.is_some_and(|value| filter.matches(key, value));
+        // A write conflicts with the read if it changes a row that matched or makes one match. The
+        // value that a version replaced is that of its predecessor in the chain.
         let mut previous_matched = false;
         for version in &row.versions {
             let is_invisible = || match self.state(version.writer) {
@@ -303,11 +312,11 @@ impl Engine {
                 TxnState::Active => version.writer != id,
                 TxnState::Aborted => false,
             };
-            let matches = matches(version.value);
-            if (previous_matched || matches) && is_invisible() {
+            let is_match = matches(version.value);
+            if (previous_matched || is_match) && is_invisible() {
                 writers.push(version.writer);
             }
-            previous_matched = matches;
+            previous_matched = is_match;
         }
     }
 }

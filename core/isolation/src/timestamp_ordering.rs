@@ -60,6 +60,8 @@ impl Engine {
         let Some(filter) = read_filter(statement) else {
             return StatementStatus::Failed(TxnError::InvalidState);
         };
+        // A statement that restarts after a wait takes a new snapshot, and so sees what its blocker
+        // committed. Under `first_writer_wins`, the old snapshot must stay to reveal that conflict.
         if rules.read_policy == ReadPolicy::StatementSnapshot && !rules.first_writer_wins {
             self.transactions[id.index()].snapshot = Some(self.last_commit_ts);
         }
@@ -103,11 +105,13 @@ impl Engine {
         if pushes_writers {
             self.push_writers(filter);
         }
+        // Remember the read, so that a later writer of these keys is pushed past it.
         if rules.validates_reads || pushes_writers {
             self.transactions[id.index()].read_predicates.push(filter);
         }
         active_statement.affected_rows = writes.len() as u32;
         for PreparedWrite { row_id, change } in writes {
+            // `write` fails only under SSI, which the levels of this family do not use.
             if self.write(id, row_id, change).is_ok()
                 && self.was_read_at_or_after_write_ts(id, row_id.key)
             {
@@ -168,6 +172,7 @@ impl Engine {
         if newest.is_some_and(|version| version.value.is_some()) {
             return Err(Interruption::Failed(TxnError::DuplicateKey));
         }
+        // The key is deleted. If the snapshot lacks that deletion, the insert conflicts with it.
         let visible_id = self.visible_version(id, row).map(|version| version.id);
         match newest.filter(|newest| Some(newest.id) != visible_id) {
             Some(newest) => Err(Interruption::Failed(TxnError::ConcurrentUpdate(newest.writer))),
@@ -253,6 +258,8 @@ impl Engine {
     /// Commits at the snapshot timestamp or, if pushed, at a new one after a read refresh.
     pub(super) fn commit_timestamp_ordered(&mut self, id: TransactionId) -> StatementStatus {
         let txn = &self.transactions[id.index()];
+        // Without a push, the reads and writes are both valid at the snapshot. A transaction
+        // without writes has nothing that a push could move.
         if !txn.is_commit_ts_pushed || !txn.has_writes {
             let commit_ts = txn.snapshot.unwrap_or(self.last_commit_ts);
             self.transactions[id.index()].state = TxnState::Committed(commit_ts);

@@ -82,6 +82,9 @@ impl TxnTable {
             TxnState::Committed(commit_ts) => commit_ts > watermark,
             TxnState::Aborted => false,
         };
+        // The horizon may lie below the watermark. For example, a pivot that committed after the
+        // watermark can still complete a dangerous structure under SSI, so the transactions that
+        // were concurrent with it must stay, although every active snapshot includes them.
         let snapshots = self.retained.iter().filter(is_live).filter_map(|txn| txn.snapshot);
         let horizon = snapshots.min().unwrap_or(watermark).min(watermark);
         // Under timestamp ordering, a committed transaction's reads still conflict with writes at

@@ -246,6 +246,7 @@ impl Engine {
     #[inline(never)]
     fn read_version_chain(&self, scan: &mut Scan, key: Key, row: &Row) -> Option<Value> {
         // For SSI, an invisible writer matters only if some version of the row matches the filter.
+        // This is a cheap first test; `collect_invisible_writers` makes the exact one.
         let may_match = |filter| match filter {
             Filter::ValueEquals(wanted) => {
                 row.versions.iter().any(|version| version.value == Some(wanted))
