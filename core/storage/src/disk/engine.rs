@@ -226,31 +226,34 @@ pub fn recoverable_entries(config: EngineConfig, files: &Files) -> Vec<Entry> {
     let mut found = Wal::recover(files, /* first_segment */ 0).entries;
     found.retain(Entry::is_tombstone);
     let mut next_start_key = Some(0);
-    while let Some(from) = next_start_key {
-        let mut out = EngineOutput::default();
-        engine.submit(
-            /* op_id */ 0,
-            StorageOp::Scan { start: from, limit: SCAN_BATCH },
-            &mut out,
-        );
-        next_start_key = None;
-        // The engine is discarded, so its writes are ignored.
-        while out.responses.is_empty() && !out.reads.is_empty() {
-            for read in core::mem::take(&mut out.reads) {
-                engine.on_read_complete(read.id, &files.read(&read), &mut out);
-            }
-        }
-        if let Some(Completion { response: StorageResponse::Scanned(batch), .. }) =
-            out.responses.pop()
-        {
-            let is_full = batch.len() == SCAN_BATCH as usize;
-            let last = batch.last().filter(|_| is_full);
-            next_start_key = last.and_then(|entry| entry.key.checked_add(1));
-            found.extend(batch);
-        }
+    while let Some(start) = next_start_key {
+        let batch = scan_synchronously(&mut engine, files, start);
+        // A batch that is not full has reached the end of the data.
+        let is_full = batch.len() == SCAN_BATCH as usize;
+        next_start_key = match batch.last() {
+            Some(last) if is_full => last.key.checked_add(1),
+            _ => None,
+        };
+        found.extend(batch);
     }
     sort_and_keep_newest(&mut found);
     found
+}
+
+/// Scans up to `SCAN_BATCH` entries from `start` on, answering the engine's reads from `files` at
+/// once. Its writes are ignored, so the engine must be discarded afterwards.
+fn scan_synchronously(engine: &mut DiskEngine, files: &Files, start: Key) -> Vec<Entry> {
+    let mut out = EngineOutput::default();
+    engine.submit(/* op_id */ 0, StorageOp::Scan { start, limit: SCAN_BATCH }, &mut out);
+    while out.responses.is_empty() && !out.reads.is_empty() {
+        for read in core::mem::take(&mut out.reads) {
+            engine.on_read_complete(read.id, &files.read(&read), &mut out);
+        }
+    }
+    match out.responses.pop() {
+        Some(Completion { response: StorageResponse::Scanned(entries), .. }) => entries,
+        _ => Vec::new(),
+    }
 }
 
 /// The number of entries that `recoverable_entries` reads per scan.

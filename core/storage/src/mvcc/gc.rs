@@ -58,15 +58,23 @@ impl Mvcc {
 
     /// Deletes the obsolete versions of `key` among the scanned `entries`, which are newest first.
     pub(super) fn sweep(&mut self, key: Key, entries: &[Entry]) {
-        let version_count = entries.partition_point(|entry| decode(entry).key == key);
-        let newest_is_tombstone = version_count > 0 && decode(&entries[0]).is_tombstone();
-        // Remove a tombstone last, in a separate sweep, or a crash could resurrect older versions.
-        let versions_to_keep = usize::from(!newest_is_tombstone || version_count > 1);
-        // Sweep again if the scan may have missed versions, or if the tombstone was retained.
-        if version_count == SWEEP_BATCH as usize || (newest_is_tombstone && version_count > 1) {
+        // The scan may have run on into the versions of later keys.
+        let versions = &entries[..entries.partition_point(|entry| decode(entry).key == key)];
+        let is_deleted = versions.first().is_some_and(|newest| decode(newest).is_tombstone());
+        let obsolete = match versions {
+            [] => versions,
+            // A tombstone that hides nothing is not needed.
+            [_] if is_deleted => versions,
+            // The newest version stays, even if it is a tombstone. Deletes may become durable in
+            // any order, so removing it with the others could resurrect one of them in a crash.
+            [_, older @ ..] => older,
+        };
+        let may_have_more_versions = versions.len() == SWEEP_BATCH as usize;
+        let keeps_tombstone = is_deleted && versions.len() > 1;
+        if may_have_more_versions || keeps_tombstone {
             self.gc_pending.insert(key);
         }
-        for entry in entries[..version_count].iter().skip(versions_to_keep) {
+        for entry in obsolete {
             *self.gc_ops_outstanding.entry(key).or_default() += 1;
             self.enqueue(StorageOp::Delete(entry.key), Task::GcDelete(key));
         }

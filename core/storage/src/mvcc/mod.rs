@@ -30,7 +30,7 @@ use super::disk::{
 };
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec::Vec;
-use read::SnapshotRead;
+use read::{ReadKind, SnapshotRead};
 
 /// The reason why an operation is refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -171,10 +171,10 @@ impl Mvcc {
         let read_ts = timestamp.unwrap_or(self.last_acked_ts);
         match op {
             StorageOp::Get(key) => {
-                self.read(SnapshotRead::new(op_id, key, /* limit */ None, read_ts))?;
+                self.read(SnapshotRead::new(op_id, key, ReadKind::Point, read_ts))?;
             }
             StorageOp::Scan { start, limit } => {
-                self.read(SnapshotRead::new(op_id, start, Some(limit), read_ts))?;
+                self.read(SnapshotRead::new(op_id, start, ReadKind::Range { limit }, read_ts))?;
             }
             StorageOp::Put { .. } | StorageOp::Delete(_) => {
                 self.write(op_id, op.key(), op.value_len(), timestamp)?;
@@ -251,6 +251,8 @@ impl Mvcc {
     ) -> EngineOutput {
         let (mut out, mut batches) = (EngineOutput::default(), 0);
         loop {
+            // `engine_out` holds the output of exactly one engine call, and so at most one batch.
+            // Its I/O goes to the caller, whereas its responses are ours and may queue operations.
             batches += u32::from(!engine_out.changes.is_empty());
             out.changes.append(&mut engine_out.changes);
             out.reads.append(&mut engine_out.reads);
@@ -258,6 +260,8 @@ impl Mvcc {
             for completion in engine_out.responses.drain(..) {
                 self.on_response(&completion, &mut out);
             }
+            // Make the next engine call. Completions come first, then the queued operations, and
+            // garbage collection adds more only when the queue is empty.
             if completed_batches > 0 {
                 completed_batches -= 1;
                 engine.on_write_complete(&mut engine_out);
@@ -269,7 +273,9 @@ impl Mvcc {
             let Some((engine_op_id, op)) = self.queued_ops.pop_front() else { break };
             engine.submit(engine_op_id, op, &mut engine_out);
         }
-        self.batch_counts_in_flight.extend((batches > 0).then_some(batches));
+        if batches > 0 {
+            self.batch_counts_in_flight.push_back(batches);
+        }
         out
     }
 

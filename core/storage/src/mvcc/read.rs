@@ -13,6 +13,16 @@ use super::key::{Timestamp, decode, seek_key};
 use crate::disk::{Entry, IoCost, Key, StorageOp, StorageResponse};
 use alloc::vec::Vec;
 
+/// How many keys a read asks for.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum ReadKind {
+    Point,
+    /// Up to `limit` keys.
+    Range {
+        limit: u32,
+    },
+}
+
 /// A get or scan in progress.
 #[derive(Clone, Debug)]
 pub(super) struct SnapshotRead {
@@ -21,23 +31,23 @@ pub(super) struct SnapshotRead {
     pub(super) read_ts: Timestamp,
     /// The total of the engine scans so far.
     pub(super) cost: IoCost,
-    /// The maximum number of keys that a range read returns; `None` for a point read.
-    limit: Option<u32>,
+    kind: ReadKind,
     /// Where the next scan starts: the first key whose visible version is not known yet.
     resume_key: Key,
     found: Vec<Entry>,
 }
 
 impl SnapshotRead {
-    pub(super) fn new(op_id: u32, resume_key: Key, limit: Option<u32>, read_ts: Timestamp) -> Self {
-        Self { op_id, read_ts, cost: IoCost::default(), limit, resume_key, found: Vec::new() }
+    pub(super) fn new(op_id: u32, resume_key: Key, kind: ReadKind, read_ts: Timestamp) -> Self {
+        Self { op_id, read_ts, cost: IoCost::default(), kind, resume_key, found: Vec::new() }
     }
 
     pub(super) fn next_op(&self) -> StorageOp {
-        StorageOp::Scan {
-            start: seek_key(self.resume_key, self.read_ts),
-            limit: self.limit.unwrap_or(1),
-        }
+        let limit = match self.kind {
+            ReadKind::Point => 1,
+            ReadKind::Range { limit } => limit,
+        };
+        StorageOp::Scan { start: seek_key(self.resume_key, self.read_ts), limit }
     }
 
     /// Consumes scanned entries; returns the response once complete.
@@ -45,7 +55,7 @@ impl SnapshotRead {
         self.cost.blocks_accessed += cost.blocks_accessed;
         self.cost.cache_misses += cost.cache_misses;
         let mut versions = entries.iter().map(decode);
-        let Some(limit) = self.limit else {
+        let ReadKind::Range { limit } = self.kind else {
             // The seek lands on a later key if this one has no version that is old enough.
             let version = versions.next().filter(|version| version.key == self.resume_key);
             return Some(StorageResponse::GetResult(
@@ -54,13 +64,18 @@ impl SnapshotRead {
         };
         let limit = limit as usize;
         for version in versions {
-            if version.key >= self.resume_key {
-                let is_visible = version.seq <= self.read_ts;
-                // Versions come newest first, so a visible one hides its key's later entries.
-                self.resume_key = if is_visible { version.key + 1 } else { version.key };
-                if is_visible && !version.is_tombstone() {
-                    self.found.push(version);
-                }
+            if version.key < self.resume_key {
+                // A newer version of this key was visible, and hides this one.
+                continue;
+            }
+            if version.seq > self.read_ts {
+                // This version is too new, but an older one of its key may follow.
+                self.resume_key = version.key;
+                continue;
+            }
+            self.resume_key = version.key + 1;
+            if !version.is_tombstone() {
+                self.found.push(version);
             }
         }
         self.found.truncate(limit);

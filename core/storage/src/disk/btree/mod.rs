@@ -40,6 +40,9 @@ use pool::BufferPool;
 /// The root of a new tree, which is an empty leaf.
 const FIRST_ROOT_PAGE: PageId = 0;
 
+/// Stands in for the height of the root's parent, so that a root of any height is valid.
+const ABOVE_ROOT: u32 = u32::MAX;
+
 /// The settings of a B+ tree.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BtreeConfig {
@@ -175,7 +178,7 @@ impl Btree {
     /// passed to `load_page` before retrying.
     fn find_leaf(&mut self, key: Key) -> Result<FoundLeaf, PageId> {
         let mut current = PageRef { id: self.root_page, keys: KeyRange::ALL };
-        let (mut parent_height, mut pages_accessed) = (u32::MAX, 0);
+        let (mut parent_height, mut pages_accessed) = (ABOVE_ROOT, 0);
         loop {
             let Some(page) = self.pool.get(current.id) else {
                 if !self.expected_pages.iter().any(|expected| expected.page.id == current.id) {
@@ -222,6 +225,8 @@ impl Btree {
 
     /// Applies an entry to its leaf, which must be cached, and splits overfull pages.
     fn put(&mut self, entry: Entry) {
+        // Descend again to record the path, which a split follows upwards. Only the IDs of the
+        // children matter here, so any key range will do for `Page::child`.
         let mut ancestors = Vec::new();
         let mut id = self.root_page;
         while let Some(child) =
@@ -320,6 +325,8 @@ impl Btree {
                     .respond_when_durable(task.op_id, response, task.cost, depends_on, out);
             };
             task.scan_results.extend(entries.iter().filter(|entry| entry.key >= task.resume_key));
+            // Leaves have no sibling links. Unless the scan has enough entries or has reached the
+            // last leaf, it descends again to the first key after this leaf.
             if task.scan_results.len() >= limit as usize || high == Key::MAX {
                 task.scan_results.truncate(limit as usize);
                 let depends_on = self.wal.last_unsynced_in_scan(start, limit, &task.scan_results);
@@ -372,7 +379,9 @@ impl Btree {
         if let Some(seq) = batch.wal_seq {
             self.wal.on_durable(seq, out);
         }
-        self.checkpoint_io_in_flight &= !batch.has_checkpoint_step;
+        if batch.has_checkpoint_step {
+            self.checkpoint_io_in_flight = false;
+        }
         // Recovery now starts from the new checkpoint, so the old journal and WAL are obsolete.
         if let Some(superblock) = batch.superblock {
             let previous = core::mem::replace(&mut self.superblock, superblock);

@@ -108,6 +108,8 @@ impl Page {
     #[must_use]
     pub fn child(&self, key: Key, own_keys: KeyRange) -> Option<PageRef> {
         let PageKind::Inner(children) = &self.kind else { return None };
+        // The child is the last one that starts at or below `key`, or else the first. Its range
+        // ends where that of the next child begins.
         let next_index = children.partition_point(|(low, _)| *low <= key).max(1);
         let (low, id) = *children.get(next_index - 1)?;
         let high = children

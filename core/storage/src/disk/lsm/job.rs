@@ -86,8 +86,9 @@ impl Job {
     /// Plans the reads of a compaction. Its writes are known only after the merge.
     pub fn compaction(plan: CompactionPlan) -> Self {
         let mut reads = VecDeque::new();
-        // The inputs include all overlapping tables, so a single input overlaps nothing. A table
-        // with tombstones is still rewritten, which gives the merge a chance to drop them.
+        // Under levelled compaction, the inputs include all overlapping tables, so a single input
+        // overlaps nothing. A table with tombstones is still rewritten, which gives the merge a
+        // chance to drop them.
         let no_overlap = plan.source_level > 0 && plan.inputs.len() == 1;
         if no_overlap && plan.inputs.iter().all(|table| table.tombstone_count == 0) {
             // Trivial move: the table changes level without a rewrite.

@@ -95,6 +95,8 @@ impl Levels {
     /// excess is the run that reached that count and all newer ones.
     #[must_use]
     pub fn compaction_debt(&self, config: &LsmConfig) -> u64 {
+        // Runs are stored newest first, so `rev().skip(n - 1)` passes over the oldest runs, which
+        // were too few to trigger a compaction.
         let excess_bytes = |(level, runs): (usize, &Vec<SortedRun>)| match config.compaction {
             CompactionStyle::Tiered => {
                 let fanout = config.fanout as usize;

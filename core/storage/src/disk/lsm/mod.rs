@@ -58,15 +58,47 @@ impl Memtable {
     }
 }
 
+/// The two kinds of background work.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum JobKind {
+    Flush,
+    Compaction,
+}
+
+/// The running job of each kind.
+#[derive(Clone, Debug, Default)]
+struct Jobs {
+    flush: Option<Job>,
+    compaction: Option<Job>,
+}
+
+impl Jobs {
+    fn slot(&mut self, kind: JobKind) -> &mut Option<Job> {
+        match kind {
+            JobKind::Flush => &mut self.flush,
+            JobKind::Compaction => &mut self.compaction,
+        }
+    }
+}
+
 /// What a batch of file changes contains, for handling its completion.
 #[derive(Clone, Copy, Debug, Default)]
 struct BatchInfo {
     /// Highest WAL sequence number in the batch.
     wal_seq: Option<u32>,
-    /// Whether each job, indexed by `FLUSH` and `COMPACTION`, has a write in the batch.
-    has_job_write: [bool; 2],
-    /// Index of the job whose new manifest is in the batch.
-    manifest_job: Option<usize>,
+    has_flush_write: bool,
+    has_compaction_write: bool,
+    /// The job whose new manifest is in the batch.
+    manifest_job: Option<JobKind>,
+}
+
+impl BatchInfo {
+    fn add_job_write(&mut self, kind: JobKind) {
+        match kind {
+            JobKind::Flush => self.has_flush_write = true,
+            JobKind::Compaction => self.has_compaction_write = true,
+        }
+    }
 }
 
 /// The in-memory state of an LSM tree, all of which a crash loses.
@@ -79,8 +111,7 @@ pub struct Lsm {
     /// The immutable memtable being flushed.
     frozen: Option<Rc<Memtable>>,
     levels: Levels,
-    /// Indexed by `FLUSH` and `COMPACTION`.
-    jobs: [Option<Job>; 2],
+    jobs: Jobs,
     /// ID of the compaction's in-flight read.
     compaction_read_id: Option<u32>,
     /// For each level, the key from which the next table to compact is picked.
@@ -100,10 +131,6 @@ pub struct Lsm {
     /// Removals of obsolete files, to be issued with the next batch.
     pending_deletes: Vec<FileChange>,
 }
-
-// The indexes of the two kinds of job.
-const FLUSH: usize = 0;
-const COMPACTION: usize = 1;
 
 impl Lsm {
     /// Recovers the levels from the newest manifest, and the memtable from the WAL.
@@ -140,7 +167,7 @@ impl Lsm {
             memtable,
             frozen: None,
             levels,
-            jobs: [None, None],
+            jobs: Jobs::default(),
             compaction_read_id: None,
             compaction_cursors: Vec::new(),
             manifest,
@@ -160,6 +187,7 @@ impl Lsm {
         if !op.is_write() {
             self.read(Task::new(op_id, op), out);
         } else if self.stalled_writes.is_empty() && self.make_room_for_write(out) {
+            // The first condition keeps a write from overtaking those that are stalled.
             self.write(op_id, op, out);
         } else {
             if self.stalled_writes.is_empty() {
@@ -188,7 +216,9 @@ impl Lsm {
         if self.memtable.bytes < self.config.memtable_bytes {
             return true;
         }
-        if self.jobs[FLUSH].is_some() || self.levels.l0_runs() >= self.config.l0_stall_threshold() {
+        // There is room for only one frozen memtable. And each flush adds a run that reads must
+        // search, so flushes may not get too far ahead of compaction.
+        if self.jobs.flush.is_some() || self.levels.l0_runs() >= self.config.l0_stall_threshold() {
             return false;
         }
         // Write out buffered WAL records before rotating: they belong to the old memtable.
@@ -204,7 +234,7 @@ impl Lsm {
         let entries: Vec<Entry> = full.entries.values().copied().collect();
         let mut context =
             JobContext { config: &self.config, bugs: self.bugs, next_file: &mut self.next_file };
-        self.jobs[FLUSH] = Some(Job::flush(&entries, wal_segment, &mut context));
+        self.jobs.flush = Some(Job::flush(&entries, wal_segment, &mut context));
         self.frozen = Some(Rc::new(full));
         true
     }
@@ -233,7 +263,7 @@ impl Lsm {
     }
 
     fn on_compaction_read(&mut self, blocks: &[Block]) {
-        let Some(job) = &mut self.jobs[COMPACTION] else { return };
+        let Some(job) = &mut self.jobs.compaction else { return };
         job.io_in_flight = false;
         let mut context =
             JobContext { config: &self.config, bugs: self.bugs, next_file: &mut self.next_file };
@@ -246,20 +276,25 @@ impl Lsm {
         if let Some(seq) = batch.wal_seq {
             self.wal.on_durable(seq, out);
         }
-        for (job, in_batch) in self.jobs.iter_mut().zip(batch.has_job_write) {
-            if let Some(job) = job.as_mut().filter(|_| in_batch) {
-                job.io_in_flight = false;
-            }
+        if batch.has_flush_write
+            && let Some(flush) = &mut self.jobs.flush
+        {
+            flush.io_in_flight = false;
         }
-        if let Some(job) = batch.manifest_job {
-            self.install_job(job);
+        if batch.has_compaction_write
+            && let Some(compaction) = &mut self.jobs.compaction
+        {
+            compaction.io_in_flight = false;
+        }
+        if let Some(kind) = batch.manifest_job {
+            self.install_job(kind);
         }
         self.advance(out);
     }
 
     /// Installs a job's output once its manifest is durable.
-    fn install_job(&mut self, job_index: usize) {
-        let Some(job) = &mut self.jobs[job_index] else { return };
+    fn install_job(&mut self, kind: JobKind) {
+        let Some(job) = self.jobs.slot(kind) else { return };
         job.installed = true;
         if let Some(levels) = self.next_levels.take() {
             self.levels = levels;
@@ -281,9 +316,8 @@ impl Lsm {
 
     /// Advances background jobs, retries stalled writes and emits the write batch.
     fn advance(&mut self, out: &mut EngineOutput) {
-        for job_index in [FLUSH, COMPACTION] {
-            self.step_job(job_index, out);
-        }
+        self.step_job(JobKind::Flush, out);
+        self.step_job(JobKind::Compaction, out);
         let stalled_before = self.stalled_writes.len();
         while !self.stalled_writes.is_empty() && self.make_room_for_write(out) {
             if let Some((op_id, op)) = self.stalled_writes.pop_front() {
@@ -297,7 +331,7 @@ impl Lsm {
             }
         }
         // A retried write may have started a new flush.
-        self.step_job(FLUSH, out);
+        self.step_job(JobKind::Flush, out);
         self.batch.wal_seq = self.wal.flush(out).or(self.batch.wal_seq);
         out.changes.append(&mut self.pending_deletes);
         if !out.changes.is_empty() {
@@ -314,16 +348,16 @@ impl Lsm {
             source_level: plan.source_level as u32,
             input_bytes: plan.inputs.iter().map(|table| table.bytes).sum(),
         });
-        self.jobs[COMPACTION] = Some(Job::compaction(plan));
+        self.jobs.compaction = Some(Job::compaction(plan));
     }
 
     /// Issues a job's next I/O once its previous one has completed. A job reads its inputs, writes
     /// its tables, writes the manifest, and then ends.
-    fn step_job(&mut self, job_index: usize, out: &mut EngineOutput) {
-        if job_index == COMPACTION && self.jobs[COMPACTION].is_none() {
+    fn step_job(&mut self, kind: JobKind, out: &mut EngineOutput) {
+        if kind == JobKind::Compaction && self.jobs.compaction.is_none() {
             self.start_compaction_if_due(out);
         }
-        let Some(job) = self.jobs[job_index].as_mut().filter(|job| !job.io_in_flight) else {
+        let Some(job) = self.jobs.slot(kind).as_mut().filter(|job| !job.io_in_flight) else {
             return;
         };
         if let Some(mut read) = job.next_read() {
@@ -334,16 +368,16 @@ impl Lsm {
             return;
         }
         // Planted bug: write the manifest before the SSTable that it references.
-        let manifest_before_data = job_index == FLUSH && self.bugs.early_manifest;
+        let manifest_before_data = kind == JobKind::Flush && self.bugs.early_manifest;
         if !job.installed && (manifest_before_data || job.is_table_io_issued()) {
             // Only one manifest may be in flight, since each builds on the previous one.
             if self.next_levels.is_none() {
                 job.io_in_flight = true;
-                self.write_manifest(job_index, out);
+                self.write_manifest(kind, out);
             }
         } else if let Some(chunk) = job.next_write() {
             job.io_in_flight = true;
-            self.batch.has_job_write[job_index] = true;
+            self.batch.add_job_write(kind);
             out.changes.extend(chunk);
         } else {
             let bytes = job.output.iter().map(|table| table.bytes).sum();
@@ -354,13 +388,13 @@ impl Lsm {
                     output_bytes: bytes,
                 },
             });
-            self.jobs[job_index] = None;
+            *self.jobs.slot(kind) = None;
         }
     }
 
     /// Writes a manifest with the job's result. Reads use the old levels until it is durable.
-    fn write_manifest(&mut self, job_index: usize, out: &mut EngineOutput) {
-        let Some(job) = &self.jobs[job_index] else { return };
+    fn write_manifest(&mut self, kind: JobKind, out: &mut EngineOutput) {
+        let Some(job) = self.jobs.slot(kind) else { return };
         let mut levels = self.levels.clone();
         match &job.compaction_plan {
             None => levels.apply_flush(job.output.clone()),
@@ -375,8 +409,8 @@ impl Lsm {
         let addr = BlockAddr { file: ROOT_FILE, block: self.manifest.version % ROOT_SLOTS };
         out.changes.push(FileChange::Write(addr, Block::Manifest(Rc::new(self.manifest.clone()))));
         self.next_levels = Some(levels);
-        self.batch.has_job_write[job_index] = true;
-        self.batch.manifest_job = Some(job_index);
+        self.batch.add_job_write(kind);
+        self.batch.manifest_job = Some(kind);
     }
 
     /// The memtable that takes new writes.
@@ -398,19 +432,19 @@ impl Lsm {
     /// The plan of the running compaction.
     #[must_use]
     pub fn compaction_plan(&self) -> Option<&levels::CompactionPlan> {
-        self.jobs[COMPACTION].as_ref()?.compaction_plan.as_ref()
+        self.jobs.compaction.as_ref()?.compaction_plan.as_ref()
     }
 
     /// `None` if no compaction is running.
     #[must_use]
     pub fn compaction_progress(&self) -> Option<JobProgress> {
-        self.jobs[COMPACTION].as_ref().map(Job::progress)
+        self.jobs.compaction.as_ref().map(Job::progress)
     }
 
     /// `None` if no flush is running.
     #[must_use]
     pub fn flush_progress(&self) -> Option<JobProgress> {
-        self.jobs[FLUSH].as_ref().map(Job::progress)
+        self.jobs.flush.as_ref().map(Job::progress)
     }
 
     #[must_use]

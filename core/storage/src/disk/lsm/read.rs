@@ -119,7 +119,8 @@ impl Lsm {
             let from = task.resume_key;
             let mut complete_through = Key::MAX;
             let mut batch: Vec<Entry> = Vec::new();
-            // Take a batch from each memtable.
+            // Take a batch from each memtable. If the batch is full, the memtable may have more
+            // entries, so the round is complete only up to the last one taken.
             for table in [Some(&self.memtable), self.frozen.as_deref()].into_iter().flatten() {
                 let previous_len = batch.len();
                 batch.extend(table.entries.range(from..).take(SCAN_BATCH).map(|(_, entry)| *entry));
