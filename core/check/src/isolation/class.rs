@@ -46,11 +46,18 @@ impl ExtraOrder {
     }
 }
 
+/// The names of a class's anomalies, which also tell which variants are searched for.
+#[derive(Clone, Copy)]
+enum Names {
+    /// Only cycles of data edges are searched for.
+    DataOnly(&'static str),
+    /// A name for each order, in the sequence of `ExtraOrder::ALL`.
+    ByOrder([&'static str; 3]),
+}
+
 /// A pattern of edges that makes a cycle an anomaly of a certain name.
 pub(super) struct CycleClass {
-    /// The anomaly's name for each `ExtraOrder`. An empty name means that the variant is not
-    /// searched for.
-    names: [&'static str; 3],
+    names: Names,
     /// Kind of the required first edge.
     pub(super) first_edge: EdgeKind,
     /// Kinds allowed for the remaining edges.
@@ -62,7 +69,10 @@ impl CycleClass {
     /// The anomaly's name if its cycle needs `order`, or `None` if that variant is not searched
     /// for.
     pub(super) fn name(&self, order: ExtraOrder) -> Option<&'static str> {
-        Some(self.names[order as usize]).filter(|name| !name.is_empty())
+        match self.names {
+            Names::DataOnly(name) => (order == ExtraOrder::None).then_some(name),
+            Names::ByOrder(names) => Some(names[order as usize]),
+        }
     }
 
     pub(super) fn needs_predicate_edge(&self) -> bool {
@@ -108,92 +118,96 @@ pub(super) const DATA_EDGES: EdgeKinds = WW_WR.union(EdgeKinds::RW).union(EdgeKi
 /// whose results decide whether they are searched for.
 pub(super) const CLASSES: [CycleClass; 15] = [
     CycleClass {
-        names: ["G0", "G0-process", "G0-realtime"],
+        names: Names::ByOrder(["G0", "G0-process", "G0-realtime"]),
         first_edge: EdgeKind::Ww,
         other_edges: EdgeKinds::WW,
         shape: CycleShape::Any,
     },
     CycleClass {
-        names: ["G1c", "G1c-process", "G1c-realtime"],
+        names: Names::ByOrder(["G1c", "G1c-process", "G1c-realtime"]),
         first_edge: EdgeKind::Wr,
         other_edges: WW_WR,
         shape: CycleShape::Any,
     },
     CycleClass {
-        names: ["G-single-item", "G-single-item-process", "G-single-item-realtime"],
+        names: Names::ByOrder(["G-single-item", "G-single-item-process", "G-single-item-realtime"]),
         first_edge: EdgeKind::Rw,
         other_edges: WW_WR,
         shape: CycleShape::Any,
     },
     CycleClass {
-        names: ["G-nonadjacent-item", "G-nonadjacent-item-process", "G-nonadjacent-item-realtime"],
+        names: Names::ByOrder([
+            "G-nonadjacent-item",
+            "G-nonadjacent-item-process",
+            "G-nonadjacent-item-realtime",
+        ]),
         first_edge: EdgeKind::Rw,
         other_edges: WW_WR.union(EdgeKinds::RW),
         shape: CycleShape::NonAdjacent,
     },
     CycleClass {
-        names: ["G2-item", "G2-item-process", "G2-item-realtime"],
+        names: Names::ByOrder(["G2-item", "G2-item-process", "G2-item-realtime"]),
         first_edge: EdgeKind::Rw,
         other_edges: WW_WR.union(EdgeKinds::RW),
         shape: CycleShape::Adjacent,
     },
     CycleClass {
-        names: ["G-single", "G-single-process", "G-single-realtime"],
+        names: Names::ByOrder(["G-single", "G-single-process", "G-single-realtime"]),
         first_edge: EdgeKind::PredicateRw,
         other_edges: WW_WR,
         shape: CycleShape::Any,
     },
     CycleClass {
-        names: ["G-nonadjacent", "G-nonadjacent-process", "G-nonadjacent-realtime"],
+        names: Names::ByOrder(["G-nonadjacent", "G-nonadjacent-process", "G-nonadjacent-realtime"]),
         first_edge: EdgeKind::PredicateRw,
         other_edges: DATA_EDGES,
         shape: CycleShape::NonAdjacent,
     },
     CycleClass {
-        names: ["G2", "", ""],
+        names: Names::DataOnly("G2"),
         first_edge: EdgeKind::PredicateRw,
         other_edges: DATA_EDGES,
         shape: CycleShape::Adjacent,
     },
     // The predicate edge may be the second of the adjacent pair.
     CycleClass {
-        names: ["G2", "", ""],
+        names: Names::DataOnly("G2"),
         first_edge: EdgeKind::Rw,
         other_edges: DATA_EDGES,
         shape: CycleShape::AdjacentPredicate,
     },
     CycleClass {
-        names: ["G2", "G2-process", "G2-realtime"],
+        names: Names::ByOrder(["G2", "G2-process", "G2-realtime"]),
         first_edge: EdgeKind::PredicateRw,
         other_edges: DATA_EDGES,
         shape: CycleShape::Remaining,
     },
     CycleClass {
-        names: ["G-cursor", "", ""],
+        names: Names::DataOnly("G-cursor"),
         first_edge: EdgeKind::Rw,
         other_edges: EdgeKinds::WW,
         shape: CycleShape::SingleKey,
     },
     CycleClass {
-        names: ["G-monotonic", "", ""],
+        names: Names::DataOnly("G-monotonic"),
         first_edge: EdgeKind::Rw,
         other_edges: WW_WR,
         shape: CycleShape::EarlierRead,
     },
     CycleClass {
-        names: ["G-monotonic", "", ""],
+        names: Names::DataOnly("G-monotonic"),
         first_edge: EdgeKind::PredicateRw,
         other_edges: WW_WR,
         shape: CycleShape::EarlierRead,
     },
     CycleClass {
-        names: ["G-MSR", "", ""],
+        names: Names::DataOnly("G-MSR"),
         first_edge: EdgeKind::Rw,
         other_edges: WW_WR,
         shape: CycleShape::SameRead,
     },
     CycleClass {
-        names: ["G-MSR", "", ""],
+        names: Names::DataOnly("G-MSR"),
         first_edge: EdgeKind::PredicateRw,
         other_edges: WW_WR,
         shape: CycleShape::SameRead,

@@ -8,9 +8,8 @@
 //!
 //! Some classes constrain the arrangement of the `rw` edges, so whether a path may continue depends
 //! on how it got to a node. The search therefore visits pairs of a node and a *path state*, which
-//! is the state of a small automaton. For example, a G-nonadjacent cycle starts with an `rw` edge
-//! in state `AFTER_RW`, where no `rw` may follow. A `wr` edge clears that bit, a second `rw` then
-//! sets it again along with `SECOND_RW`, and after one more `wr` the cycle may close.
+//! is the state of a small automaton. For example, the edges `rw`, `wr`, `rw` and `wr` of a
+//! G-nonadjacent cycle lead through the four values of `PathState` in turn.
 //!
 //! The parent module defines the kinds of edge and *hub*.
 
@@ -23,12 +22,23 @@ use super::level::allows;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
-/// A path state bit. For `NonAdjacent`, the last edge was `rw`, so the next must not be. For the
-/// adjacent shapes, the path has only its first `rw` so far, so the next edge must be `rw` too.
-const AFTER_RW: u8 = 1;
-/// A path state bit for `NonAdjacent`: the path has at least two `rw`.
-const SECOND_RW: u8 = 2;
-/// Number of combinations of the path state bits.
+/// How far a path has come towards the arrangement of `rw` edges that its shape requires.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+enum PathState {
+    /// The path consists of its first `rw`. The next edge must be another `rw` for the adjacent
+    /// shapes, and must not be one for `NonAdjacent`.
+    AfterFirstRw,
+    /// For `NonAdjacent`: other edges have followed the first `rw`, so a second one may come.
+    AwaitingSecondRw,
+    /// For `NonAdjacent`: the last edge is a further `rw`. The cycle may not close yet, since that
+    /// edge would be adjacent to the first.
+    AfterLaterRw,
+    /// The cycle may close. Shapes that do not constrain adjacency are always in this state.
+    #[default]
+    Complete,
+}
+
+/// The number of variants of `PathState`.
 const PATH_STATES: usize = 4;
 
 /// Edges traversed before the search gives up.
@@ -117,7 +127,7 @@ fn is_worth_searching(class: &CycleClass, order: ExtraOrder, found: &[Anomaly]) 
 #[derive(Clone, Copy, PartialEq, Eq)]
 struct Position {
     node: u32,
-    state: u8,
+    state: PathState,
 }
 
 /// How the search first reached a `Position`.
@@ -125,7 +135,7 @@ struct Position {
 struct Arrival {
     edge_index: u32,
     /// The path state at the edge's source.
-    previous_state: u8,
+    previous_state: PathState,
 }
 
 /// The search for a cycle of one class. Its tables are reused for all starting edges.
@@ -198,33 +208,39 @@ impl<'g> CycleSearch<'g> {
     }
 
     /// The path state after an edge, or `None` if the shape forbids the edge.
-    fn transition(&self, state: u8, kind: EdgeKind) -> Option<u8> {
-        let after_rw = state & AFTER_RW != 0;
-        match (self.shape, kind) {
-            // An edge out of a hub only continues the dependency that entered the hub.
-            (_, EdgeKind::FromHub)
-            | (
-                CycleShape::Any
-                | CycleShape::Remaining
-                | CycleShape::SingleKey
-                | CycleShape::EarlierRead
-                | CycleShape::SameRead,
-                _,
-            ) => Some(state),
-            (CycleShape::NonAdjacent, EdgeKind::Rw | EdgeKind::PredicateRw) => {
-                (!after_rw).then_some(AFTER_RW | SECOND_RW)
+    fn transition(&self, state: PathState, kind: EdgeKind) -> Option<PathState> {
+        // An edge out of a hub only continues the dependency that entered the hub.
+        if kind == EdgeKind::FromHub {
+            return Some(state);
+        }
+        let is_rw = matches!(kind, EdgeKind::Rw | EdgeKind::PredicateRw);
+        let is_complete = state == PathState::Complete;
+        match self.shape {
+            CycleShape::Any
+            | CycleShape::Remaining
+            | CycleShape::SingleKey
+            | CycleShape::EarlierRead
+            | CycleShape::SameRead => Some(state),
+            // The second edge must complete the pair, after which any edge may follow.
+            CycleShape::Adjacent => (is_complete || is_rw).then_some(PathState::Complete),
+            CycleShape::AdjacentPredicate => {
+                (is_complete || kind == EdgeKind::PredicateRw).then_some(PathState::Complete)
             }
-            (CycleShape::NonAdjacent, _) => Some(state & SECOND_RW),
-            (CycleShape::Adjacent, EdgeKind::Rw)
-            | (CycleShape::Adjacent | CycleShape::AdjacentPredicate, EdgeKind::PredicateRw) => {
-                Some(0)
-            }
-            (CycleShape::Adjacent | CycleShape::AdjacentPredicate, _) => (!after_rw).then_some(0),
+            CycleShape::NonAdjacent if is_rw => match state {
+                PathState::AfterFirstRw | PathState::AfterLaterRw => None,
+                PathState::AwaitingSecondRw | PathState::Complete => Some(PathState::AfterLaterRw),
+            },
+            CycleShape::NonAdjacent => Some(match state {
+                PathState::AfterFirstRw | PathState::AwaitingSecondRw => {
+                    PathState::AwaitingSecondRw
+                }
+                PathState::AfterLaterRw | PathState::Complete => PathState::Complete,
+            }),
         }
     }
 
     /// Whether closing the cycle with `last` gives the required shape.
-    fn accepts(&self, state: u8, first: Edge, last: Edge) -> bool {
+    fn accepts(&self, state: PathState, first: Edge, last: Edge) -> bool {
         // Two statements of the transaction that starts the cycle: one observes a write (`last`),
         // and one misses a write (`first`).
         let observing_read = last.statement_index().filter(|_| last.kind == EdgeKind::Wr);
@@ -237,9 +253,9 @@ impl<'g> CycleSearch<'g> {
             CycleShape::SameRead => {
                 statements.is_some_and(|(observing_read, stale_read)| observing_read == stale_read)
             }
-            // `AFTER_RW` must be clear: a final `rw` would be adjacent to the first one.
-            CycleShape::NonAdjacent => state == SECOND_RW,
-            CycleShape::Adjacent | CycleShape::AdjacentPredicate => state == 0,
+            CycleShape::NonAdjacent | CycleShape::Adjacent | CycleShape::AdjacentPredicate => {
+                state == PathState::Complete
+            }
         }
     }
 
@@ -251,7 +267,8 @@ impl<'g> CycleSearch<'g> {
             self.shape,
             CycleShape::NonAdjacent | CycleShape::Adjacent | CycleShape::AdjacentPredicate
         );
-        let start_state = if tracks_adjacency { AFTER_RW } else { 0 };
+        let start_state =
+            if tracks_adjacency { PathState::AfterFirstRw } else { PathState::Complete };
         let start = Position { node: first.to, state: start_state };
         let mut queue = VecDeque::from([start]);
         self.visited[first.to as usize][start_state as usize] = self.generation;

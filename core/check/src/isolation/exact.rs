@@ -206,10 +206,14 @@ fn version_chains(
         }
         let mut chain = VersionChain::default();
         for version in all.into_iter().rev() {
-            let writer_last_key =
-                version.writer.and_then(|writer| last_key.get_mut(writer as usize));
-            let is_final = version.is_retained && writer_last_key.as_deref() != Some(&Some(key));
-            if let Some(writer_last_key) = writer_last_key.filter(|_| version.is_retained) {
+            // A write that was undone is not final, and does not hide its writer's earlier ones.
+            let mut is_final = version.is_retained;
+            if version.is_retained
+                && let Some(writer) = version.writer
+                && let Some(writer_last_key) = last_key.get_mut(writer as usize)
+            {
+                let has_later_write = *writer_last_key == Some(key);
+                is_final = !has_later_write;
                 *writer_last_key = Some(key);
             }
             if is_final && is_committed(history, version.writer) {
@@ -409,6 +413,8 @@ impl ExactChecker<'_> {
             premise_txn: seen.and_then(|version| version.writer),
         };
         let seen_match = seen.filter(|seen| is_match(seen));
+        // A reader that used the value depends on exactly this version, so any later write
+        // conflicts.
         if let Some(seen) = seen_match.filter(|_| statement.uses_values) {
             self.add_dependency(seen.writer, reader, EdgeKind::Wr, evidence(seen.value));
             if let Some(next) = future.first() {
@@ -417,14 +423,18 @@ impl ExactChecker<'_> {
             return;
         }
         // The reader knows only whether the row matched. It follows the last write that changed
-        // this and precedes the next one. A row that has always matched began to do so with its
-        // insert.
+        // this and precedes the next one. For example, let the filter be `value > 10`, the versions
+        // 20, 5, 7, 8 and 30, and the version seen 7. The reader then follows the writer of 5 and
+        // precedes that of 30.
         let has_other_result =
             |version: &InstalledVersion| is_match(version) != seen_match.is_some();
         let newest_first = || uninstalled.iter().chain(past.iter().rev());
+        // Pair each version with its predecessor, going back from the one that was seen.
         let mut pairs = newest_first().zip(newest_first().skip(1));
         let last_change =
             pairs.find(|(_, before)| has_other_result(before)).map(|(after, _)| after);
+        // A row that has always matched began to do so with its first version. One that has never
+        // matched depends on no earlier write.
         let insert = seen_match.map(|seen| past.first().unwrap_or(seen));
         if let Some(change) = last_change.or(insert) {
             self.add_dependency(change.writer, reader, EdgeKind::Wr, evidence(change.value));

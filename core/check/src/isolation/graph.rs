@@ -31,7 +31,8 @@ pub(super) enum EdgeKind {
     /// Leaves a hub. A path from one transaction through hubs to another counts as one dependency,
     /// of the kind of its first edge.
     FromHub,
-    /// Predicate anti-dependency: the target made a row match a predicate that the source read.
+    /// Predicate anti-dependency: the target changed whether a row matches a predicate that the
+    /// source read.
     PredicateRw,
 }
 
@@ -80,6 +81,8 @@ pub(super) struct Edge {
     premise_txn: u32,
 }
 
+// A graph may have millions of edges, so `Edge` uses reserved values instead of `Option`s. Its
+// accessors hide them.
 /// Stands for no statement, or for an index too large for a `u16`.
 const UNKNOWN_STATEMENT: u16 = u16::MAX;
 const NO_PREMISE_TXN: u32 = u32::MAX;
@@ -315,6 +318,7 @@ impl DependencyGraph {
         let (mut stack, mut path): (Vec<u32>, Vec<(u32, usize)>) = (Vec::new(), Vec::new());
         let mut next_discovery = 0;
         for root in 0..self.node_count {
+            // Only the transactions are taken in reverse. The hubs come after them in either case.
             let root = if root_order == RootOrder::LatestFirst && !self.is_hub(root) {
                 self.transaction_count - 1 - root
             } else {

@@ -103,7 +103,8 @@ pub struct DependencyEdge {
     /// The value of `key` (for a list, the element) that witnesses the edge:
     /// - `wr`: the value that `from` wrote and `to` read.
     /// - `rw`: the value that `from` read and `to` superseded.
-    /// - Predicate `rw`: the value that `to` wrote, which matches `from`'s predicate.
+    /// - Predicate `rw`: the value that `to` wrote, which changes whether the row matches `from`'s
+    ///   predicate.
     /// - `ww`: the value that `to` wrote, if its position in the version order is known or was
     ///   read from a list; otherwise the value that `from` wrote.
     ///

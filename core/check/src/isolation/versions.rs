@@ -129,9 +129,7 @@ impl<'h> Analyzer<'h> {
         &self,
     ) -> impl Iterator<Item = (u32, &'h Transaction)> + use<'_, 'h> {
         let transactions = (0..).zip(&self.history.transactions);
-        transactions.filter(|(txn_index, transaction)| {
-            transaction.outcome == TxnOutcome::Committed && self.committed[*txn_index as usize]
-        })
+        transactions.filter(|(_, transaction)| transaction.outcome == TxnOutcome::Committed)
     }
 
     /// The write of `value` to `key`, or `None` if no transaction made one.

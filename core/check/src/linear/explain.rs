@@ -73,6 +73,15 @@ struct Probe {
     cutoff_time: u32,
 }
 
+/// How a probe ended.
+enum ProbeResult {
+    /// Holds the linearization found.
+    Linearizable(Vec<u32>),
+    NotLinearizable,
+    /// The probe ran out of work or memory.
+    Undecided,
+}
+
 #[derive(Clone, Debug)]
 enum Phase {
     /// Looks for the culprit between `low` and `high`.
@@ -154,16 +163,17 @@ impl Explainer {
                 .advance(history, work_limit.saturating_sub(self.work).clamp(1, MAX_PROBE_WORK));
             // The extra unit ensures that this loop ends even if the search reports no work.
             self.work += search.work() - work_before + 1;
-            if outcome.is_none() && search.work() < MAX_PROBE_WORK && self.work < MAX_WORK {
-                continue;
-            }
-            let linearization =
-                (outcome == Some(SearchOutcome::Linearizable)).then(|| search.linearization());
+            let has_budget_left = search.work() < MAX_PROBE_WORK && self.work < MAX_WORK;
+            let result = match outcome {
+                None if has_budget_left => continue,
+                None | Some(SearchOutcome::OutOfMemory) => ProbeResult::Undecided,
+                Some(SearchOutcome::NotLinearizable) => ProbeResult::NotLinearizable,
+                Some(SearchOutcome::Linearizable) => {
+                    ProbeResult::Linearizable(search.linearization())
+                }
+            };
             self.search = None;
-            let violated = outcome == Some(SearchOutcome::NotLinearizable);
-            let is_decided = violated || linearization.is_some();
-            self.inconclusive |= !is_decided && matches!(self.phase, Phase::Shrink(_));
-            self.finish_probe(history, violated, linearization);
+            self.finish_probe(history, result);
         }
     }
 
@@ -172,6 +182,7 @@ impl Explainer {
         let exhausted = self.work >= MAX_WORK;
         let probe = match &mut self.phase {
             Phase::Bisect if self.high - self.low > 1 && !exhausted => {
+                // `low` and `high` are counts, so the last of the first `n` returns is at `n - 1`.
                 let cutoff_time = self.returns[(self.low + self.high) / 2 - 1].time;
                 Some(Probe { operations: self.operations.clone(), cutoff_time })
             }
@@ -212,9 +223,9 @@ impl Explainer {
         true
     }
 
-    /// Applies a probe's result to the current phase. A probe that ran out of budget has neither
-    /// `violated` set nor a `linearization`.
-    fn finish_probe(&mut self, history: &History, violated: bool, linearization: Option<Vec<u32>>) {
+    /// Applies a probe's result to the current phase.
+    fn finish_probe(&mut self, history: &History, result: ProbeResult) {
+        let violated = matches!(result, ProbeResult::NotLinearizable);
         match &mut self.phase {
             Phase::Bisect => {
                 let middle = (self.low + self.high) / 2;
@@ -225,7 +236,9 @@ impl Explainer {
                 }
             }
             Phase::FindPrefix => {
-                self.violation.prefix_linearization = linearization.unwrap_or_default();
+                if let ProbeResult::Linearizable(linearization) = result {
+                    self.violation.prefix_linearization = linearization;
+                }
                 let cutoff_time = self.returns[self.high - 1].time;
                 let Violation { keys, culprit, .. } = &self.violation;
                 let shrinker =
@@ -234,6 +247,7 @@ impl Explainer {
                 self.phase = Phase::Shrink(shrinker);
             }
             Phase::Shrink(shrinker) => {
+                self.inconclusive |= matches!(result, ProbeResult::Undecided);
                 shrinker.record_result(violated);
                 self.violation.counterexample = shrinker.remaining().to_vec();
             }

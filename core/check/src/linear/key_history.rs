@@ -252,12 +252,14 @@ impl KeyHistory {
         for access in [first, second].into_iter().chain(accesses) {
             let Some(mut effect) = self.effect_of(access, history) else { continue };
             let is_comparison = matches!(access.input, Input::Cas { .. });
-            // A CAS from a value to itself still overwrites the batch's earlier writes.
-            match (access.output, effect) {
-                (Output::Done | Output::Unknown, Effect::Expect(state)) if is_comparison => {
-                    effect = Effect::CompareAndSwap { from: state, to: state };
-                }
-                _ => {}
+            // `effect_of` treats a successful CAS from a value to itself as a read. Within a batch
+            // it is a write, because it overwrites the batch's earlier writes.
+            let may_have_swapped = matches!(access.output, Output::Done | Output::Unknown);
+            if is_comparison
+                && may_have_swapped
+                && let Effect::Expect(state) = effect
+            {
+                effect = Effect::CompareAndSwap { from: state, to: state };
             }
             sequence.push(BatchStep { is_comparison, effect });
         }
@@ -378,6 +380,8 @@ impl KeyHistory {
     pub(super) fn can_omit(&self, effect: Effect, is_enabling: &[bool]) -> bool {
         match effect {
             Effect::Set(to) | Effect::CompareAndSwap { to, .. } => {
+                // An append may extend any other value to one that is required, but it never leads
+                // out of `UNOBSERVED`.
                 !is_enabling[to as usize] && (!self.has_appends || to == UNOBSERVED)
             }
             effect => effect.is_read_only(),
@@ -394,6 +398,7 @@ impl KeyHistory {
             required_by_open_op[state as usize] = true;
         }
         let is_candidate = |effect: &Effect| match effect {
+            // No operation requires this state, and no append can make it observable.
             Effect::Set(UNOBSERVED) => !has_negative_reads,
             Effect::Set(to) => {
                 !has_negative_reads && !self.has_appends && !required_by_open_op[*to as usize]

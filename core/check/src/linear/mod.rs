@@ -181,7 +181,8 @@ pub struct LinearizabilityChecker {
     partitions: Vec<KeyPartition>,
     /// Pending searches. One that exceeds `FIRST_ATTEMPT_WORK` starts over after all the others.
     tasks: VecDeque<Task>,
-    /// Number of tasks that have not had a first attempt.
+    /// Number of tasks that have not finished a first attempt. They are at the front of `tasks`,
+    /// because a task that is retried goes to the back.
     untried_task_count: usize,
     work: u64,
     configurations_visited: u64,
@@ -319,6 +320,7 @@ impl LinearizabilityChecker {
             self.verdict = Some(Verdict::Unknown);
             return;
         }
+        // A projection that awaits its retry is needless once its whole partition has passed.
         let is_already_linearizable =
             |task: &Task| self.partitions[task.partition()].verdict == Some(Verdict::Linearizable);
         if self.search.is_none() && self.tasks.front().is_some_and(is_already_linearizable) {
@@ -342,7 +344,8 @@ impl LinearizabilityChecker {
             PartitionSearch::new(history, keys, operations, OPEN, max_memory_words)
         });
         let work_before = search.work();
-        let attempt_work_left = if self.untried_task_count > 0 {
+        let is_first_attempt = self.untried_task_count > 0;
+        let attempt_work_left = if is_first_attempt {
             FIRST_ATTEMPT_WORK.saturating_sub(work_before)
         } else {
             u64::MAX
@@ -351,8 +354,7 @@ impl LinearizabilityChecker {
         let outcome = search.advance(history, attempt_work_left.min(work_left));
         // The extra unit ensures that `advance` terminates even if the search reports no work.
         self.work += search.work() - work_before + 1;
-        let first_attempt_exhausted =
-            self.untried_task_count > 0 && search.work() >= FIRST_ATTEMPT_WORK;
+        let first_attempt_exhausted = is_first_attempt && search.work() >= FIRST_ATTEMPT_WORK;
         if outcome.is_none() && !first_attempt_exhausted {
             return;
         }

@@ -38,6 +38,8 @@ struct KeyTarget {
 }
 
 const INITIAL_SLOTS: usize = 64;
+/// Marks an unused slot of `MultiKeyModel::intern_table`.
+const FREE: StateId = StateId::MAX;
 
 /// The compiled operations of a partition with several keys, and the states that the search has
 /// met.
@@ -47,11 +49,10 @@ pub(super) struct MultiKeyModel {
     key_models: Vec<SingleKeyModel>,
     /// For each class, its effect on each key that it accesses.
     effects: Vec<Vec<KeyEffect>>,
-    /// Concatenated state tuples.
+    /// The tuples, concatenated. A state is the position of its tuple in this sequence.
     key_states: Vec<StateId>,
-    /// A hash table of the tuples, with linear probing. A slot holds a state plus one, or 0 if it
-    /// is free.
-    intern_table: Vec<u32>,
+    /// A hash table from a tuple to its state, with linear probing.
+    intern_table: Vec<StateId>,
     /// Scratch tuple for the successor state.
     next_states: Vec<StateId>,
     targets: Vec<KeyTarget>,
@@ -119,7 +120,7 @@ impl MultiKeyModel {
             key_models,
             effects: class_effects,
             key_states: Vec::new(),
-            intern_table: alloc::vec![0; INITIAL_SLOTS],
+            intern_table: alloc::vec![FREE; INITIAL_SLOTS],
             next_states: initial_states,
             targets: Vec::new(),
         };
@@ -147,8 +148,8 @@ impl MultiKeyModel {
         let mask = self.intern_table.len() - 1;
         let hash = key_states.iter().fold(1, |hash, state| mix(hash ^ u64::from(*state)));
         let mut slot = hash as usize & mask;
-        while self.intern_table[slot] > 0
-            && self.key_states(self.intern_table[slot] - 1) != key_states
+        while self.intern_table[slot] != FREE
+            && self.key_states(self.intern_table[slot]) != key_states
         {
             slot = (slot + 1) & mask;
         }
@@ -159,20 +160,20 @@ impl MultiKeyModel {
     fn intern_next(&mut self) -> StateId {
         let mut slot = self.slot(&self.next_states);
         let count = self.key_states.len() / self.key_models.len().max(1);
-        if self.intern_table[slot] == 0 {
+        if self.intern_table[slot] == FREE {
             // Double the table when it is half full.
             if count * 2 >= self.intern_table.len() {
-                self.intern_table = alloc::vec![0; self.intern_table.len() * 2];
+                self.intern_table = alloc::vec![FREE; self.intern_table.len() * 2];
                 for state in 0..count as StateId {
                     let slot = self.slot(self.key_states(state));
-                    self.intern_table[slot] = state + 1;
+                    self.intern_table[slot] = state;
                 }
                 slot = self.slot(&self.next_states);
             }
             self.key_states.extend_from_slice(&self.next_states);
-            self.intern_table[slot] = count as u32 + 1;
+            self.intern_table[slot] = count as StateId;
         }
-        self.intern_table[slot] - 1
+        self.intern_table[slot]
     }
 
     /// The effects of a class on the keys that it accesses.

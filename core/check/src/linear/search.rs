@@ -38,6 +38,15 @@ enum Rank {
     OtherOpen,
 }
 
+/// The meaning of a move ID. The search stores very many moves, so it numbers them: first the rows,
+/// then the groups.
+#[derive(Clone, Copy)]
+enum Move {
+    Row(u32),
+    /// The next open operation of the group with this index.
+    Group(usize),
+}
+
 /// A move that is worth trying. The derived order is the order in which moves are tried.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct RankedMove {
@@ -146,7 +155,7 @@ pub(super) struct Search<S> {
     holes_hash: u64,
     /// Number of linearized operations per open group.
     use_counts: Vec<u32>,
-    /// Moves so far. A move is a row index, or the row count plus a group index.
+    /// The IDs of the moves so far; see `Move`.
     trail: Vec<u32>,
     /// The configurations on the path to the current one, from which moves remain to be tried.
     frames: Vec<Frame>,
@@ -241,9 +250,9 @@ impl<S: SearchModel> Search<S> {
     pub(super) fn linearization(&self) -> Vec<u32> {
         let mut use_counts = alloc::vec![0_usize; self.use_counts.len()];
         let rows = self.model.rows();
-        let operation = |move_id: &u32| match (*move_id as usize).checked_sub(rows.len()) {
-            None => rows.operations[*move_id as usize],
-            Some(group) => {
+        let operation = |move_id: &u32| match self.decode(*move_id) {
+            Move::Row(row) => rows.operations[row as usize],
+            Move::Group(group) => {
                 use_counts[group] += 1;
                 rows.open_groups[group].operations[use_counts[group] - 1]
             }
@@ -251,11 +260,18 @@ impl<S: SearchModel> Search<S> {
         self.trail.iter().map(operation).collect()
     }
 
+    fn decode(&self, move_id: u32) -> Move {
+        match (move_id as usize).checked_sub(self.model.rows().len()) {
+            None => Move::Row(move_id),
+            Some(group) => Move::Group(group),
+        }
+    }
+
     fn class_of(&self, move_id: u32) -> u32 {
         let rows = self.model.rows();
-        match (move_id as usize).checked_sub(rows.len()) {
-            None => rows.classes[move_id as usize],
-            Some(group) => rows.open_groups[group].class,
+        match self.decode(move_id) {
+            Move::Row(row) => rows.classes[row as usize],
+            Move::Group(group) => rows.open_groups[group].class,
         }
     }
 
@@ -479,20 +495,24 @@ impl<S: SearchModel> Search<S> {
 
     /// Appends an operation to the linearization.
     fn linearize(&mut self, move_id: u32) {
-        let row_count = self.model.rows().len() as u32;
         self.trail.push(move_id);
-        if move_id >= row_count {
-            self.use_counts[(move_id - row_count) as usize] += 1;
-        } else if move_id >= self.frontier {
-            // The rows that the frontier passes over become holes.
-            for hole in self.frontier..move_id {
-                self.holes_hash ^= hole_hash(hole);
+        match self.decode(move_id) {
+            Move::Group(group) => self.use_counts[group] += 1,
+            Move::Row(row) if row >= self.frontier => {
+                // The rows that the frontier passes over become holes.
+                for hole in self.frontier..row {
+                    self.holes_hash ^= hole_hash(hole);
+                }
+                self.holes.extend(self.frontier..row);
+                self.frontier = row + 1;
             }
-            self.holes.extend(self.frontier..move_id);
-            self.frontier = move_id + 1;
-        } else if let Ok(index) = self.holes.binary_search(&move_id) {
-            self.holes_hash ^= hole_hash(move_id);
-            self.holes.remove(index);
+            // A remaining row before the frontier is a hole, which is now filled.
+            Move::Row(row) => {
+                if let Ok(index) = self.holes.binary_search(&row) {
+                    self.holes_hash ^= hole_hash(row);
+                    self.holes.remove(index);
+                }
+            }
         }
         self.update_counts(move_id, /* is_linearized */ true);
     }
@@ -502,11 +522,10 @@ impl<S: SearchModel> Search<S> {
         if self.trail.len() == frame.trail_len as usize {
             return;
         }
-        let row_count = self.model.rows().len() as u32;
         while self.trail.len() > frame.trail_len as usize {
             let Some(move_id) = self.trail.pop() else { return };
-            if move_id >= row_count {
-                self.use_counts[(move_id - row_count) as usize] -= 1;
+            if let Move::Group(group) = self.decode(move_id) {
+                self.use_counts[group] -= 1;
             }
             self.update_counts(move_id, /* is_linearized */ false);
         }
@@ -518,7 +537,7 @@ impl<S: SearchModel> Search<S> {
 
     fn update_counts(&mut self, move_id: u32, is_linearized: bool) {
         let class = self.class_of(move_id);
-        let is_completed = (move_id as usize) < self.model.rows().len();
+        let is_completed = matches!(self.decode(move_id), Move::Row(_));
         self.model.update_counts(class, is_completed, is_linearized);
         self.work += u64::from(!self.model.is_read_only(class));
     }

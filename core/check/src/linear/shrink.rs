@@ -126,8 +126,8 @@ impl Shrinker {
             accesses.extend(history.accesses_of(&operation).filter(is_checked_key).map(timed));
         };
         let mut retained: Vec<TimedAccess> = Vec::new();
-        for (index, operation) in self.remaining.iter().enumerate() {
-            if !range.contains(&index) || *operation == self.culprit {
+        for (position, operation) in self.remaining.iter().enumerate() {
+            if !range.contains(&position) || *operation == self.culprit {
                 collect_accesses(*operation, &mut retained);
             }
         }
@@ -177,21 +177,22 @@ impl TimedAccess {
     fn may_be_observed(&self, others: &[Self], history: &History) -> bool {
         let key = self.access.key;
         let same_key = || others.iter().filter(|other| other.access.key == key);
-        let later_overwrites = same_key()
-            .filter(|other| other.call_time > self.return_time && overwrites(&other.access));
+        // An operation cannot observe this write if it was called after the write was certainly
+        // overwritten. That justifies a removal only if a later write stores the same value.
+        // Otherwise a stale read would turn into a read of a value that was never written.
         let value = written_value(&self.access);
-        // Ignore overwrites unless a later write stores the same value. Otherwise removing this
-        // write would turn a stale read into a read of a value that was never written.
-        let rewritten = value.is_some()
+        let is_rewritten = value.is_some()
             && same_key().any(|other| {
                 other.call_time > self.call_time && written_value(&other.access) == value
             });
-        // The time by which this write was certainly overwritten. `OPEN` is later than any time.
-        let first_overwrite = later_overwrites.map(|other| other.return_time).min();
-        let overwritten_at = if rewritten { first_overwrite.unwrap_or(OPEN) } else { OPEN };
-        same_key().any(|other| {
-            other.call_time < overwritten_at && may_affect(&self.access, &other.access, history)
-        })
+        let later_overwrites = same_key()
+            .filter(|other| other.call_time > self.return_time && overwrites(&other.access));
+        let overwritten_at = later_overwrites.map(|other| other.return_time).min();
+        let is_too_late = |other: &Self| {
+            is_rewritten && overwritten_at.is_some_and(|time| other.call_time >= time)
+        };
+        same_key()
+            .any(|other| !is_too_late(other) && may_affect(&self.access, &other.access, history))
     }
 }
 

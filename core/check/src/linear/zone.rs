@@ -88,6 +88,7 @@ impl Zones {
             latest_in_prefix.push([latest, second_latest]);
         }
         self.bounds.iter().enumerate().any(|(zone, bounds)| {
+            // Of the other zones that must precede this one, take the one with the latest call.
             let preceding_count =
                 self.bounds.partition_point(|other| other.earliest_return < bounds.latest_call);
             let Some(last) = preceding_count.checked_sub(1) else { return false };

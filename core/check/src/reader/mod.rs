@@ -103,7 +103,8 @@ impl Format {
     pub fn detect(bytes: &[u8]) -> Result<Self, HistoryParseError> {
         let text = decode(bytes)?;
         let survey = Survey::of(text)?;
-        // A log has no notation. `Jepsen` accepts the most, so it is the fallback.
+        // Porcupine's histories have `key` fields and read a missing key as "", never as nil. A
+        // log has no notation. `Jepsen` accepts the most, so it is the fallback.
         Ok(match event::notation_of(text) {
             _ if survey.has_transactions => Self::Elle,
             Some(Notation::Edn) if survey.has_key_fields && !survey.reads_nil => Self::PorcupineKv,

@@ -118,6 +118,7 @@ impl OperationReader {
 
     fn call(&mut self, event: &Event<'_>, function: Function) -> Result<(), String> {
         // One operation without a key would turn the whole history into that of a single register.
+        // It is therefore refused if the rest of the file shows that there are several keys.
         let lacks_key = function != Function::Transaction
             && event.key.is_none()
             && key_value_pair(function, event.value).is_none();
@@ -129,7 +130,8 @@ impl OperationReader {
                 "expected `[key value]`, because the reads of this history name keys".into()
             );
         }
-        // A lone argument of a read or delete is then probably a key, which would be ignored.
+        // If every write names a key, the lone argument of a read or delete is probably a key too.
+        // It would be taken for a value and ignored.
         let writes_only_pairs = self.survey.has_keyed_writes && !self.survey.has_bare_writes;
         if lacks_key && writes_only_pairs && *event.value != Form::Nil {
             return Err("expected `[key nil]`, because the writes of this history name keys".into());
@@ -205,6 +207,9 @@ impl OperationReader {
 
     /// Separates an event's key from its value, following the conventions of the file.
     fn access_of<'f>(&self, event: &Event<'f>, function: Function) -> KeyAccess<'f> {
+        // A list of two elements is a key and a value only if no `key` field gives the key, and
+        // only if all such invocations in the file are pairs. A transaction's list holds its
+        // operations, so it is never a pair.
         let has_pair = event.key.is_none()
             && function != Function::Transaction
             && self.survey.has_pairs
@@ -248,6 +253,8 @@ impl OperationReader {
         if event.kind != EventType::Ok {
             return has_same_function;
         }
+        // A completion may omit its key or leave its value nil. Only a put or CAS is held to the
+        // arguments of its call; the value of a read, for example, is its result.
         let has_same_key = access.key.is_none() || self.key_of(access) == key;
         let repeats_arguments =
             matches!(access.function, Function::Put | Function::Cas) && *access.value != Form::Nil;

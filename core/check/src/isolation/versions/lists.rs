@@ -260,6 +260,8 @@ impl<'h> Analyzer<'h> {
         };
         let first_difference = values.iter().zip(order).find(|(own, other)| own != other);
         let is_dirty_read = first_difference.is_some_and(|(own, other)| {
+            // An element can have been rolled back only if the other read lacks it. If both have
+            // it, they merely disagree on its position.
             let own_is_dirty = may_be_rolled_back(*own) && !order.contains(own);
             let other_is_dirty = may_be_rolled_back(*other) && !values.contains(other);
             own_is_dirty || other_is_dirty

@@ -27,7 +27,8 @@ struct VersionId {
     value: Symbol,
 }
 
-/// The committed transactions that read a version before they wrote its key, if they did.
+/// The committed transactions that read a version, not counting reads after their own write of the
+/// key.
 #[derive(Default)]
 struct VersionUses {
     reads: Vec<Read>,
@@ -39,6 +40,14 @@ struct VersionUses {
 struct Read {
     txn: u32,
     statement_index: usize,
+}
+
+/// What a transaction has done to a key so far.
+#[derive(Clone, Copy)]
+enum KeyUse {
+    /// It has only read the key, and this was the first value.
+    Read(Symbol),
+    Written,
 }
 
 /// A transaction's write of a register.
@@ -116,19 +125,18 @@ impl Analyzer<'_> {
     fn version_uses(&self) -> BTreeMap<VersionId, VersionUses> {
         let mut uses: BTreeMap<VersionId, VersionUses> = BTreeMap::new();
         for (txn, transaction) in self.acknowledged_transactions() {
-            // Per key: the first value read, or `None` once the transaction has written the key.
-            let mut first_reads: BTreeMap<Symbol, Option<Symbol>> = BTreeMap::new();
+            let mut key_uses: BTreeMap<Symbol, KeyUse> = BTreeMap::new();
             for (statement_index, access) in transaction.accesses.iter().enumerate() {
                 match *access {
                     MicroOp::ReadRegister { key, value } => {
-                        let has_written = first_reads.entry(key).or_insert(Some(value)).is_none();
-                        if !has_written {
+                        if let KeyUse::Read(_) = key_uses.entry(key).or_insert(KeyUse::Read(value))
+                        {
                             let version = uses.entry(VersionId { key, value }).or_default();
                             version.reads.push(Read { txn, statement_index });
                         }
                     }
                     MicroOp::Write { key, .. } => {
-                        if let Some(value) = first_reads.insert(key, None).flatten() {
+                        if let Some(KeyUse::Read(value)) = key_uses.insert(key, KeyUse::Written) {
                             uses.entry(VersionId { key, value }).or_default().overwriters.push(txn);
                         }
                     }
