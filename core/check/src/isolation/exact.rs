@@ -14,6 +14,9 @@
 //! Dirty reads and lost updates are reported directly, and `cycle` finds the other anomalies. The
 //! parent module defines the terms.
 
+mod chain;
+mod lost_update;
+
 use super::graph::{DependencyGraph, EdgeKind, Evidence};
 use super::{
     Anomaly, DependencyEdge, DependencyKind, IsolationReport, Transaction, TxnHistory, TxnOutcome,
@@ -27,7 +30,7 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
-use core::cell::Cell;
+use chain::{ChainEntry, InstalledVersion, VersionChain, version_chains};
 
 /// One write of a key, whether or not its transaction committed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -66,22 +69,6 @@ impl<F: Fn(Symbol, Symbol) -> bool> StatementRead<F> {
     }
 }
 
-/// A committed transaction's final version of a key, or the initial version.
-#[derive(Clone, Copy, Debug)]
-struct InstalledVersion {
-    writer: Option<u32>,
-    value: Symbol,
-    number: u64,
-}
-
-/// An element of `VersionChain::all`.
-#[derive(Clone, Copy, Debug)]
-struct ChainEntry {
-    version: Version,
-    /// Whether this is its writer's last retained version of the key.
-    is_final: bool,
-}
-
 /// The place of a read in its key's version order.
 #[derive(Clone, Copy)]
 struct ReadPosition<'c> {
@@ -91,54 +78,6 @@ struct ReadPosition<'c> {
     uninstalled: Option<InstalledVersion>,
     /// The installed versions after the one that was seen.
     future: &'c [InstalledVersion],
-}
-
-/// `overwriter` read `key` before `victim` wrote it, and then replaced that write. The derived
-/// order picks the one to report.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-struct LostUpdate {
-    key: Symbol,
-    victim: u32,
-    overwriter: u32,
-}
-
-/// A key's versions, oldest first.
-#[derive(Clone, Debug, Default)]
-struct VersionChain {
-    all: Vec<ChainEntry>,
-    installed: Vec<InstalledVersion>,
-    /// Where the last search of `all` ended.
-    all_hint: Cell<usize>,
-    /// Where the last search of `installed` ended.
-    installed_hint: Cell<usize>,
-}
-
-/// Like `partition_point`, but starts at the previous result: reads arrive roughly in version
-/// order.
-fn galloping_search<T>(items: &[T], hint: &Cell<usize>, is_before: impl Fn(&T) -> bool) -> usize {
-    // Widen a range around the hint in doubling steps until it contains the point, then bisect it.
-    let (mut low, mut high, mut stride) = (hint.get(), hint.get(), 1);
-    while low > 0 && !is_before(&items[low - 1]) {
-        (low, stride) = (low.saturating_sub(stride), stride * 2);
-    }
-    while items.get(high).is_some_and(&is_before) {
-        (high, stride) = (items.len().min(high + stride), stride * 2);
-    }
-    hint.set(low + items[low..high].partition_point(is_before));
-    hint.get()
-}
-
-impl VersionChain {
-    fn find(&self, number: u64) -> Option<ChainEntry> {
-        let index =
-            galloping_search(&self.all, &self.all_hint, |entry| entry.version.number < number);
-        self.all.get(index).filter(|entry| entry.version.number == number).copied()
-    }
-
-    /// Counts the installed versions with a lower number.
-    fn installed_before(&self, number: u64) -> usize {
-        galloping_search(&self.installed, &self.installed_hint, |version| version.number < number)
-    }
 }
 
 /// The dependencies and anomalies that `check_exact` has found so far.
@@ -186,47 +125,6 @@ pub fn check_exact<F: Fn(Symbol, Symbol) -> bool>(
     let committed_count =
         history.transactions.iter().filter(|txn| txn.outcome == TxnOutcome::Committed).count();
     IsolationReport { anomalies, committed_count, hit_work_limit, undecided: Vec::new() }
-}
-
-/// Sorts each key's versions and determines which of them are installed.
-fn version_chains(
-    history: &TxnHistory,
-    versions: &[Version],
-) -> BTreeMap<Symbol, Rc<VersionChain>> {
-    let mut keys: BTreeMap<Symbol, Vec<Version>> = BTreeMap::new();
-    for version in versions {
-        keys.entry(version.key).or_default().push(*version);
-    }
-    // Per transaction, the last key for which the scan below met one of its retained writes. Keys
-    // are scanned one at a time, newest version first, so the first such write is the final one.
-    let mut last_key: Vec<Option<Symbol>> = alloc::vec![None; history.transactions.len()];
-    let chain = |(key, mut all): (Symbol, Vec<Version>)| {
-        if !all.is_sorted_by_key(|version| version.number) {
-            all.sort_by_key(|version| version.number);
-        }
-        let mut chain = VersionChain::default();
-        for version in all.into_iter().rev() {
-            // A write that was undone is not final, and does not hide its writer's earlier ones.
-            let mut is_final = version.is_retained;
-            if version.is_retained
-                && let Some(writer) = version.writer
-                && let Some(writer_last_key) = last_key.get_mut(writer as usize)
-            {
-                let has_later_write = *writer_last_key == Some(key);
-                is_final = !has_later_write;
-                *writer_last_key = Some(key);
-            }
-            if is_final && is_committed(history, version.writer) {
-                let Version { writer, value, number, .. } = version;
-                chain.installed.push(InstalledVersion { writer, value, number });
-            }
-            chain.all.push(ChainEntry { version, is_final });
-        }
-        chain.all.reverse();
-        chain.installed.reverse();
-        (key, Rc::new(chain))
-    };
-    keys.into_iter().map(chain).collect()
 }
 
 /// The initial version, which has no writer, counts as committed.
@@ -460,66 +358,5 @@ impl ExactChecker<'_> {
             let description = format!("{read}, an intermediate write of {}", self.txn_name(writer));
             self.report_read("G1b", version.key, writer, reader, description);
         }
-    }
-
-    /// Reports a transaction that read a key and then overwrote an intervening write.
-    fn check_lost_updates<F>(&mut self, versions: &[Version], statements: &[StatementRead<F>]) {
-        let Some(LostUpdate { key, victim, overwriter }) =
-            self.find_lost_update(versions, statements)
-        else {
-            return;
-        };
-        let (victim_name, name) = (self.txn_name(victim), self.txn_name(overwriter));
-        let description = format!(
-            "{name} read {} before {victim_name} wrote it, then overwrote that write",
-            self.history.symbols.display(key)
-        );
-        let edges = Vec::from([
-            self.plain_edge(overwriter, victim, DependencyKind::ReadWrite, key),
-            self.plain_edge(victim, overwriter, DependencyKind::WriteWrite, key),
-        ]);
-        self.anomalies.push(Anomaly { name: "lost-update", description, cycle: Vec::new(), edges });
-    }
-
-    /// Looks for a read by key that is followed, in the version order, by another transaction's
-    /// write and then by the reader's own.
-    fn find_lost_update<F>(
-        &self,
-        versions: &[Version],
-        statements: &[StatementRead<F>],
-    ) -> Option<LostUpdate> {
-        // Each transaction's highest version number bounds the search for its write.
-        let mut max_versions = alloc::vec![0; self.history.transactions.len()];
-        for version in versions {
-            if let Some(writer) = version.writer
-                && let Some(max_version) = max_versions.get_mut(writer as usize)
-            {
-                *max_version = version.number.max(*max_version);
-            }
-        }
-        let mut smallest: Option<LostUpdate> = None;
-        for statement in statements.iter().filter(|read| read.keys.is_some() && read.uses_values) {
-            let reader = statement.reader;
-            let max_version = max_versions.get(reader as usize).copied().unwrap_or(0);
-            for &(key, number) in
-                statement.visible.iter().filter(|(_, number)| *number < max_version)
-            {
-                let Some(chain) = self.versions.get(&key) else { continue };
-                // Among the later versions, find the reader's own and the one that it replaced.
-                let later = &chain.installed[chain.installed_before(number + 1)..];
-                let mut pairs = later.windows(2).take_while(|pair| pair[1].number <= max_version);
-                let overwrite = pairs.find(|pair| pair[1].writer == Some(reader));
-                // A read of one's own write, later rolled back to a savepoint, depends on no one.
-                if let Some(victim) = overwrite.and_then(|pair| pair[0].writer)
-                    && let Some(ChainEntry { version: seen, .. }) = chain.find(number)
-                    && seen.value != ABSENT
-                    && seen.writer != Some(reader)
-                {
-                    let found = LostUpdate { key, victim, overwriter: reader };
-                    smallest = Some(smallest.map_or(found, |smallest| smallest.min(found)));
-                }
-            }
-        }
-        smallest
     }
 }
