@@ -57,10 +57,43 @@ const RNG_STREAM: u64 = 2;
 const DISTINCT_VALUES: u64 = 5;
 const MAX_REQUEST_INTERVAL_SECS: f64 = 3_600.0;
 
+/// An operation on a single key.
+#[derive(Clone, Copy)]
+enum KvOperation {
+    Read,
+    Write { value: u64 },
+    Cas { new: u64, expected: u64 },
+}
+
+impl KvOperation {
+    /// A read (50 %), a write (30 %) or a compare-and-set (20 %).
+    fn random(rng: &mut Rng) -> Self {
+        match rng.below(10) {
+            0..5 => Self::Read,
+            5..8 => Self::Write { value: rng.below(DISTINCT_VALUES) },
+            _ => {
+                Self::Cas { new: rng.below(DISTINCT_VALUES), expected: rng.below(DISTINCT_VALUES) }
+            }
+        }
+    }
+
+    /// The body of the Maelstrom request, without its `msg_id`.
+    fn body(self, key: u64) -> Json {
+        match self {
+            Self::Read => json!({ "type": "read", "key": key }),
+            Self::Write { value } => json!({ "type": "write", "key": key, "value": value }),
+            Self::Cas { new, expected } => {
+                json!({ "type": "cas", "key": key, "to": new, "from": expected })
+            }
+        }
+    }
+}
+
 #[derive(Clone, Copy)]
 struct PendingRequest {
     msg_id: u64,
     sent_at: Instant,
+    /// Whether this is a single-key read, for which "key does not exist" is a successful result.
     is_read: bool,
 }
 
@@ -166,50 +199,26 @@ impl Clients {
         messages
     }
 
-    /// Generates a read (50 %), a write (30 %) or a compare-and-set (20 %).
+    /// Generates a request for a single key, and records its invocation for the checker.
     fn kv_request(&mut self, index: usize, now: Instant) -> Json {
         let key = self.rng.below(u64::from(self.config.keys));
-        let (kind, new_value, expected_value) = match self.rng.below(10) {
-            0..5 => ("read", 0, 0),
-            5..8 => ("write", self.rng.below(DISTINCT_VALUES), 0),
-            _ => ("cas", self.rng.below(DISTINCT_VALUES), self.rng.below(DISTINCT_VALUES)),
-        };
-        let node = self.nodes[self.rng.below(self.nodes.len() as u64) as usize].clone();
-        let client = &mut self.clients[index];
-        client.last_msg_id += 1;
-        client.pending = Some(PendingRequest {
-            msg_id: client.last_msg_id,
-            sent_at: now,
-            is_read: kind == "read",
-        });
-        let mut body = json!({ "type": kind, "msg_id": client.last_msg_id, "key": key });
+        let operation = KvOperation::random(&mut self.rng);
         // The checker works on small integers that stand for keys and values.
-        let intern =
-            |recorder: &mut HistoryRecorder, value: u64| recorder.intern(&value.to_string());
-        let input = match kind {
-            "read" => Input::Get,
-            "write" => {
-                body["value"] = json!(new_value);
-                Input::Put(intern(&mut self.recorder, new_value))
-            }
-            _ => {
-                body["to"] = json!(new_value);
-                body["from"] = json!(expected_value);
-                Input::Cas {
-                    expected: intern(&mut self.recorder, expected_value),
-                    new: intern(&mut self.recorder, new_value),
-                }
+        let mut intern = |number: u64| self.recorder.intern(&number.to_string());
+        let input = match operation {
+            KvOperation::Read => Input::Get,
+            KvOperation::Write { value } => Input::Put(intern(value)),
+            KvOperation::Cas { new, expected } => {
+                Input::Cas { expected: intern(expected), new: intern(new) }
             }
         };
-        let process = client.process();
-        let name = client.name.clone();
-        self.log_event(&process, "invoke", &body);
+        let interned_key = intern(key);
         self.logical_time += 1;
-        let key = intern(&mut self.recorder, key);
+        let process = self.clients[index].process();
         // Cannot fail: a process has one pending operation, and the history is far below the size
         // limit.
-        let _ = self.recorder.call(&process, key, input, self.logical_time);
-        json!({ "src": name, "dest": node, "body": body })
+        let _ = self.recorder.call(&process, interned_key, input, self.logical_time);
+        self.invoke(index, now, operation.body(key))
     }
 
     /// Generates a transaction of one to four operations. `write_function` is `append` or `w`.
@@ -224,12 +233,18 @@ impl Clients {
             json!([write_function, key, self.write_count])
         });
         let txn: Json = micro_ops.collect();
+        self.invoke(index, now, json!({ "type": "txn", "txn": txn }))
+    }
+
+    /// Makes `body` the client's pending request, logs it, and addresses it to a random node.
+    fn invoke(&mut self, index: usize, now: Instant, mut body: Json) -> Json {
         let node = self.nodes[self.rng.below(self.nodes.len() as u64) as usize].clone();
         let client = &mut self.clients[index];
         client.last_msg_id += 1;
-        client.pending =
-            Some(PendingRequest { msg_id: client.last_msg_id, sent_at: now, is_read: false });
-        let body = json!({ "type": "txn", "msg_id": client.last_msg_id, "txn": txn });
+        let msg_id = client.last_msg_id;
+        body["msg_id"] = json!(msg_id);
+        let is_read = body["type"] == "read";
+        client.pending = Some(PendingRequest { msg_id, sent_at: now, is_read });
         let (name, process) = (client.name.clone(), client.process());
         self.log_event(&process, "invoke", &body);
         json!({ "src": name, "dest": node, "body": body })
@@ -289,7 +304,8 @@ impl Clients {
         };
         *count += 1;
         self.logical_time += 1;
-        // The recorder rejects a reply of the wrong type, such as `read_ok` for a write.
+        // The recorder rejects a reply of the wrong type, such as `read_ok` for a write. Such a
+        // reply does not tell whether the operation took effect, so its outcome is unknown.
         if self.config.workload == Workload::LinKv
             && self.recorder.complete(&process, output, self.logical_time).is_err()
         {

@@ -128,26 +128,38 @@ fn read_key_file(args: &PlaceArgs) -> Result<Files, PlaceError> {
     Ok(files)
 }
 
+/// The cells of a [`ComparisonRow`], in the order in which the placement lab lists them.
+#[derive(Clone, Copy)]
+enum Measure {
+    /// The ratio of the highest node load to the mean.
+    Balance,
+    /// The coefficient of variation of the load.
+    LoadCv,
+    MovedIfOneJoins,
+    MovedIfOneLeaves,
+    /// Nodes per range query.
+    FanOut,
+    MemoryBytes,
+}
+
 /// The measurements of one strategy.
 struct StrategyReport {
     strategy: String,
     /// The key distribution before and after applying `--add` and `--remove`.
     before: AnalysisView,
     after: AnalysisView,
-    /// Six cells: the ratio of the highest node load to the mean, the load's coefficient of
-    /// variation, keys moved if one node joins, keys moved if one leaves, nodes per range query
-    /// (fan-out), and memory use.
+    /// One cell for each [`Measure`].
     row: ComparisonRow,
     lookup_ns: f64,
 }
 
 fn scenario_source(args: &PlaceArgs, strategy: &str) -> String {
     let mut text = format!("place {strategy}, {} nodes, scans {}\n", args.nodes, args.scans);
-    text.push_str(match args.keys {
-        Some(_) => "load file keys column \"COLUMN\"\n",
-        None => "load 100000 keys \"{tenant}:{n}\"\n",
-    });
-    text = text.replace("COLUMN", &args.column);
+    if args.keys.is_some() {
+        let _ = writeln!(text, "load file keys column \"{}\"", args.column);
+    } else {
+        text.push_str("load 100000 keys \"{tenant}:{n}\"\n");
+    }
     let added: Vec<String> =
         (1..=args.add).map(|number| format!("n{}", args.nodes + number)).collect();
     if !added.is_empty() {
@@ -214,8 +226,8 @@ impl StrategyReport {
             });
             nodes.collect()
         };
-        let cell = |index: usize| {
-            self.row.cells.get(index).map_or(0.0, |cell| cell.millionths as f64 / 1e6)
+        let cell = |measure: Measure| {
+            self.row.cells.get(measure as usize).map_or(0.0, |cell| cell.millionths as f64 / 1e6)
         };
         json!({
             "strategy": self.strategy,
@@ -225,13 +237,12 @@ impl StrategyReport {
             "moved": self.moved_fraction(),
             // The fraction of keys that should move in theory.
             "expected": self.after.expected_total_moved_ppm as f64 / 1e6,
-            // The maximum-to-mean ratio and the coefficient of variation of the load.
-            "balance": cell(0),
-            "load_cv": cell(1),
-            "moved_if_one_joins": cell(2),
-            "moved_if_one_leaves": cell(3),
-            "fan_out": cell(4),
-            "memory_bytes": cell(5),
+            "balance": cell(Measure::Balance),
+            "load_cv": cell(Measure::LoadCv),
+            "moved_if_one_joins": cell(Measure::MovedIfOneJoins),
+            "moved_if_one_leaves": cell(Measure::MovedIfOneLeaves),
+            "fan_out": cell(Measure::FanOut),
+            "memory_bytes": cell(Measure::MemoryBytes),
             "lookup_ns": self.lookup_ns,
         })
     }
@@ -266,11 +277,17 @@ fn render_table(reports: &[StrategyReport]) -> String {
         row.push(format!("{:.0} ns", report.lookup_ns));
         rows.push(row);
     }
-    let widths: Vec<usize> = (0..headers.len())
+    align_columns(&rows)
+}
+
+/// Aligns the first column, which holds names, to the left, and the numbers to the right.
+fn align_columns(rows: &[Vec<String>]) -> String {
+    let column_count = rows.first().map_or(0, Vec::len);
+    let widths: Vec<usize> = (0..column_count)
         .map(|index| rows.iter().map(|row| row[index].chars().count()).max().unwrap_or(0))
         .collect();
     let mut text = String::new();
-    for row in &rows {
+    for row in rows {
         let cells = row.iter().zip(&widths).enumerate().map(|(index, (cell, width))| match index {
             0 => format!("{cell:<width$}"),
             _ => format!("{cell:>width$}"),

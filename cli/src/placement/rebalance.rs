@@ -80,26 +80,37 @@ struct ClusterDescription {
 const DEFAULT_CAPACITY: u32 = 100;
 const MAX_SHARDS: usize = 1_000_000;
 
+/// Calls `parse` with the first word and the other words of each line, skipping comments and blank
+/// lines. Adds the line number to an error.
+fn for_each_line(
+    text: &str,
+    mut parse: impl FnMut(&str, &[&str]) -> Result<(), SyntaxError>,
+) -> Result<(), RebalanceError> {
+    for (number, line) in (1..).zip(text.lines()) {
+        let without_comment = line.split('#').next().unwrap_or_default();
+        let words: Vec<&str> = without_comment.split_whitespace().collect();
+        let Some((&keyword, arguments)) = words.split_first() else { continue };
+        parse(keyword, arguments)
+            .map_err(|source| RebalanceError::Syntax { line: number, source })?;
+    }
+    Ok(())
+}
+
 impl ClusterDescription {
     fn parse(text: &str) -> Result<Self, RebalanceError> {
         let mut cluster = Self::default();
-        // Two passes, so that groups may be declared after use.
-        for group_pass in [true, false] {
-            for (number, line) in (1..).zip(text.lines()) {
-                let tokens: Vec<&str> =
-                    line.split('#').next().unwrap_or_default().split_whitespace().collect();
-                let parsed = match tokens.split_first() {
-                    Some((&"group", rest)) if group_pass => cluster.parse_group(rest),
-                    Some((&"shards", rest)) if !group_pass => {
-                        rest.iter().try_for_each(|run| cluster.parse_shard_run(run))
-                    }
-                    Some((&"shard", _)) => Err(SyntaxError::RemovedSyntax),
-                    None | Some((&("group" | "shards"), _)) => Ok(()),
-                    Some((other, _)) => Err(SyntaxError::UnknownKeyword((*other).into())),
-                };
-                parsed.map_err(|source| RebalanceError::Syntax { line: number, source })?;
-            }
-        }
+        // An owner's index depends on the number of groups, so all groups are read first. This
+        // also allows a group to be declared after its use.
+        for_each_line(text, |keyword, arguments| match keyword {
+            "group" => cluster.parse_group(arguments),
+            "shards" => Ok(()),
+            "shard" => Err(SyntaxError::RemovedSyntax),
+            other => Err(SyntaxError::UnknownKeyword(other.into())),
+        })?;
+        for_each_line(text, |keyword, arguments| match keyword {
+            "shards" => arguments.iter().try_for_each(|run| cluster.parse_shard_run(run)),
+            _ => Ok(()),
+        })?;
         Ok(cluster)
     }
 
@@ -120,6 +131,7 @@ impl ClusterDescription {
     /// Reads `g1*6`: six consecutive shards owned by `g1`.
     fn parse_shard_run(&mut self, token: &str) -> Result<(), SyntaxError> {
         let (name, count) = token.split_once('*').unwrap_or((token, "1"));
+        // A bare number was probably meant as a count, unless a group has that name.
         if token.parse::<u64>().is_ok() && self.group_index(token).is_none() {
             return Err(SyntaxError::MissingOwner(token.into()));
         }
@@ -153,11 +165,11 @@ impl ClusterDescription {
             return index;
         }
         let known = self.removed_groups.iter().position(|known| known == name);
-        self.groups.len()
-            + known.unwrap_or_else(|| {
-                self.removed_groups.push(name.to_owned());
-                self.removed_groups.len() - 1
-            })
+        let removed_index = known.unwrap_or_else(|| {
+            self.removed_groups.push(name.to_owned());
+            self.removed_groups.len() - 1
+        });
+        self.groups.len() + removed_index
     }
 
     fn owner_name(&self, owner: Option<usize>) -> &str {

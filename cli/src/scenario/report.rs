@@ -129,6 +129,7 @@ impl RunReport {
             .lines()
             .zip(seeded.lines())
             .take_while(|(original_line, seeded_line)| original_line == seeded_line);
+        // The first line that differs is the inserted one. Lines are numbered from 1.
         let inserted_line = common_prefix.count() as u32 + 1;
         for warning in self.warnings.iter_mut().filter(|warning| warning.line > inserted_line) {
             warning.line -= 1;
@@ -173,25 +174,7 @@ impl RunReport {
             let _ = writeln!(text, "  TRUNCATED  {message}");
         }
         for (verdict, untested) in self.verdicts.iter().zip(&self.unexercised_invariants) {
-            let status = match outcome(verdict) {
-                // The scenario expected a violation, and the checker found one.
-                HOLDS if verdict.outcome() == shardlab::session::Outcome::ExpectedViolation => {
-                    "caught".to_owned()
-                }
-                HOLDS => HOLDS.to_owned(),
-                other => other.to_uppercase(),
-            };
-            let Verdict { text: expectation, measured, .. } = verdict;
-            let _ = writeln!(text, "  {status}  {expectation}  ({measured})");
-            if verdict.holds != Some(true) {
-                let _ = writeln!(text, "         {}", verdict.reason);
-            } else if !untested.is_empty() {
-                let parts: Vec<String> = untested
-                    .iter()
-                    .map(|invariant| format!("{} ({})", invariant.name, invariant.reason))
-                    .collect();
-                let _ = writeln!(text, "         not exercised: {}", parts.join(", "));
-            }
+            text += &render_verdict(verdict, untested);
         }
         for Diagnostic { line, message, .. } in &self.warnings[self.static_warning_count..] {
             let _ = writeln!(text, "  WARNING line {line}: {message}");
@@ -252,6 +235,33 @@ impl RunReport {
     }
 }
 
+/// A verdict's line. A second line follows if the expectation does not hold, to give the reason, or
+/// if it holds although the run left parts of it `untested`.
+fn render_verdict(verdict: &Verdict, untested: &[UnexercisedInvariant]) -> String {
+    let mut text = String::new();
+    let status = match outcome(verdict) {
+        // The scenario expected a violation, and the checker found one.
+        HOLDS if verdict.outcome() == shardlab::session::Outcome::ExpectedViolation => {
+            "caught".to_owned()
+        }
+        HOLDS => HOLDS.to_owned(),
+        // Capitals make the problems stand out.
+        other => other.to_uppercase(),
+    };
+    let Verdict { text: expectation, measured, .. } = verdict;
+    let _ = writeln!(text, "  {status}  {expectation}  ({measured})");
+    if verdict.holds != Some(true) {
+        let _ = writeln!(text, "         {}", verdict.reason);
+    } else if !untested.is_empty() {
+        let parts: Vec<String> = untested
+            .iter()
+            .map(|invariant| format!("{} ({})", invariant.name, invariant.reason))
+            .collect();
+        let _ = writeln!(text, "         not exercised: {}", parts.join(", "));
+    }
+    text
+}
+
 /// A metric's value, and its place in the table of metrics.
 struct MetricCell<'a> {
     metric: &'a str,
@@ -292,11 +302,14 @@ fn timeline(session: &Session) -> Vec<TimelineEntry> {
 /// The verdict's result as it is spelled in reports: one of the four constants below.
 #[must_use]
 pub fn outcome(verdict: &Verdict) -> &'static str {
-    match verdict.holds {
-        _ if verdict.is_untested() => UNTESTED,
-        _ if verdict.is_undecided() => UNDECIDED,
-        Some(true) => HOLDS,
-        Some(false) | None => FAILS,
+    if verdict.is_untested() {
+        UNTESTED
+    } else if verdict.is_undecided() {
+        UNDECIDED
+    } else if verdict.holds == Some(true) {
+        HOLDS
+    } else {
+        FAILS
     }
 }
 

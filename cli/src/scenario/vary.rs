@@ -25,6 +25,22 @@ pub fn table(file: &str, text: &str) -> Option<String> {
     let scenario = session.scenario();
     let parameter = &scenario.vary.as_ref()?.parameter;
     let key_files = super::load::open(file, text).ok()?.files();
+    let metrics = metric_columns(&session);
+    let mut lines =
+        vec![std::iter::once(parameter.clone()).chain(metrics.iter().cloned()).collect()];
+    let mut sweep = ParameterSweep::new(LABS, text).with_files(key_files);
+    while !sweep.is_done() {
+        if let Some(point) = sweep.step(EVENTS_PER_STEP) {
+            lines.push(table_row(&point, &metrics));
+        }
+    }
+    Some(format_table(&lines))
+}
+
+/// The metrics that suit the scenario. With several clusters, each metric has a column per cluster,
+/// such as `p99(a)` and `p99(b)`.
+fn metric_columns(session: &Session) -> Vec<String> {
+    let scenario = session.scenario();
     // Clusters with a built-in workload, such as bank transfers, run transactions of their own.
     let has_builtin_workload =
         scenario.active_clusters().any(|spec| spec.lab_spec.capabilities().has_builtin_workload());
@@ -38,24 +54,14 @@ pub fn table(file: &str, text: &str) -> Option<String> {
     // Active clusters are those that hold keys, generate a workload or elect a leader.
     let cluster_names: Vec<&str> =
         scenario.active_clusters().map(|spec| spec.name.as_str()).collect();
-    let metrics: Vec<String> = match cluster_names.as_slice() {
-        [_] => metric_names.iter().map(|metric| (*metric).to_owned()).collect(),
-        clusters => {
-            let per_cluster = |metric: &&str| {
-                clusters.iter().map(move |name| format!("{metric}({name})")).collect::<Vec<_>>()
-            };
-            metric_names.iter().flat_map(per_cluster).collect()
-        }
-    };
-    let mut lines =
-        vec![std::iter::once(parameter.clone()).chain(metrics.iter().cloned()).collect()];
-    let mut sweep = ParameterSweep::new(LABS, text).with_files(key_files);
-    while !sweep.is_done() {
-        if let Some(point) = sweep.step(EVENTS_PER_STEP) {
-            lines.push(table_row(&point, &metrics));
-        }
+    if cluster_names.len() == 1 {
+        return metric_names.iter().map(|metric| (*metric).to_owned()).collect();
     }
-    Some(format_table(&lines))
+    let mut columns = Vec::new();
+    for metric in metric_names {
+        columns.extend(cluster_names.iter().map(|cluster| format!("{metric}({cluster})")));
+    }
+    columns
 }
 
 fn table_row(point: &SweepPoint, metrics: &[String]) -> Vec<String> {

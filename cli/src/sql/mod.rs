@@ -189,6 +189,7 @@ fn convert_schema(files: &[InputFile<'_>]) -> String {
     }
     let imported = import_files(&texts);
     for warning in &imported.warnings {
+        // Lines count from 1, so this is the last file that starts at or before the warning.
         let file_index =
             lines_before_file.iter().rposition(|lines| *lines < warning.line).unwrap_or(0);
         let line = warning.line - lines_before_file[file_index];
@@ -214,6 +215,7 @@ fn repl(cluster: &mut Cluster, args: &SqlArgs) -> Result<(), SqlCommandError> {
             println!();
             return Ok(());
         }
+        // Input without tokens, such as a comment, is submitted too, which resets the prompt.
         if scan(&text).last().is_none_or(|token| token.text == ";") {
             run(cluster, &text, args);
             text.clear();

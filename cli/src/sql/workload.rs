@@ -160,8 +160,11 @@ pub fn run(
     // Time stands still, so the driver audits the tables for consistency only once, at the end.
     let (now, mut rng) = (Time::ZERO, Rng::derive(args.seed, RNG_STREAM));
     let mut traffic = Traffic::new(args.spec(), args.shards.into(), now);
-    let (mut checker, mut seq) = (TrafficChecker::default(), 0);
-    let (mut costs, mut current_kind) = (BTreeMap::<String, TxnStats>::new(), String::new());
+    let mut checker = TrafficChecker::default();
+    let mut event_seq = 0;
+    let mut costs = BTreeMap::<String, TxnStats>::new();
+    // There is one client, so each statement belongs to the transaction that began last.
+    let mut current_kind = String::new();
     let mut actions = VecDeque::from(traffic.poll(now, &mut rng));
     while let Some(action) = actions.pop_front() {
         match action {
@@ -175,8 +178,8 @@ pub fn run(
                 actions.extend(traffic.on_result(client, &Ok(reply), now, &mut rng));
             }
             Action::Event(event) => {
-                seq += 1;
-                checker.observe(seq, now, &event);
+                event_seq += 1;
+                checker.observe(event_seq, now, &event);
                 if let TrafficEvent::Began { kind, .. } = event {
                     current_kind = kind.to_string();
                     costs.entry(current_kind.clone()).or_default().count += 1;
@@ -184,9 +187,10 @@ pub fn run(
             }
         }
     }
-    let violated = TrafficInvariant::ALL.into_iter().find(|invariant| !checker.holds(*invariant));
-    violated
-        .map_or(Ok(costs), |invariant| Err(WorkloadError::Violation(checker.describe(invariant))))
+    match TrafficInvariant::ALL.into_iter().find(|invariant| !checker.holds(*invariant)) {
+        Some(violated) => Err(WorkloadError::Violation(checker.describe(violated))),
+        None => Ok(costs),
+    }
 }
 
 /// Runs a workload and prints statistics per transaction type. An inconsistency is an error.

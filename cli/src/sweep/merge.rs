@@ -170,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn retry_after_torn_liness_once() {
+    fn retry_after_torn_line_counts_once() {
         let [seed_1_line, seed_3_line] = [seed_record(1, true), seed_record(3, false)]
             .map(|line| line.replace("\"t\"", "\"é\""));
         let complete = file(&[seed_1_line.clone(), seed_3_line.clone()]);

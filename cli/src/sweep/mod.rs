@@ -198,15 +198,15 @@ fn parallel_for_each<T: Send, E>(
 ) -> Result<(), E> {
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     // Seeds differ in cost, so each thread takes the next unclaimed one.
-    let next = AtomicUsize::new(0);
+    let next_unclaimed = AtomicUsize::new(0);
     let (sender, results) = mpsc::channel();
     std::thread::scope(|scope| {
         for _ in 0..cores {
             let sender = sender.clone();
-            let (next, work) = (&next, &work);
+            let (next_unclaimed, work) = (&next_unclaimed, &work);
             scope.spawn(move || {
                 loop {
-                    let index = next.fetch_add(1, Ordering::Relaxed);
+                    let index = next_unclaimed.fetch_add(1, Ordering::Relaxed);
                     let Some(seed) = seeds.get(index) else { break };
                     if sender.send((index, work(*seed))).is_err() {
                         break;
@@ -217,14 +217,14 @@ fn parallel_for_each<T: Send, E>(
         // The loop below ends when the last sender is gone.
         drop(sender);
         // A result waits in the buffer until those of all earlier seeds have been consumed.
-        let (mut reorder_buffer, mut next_index) = (BTreeMap::new(), 0);
+        let (mut reorder_buffer, mut next_to_consume) = (BTreeMap::new(), 0);
         for (index, result) in results {
             reorder_buffer.insert(index, result);
-            while let Some(result) = reorder_buffer.remove(&next_index) {
-                next_index += 1;
+            while let Some(result) = reorder_buffer.remove(&next_to_consume) {
+                next_to_consume += 1;
                 if let Err(error) = consume(result) {
                     // Stop handing out seeds; running ones finish.
-                    next.store(seeds.len(), Ordering::Relaxed);
+                    next_unclaimed.store(seeds.len(), Ordering::Relaxed);
                     return Err(error);
                 }
             }

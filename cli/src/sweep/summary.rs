@@ -127,18 +127,22 @@ impl SweepSummary {
         Ok(Self { title, scenario_hash, range, records_by_seed, duplicates: 0 })
     }
 
+    /// Adds the records of `other`, and widens the range to span both summaries. A seed in a gap
+    /// between the two ranges then counts as missing.
     pub(super) fn merge(&mut self, other: Self) -> Result<(), SummaryError> {
         if other.scenario_hash != self.scenario_hash {
-            return Err(match self.title == other.title {
-                true => SummaryError::DifferentVersions { title: other.title },
-                false => SummaryError::DifferentScenarios(self.title.clone(), other.title),
-            });
+            if self.title == other.title {
+                return Err(SummaryError::DifferentVersions { title: other.title });
+            }
+            return Err(SummaryError::DifferentScenarios(self.title.clone(), other.title));
         }
         self.range.start = self.range.start.min(other.range.start);
         self.range.end = self.range.end.max(other.range.end);
         for (seed, value) in other.records_by_seed {
             match self.records_by_seed.get(&seed) {
-                None => drop(self.records_by_seed.insert(seed, value)),
+                None => {
+                    self.records_by_seed.insert(seed, value);
+                }
                 Some(existing) if same_result(existing, &value) => self.duplicates += 1,
                 Some(existing) => {
                     let hashes = [existing, &value].map(|record| record["hash"].to_string());
@@ -169,19 +173,19 @@ impl SweepSummary {
     /// The seeds with a violated expectation.
     #[must_use]
     pub fn failing(&self) -> Vec<u64> {
-        self.seeds_where(|value| SeedOutcome::of(value) == SeedOutcome::Failed)
+        self.seeds_where(|value| SeedOutcome::from_record(value) == SeedOutcome::Failed)
     }
 
     /// The seeds without a failure whose run was truncated or has an undecided verdict.
     #[must_use]
     pub fn undecided(&self) -> Vec<u64> {
-        self.seeds_where(|value| SeedOutcome::of(value) == SeedOutcome::Undecided)
+        self.seeds_where(|value| SeedOutcome::from_record(value) == SeedOutcome::Undecided)
     }
 
-    /// The seeds whose only fault is an invariant that was never exercised.
+    /// The seeds that would have passed, had they exercised every invariant.
     #[must_use]
     pub fn untested(&self) -> Vec<u64> {
-        self.seeds_where(|value| SeedOutcome::of(value) == SeedOutcome::Untested)
+        self.seeds_where(|value| SeedOutcome::from_record(value) == SeedOutcome::Untested)
     }
 
     fn seeds_where(&self, predicate: impl Fn(&Value) -> bool) -> Vec<u64> {
@@ -201,7 +205,9 @@ impl SweepSummary {
     /// Whether every seed that has a record passed. Seeds may still be missing.
     #[must_use]
     pub fn all_recorded_passed(&self) -> bool {
-        self.records_by_seed.values().all(|value| SeedOutcome::of(value) == SeedOutcome::Passed)
+        self.records_by_seed
+            .values()
+            .all(|value| SeedOutcome::from_record(value) == SeedOutcome::Passed)
     }
 
     fn counts_by_expectation(&self) -> BTreeMap<String, ExpectationCounts> {
@@ -260,9 +266,12 @@ enum SeedOutcome {
 }
 
 impl SeedOutcome {
-    fn of(record: &Value) -> Self {
+    /// The worst verdict decides: a failure outranks an undecided verdict, which outranks an
+    /// untested one.
+    fn from_record(record: &Value) -> Self {
         let verdicts = || record["verdicts"].as_array().into_iter().flatten();
         let untested = |verdict: &Value| verdict["outcome"] == UNTESTED;
+        // `holds` can also be false for an untested or undecided verdict, which violates nothing.
         let fails = |verdict: &Value| {
             verdict["holds"] == false && !untested(verdict) && !is_undecided(verdict)
         };

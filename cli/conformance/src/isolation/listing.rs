@@ -13,12 +13,15 @@
 //! becomes the step `t2: write k1 = 12`, which must wait for a lock. We run the resulting scenario,
 //! and compare each step's waiting, failure and rows with the listing.
 
+mod translate;
+
 use shardlab::isolation::IsolationLevel;
 use shardlab::labs::transactions::hermitage::{known_difference, scenario};
 use shardlab::labs::transactions::level::DatabaseProduct;
 use shardlab::labs::transactions::message::{StepError, StepResult};
 use shardlab::sql::parse::scanner::Syntax;
 
+use self::translate::{ends_transaction, translate_sql};
 use super::hermitage::run_scenario;
 
 /// A Hermitage listing could not be replayed.
@@ -69,9 +72,27 @@ struct ListingStep {
     step: String,
     waits: bool,
     fails: bool,
-    /// Rows the result must include. An empty list requires an empty result or, for a write, that
-    /// no row is affected.
-    rows: Option<Vec<String>>,
+    rows: PublishedRows,
+}
+
+/// What a listing says about the rows that a step returns or affects.
+#[derive(Debug, Default)]
+enum PublishedRows {
+    #[default]
+    Unstated,
+    /// The step returns or affects no row.
+    Nothing,
+    /// Rows such as `k1 = 10`. A query may return others too, which the comment leaves out.
+    Including(Vec<String>),
+}
+
+impl PublishedRows {
+    fn add(&mut self, row: String) {
+        match self {
+            Self::Including(rows) => rows.push(row),
+            Self::Unstated | Self::Nothing => *self = Self::Including(vec![row]),
+        }
+    }
 }
 
 /// One interleaving at one level.
@@ -81,54 +102,6 @@ pub(super) struct Listing {
     steps: Vec<ListingStep>,
     /// Sessions that are not listed here commit each statement.
     sessions_in_transaction: Vec<String>,
-}
-
-/// Translates a SQL statement to a scenario step.
-fn translate_sql(sql: &str) -> Result<String, ListingError> {
-    // Normalize the dialects: unqualify the table name, drop `where true`, and rewrite `mod(value,
-    // n) = 0` as `value % n = 0`.
-    let words =
-        sql.split_whitespace().map(|word| if word.ends_with(".test") { "test" } else { word });
-    let sql = words.collect::<Vec<_>>().join(" ").replace(" where true", "");
-    let sql = sql.replace("mod(value, ", "value % ").replace(") = 0", " = 0");
-    let sql = sql.as_str();
-    let row_key = |id: &str| format!("k{}", id.trim());
-    // The rows that an optional WHERE clause selects, in scenario syntax.
-    let predicate = |rest: &str| match rest.trim().strip_prefix("where ") {
-        None => "all".to_owned(),
-        Some(rest) => match (rest.strip_prefix("id = "), rest.strip_prefix("id in (")) {
-            (Some(id), _) => row_key(id),
-            (_, Some(ids)) => {
-                ids.trim_end_matches(')').split(',').map(row_key).collect::<Vec<_>>().join(" ")
-            }
-            _ => format!("where {rest}"),
-        },
-    };
-    if matches!(sql, "commit" | "abort" | "rollback") {
-        return Ok(sql.to_owned());
-    }
-    if let Some(rest) = sql.strip_prefix("select * from test") {
-        return Ok(format!("read {}", predicate(rest)));
-    }
-    if let Some(rest) = sql.strip_prefix("delete from test") {
-        return Ok(format!("remove {}", predicate(rest)));
-    }
-    if let Some(rest) = sql.strip_prefix("update test set value = ") {
-        let (value, condition) = rest.split_once(" where ").unwrap_or((rest, ""));
-        return Ok(match condition.strip_prefix("id = ") {
-            Some(id) => {
-                format!("write {0} = {1}", row_key(id), value.replace("value", &row_key(id)))
-            }
-            None if condition.is_empty() => format!("write value = {value}"),
-            None => format!("write value = {value} where {condition}"),
-        });
-    }
-    let values = sql.strip_prefix("insert into test (id, value) values").map(str::trim);
-    let pair = values.and_then(|list| list.strip_prefix('(')?.strip_suffix(')')?.split_once(','));
-    match pair {
-        Some((id, value)) => Ok(format!("insert {} = {}", row_key(id), value.trim())),
-        None => Err(ListingError::UnsupportedStatement(sql.into())),
-    }
 }
 
 /// A line of a listing that runs SQL.
@@ -212,15 +185,20 @@ impl ListingStep {
                 MismatchKind::MissingWait
             });
         }
-        let expected = self.rows.as_ref()?;
+        let expected: &[String] = match &self.rows {
+            PublishedRows::Unstated => return None,
+            PublishedRows::Nothing => &[],
+            PublishedRows::Including(rows) => rows,
+        };
         match result {
             StepResult::Rows(rows) => {
                 let actual: Vec<String> =
                     rows.iter().map(|row| format!("{} = {}", row.name, row.value)).collect();
-                // A comment may mention only some of the rows.
-                let agrees = actual.is_empty() == expected.is_empty()
-                    && expected.iter().all(|row| actual.contains(row));
-                (!agrees).then(|| MismatchKind::Rows { expected: expected.clone(), actual })
+                let agrees = match self.rows {
+                    PublishedRows::Nothing => actual.is_empty(),
+                    _ => expected.iter().all(|row| actual.contains(row)),
+                };
+                (!agrees).then(|| MismatchKind::Rows { expected: expected.to_vec(), actual })
             }
             StepResult::RowsAffected(count) if *count as usize != expected.len() => {
                 Some(MismatchKind::AffectedRows {
@@ -257,7 +235,7 @@ impl Listing {
             self.sessions_in_transaction.push(session.to_owned());
             return Ok(());
         }
-        if matches!(sql, "commit" | "abort" | "rollback") {
+        if ends_transaction(sql) {
             self.sessions_in_transaction.retain(|open| open != session);
         }
         self.steps.push(ListingStep {
@@ -272,10 +250,12 @@ impl Listing {
     /// Extracts expected outcomes from a comment such as `T2, BLOCKS`. Each applies to the latest
     /// statement of the most recently mentioned session.
     fn parse_comment(&mut self, session: &str, comment: &str) {
-        let (words, mut mentioned_session): (Vec<&str>, _) = (words(comment).collect(), session);
-        for index in 0..words.len() {
-            mentioned_session =
-                if is_session(words[index]) { words[index] } else { mentioned_session };
+        let words: Vec<&str> = words(comment).collect();
+        let mut mentioned_session = session;
+        for (index, &word) in words.iter().enumerate() {
+            if is_session(word) {
+                mentioned_session = word;
+            }
             let Some(step) = self.steps.iter_mut().rfind(|step| step.session == mentioned_session)
             else {
                 continue;
@@ -289,13 +269,13 @@ impl Listing {
                 ["error" | "ora" | "deadlocked", ..] | ["aborted", "due", ..] => step.fails = true,
                 // "delete anything" is part of "doesn't delete anything".
                 ["returns", "nothing", ..] | ["delete", "anything", ..] => {
-                    step.rows = Some(Vec::new());
+                    step.rows = PublishedRows::Nothing;
                 }
                 // The "newly inserted" row of the listings is (3, 30).
-                ["newly", "inserted", ..] => step.rows = Some(vec!["k3 = 30".to_owned()]),
-                [key, "=>", value, ..] => {
-                    step.rows.get_or_insert_default().push(format!("k{key} = {value}"));
+                ["newly", "inserted", ..] => {
+                    step.rows = PublishedRows::Including(vec!["k3 = 30".to_owned()]);
                 }
+                [key, "=>", value, ..] => step.rows.add(format!("k{key} = {value}")),
                 _ => {}
             }
         }

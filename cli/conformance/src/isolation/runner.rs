@@ -56,6 +56,11 @@ fn session_id(session_index: usize) -> u32 {
     session_index as u32 + 1
 }
 
+/// The inverse of [`session_id`].
+fn index_of_session(session_id: u32) -> usize {
+    session_id as usize - 1
+}
+
 impl PermutationRunner {
     pub(super) fn new(backend: Backend) -> Self {
         Self {
@@ -93,7 +98,7 @@ impl PermutationRunner {
             };
             self.resume(session_index, None)?;
             while let Some(Unblocked { session, result }) = self.database.resume_next_blocked() {
-                self.resume(session as usize - 1, Some(result))?;
+                self.resume(index_of_session(session), Some(result))?;
             }
         }
         Ok(self.first_mismatch(spec, permutation))
@@ -127,6 +132,7 @@ impl PermutationRunner {
         let outcome = loop {
             let result = match unblocked_result.take() {
                 Some(result) => result,
+                // A step without any statement yields no event.
                 None if step.remaining_statements.is_empty() => return Ok(()),
                 None => {
                     let sql = step.remaining_statements.remove(0);
@@ -165,7 +171,9 @@ impl PermutationRunner {
         })
     }
 
-    /// Whether we abort a transaction, and all results agree until only one side aborts.
+    /// Whether the difference from PostgreSQL can be blamed on the choice of whom to abort, and
+    /// when. That requires two things: we aborted some transaction, so we did not simply miss a
+    /// conflict, and the first events that differ include an abort on either side.
     pub(super) fn differs_first_by_an_abort(
         &self,
         spec: &IsolationSpec,
@@ -187,16 +195,25 @@ impl PermutationRunner {
         let Ok(final_rows) = dump_tables(spec, &mut *self.database) else { return false };
         let observed = self.completions(spec);
         all_orderings(&committed).into_iter().any(|serial_order| {
-            let mut steps = Vec::new();
-            for session in serial_order {
-                steps.extend(self.started.iter().filter(|name| session.has_step(name)).cloned());
-            }
-            let mut replay = Self::new(Backend { shards: 1, replicated: false });
-            // The replay has no expected events, so the mismatch that `run` reports is ignored.
-            replay.run(spec, &Permutation { steps, events: Vec::new() }).is_ok()
-                && replay.completions(spec).iter().all(|event| observed.contains(event))
+            let Some(mut replay) = self.replay_serially(spec, &serial_order) else { return false };
+            // The observed events also include those of failed sessions, which are not replayed.
+            let has_same_results =
+                replay.completions(spec).iter().all(|event| observed.contains(event));
+            has_same_results
                 && dump_tables(spec, &mut *replay.database).is_ok_and(|rows| rows == final_rows)
         })
+    }
+
+    /// Runs the steps that this runner started again on a fresh database, one session at a time.
+    fn replay_serially(&self, spec: &IsolationSpec, sessions: &[&SpecSession]) -> Option<Self> {
+        let mut steps = Vec::new();
+        for session in sessions {
+            steps.extend(self.started.iter().filter(|name| session.has_step(name)).cloned());
+        }
+        let mut replay = Self::new(Backend { shards: 1, replicated: false });
+        // The replay has no expected events, so the mismatch that `run` reports is ignored.
+        replay.run(spec, &Permutation { steps, events: Vec::new() }).ok()?;
+        Some(replay)
     }
 
     fn has_failed(&self, session: &SpecSession) -> bool {

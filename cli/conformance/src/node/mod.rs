@@ -145,9 +145,30 @@ struct PendingRequest {
     /// The name of the Maelstrom client, such as `c1`.
     client: String,
     msg_id: Json,
-    is_cas: bool,
-    /// The micro-operations of a `txn` request, which the reply repeats with the reads filled in.
-    txn: Option<Json>,
+    kind: RequestKind,
+}
+
+/// The type of a Maelstrom request, which determines the type of its reply.
+enum RequestKind {
+    Read,
+    Write,
+    Cas,
+    /// Holds the micro-operations, which the reply repeats with the reads filled in.
+    Txn(Json),
+}
+
+/// The operation that a `read`, `write` or `cas` asks for; `None` if its key or a value is missing.
+/// Keys and values may be any JSON, and are stored as text.
+fn parse_kv_op(body: &Json, request_kind: &RequestKind) -> Option<Op> {
+    let key = Key::new(&body.get("key")?.to_string());
+    let field = |name: &str| body.get(name).map(|json| Value::Text(json.to_string().into()));
+    let (kind, value, expected) = match request_kind {
+        RequestKind::Read => (OpKind::Get, None, None),
+        RequestKind::Write => (OpKind::Put, Some(field("value")?), None),
+        RequestKind::Cas => (OpKind::Cas, Some(field("to")?), Some(field("from")?)),
+        RequestKind::Txn(_) => return None,
+    };
+    Some(Op { kind, key, value, expected })
 }
 
 /// Translates between Maelstrom's messages and the state machines of this process.
@@ -217,7 +238,9 @@ impl<S: Service> MaelstromNode<S> {
             _ if self.node_names.is_empty() => {
                 self.reply_error(&from, &msg_id, UNAVAILABLE, "not initialized");
             }
-            "read" | "write" | "cas" => self.handle_kv(&from, &msg_id, body),
+            "read" => self.handle_kv(&from, &msg_id, body, RequestKind::Read),
+            "write" => self.handle_kv(&from, &msg_id, body, RequestKind::Write),
+            "cas" => self.handle_kv(&from, &msg_id, body, RequestKind::Cas),
             "txn" => self.handle_txn(&from, &msg_id, &body["txn"]),
             "move" => self.handle_move(&from, &msg_id, body),
             other => {
@@ -264,7 +287,7 @@ impl<S: Service> MaelstromNode<S> {
 
     /// Submits operations as one atomic request.
     fn submit(&mut self, ops: Vec<Op>, pending: PendingRequest) {
-        let is_supported = S::SUPPORTS_TXNS || pending.txn.is_none();
+        let is_supported = S::SUPPORTS_TXNS || !matches!(pending.kind, RequestKind::Txn(_));
         let Some(request) = S::request(ops).filter(|_| is_supported) else {
             let text = "transactions are not supported with --shards";
             return self.reply_error(&pending.client, &pending.msg_id, NOT_SUPPORTED, text);
@@ -289,35 +312,17 @@ impl<S: Service> MaelstromNode<S> {
         node
     }
 
-    /// Handles `read`, `write` and `cas`. Keys and values may be any JSON, and are stored as text.
-    fn handle_kv(&mut self, from: &str, msg_id: &Json, body: &Json) {
-        let text = |json: &Json| Value::Text(json.to_string().into());
-        let value = |name: &str| body.get(name).map(text);
-        let (kind, value, expected) = match body["type"].as_str() {
-            Some("read") => (OpKind::Get, None, None),
-            Some("write") => (OpKind::Put, value("value"), None),
-            _ => (OpKind::Cas, value("to"), value("from")),
+    /// Handles `read`, `write` and `cas`.
+    fn handle_kv(&mut self, from: &str, msg_id: &Json, body: &Json, kind: RequestKind) {
+        let Some(op) = parse_kv_op(body, &kind) else {
+            return self.reply_error(from, msg_id, MALFORMED, "missing key or value");
         };
-        let has_required_values = match kind {
-            OpKind::Get => true,
-            OpKind::Put => value.is_some(),
-            _ => value.is_some() && expected.is_some(),
-        };
-        let Some(key) = body.get("key").filter(|_| has_required_values) else {
-            self.reply_error(from, msg_id, MALFORMED, "missing key or value");
-            return;
-        };
-        let is_cas = kind == OpKind::Cas;
-        let create = body["create_if_not_exists"].as_bool() == Some(true);
-        let op = Op { kind, key: Key::new(&key.to_string()), value, expected };
-        if is_cas && create {
-            self.reply_error(from, msg_id, NOT_SUPPORTED, "create_if_not_exists is not supported");
-            return;
+        if matches!(kind, RequestKind::Cas) && body["create_if_not_exists"] == true {
+            let text = "create_if_not_exists is not supported";
+            return self.reply_error(from, msg_id, NOT_SUPPORTED, text);
         }
-        self.submit(
-            vec![op],
-            PendingRequest { client: from.to_owned(), msg_id: msg_id.clone(), is_cas, txn: None },
-        );
+        let pending = PendingRequest { client: from.to_owned(), msg_id: msg_id.clone(), kind };
+        self.submit(vec![op], pending);
     }
 
     fn handle_txn(&mut self, from: &str, msg_id: &Json, txn: &Json) {
@@ -329,8 +334,8 @@ impl<S: Service> MaelstromNode<S> {
                 self.reply(from, msg_id, json!({ "type": "txn_ok", "txn": [] }));
             }
             Some(ops) => {
-                let (client, msg_id, txn) = (from.to_owned(), msg_id.clone(), Some(txn.clone()));
-                self.submit(ops, PendingRequest { client, msg_id, is_cas: false, txn });
+                let (client, kind) = (from.to_owned(), RequestKind::Txn(txn.clone()));
+                self.submit(ops, PendingRequest { client, msg_id: msg_id.clone(), kind });
             }
         }
     }
@@ -370,11 +375,12 @@ impl<S: Service> MaelstromNode<S> {
     /// Answers a pending request. `outcome` is that of the whole request, and `op_outcomes` has one
     /// entry per operation of a transaction.
     fn complete(&mut self, id: RequestId, outcome: &Outcome, op_outcomes: &[Outcome]) {
-        let Some(PendingRequest { client, msg_id, is_cas, txn }) = self.pending.remove(&id) else {
+        let Some(PendingRequest { client, msg_id, kind }) = self.pending.remove(&id) else {
             return;
         };
         let was_executed = !matches!(outcome, Outcome::Refused | Outcome::Unknown);
-        if was_executed && let Some(txn) = txn {
+        let is_cas = matches!(kind, RequestKind::Cas);
+        if was_executed && let RequestKind::Txn(txn) = kind {
             let body = json!({ "type": "txn_ok", "txn": txn::fill_reads(txn, op_outcomes) });
             return self.reply(&client, &msg_id, body);
         }
@@ -385,8 +391,8 @@ impl<S: Service> MaelstromNode<S> {
                 self.reply(&client, &msg_id, json!({ "type": "read_ok", "value": value }));
             }
             Outcome::Written(_) => {
-                let kind = if is_cas { "cas_ok" } else { "write_ok" };
-                self.reply(&client, &msg_id, json!({ "type": kind }));
+                let reply_type = if is_cas { "cas_ok" } else { "write_ok" };
+                self.reply(&client, &msg_id, json!({ "type": reply_type }));
             }
             Outcome::Absent | Outcome::CasMismatch(Value::Tombstone) => {
                 self.reply_error(&client, &msg_id, KEY_DOES_NOT_EXIST, "the key does not exist");
