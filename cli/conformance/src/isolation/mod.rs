@@ -125,6 +125,7 @@ pub fn isolation(args: &IsolationArgs) -> Result<bool, IsolationError> {
             }
         }
     }
+    // A run of Hermitage alone needs no specs. Otherwise, finding no permutation is a failure.
     if total > 0 || !ran_hermitage {
         println!(
             "{matched} of {total} permutations match PostgreSQL, {skipped} skipped as unsupported"

@@ -66,6 +66,7 @@ fn expects_rejection(vector: &TestVector<'_>, kind: &str) -> bool {
     };
     let rejection_markers = ["invalid", "reject", "error", "overflow", "refuse"];
     let is_null = |field: &str| vector.json.get(field).is_some_and(Value::is_null);
+    // Some sources mark an invalid ID by giving null for its decoded form.
     let is_marked_invalid =
         vector.json["valid"] == json!(false) || is_null("bytes_hex") || is_null("unix_ts_ms");
     let outcome_fields = ["expect", "expected", "result", "error"];
@@ -132,21 +133,7 @@ fn decoded_fields(
     // A custom epoch shifts the timestamp but does not change the bits.
     let epoch = parse_number(&vector.json["epoch_ms"]).or(scheme.epoch()).unwrap_or(0);
     let timestamp_ms = epoch + parts.time;
-    // Re-encoding must yield the same ID. Prefer the vector's fields to the decoded ones.
-    let time = if let Some(since_epoch_ms) = parse_number(&vector.json["ms_since_epoch"]) {
-        since_epoch_ms
-    } else if let Some(unix_ms) = parse_number(&vector.json["unix_ts_ms"]) {
-        unix_ms.checked_sub(epoch).ok_or(VectorError::BeforeEpoch)?
-    } else {
-        parts.time
-    };
-    let random = if scheme == IdScheme::Uuid4 && vector.has("random_bytes_hex") {
-        uuid4_random_bits(&vector.hex_field("random_bytes_hex")?)?
-    } else {
-        parts.random
-    };
-    let components = IdComponents { time, random, ..parts };
-    let text = scheme.format(pack(scheme.fields(), components));
+    let text = reencode(vector, scheme, parts, epoch)?;
     let mut fields = vec![
         computed_field("uuid", json!(text)),
         computed_field("ulid", json!(text)),
@@ -172,7 +159,49 @@ fn decoded_fields(
     for field in ["unix_s", "unix_ts_s", "unix_seconds", "taken_at", "known_second"] {
         fields.push(computed_field(field, json!(timestamp_ms / 1_000)));
     }
-    // Instagram derives the shard from the user ID, and the sequence from a counter modulo 1,024.
+    check_instagram_inputs(vector, scheme, parts, &mut fields);
+    check_dates(vector, timestamp_ms, &mut fields);
+    // Format detection must recognize the ID.
+    let interpretations =
+        decode(&scheme.format(id)).map_err(|error| VectorError::Undecodable(error.message()))?;
+    if !interpretations.iter().any(|interpretation| interpretation.scheme == Some(scheme)) {
+        fields.push(computed_field("kind", json!("not recognized")));
+    }
+    Ok(fields)
+}
+
+/// Builds the ID again, which must yield the vector's ID. Where the vector gives the time or the
+/// random bits, they replace the decoded `parts`, so that the encoder is tested on its own.
+fn reencode(
+    vector: &TestVector<'_>,
+    scheme: IdScheme,
+    parts: IdComponents,
+    epoch: u64,
+) -> Result<String, VectorError> {
+    let time = if let Some(since_epoch_ms) = parse_number(&vector.json["ms_since_epoch"]) {
+        since_epoch_ms
+    } else if let Some(unix_ms) = parse_number(&vector.json["unix_ts_ms"]) {
+        unix_ms.checked_sub(epoch).ok_or(VectorError::BeforeEpoch)?
+    } else {
+        parts.time
+    };
+    let random = if scheme == IdScheme::Uuid4 && vector.has("random_bytes_hex") {
+        uuid4_random_bits(&vector.hex_field("random_bytes_hex")?)?
+    } else {
+        parts.random
+    };
+    let components = IdComponents { time, random, ..parts };
+    Ok(scheme.format(pack(scheme.fields(), components)))
+}
+
+/// Instagram derives the shard from the user ID, and the sequence from a counter modulo 1,024.
+/// Repeats those derivations for a vector that gives their inputs.
+fn check_instagram_inputs(
+    vector: &TestVector<'_>,
+    scheme: IdScheme,
+    parts: IdComponents,
+    fields: &mut ComputedFields,
+) {
     if let (Some(user), Some(shards @ 1..)) =
         (parse_number(&vector.json["user_id"]), parse_number(&vector.json["logical_shards"]))
     {
@@ -186,14 +215,6 @@ fn decoded_fields(
         // The ID holds only the counter's low bits, so echo the vector's counter if those agree.
         fields.push(computed_field("seq", json!(if matches { count } else { parts.sequence })));
     }
-    check_dates(vector, timestamp_ms, &mut fields);
-    // Format detection must recognize the ID.
-    let interpretations =
-        decode(&scheme.format(id)).map_err(|error| VectorError::Undecodable(error.message()))?;
-    if !interpretations.iter().any(|interpretation| interpretation.scheme == Some(scheme)) {
-        fields.push(computed_field("kind", json!("not recognized")));
-    }
-    Ok(fields)
 }
 
 /// Compares each ISO 8601 field with the ID's timestamp, at the field's precision.

@@ -83,10 +83,10 @@ pub(super) fn maglev(vector: &TestVector<'_>) -> Result<ComputedFields, VectorEr
         ),
     ];
     for removed in 0..offset_skips.len() {
-        // The remaining backends keep their original indices.
         let mut remaining = offset_skips.clone();
         remaining.remove(removed);
         let table = populate(size as u32, &remaining, &vec![EQUAL_WEIGHT; remaining.len()]);
+        // The vector numbers the backends as before the removal, which shifted the later ones down.
         let original_index = |index: u32| index + u32::from(index as usize >= removed);
         let table: Vec<u32> = table.into_iter().map(original_index).collect();
         computed.push(computed_field(&format!("table_without_B{removed}"), json!(table)));

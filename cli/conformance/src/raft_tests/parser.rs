@@ -88,10 +88,7 @@ impl TestFile {
             let expected = read_expected(&mut lines).ok_or_else(missing_separator)?;
             entries.push(TestEntry { line: line_number, command, arguments, input, expected });
         }
-        match entries.is_empty() {
-            true => Err(ParseError::Empty),
-            false => Ok(Self { entries }),
-        }
+        if entries.is_empty() { Err(ParseError::Empty) } else { Ok(Self { entries }) }
     }
 
     pub(super) fn entries(&self) -> &[TestEntry] {
