@@ -100,7 +100,7 @@ pub(super) fn highlight(
                 view! { <path class="key-path" d=format!("M{} {}L{} {}", format_px(from.x), format_px(from.y), format_px(to.x), format_px(to.y))></path> }
             })}
             {key_point.map(|point| view! { <path class="key-position" d=format!("M{} {}l5 5l-5 5l-5 -5z", format_px(point.x), format_px(point.y - 5.0))></path> })}
-            {geometry.has_labels.then(|| svg_label("key-label", center, geometry.frame.y + CAPTION_OFFSET_PX, super::truncate_to_width(caption, geometry.frame.width)))}
+            {geometry.has_labels.then(|| svg_label("key-label", center, geometry.frame.y + CAPTION_OFFSET_PX, super::labels::truncate_to_width(caption, geometry.frame.width)))}
         </g>
     })
 }

@@ -30,26 +30,48 @@ fn ordered_keys(session: &Session, cluster: usize, placement: &AnalysisView) -> 
     keys
 }
 
+/// Where a key press moves the selection.
+#[derive(Clone, Copy)]
+enum Navigation {
+    NextKey,
+    PreviousKey,
+    NextNode,
+    PreviousNode,
+    First,
+    Last,
+}
+
+impl Navigation {
+    fn from_key_name(pressed: &str) -> Option<Self> {
+        match pressed {
+            "ArrowRight" | "ArrowUp" => Some(Self::NextKey),
+            "ArrowLeft" | "ArrowDown" => Some(Self::PreviousKey),
+            "PageUp" => Some(Self::NextNode),
+            "PageDown" => Some(Self::PreviousNode),
+            "Home" => Some(Self::First),
+            "End" => Some(Self::Last),
+            _ => None,
+        }
+    }
+}
+
 /// Arrows move to the adjacent key, and Page Up and Page Down to the nearest key on another node.
 /// Both wrap around. Returns `None` if `pressed` does not navigate or there are no keys.
 fn next_index(keys: &[SampledKey], from: Option<usize>, pressed: &str) -> Option<usize> {
     let last = keys.len().checked_sub(1)?;
-    let navigation_keys =
-        ["ArrowRight", "ArrowUp", "ArrowLeft", "ArrowDown", "PageUp", "PageDown", "Home", "End"];
-    if !navigation_keys.contains(&pressed) {
-        return None;
-    }
+    let navigation = Navigation::from_key_name(pressed)?;
+    // Without a selection, any navigation starts at the first key.
     let Some(from) = from else { return Some(0) };
     let is_on_other_node = |index: &usize| keys[*index].node != keys[from].node;
-    Some(match pressed {
-        "ArrowRight" | "ArrowUp" => (from + 1) % keys.len(),
-        "ArrowLeft" | "ArrowDown" => from.checked_sub(1).unwrap_or(last),
-        "PageUp" => (from + 1..keys.len()).chain(0..from).find(is_on_other_node).unwrap_or(from),
-        "PageDown" => {
-            (0..from).rev().chain((from..keys.len()).rev()).find(is_on_other_node).unwrap_or(from)
-        }
-        "End" => last,
-        _ => 0,
+    // All other keys, starting after `from` and wrapping around.
+    let mut others = (from + 1..keys.len()).chain(0..from);
+    Some(match navigation {
+        Navigation::NextKey => others.next().unwrap_or(from),
+        Navigation::PreviousKey => others.next_back().unwrap_or(from),
+        Navigation::NextNode => others.find(is_on_other_node).unwrap_or(from),
+        Navigation::PreviousNode => others.rfind(is_on_other_node).unwrap_or(from),
+        Navigation::First => 0,
+        Navigation::Last => last,
     })
 }
 

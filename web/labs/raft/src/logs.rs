@@ -99,7 +99,7 @@ pub fn Logs(
             replicas.iter().filter(in_cluster).map(|replica| replica.id.0).collect::<Vec<_>>()
         })
     });
-    let log_range =
+    let visible_range =
         Memo::new(move |_| replicas(player).with(|replicas| LogWindow::new(replicas, cluster)));
 
     // Interaction. `hovered` is the cell that was last hovered or focused.
@@ -137,7 +137,7 @@ pub fn Logs(
         hovered.get().or_else(|| {
             ids.with(|ids| {
                 ids.first()
-                    .map(|id| CellPosition { node_id: *id, index: log_range.get().last_index })
+                    .map(|id| CellPosition { node_id: *id, index: visible_range.get().last_index })
             })
         })
     });
@@ -147,17 +147,17 @@ pub fn Logs(
     let has_room = Memo::new(move |_| grid_frame().height >= 1.0);
     // With few columns, cells are wide enough to show their commands.
     let column_width = Memo::new(move |_| {
-        let columns = log_range.get().column_count() as f64;
+        let columns = visible_range.get().column_count() as f64;
         let available = (grid_frame().width - ROW_HEADER_WIDTH) / columns - CELL_GAP;
         available.clamp(MIN_CELL_WIDTH, MAX_CELL_WIDTH) as u32
     });
     let show_commands = Memo::new(move |_| column_width.get() >= MIN_CELL_WIDTH_FOR_COMMANDS);
     let window_caption = move || {
-        log_range.with(|log_range| {
+        visible_range.with(|visible_range| {
             shardlab_layout::replica_group::window_caption(
-                log_range.first_index,
-                log_range.last_index,
-                log_range.longest_log_end,
+                visible_range.first_index,
+                visible_range.last_index,
+                visible_range.longest_log_end,
             )
         })
     };
@@ -192,7 +192,7 @@ pub fn Logs(
                     class="logs-grid"
                     role="grid"
                     aria-label="Logs"
-                    style=("--columns", move || log_range.get().column_count().to_string())
+                    style=("--columns", move || visible_range.get().column_count().to_string())
                     style=("--column-width", move || format!("{}px", column_width.get()))
                     on:mouseover=move |event: MouseEvent| on_hover(event.into())
                     on:focusin=move |event| on_hover(event.into())
@@ -202,12 +202,12 @@ pub fn Logs(
                     <div class="log-row head" role="row">
                         <span role="columnheader" class="log-name">"Log"</span>
                         {move || {
-                            let log_range = log_range.get();
-                            (log_range.first_index..=log_range.last_index).map(|index| view! { <span role="columnheader">{index.to_string()}</span> }).collect_view()
+                            let visible_range = visible_range.get();
+                            (visible_range.first_index..=visible_range.last_index).map(|index| view! { <span role="columnheader">{index.to_string()}</span> }).collect_view()
                         }}
                     </div>
                     <For each=move || ids.get() key=|id| *id let:id>
-                        <LogRow player=player cluster=cluster id=id log_range=log_range tab_stop=tab_stop show_commands=show_commands />
+                        <LogRow player=player cluster=cluster id=id visible_range=visible_range tab_stop=tab_stop show_commands=show_commands />
                     </For>
                 </div>
             </div>
@@ -243,18 +243,18 @@ fn LogRow(
     player: Player,
     cluster: usize,
     id: u32,
-    log_range: Memo<LogWindow>,
+    visible_range: Memo<LogWindow>,
     tab_stop: Memo<Option<CellPosition>>,
     show_commands: Memo<bool>,
 ) -> impl IntoView {
-    let first_index = Memo::new(move |_| log_range.get().first_index);
+    let first_index = Memo::new(move |_| visible_range.get().first_index);
     let log = Memo::new(move |_| {
         replicas(player).with(|replicas| {
             let replica = replicas.iter().find(|replica| replica.id.0 == id)?;
             let peers = replicas.iter().filter(|peer| peer.cluster as usize == cluster);
             let leader = peers.filter(|peer| peer.is_leader()).max_by_key(|peer| peer.term);
             let mut row = replica_log(replica, leader, first_index.get());
-            row.cells.retain(|cell| cell.index <= log_range.get().last_index);
+            row.cells.retain(|cell| cell.index <= visible_range.get().last_index);
             Some(row)
         })
     });
@@ -334,14 +334,17 @@ fn LogCell(
     }
 }
 
-/// The grid column of a log index. Column 1 holds the node's name.
+/// CSS numbers grid columns from 1, and the first holds the node's name.
+const FIRST_ENTRY_COLUMN: u64 = 2;
+
+/// The grid column of a log index. An index before the window maps to the window's first column.
 fn grid_column(index: u64, first_index: u64) -> u64 {
-    (index + 2).saturating_sub(first_index).max(2)
+    FIRST_ENTRY_COLUMN + index.saturating_sub(first_index)
 }
 
 /// A `grid-column` value that spans the visible entries up to and including `index`.
 fn columns_through(index: u64, first_index: u64) -> String {
-    format!("2/{}", grid_column(index, first_index) + 1)
+    format!("{FIRST_ENTRY_COLUMN}/{}", grid_column(index, first_index) + 1)
 }
 
 /// The compacted prefix of a log, if it reaches the visible columns.

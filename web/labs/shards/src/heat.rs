@@ -225,6 +225,11 @@ fn boundaries_path(map: &HeatMap) -> String {
     path
 }
 
+/// Only range-sharded stores have boundaries. Their rows are named after their start keys.
+fn is_range_sharded(map: &HeatMap) -> bool {
+    !map.boundaries.is_empty()
+}
+
 /// Names the busiest row, and explains the shades and lines.
 fn caption(map: &HeatMap, metric: HeatMetric) -> String {
     let column_duration = unit::time(map.grid.column_width.0 as f64);
@@ -247,10 +252,10 @@ fn caption(map: &HeatMap, metric: HeatMetric) -> String {
         _ => String::new(),
     };
     let max_label = format_cell(map, metric, max as f64);
-    let line_legend = if map.boundaries.is_empty() {
-        "vertical lines mark migrations"
-    } else {
+    let line_legend = if is_range_sharded(map) {
         "horizontal lines mark region boundaries"
+    } else {
+        "vertical lines mark migrations"
     };
     format!(
         "{busiest}.{overhead_note} The strongest shade represents {max_label}, and each fainter \
@@ -266,12 +271,8 @@ fn describe_busiest_row(map: &HeatMap, metric: HeatMetric) -> Option<String> {
     let values: Vec<u64> = map.grid.rows.iter().map(row_value).collect();
     let row = (0..values.len()).max_by_key(|row| values[*row])?;
     let (name, value) = (&map.grid.row_names[row], values[row] as f64);
-    // Only range-sharded stores have boundaries. Their rows are named after their start keys.
-    let subject = if map.boundaries.is_empty() {
-        name.clone()
-    } else {
-        format!("The range starting at {name}")
-    };
+    let subject =
+        if is_range_sharded(map) { format!("The range starting at {name}") } else { name.clone() };
     Some(match metric {
         HeatMetric::Queue => {
             let mean = format_cell(map, metric, value / map.grid.size().columns as f64);

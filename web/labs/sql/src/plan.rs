@@ -24,6 +24,15 @@ fn cells(texts: &[String]) -> impl IntoView + use<> {
     texts.iter().map(|text| view! { <td>{text.clone()}</td> }).collect_view()
 }
 
+/// The user's choice of a baseline, which lapses when another execution is shown.
+#[derive(Clone, Copy)]
+struct BaselineChoice {
+    /// The execution that was shown at the time.
+    shown_seq: Option<u32>,
+    /// `None` for no comparison.
+    baseline_seq: Option<u32>,
+}
+
 /// The plan of a statement, optionally compared with another execution, the *baseline*. The default
 /// baseline is the latest execution of the same query with a different plan.
 #[component]
@@ -36,17 +45,15 @@ pub(crate) fn Plans(player: Player, statement: Memo<Option<StatementView>>) -> i
     let baselines = player.watch(move |session| {
         seq.get().map(|seq| view_model::baselines(session, seq)).unwrap_or_default()
     });
-    // The baseline that the user chose (`None` for no comparison), and the execution that was shown
-    // at the time. The choice lapses when another execution is shown.
-    let choice = RwSignal::new(None::<u32>);
-    let chosen_for = RwSignal::new(None);
+    let choice = RwSignal::new(None::<BaselineChoice>);
     let baseline = Memo::new(move |_| {
-        if chosen_for.get() == seq.get() {
-            let chosen_seq = choice.get();
-            baselines.read().iter().rfind(|baseline| Some(baseline.seq) == chosen_seq).cloned()
-        } else {
-            baselines.read().iter().rfind(|baseline| baseline.plan_changed).cloned()
-        }
+        let shown_seq = seq.get();
+        let current_choice = choice.get().filter(|choice| choice.shown_seq == shown_seq);
+        let is_wanted = |baseline: &&Baseline| match current_choice {
+            Some(choice) => choice.baseline_seq == Some(baseline.seq),
+            None => baseline.plan_changed,
+        };
+        baselines.read().iter().rfind(is_wanted).cloned()
     });
     let baseline_seq = move || baseline.read().as_ref().map(|baseline| baseline.seq);
     let name = move || baseline.read().as_ref().map(baseline_name).unwrap_or_default();
@@ -54,8 +61,10 @@ pub(crate) fn Plans(player: Player, statement: Memo<Option<StatementView>>) -> i
     let costs = player
         .watch(move |session| view_model::compare_costs(session, baseline_seq()?, seq.get()?));
     let on_change = move |event| {
-        choice.set(event_target_value(&event).parse().ok());
-        chosen_for.set(seq.get_untracked());
+        choice.set(Some(BaselineChoice {
+            shown_seq: seq.get_untracked(),
+            baseline_seq: event_target_value(&event).parse().ok(),
+        }));
     };
     view! {
         <Show when=move || baseline_seq().is_some()>

@@ -160,17 +160,19 @@ struct VersionExtent {
 fn version_extent(version: &RowVersionView, end_x: impl Fn(Option<u32>) -> u32) -> VersionExtent {
     let committed_from =
         |left: u32| VersionExtent { left, right: end_x(version.superseded_at_step), class: "kept" };
-    match version.resolved_at_step {
-        // An initial version has no writer.
-        _ if version.writer.is_none() => committed_from(LABEL_WIDTH),
-        Some(commit_step) if version.status == TransactionStatus::Committed => {
-            committed_from(step_x(commit_step))
-        }
-        rollback_step => VersionExtent {
-            left: step_x(version.written_at_step),
-            right: end_x(rollback_step),
-            class: status_class(version.status),
-        },
+    let is_initial = version.writer.is_none();
+    if is_initial {
+        return committed_from(LABEL_WIDTH);
+    }
+    if version.status == TransactionStatus::Committed
+        && let Some(commit_step) = version.resolved_at_step
+    {
+        return committed_from(step_x(commit_step));
+    }
+    VersionExtent {
+        left: step_x(version.written_at_step),
+        right: end_x(version.resolved_at_step),
+        class: status_class(version.status),
     }
 }
 

@@ -27,6 +27,18 @@ const MAX_LABEL_CHARS: f64 = 11.0;
 /// The vertical distance between the edges that detour below the nodes.
 const DETOUR_SPACING: usize = 20;
 
+// Vertical positions in a graph.
+const NODE_TOP: usize = 9;
+const NODE_HEIGHT: usize = 22;
+const NODE_MIDDLE: usize = NODE_TOP + NODE_HEIGHT / 2;
+const NODE_BOTTOM: usize = NODE_TOP + NODE_HEIGHT;
+/// Relative SVG paths that draw an arrowhead at the end of a line.
+const ARROWHEAD_RIGHT: &str = "m-6-4l6 4l-6 4";
+const ARROWHEAD_UP: &str = "m-4 6l4-6l4 6";
+/// A detour starts this far right of a node's center and ends this far left of one, so that the
+/// edges that leave and enter a node do not overlap.
+const DETOUR_OFFSET: usize = 8;
+
 /// A transaction or a session.
 #[derive(Clone, Copy, PartialEq)]
 struct GraphNode<'a> {
@@ -169,22 +181,25 @@ fn graph(title: &'static str, nodes: &[GraphNode<'_>], edges: &[Edge]) -> impl I
     let center_x = |index: usize| index * NODE_PITCH + NODE_WIDTH / 2 + 1;
     let boxes = nodes.iter().enumerate().map(|(index, GraphNode { name, session })| {
         view! {
-            <rect class="span" style=("--hue", chart::hue(*session)) x=center_x(index) - NODE_WIDTH / 2 y="9" width=NODE_WIDTH height="22" rx="11"></rect>
+            <rect class="span" style=("--hue", chart::hue(*session)) x=center_x(index) - NODE_WIDTH / 2 y=NODE_TOP width=NODE_WIDTH height=NODE_HEIGHT rx="11"></rect>
             <text class="symbol" x=center_x(index) y="24">{unit::truncate((*name).to_owned(), MAX_NAME_CHARS)}</text>
         }
     });
-    // The boxes span y = 9 to 31, so straight edges run at y = 20 and detours start below 31.
     // Drawing the arrows advances `detour_y` and adds each edge to the text alternative.
-    let mut detour_y = 34_usize;
+    let mut detour_y = NODE_BOTTOM + 3;
     let mut description = title.to_owned();
     let arrows = edges.iter().map(|edge| {
         let (from, to) = (center_x(edge.from), center_x(edge.to));
-        // The part of each path from the lowercase `m` on draws the arrowhead.
         let (path, label_y) = if edge.to == edge.from + 1 {
-            (format!("M{} 20H{}m-6-4l6 4l-6 4", from + NODE_WIDTH / 2, to - NODE_WIDTH / 2), 14)
+            let (start_x, tip_x) = (from + NODE_WIDTH / 2, to - NODE_WIDTH / 2);
+            (format!("M{start_x} {NODE_MIDDLE}H{tip_x}{ARROWHEAD_RIGHT}"), NODE_MIDDLE - 6)
         } else {
+            // Down from the source, across, and up to the target.
             detour_y += DETOUR_SPACING;
-            (format!("M{} 31V{detour_y}H{}V32m-4 6l4-6l4 6", from + 8, to - 8), detour_y - 5)
+            let start_x = from + DETOUR_OFFSET;
+            let (tip_x, tip_y) = (to - DETOUR_OFFSET, NODE_BOTTOM + 1);
+            let path = format!("M{start_x} {NODE_BOTTOM}V{detour_y}H{tip_x}V{tip_y}{ARROWHEAD_UP}");
+            (path, detour_y - 5)
         };
         let (from_name, to_name) = (nodes[edge.from].name, nodes[edge.to].name);
         description += &format!("; {from_name} to {to_name}, {}", edge.label);

@@ -74,6 +74,7 @@ pub(super) fn ring_diagram(
         })
         .collect();
     let slices = ring::token_slices(&tokens);
+    // Arcs need a path per node only if the nodes are drawn individually.
     let merge_by_hue = geometry.node_bounds.is_empty() || stage_state.has_too_many_nodes(placement);
     let has_thin_arcs = slices.len() > THIN_SLICE_COUNT;
     let positions: Vec<u64> = placement.ring_tokens.iter().map(|(position, _)| *position).collect();
@@ -81,14 +82,13 @@ pub(super) fn ring_diagram(
 
     // The keys.
     let has_many_keys = placement.keys as usize > MAX_KEY_DOTS;
-    let sample_count =
-        if has_many_keys { (MAX_KEY_DOTS as f64 * geometry.zoom) as usize } else { MAX_KEY_DOTS };
-    let dots = if !stage_state.is_thumbnail && (!has_many_keys || zoomed) {
-        stage_state.player.read(|session| {
-            view_model::sample_keys(session, cluster, sample_count.min(MAX_SAMPLED_KEYS))
-        })
-    } else {
+    let has_density_plot = has_many_keys && !zoomed;
+    let dots = if stage_state.is_thumbnail || has_density_plot {
         Vec::new()
+    } else {
+        let dots_factor = if has_many_keys { geometry.zoom } else { 1.0 };
+        let sample_count = ((MAX_KEY_DOTS as f64 * dots_factor) as usize).min(MAX_SAMPLED_KEYS);
+        stage_state.player.read(|session| view_model::sample_keys(session, cluster, sample_count))
     };
     let densities: Vec<f64> =
         placement.hash_histogram.iter().map(|count| f64::from(*count)).collect();
@@ -126,7 +126,7 @@ pub(super) fn ring_diagram(
             {has_ticks.then(|| view! {
                 <path class="arc-ticks" d=ring::ticks_path(&positions, center, inner_radius - TICK_OVERHANG, outer_radius + TICK_OVERHANG)></path>
             })}
-            {(has_many_keys && !zoomed).then(|| view! {
+            {has_density_plot.then(|| view! {
                 <path class="placement-density" d=ring::density_path(&densities, center, inner_radius - TICK_OVERHANG, radius * DENSITY_DEPTH, max_density)></path>
             })}
             {key_dots(&dots, geometry, band_width)}

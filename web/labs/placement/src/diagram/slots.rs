@@ -12,7 +12,8 @@ use shardlab_layout::{ring, unit};
 
 use super::{BASELINE_OFFSET, drop_target, node_path, paths_by_hue};
 use crate::geometry::{Geometry, index_of};
-use crate::{StageState, svg_label, truncate_to_width};
+use crate::labels::truncate_to_width;
+use crate::{StageState, svg_label};
 
 /// The owner index of a slot that belongs to no listed node. It is not drawn.
 const NO_OWNER: usize = usize::MAX;

@@ -32,7 +32,7 @@ pub(super) struct Options {
 
 impl Options {
     /// The word of a group's head, followed by those of its qualifiers. Empty if nothing repeats.
-    fn repeated(self) -> &'static [&'static str] {
+    fn group_words(self) -> &'static [&'static str] {
         match self.kind.command.keyword {
             "saga" => &["step", "undo", "wait"],
             "consumer" => &["apply"],
@@ -46,9 +46,9 @@ impl Options {
     pub(super) fn fields(self) -> AnyView {
         let field = |&doc: &OptionDoc| {
             let (word, _description) = doc;
-            if self.repeated().first() == Some(&word) {
+            if self.group_words().first() == Some(&word) {
                 Some(self.list())
-            } else if self.repeated().contains(&word) {
+            } else if self.group_words().contains(&word) {
                 // A qualifier appears within each group.
                 None
             } else {
@@ -60,14 +60,14 @@ impl Options {
 
     /// The groups, followed by an empty one in which the user can start another.
     fn list(self) -> AnyView {
-        let count = Memo::new(move |_| self.part.read().groups(self.repeated()).len());
+        let count = Memo::new(move |_| self.part.read().groups(self.group_words()).len());
         let each = move || 0..=count.get();
         view! { <For each=each key=Clone::clone children=move |nth: usize| self.group(nth, count) /> }.into_any()
     }
 
     /// Shows only the head's field until the group exists. `count` is the number that do.
     fn group(self, nth: usize, count: Memo<usize>) -> AnyView {
-        let (editor, words) = (Editor::new(self.player), self.repeated());
+        let (editor, words) = (Editor::new(self.player), self.group_words());
         let fields = move |words: &[&str]| {
             let docs = self.kind.options.iter().filter(|(word, _)| words.contains(word));
             Vec::from_iter(docs.map(|doc| self.field(*doc, Some(nth))))
@@ -96,7 +96,7 @@ impl Options {
     /// Rearranges the options by editing the groups, each of which is a list of positions. Returns
     /// whether the scenario accepted the change.
     fn regroup(self, editor: Editor, edit: impl FnOnce(&mut Vec<Vec<usize>>)) -> bool {
-        let order = self.part.get_untracked().regroup(self.repeated(), edit);
+        let order = self.part.get_untracked().regroup(self.group_words(), edit);
         editor.change(self.index, PartChange::Arrange(&order))
     }
 
@@ -107,14 +107,14 @@ impl Options {
             option_word == word
         };
         match group {
-            Some(nth) => part.groups(self.repeated()).get(nth)?.iter().copied().rfind(has_word),
+            Some(nth) => part.groups(self.group_words()).get(nth)?.iter().copied().rfind(has_word),
             None => (0..part.options.len()).rfind(has_word),
         }
     }
 
     /// The position of a group's head; `None` if `group` is not an existing group.
     fn head(self, part: &Part, group: Option<usize>) -> Option<usize> {
-        self.position(part, self.repeated().first()?, Some(group?))
+        self.position(part, self.group_words().first()?, Some(group?))
     }
 
     /// Replaces the option with `word` by `option`, which is its whole text, or else adds it.
@@ -122,6 +122,7 @@ impl Options {
         let part = self.part.get_untracked();
         let change = match (self.position(&part, word, group), self.head(&part, group)) {
             (Some(position), _) => PartChange::SetOption(position, option),
+            // A new qualifier must follow the head of its group.
             (None, Some(head)) => PartChange::InsertAfter(head, option),
             // A position past the end appends.
             (None, None) => PartChange::SetOption(part.options.len(), option),
@@ -132,11 +133,12 @@ impl Options {
     /// Removes the option with `word`, if there is one.
     fn clear(self, editor: Editor, word: &str, group: Option<usize>) -> bool {
         let part = self.part.get_untracked();
-        let position = self.position(&part, word, group);
-        let (Some(position), Some(nth), Some(head)) = (position, group, self.head(&part, group))
-        else {
-            // A position past the end removes nothing.
-            let position = position.unwrap_or(part.options.len());
+        let Some(position) = self.position(&part, word, group) else {
+            // The option is already absent, and a position past the end removes nothing.
+            return editor.change(self.index, PartChange::RemoveOption(part.options.len()));
+        };
+        let (Some(nth), Some(head)) = (group, self.head(&part, group)) else {
+            // The option belongs to no group.
             return editor.change(self.index, PartChange::RemoveOption(position));
         };
         self.regroup(editor, |groups| {
@@ -160,7 +162,7 @@ impl Options {
                 Some(value.clone())
             })
         });
-        let label = move || match group.filter(|_| self.repeated()[0] == word) {
+        let label = move || match group.filter(|_| self.group_words()[0] == word) {
             Some(_) if current.read().is_none() => format!("add “{word}”"),
             Some(nth) => format!("{word} #{}", nth + 1),
             None => word.replace('-', " ").replace("ttl", "TTL"),

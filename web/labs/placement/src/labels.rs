@@ -1,0 +1,127 @@
+//! The text around a placement's diagram: its title above, and its metrics below.
+//!
+//! SVG text does not wrap, so a line is shortened if its estimated width exceeds the frame's.
+//! Lengths are in pixels. The crate root defines the terms.
+
+use leptos::prelude::*;
+use shardlab_lab_placement::view_model::AnalysisView;
+use shardlab_layout::point::format_px;
+use shardlab_layout::unit;
+
+use crate::geometry::Geometry;
+use crate::{display_name, svg_label};
+
+/// The name at the top of a compact frame, and the share of keys moved at the bottom.
+pub(crate) fn compact_labels(
+    placement: &AnalysisView,
+    geometry: &Geometry,
+) -> impl IntoView + use<> {
+    let x = geometry.frame.center().x;
+    let moved = placement.total_moved as f64 / f64::from(placement.keys.max(1));
+    let name = display_name(placement);
+    view! {
+        {svg_label("placement-label", x, geometry.frame.y + 14.0, name.to_owned())}
+        <text class="placement-note strong" text-anchor="middle" x=format_px(x) y=format_px(geometry.frame.y + geometry.frame.height - 7.0)
+            data-role="placement-moved" data-moved=placement.total_moved data-expected=placement.expected_total_moved_ppm>{format!("moved {}", unit::percent(moved))}</text>
+    }
+}
+
+/// The name and strategy, above a line that counts the placement's keys, nodes and partitions.
+pub(crate) fn title(placement: &AnalysisView, geometry: &Geometry) -> impl IntoView + use<> {
+    let (x, y) = (geometry.frame.center().x, geometry.frame.y);
+    let mut heading = placement.strategy.to_owned();
+    if !placement.name.is_empty() && placement.name != placement.strategy {
+        heading = format!("{} · {heading}", placement.name);
+    }
+    let mut subtitle = format!(
+        "{} keys · {} nodes",
+        unit::count(f64::from(placement.keys)),
+        unit::with_commas(placement.nodes.len() as u64)
+    );
+    let mut append_count = |count: usize, noun: &str| {
+        if count > 0 {
+            subtitle += &format!(" · {} {noun}", unit::with_commas(count as u64));
+        }
+    };
+    // Depending on the strategy, there are ring tokens (virtual nodes), fixed slots or key ranges.
+    append_count(placement.ring_tokens.len(), "tokens");
+    append_count(placement.slot_owners.len(), "slots");
+    append_count(placement.ranges.len(), "ranges");
+    view! {
+        {svg_label("ring-title", x, y + 18.0, heading)}
+        {svg_label("ring-subtitle", x, y + 35.0, truncate_to_width(subtitle, geometry.frame.width))}
+    }
+}
+
+/// The width of the bar of moved keys, if the frame has room.
+const MAX_MOVED_BAR_WIDTH: f64 = 220.0;
+/// The caption below that bar has a wider font than `max_chars` assumes.
+const CAPTION_CHAR_WIDTH: f64 = 8.0;
+
+/// The metrics at the bottom of a frame. A bar shows the share of keys moved so far, with a tick at
+/// the share that theory predicts. Two lines follow on balance, cost and the last change.
+pub(crate) fn metric_labels(
+    placement: &AnalysisView,
+    geometry: &Geometry,
+) -> impl IntoView + use<> {
+    let frame_width = geometry.frame.width;
+    let x = geometry.frame.center().x;
+    let y = geometry.frame.y + geometry.frame.height;
+
+    // Both shares are summed over all changes, so they can exceed 1.
+    let moved = placement.total_moved as f64 / f64::from(placement.keys.max(1));
+    let expected = placement.expected_total_moved_ppm as f64 / 1e6;
+    let full_scale = moved.max(expected).max(1.0);
+    let bar_width = (frame_width - 60.0).min(MAX_MOVED_BAR_WIDTH);
+    let left = x - bar_width / 2.0;
+    let mut caption = format!("moved {}", unit::percent(moved));
+    if placement.expected_total_moved_ppm > 0 {
+        let with_expected = format!("{caption}, expected {}", unit::percent(expected));
+        if with_expected.chars().count() as f64 * CAPTION_CHAR_WIDTH < frame_width {
+            caption = with_expected;
+        }
+    }
+
+    // Each of the two lines has several wordings, and shows the longest that fits.
+    let load = format!("max/mean {}×", placement.max_to_mean_load.format());
+    let fan_out = unit::significant(f64::from(placement.fan_out_thousandths) / 1e3);
+    let bytes = unit::bytes(placement.routing_bytes as f64);
+    let cost_line_variants = [
+        format!("{load} · {fan_out} nodes per range query · {bytes}"),
+        format!("{load} · {fan_out} nodes/scan · {bytes} memory"),
+        format!("{load} · {fan_out} nodes/scan"),
+        load,
+    ];
+    let last_change = &placement.change_description;
+    // `load_cv` is the coefficient of variation of the node loads.
+    let change_line_variants = [
+        format!("variation {} · {last_change}", placement.load_cv.format()),
+        last_change.to_owned(),
+    ];
+    view! {
+        <rect class="placement-track" x=format_px(left) y=format_px(y - 62.0) width=format_px(bar_width) height="5"></rect>
+        <rect class="placement-moved" x=format_px(left) y=format_px(y - 62.0) width=format_px(bar_width * moved / full_scale) height="5"></rect>
+        <path class="placement-expected" d=format!("M{} {}v11", format_px(left + bar_width * expected / full_scale), format_px(y - 65.0))></path>
+        <text class="placement-metric" text-anchor="middle" x=format_px(x) y=format_px(y - 42.0) data-role="placement-moved"
+            data-moved=placement.total_moved data-expected=placement.expected_total_moved_ppm>{caption}</text>
+        {svg_label("ring-subtitle", x, y - 25.0, longest_fitting(&cost_line_variants, frame_width))}
+        {svg_label("ring-subtitle", x, y - 9.0, longest_fitting(&change_line_variants, frame_width))}
+    }
+}
+
+/// How many characters of a subtitle fit into a frame of `width`.
+fn max_chars(width: f64) -> f64 {
+    const PADDING: f64 = 20.0;
+    const CHAR_WIDTH: f64 = 6.9;
+    (width - PADDING) / CHAR_WIDTH
+}
+
+pub(crate) fn truncate_to_width(text: String, width: f64) -> String {
+    unit::truncate(text, max_chars(width))
+}
+
+/// The first of `lines` (ordered longest first) that fits, or else the last, truncated.
+fn longest_fitting(lines: &[String], width: f64) -> String {
+    let fitting = lines.iter().find(|line| line.chars().count() as f64 <= max_chars(width));
+    truncate_to_width(fitting.or(lines.last()).cloned().unwrap_or_default(), width)
+}
