@@ -163,6 +163,18 @@ fn compare_latency(responsive: &[&RequestStats]) -> String {
         return "Latencies are similar: p99 is zero.".to_owned();
     }
     if ratio < SIMILAR_RATIO {
+        // Only a cluster that was passed over for its stale reads can still be much faster.
+        let is_much_faster =
+            |cluster: &&RequestStats| slowest.p99 / cluster.p99.max(1.0) >= SIMILAR_RATIO;
+        if let Some(stale) = all().min_by(by_p99).filter(is_much_faster) {
+            return format!(
+                "“{}” has the lowest p99 latency, {}, but served stale reads. Without stale reads, \
+                 the lowest is {}.",
+                stale.name,
+                unit::time(stale.p99),
+                unit::time(fastest.p99),
+            );
+        }
         return compare_medians(responsive, slowest.p99).unwrap_or_else(|| {
             format!("Latencies are similar: p99 is at most {}.", unit::time(slowest.p99))
         });

@@ -33,7 +33,8 @@ pub struct TrailPainter {
     /// The current values of `COLOR_VARIABLES`.
     colors: [String; 4],
     colors_read_at_ms: f64,
-    last_frame_was_empty: bool,
+    /// When a trail was last drawn; `None` while the canvas is blank.
+    last_trail_at_ms: Option<f64>,
     last_paint_at_ms: f64,
     dot_count: usize,
 }
@@ -62,7 +63,7 @@ impl TrailPainter {
             side_px,
             colors: Default::default(),
             colors_read_at_ms: f64::NEG_INFINITY,
-            last_frame_was_empty: true,
+            last_trail_at_ms: None,
             last_paint_at_ms: 0.0,
             dot_count: 0,
         })
@@ -71,7 +72,7 @@ impl TrailPainter {
     /// Erases the previous frame if `clear` is set and otherwise fades it, then draws `trails`.
     /// Lines are thinner in a `thumbnail`.
     pub fn paint(&mut self, trails: &[Trail], thumbnail: bool, clear: bool) {
-        if trails.is_empty() && self.last_frame_was_empty {
+        if trails.is_empty() && self.last_trail_at_ms.is_none() {
             return;
         }
         let now = window().performance().map_or(0.0, |performance| performance.now());
@@ -79,8 +80,11 @@ impl TrailPainter {
         let elapsed = (now - self.last_paint_at_ms).clamp(8.0, 200.0);
         self.last_paint_at_ms = now;
         let context = &self.context;
-        if clear {
+        // Fading never quite reaches zero, so the remains of old trails are erased.
+        let has_faded = self.last_trail_at_ms.is_some_and(|drawn_at| now - drawn_at > FADE_MS);
+        if clear || has_faded {
             context.clear_rect(0.0, 0.0, self.side_px, self.side_px);
+            self.last_trail_at_ms = None;
         } else {
             // Three time constants fit in `FADE_MS`, after which 5% of a trail remains.
             let fade = 1.0 - f64::exp(-elapsed / FADE_MS * 3.0);
@@ -90,7 +94,9 @@ impl TrailPainter {
             context.fill_rect(0.0, 0.0, self.side_px, self.side_px);
             let _ = context.set_global_composite_operation("source-over");
         }
-        self.last_frame_was_empty = trails.is_empty();
+        if !trails.is_empty() {
+            self.last_trail_at_ms = Some(now);
+        }
         let mut dot_count = 0;
         context.set_line_width(if thumbnail { 1.0 } else { 1.4 });
         // Draw one color at a time, because changing the context's style is slow.
