@@ -142,6 +142,18 @@ impl ClientInvariant {
         }
     }
 
+    /// Whether the run could have shown a violation at or after `time`. Only a read can violate
+    /// `fresh`, whereas the other invariants also judge the servers between operations.
+    #[must_use]
+    pub fn was_exercised_since(self, cluster: &ClientObservations<'_>, time: Time) -> bool {
+        match self {
+            Self::Fresh => {
+                cluster.client.last_checked_read_start.is_some_and(|start| start >= time)
+            }
+            Self::Available | Self::Durable | Self::Replicated | Self::Linearizable => true,
+        }
+    }
+
     /// The reason why the run has not exercised the invariant, if it has not.
     #[must_use]
     pub fn vacuous_reason(self, cluster: &ClientObservations<'_>) -> Option<&'static str> {

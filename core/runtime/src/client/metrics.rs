@@ -131,6 +131,8 @@ pub struct ClientMetrics {
     pub last_failure_at: Option<Time>,
     /// When the latest stale read was answered.
     pub last_stale_read_at: Option<Time>,
+    /// The latest invocation time among the `staleness_checked_reads`.
+    pub last_checked_read_start: Option<Time>,
     /// Whether any read, even a historical one, covered a key with an acknowledged write.
     has_read_written_key: bool,
     /// Invocation time of the first operation.
@@ -283,7 +285,14 @@ impl ClientMetrics {
         // nothing.
         let is_excused =
             *outcome == Outcome::Absent && self.pending_deletes.may_be_absent(&pending.key);
-        self.staleness_checked_reads += u64::from(!pending.is_historical && !is_excused);
+        if !pending.is_historical && !is_excused {
+            self.record_checked_read(pending.started_at);
+        }
+    }
+
+    fn record_checked_read(&mut self, started_at: Time) {
+        self.staleness_checked_reads += 1;
+        self.last_checked_read_start = self.last_checked_read_start.max(Some(started_at));
     }
 
     /// Updates the metrics that failed and rejected operations have in common.

@@ -270,7 +270,9 @@ impl ClientMetrics {
                 &common.ledger,
             ));
         }
-        self.staleness_checked_reads += u64::from(is_checked && !pending.is_historical);
+        if is_checked && !pending.is_historical {
+            self.record_checked_read(pending.started_at);
+        }
         self.has_read_written_key |= is_checked;
         missed_at.into_iter().min()
     }

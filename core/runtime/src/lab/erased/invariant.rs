@@ -209,6 +209,10 @@ pub trait DynInvariant: Any + Debug {
     fn may_have_recovered(&self, _cluster: &ErasedCheckInput<'_>, _deadline: Time) -> bool {
         false
     }
+    /// Whether the run could have shown a violation at or after `time`.
+    fn was_exercised_since(&self, _cluster: &ErasedCheckInput<'_>, _time: Time) -> bool {
+        true
+    }
     /// See [`Invariant::awaits_work_in_flight`].
     fn awaits_work_in_flight(&self, cluster: &ErasedCheckInput<'_>) -> bool;
     /// The reason why the run has not exercised the invariant, if it has not.
@@ -296,6 +300,10 @@ impl DynInvariant for ClientInvariant {
 
     fn may_have_recovered(&self, cluster: &ErasedCheckInput<'_>, deadline: Time) -> bool {
         Self::may_have_recovered(*self, &cluster.client(), deadline)
+    }
+
+    fn was_exercised_since(&self, cluster: &ErasedCheckInput<'_>, time: Time) -> bool {
+        Self::was_exercised_since(*self, &cluster.client(), time)
     }
 
     fn awaits_work_in_flight(&self, cluster: &ErasedCheckInput<'_>) -> bool {

@@ -103,6 +103,11 @@ impl ResolvedInvariant {
         self.inputs(source).all(|cluster| self.invariant.may_have_recovered(&cluster, deadline))
     }
 
+    /// Whether every cluster could have shown a violation at or after `time`.
+    pub(super) fn was_exercised_since(&self, source: &MetricSource<'_>, time: Time) -> bool {
+        self.inputs(source).all(|cluster| self.invariant.was_exercised_since(&cluster, time))
+    }
+
     /// Whether some clusters only await work in flight, and all others satisfy the invariant.
     pub(super) fn awaits_work_in_flight(&self, source: &MetricSource<'_>) -> bool {
         let invariant = &self.invariant;

@@ -175,6 +175,7 @@ impl VerdictInput<'_> {
             .or_else(|| self.unproven_recovery(decision))
             .or_else(|| self.unobserved_recovery(decision))
             .or_else(|| self.unobserved_fault(decision))
+            .or_else(|| self.unexercised_after_deadline(decision))
     }
 
     /// A failed statement or an incomparable result leaves a gap in a claim about all results.
@@ -220,6 +221,22 @@ impl VerdictInput<'_> {
             format!(
                 "The run ended before the deadline, {within} after {}, so the fault may not have \
                  taken effect yet",
+                self.deadline_origin()
+            )
+        })
+    }
+
+    /// A deadline claims that no violation follows it, which earlier operations cannot show. For
+    /// example, the last read before a partition heals may be fresh by chance.
+    fn unexercised_after_deadline(&self, decision: Decision) -> Option<String> {
+        let TemporalOperator::Eventually(Some(within)) = self.monitor.operator() else {
+            return None;
+        };
+        let deadline = self.monitor.last_fault() + within;
+        let was_met = decision.holds && deadline <= self.source.now;
+        (was_met && !self.resolved?.was_exercised_since(self.source, deadline)).then(|| {
+            format!(
+                "No operation exercised the invariant after the deadline, {within} after {}",
                 self.deadline_origin()
             )
         })
