@@ -20,18 +20,17 @@
 //!
 //! Invariant: a map is durable before any node learns of it.
 //!
-//! The [crate documentation](crate) defines the terms.
+//! This file publishes the maps. `failure_detection` watches the nodes, and `scheduling` chooses
+//! the next task. The [crate documentation](crate) defines the terms.
+
+mod failure_detection;
+mod scheduling;
 
 use super::incarnation;
 use super::machine::{Durable, Process, ProcessContext};
-use super::map::{
-    ClusterMap, Member, MigrationPhase, OwnershipMap, RingMemberStatus, SharedClusterMap,
-    TopologyTask,
-};
+use super::map::{ClusterMap, Member, MigrationPhase, SharedClusterMap, TopologyTask};
 use super::message::{Hello, Message, Reply, Request, RingEvent, Timer, Write};
-use super::readiness;
 use super::version_clock::VersionClock;
-use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -147,19 +146,6 @@ struct BlockedTask {
     blockers: Vec<NodeId>,
 }
 
-/// A task that can start now, with the ownership that it leads to.
-struct ReadyTask {
-    task: TopologyTask,
-    next_ownership: OwnershipMap,
-}
-
-/// The ownership after a task.
-struct TargetMap {
-    ownership: OwnershipMap,
-    /// The failed members that the task removes without waiting for their keys.
-    lost: Vec<NodeId>,
-}
-
 /// The memory of a running controller. Only `persistent` survives a crash.
 #[derive(Clone, Debug)]
 pub struct Controller {
@@ -177,9 +163,6 @@ pub struct Controller {
 
 /// Further tasks are dropped while the queue is full.
 const MAX_TASKS: usize = 256;
-
-/// Bounds a node's timeout to 256 times `suspect_after`.
-const MAX_TIMEOUT_DOUBLINGS: u32 = 8;
 
 impl Controller {
     pub fn boot(
@@ -380,173 +363,6 @@ impl Controller {
         self.advance(ctx);
     }
 
-    /// Queues a task, unless it is already queued or would change nothing.
-    fn enqueue(&mut self, task: TopologyTask) {
-        let cluster_map = &self.persistent.cluster_map;
-        let redundant = match &task {
-            TopologyTask::Join { node, .. } => {
-                cluster_map.ownership.member(*node).is_some()
-                    && !self.persistent.is_leaving_or_retired(*node)
-            }
-            // The node is not a member yet, but will be by the time that this task runs.
-            TopologyTask::Leave(node) | TopologyTask::Weight { node, .. }
-                if self.persistent.is_joining(*node) =>
-            {
-                false
-            }
-            TopologyTask::Leave(node) | TopologyTask::RemoveFailed(node) => {
-                cluster_map.ownership.member(*node).is_none()
-            }
-            TopologyTask::Weight { node, weight } => {
-                cluster_map.ownership.member(*node).is_none_or(|member| member.weight == *weight)
-            }
-            TopologyTask::Edit(edit) => cluster_map.ownership.edited(edit).is_none(),
-            TopologyTask::CatchUp => false,
-        };
-        let is_duplicate =
-            cluster_map.task.as_ref() == Some(&task) || self.persistent.tasks.contains(&task);
-        if !redundant && !is_duplicate && self.persistent.tasks.len() < MAX_TASKS {
-            self.persistent.tasks.push_back(task);
-        }
-    }
-
-    /// Puts an aborted task at the front of the queue. A `CatchUp` is not requeued, because
-    /// `start_next_task` starts one ahead of the queue whenever a member is ready to catch up.
-    fn requeue(&mut self, task: Option<TopologyTask>) {
-        if let Some(task) = task.filter(|task| *task != TopologyTask::CatchUp) {
-            self.persistent.tasks.push_front(task);
-        }
-    }
-
-    /// Heartbeats need no fence, because they carry no map.
-    fn send_heartbeats(&self, ctx: &mut ProcessContext<'_>) {
-        let cluster_map = &self.persistent.cluster_map;
-        let mut nodes = cluster_map.all_nodes();
-        for task in &self.persistent.tasks {
-            let TopologyTask::Join { node, .. } = task else { continue };
-            if self.liveness.get(node).is_some_and(|liveness| liveness.name.is_some()) {
-                nodes.push(*node);
-            } else if cluster_map.ownership.member(*node).is_none() {
-                // A controller crash has erased the joiner's name. Without heartbeats it resends
-                // `Hello`, so skip it even if the map still mentions it as having left.
-                nodes.retain(|other| other != node);
-            }
-        }
-        nodes.sort();
-        nodes.dedup();
-        let (epoch, version_time) = (cluster_map.epoch, self.version_clock.read(ctx.now));
-        for node in nodes {
-            let lease_start =
-                self.liveness.get(&node).map_or(Time::ZERO, |liveness| liveness.lease_start);
-            ctx.send(node, Message::Heartbeat { epoch, lease_start, version_time });
-        }
-    }
-
-    /// Runs on every heartbeat timer. The checks all use the map as it was before any of them.
-    fn detect_failures(&mut self, ctx: &mut ProcessContext<'_>) {
-        let cluster_map = self.persistent.cluster_map.clone();
-        self.suspect_silent_members(&cluster_map, ctx);
-        if cluster_map.phase == MigrationPhase::Draining {
-            // Suspecting a member stops the wait for it, but a node that this task removed is no
-            // longer a member and is never suspected. Stop waiting for such nodes here.
-            let mut pending_nodes = core::mem::take(&mut self.pending_nodes);
-            pending_nodes.retain(|node| !self.is_unresponsive(*node, ctx.now));
-            self.pending_nodes = pending_nodes;
-        }
-        // A joining node is not a member either. Its task waits until it sends `Hello` again.
-        if cluster_map.phase == MigrationPhase::Streaming
-            && let Some(task @ TopologyTask::Join { node, .. }) = &cluster_map.task
-            && self.is_unresponsive(*node, ctx.now)
-        {
-            self.requeue(Some(task.clone()));
-            self.abort_task(ctx);
-            self.report_blocked(task.clone(), alloc::vec![*node], ctx);
-            self.liveness.remove(node);
-        }
-        self.advance(ctx);
-    }
-
-    /// Suspects the members whose heartbeats have timed out, and queues the removal of those that
-    /// have been silent for `rebuild_after`.
-    fn suspect_silent_members(&mut self, cluster_map: &ClusterMap, ctx: &mut ProcessContext<'_>) {
-        for member in cluster_map.ownership.members() {
-            let last_seen = self.liveness_mut(member.node, ctx.now).last_seen;
-            let since_heartbeat = ctx.now.since(last_seen);
-            if self.is_unresponsive(member.node, ctx.now)
-                && member.status != RingMemberStatus::Suspected
-            {
-                self.liveness_mut(member.node, ctx.now).was_suspected_while_streaming =
-                    cluster_map.phase == MigrationPhase::Streaming;
-                ctx.trace(RingEvent::Suspected(member.node));
-                let status = RingMemberStatus::Suspected;
-                self.update_member(Member { status, ..member.clone() }, ctx);
-            } else if member.status == RingMemberStatus::Suspected
-                // With one replica, there would be no copy from which to rebuild.
-                && cluster_map.ownership.replication_factor() > 1
-                && self.config.rebuild_after.is_some_and(|limit| since_heartbeat > limit)
-            {
-                self.enqueue(TopologyTask::RemoveFailed(member.node));
-            }
-        }
-    }
-
-    fn is_unresponsive(&self, node: NodeId, now: Time) -> bool {
-        self.liveness.get(&node).is_none_or(|liveness| {
-            let timeout =
-                self.config.suspect_after.0.saturating_mul(1 << liveness.timeout_doublings);
-            now.since(liveness.last_seen) > Duration(timeout)
-        })
-    }
-
-    /// Marks `node` as alive. A member that was suspected, has restarted or has a new disk starts
-    /// catching up. `first_boot` is set only while an initial member has never restarted.
-    fn record_heartbeat(
-        &mut self,
-        node: NodeId,
-        incarnation: u64,
-        first_boot: bool,
-        disk_id: u64,
-        ctx: &mut ProcessContext<'_>,
-    ) {
-        let liveness = self.liveness_mut(node, ctx.now);
-        // Incarnations are random, so the initial map cannot know them. It records 0, which
-        // `is_incarnation` matches to any heartbeat with `first_boot` set. The previous heartbeat
-        // has the real incarnation, so compare with that too.
-        let restarted = liveness.incarnation != 0 && liveness.incarnation != incarnation;
-        if core::mem::take(&mut liveness.was_suspected_while_streaming) && !restarted {
-            liveness.timeout_doublings =
-                (liveness.timeout_doublings + 1).min(MAX_TIMEOUT_DOUBLINGS);
-        }
-        liveness.last_seen = ctx.now;
-        liveness.incarnation = incarnation;
-        liveness.disk_id = disk_id;
-        let cluster_map = self.persistent.cluster_map.clone();
-        let Some(member) = cluster_map.ownership.member(node).cloned() else {
-            let next = cluster_map.next_ownership.as_ref().and_then(|next| next.member(node));
-            if next.is_some_and(|member| {
-                member.incarnation != incarnation || member.disk_id != disk_id
-            }) {
-                // The node restarted while joining, possibly with an empty disk.
-                self.requeue(cluster_map.task.clone());
-                self.abort_task(ctx);
-            }
-            return;
-        };
-        if member.status == RingMemberStatus::Suspected {
-            ctx.trace(RingEvent::Recovered(node));
-            self.persistent.tasks.retain(|task| *task != TopologyTask::RemoveFailed(node));
-        } else if member.is_incarnation(incarnation, first_boot)
-            && !restarted
-            && member.disk_id == disk_id
-        {
-            return;
-        }
-        self.update_member(
-            Member { status: RingMemberStatus::CatchingUp, incarnation, disk_id, ..member },
-            ctx,
-        );
-    }
-
     /// Publishes a member's new status. A task that is still streaming is aborted and requeued.
     fn update_member(&mut self, mut member: Member, ctx: &mut ProcessContext<'_>) {
         let cluster_map = self.persistent.cluster_map.clone();
@@ -684,152 +500,5 @@ impl Controller {
             ..cluster_map.clone()
         };
         self.publish(settled_map, ctx);
-    }
-
-    /// The failed members whose removal is queued.
-    fn lost_nodes(&self) -> Vec<NodeId> {
-        let lost = |task: &TopologyTask| match task {
-            TopologyTask::RemoveFailed(node) => Some(*node),
-            _ => None,
-        };
-        self.persistent.tasks.iter().filter_map(lost).collect()
-    }
-
-    fn report_blocked(
-        &mut self,
-        task: TopologyTask,
-        blockers: Vec<NodeId>,
-        ctx: &mut ProcessContext<'_>,
-    ) {
-        let blocked = BlockedTask { task, blockers };
-        if self.blocked_tasks.contains(&blocked) {
-            return;
-        }
-        ctx.trace(RingEvent::TaskBlocked {
-            task: Box::new(blocked.task.clone()),
-            blockers: Rc::from(blocked.blockers.as_slice()),
-        });
-        self.blocked_tasks.retain(|earlier| earlier.task != blocked.task);
-        self.blocked_tasks.push(blocked);
-    }
-
-    /// Starts a `CatchUp` if some returning member is ready for one, and otherwise the first queued
-    /// task that is not blocked.
-    fn start_next_task(&mut self, cluster_map: &SharedClusterMap, ctx: &mut ProcessContext<'_>) {
-        if self.all_caught_up && self.persistent.tasks.is_empty() {
-            return;
-        }
-        let recovery = readiness::plan_recovery(&cluster_map.ownership);
-        self.all_caught_up = recovery.ready.is_empty() && recovery.waiting.is_empty();
-        if !recovery.waiting.is_empty() {
-            self.report_blocked(TopologyTask::CatchUp, recovery.blockers, ctx);
-        }
-        let ready_task = if recovery.ready.is_empty() {
-            self.next_task(cluster_map, ctx)
-        } else {
-            let mut next_ownership = cluster_map.ownership.clone();
-            for node in recovery.ready {
-                next_ownership = next_ownership.with_status(node, RingMemberStatus::Serving);
-            }
-            Some(ReadyTask { task: TopologyTask::CatchUp, next_ownership })
-        };
-        let Some(ReadyTask { task, next_ownership: next }) = ready_task else { return };
-        // Every serving node must send `Streamed`, even with nothing to stream. If one becomes
-        // suspected instead, `update_member` aborts the task.
-        self.pending_nodes =
-            cluster_map.ownership.serving_members().chain(next.serving_members()).collect();
-        let streaming_map = ClusterMap {
-            epoch: cluster_map.epoch + 1,
-            ownership: cluster_map.ownership.clone(),
-            next_ownership: Some(next),
-            task: Some(task.clone()),
-            phase: MigrationPhase::Streaming,
-            version_floor: cluster_map.version_floor,
-        };
-        self.blocked_tasks.retain(|blocked| blocked.task != task);
-        ctx.trace(RingEvent::TaskStarted(task));
-        self.publish(streaming_map, ctx);
-    }
-
-    /// Dequeues the first task that is not blocked, and reports the blocked ones before it.
-    fn next_task(
-        &mut self,
-        cluster_map: &ClusterMap,
-        ctx: &mut ProcessContext<'_>,
-    ) -> Option<ReadyTask> {
-        let mut index = 0;
-        while let Some(task) = self.persistent.tasks.get(index).cloned() {
-            let mut earlier_tasks = self.persistent.tasks.iter().take(index);
-            if task.node().is_some_and(|node| earlier_tasks.any(|other| other.is_join_of(node))) {
-                // A node's other changes would not apply until its blocked join has run.
-                index += 1;
-                continue;
-            }
-            let joiner_unreachable =
-                matches!(&task, TopologyTask::Join { node, .. } if !self.can_join(*node, ctx.now));
-            let blockers = if joiner_unreachable {
-                task.node().into_iter().collect()
-            } else {
-                let Some(TargetMap { ownership: next, lost }) =
-                    self.target_map(&task, &cluster_map.ownership)
-                else {
-                    // The task is already done or no longer applies.
-                    self.persistent.tasks.remove(index);
-                    continue;
-                };
-                let blockers = readiness::blocking_nodes(&cluster_map.ownership, &next, &lost);
-                if blockers.is_empty() && !next.members().is_empty() {
-                    self.persistent.tasks.remove(index);
-                    // A non-serving member may gain keys whose old writes it never had, so its
-                    // `synced_until` is reset to make its catch-up copy everything.
-                    return Some(ReadyTask { task, next_ownership: next.with_sync_points_reset() });
-                }
-                blockers
-            };
-            self.report_blocked(task, blockers, ctx);
-            index += 1;
-        }
-        None
-    }
-
-    fn can_join(&self, node: NodeId, now: Time) -> bool {
-        let has_registered =
-            self.liveness.get(&node).is_some_and(|liveness| liveness.name.is_some());
-        has_registered && !self.is_unresponsive(node, now)
-    }
-
-    /// The result of applying `task` to `map`; `None` if it does not apply.
-    fn target_map(&self, task: &TopologyTask, map: &OwnershipMap) -> Option<TargetMap> {
-        let next = match task {
-            TopologyTask::Join { node, weight } => {
-                let NodeLiveness { incarnation, disk_id, name, failure_domain, .. } =
-                    self.liveness.get(node)?.clone();
-                let member = Member::new(*node, name?, *weight, failure_domain);
-                map.with_member(Member { incarnation, disk_id, ..member })
-            }
-            TopologyTask::Weight { node, weight } => {
-                map.with_member(Member { weight: *weight, ..map.member(*node)?.clone() })
-            }
-            TopologyTask::Leave(node) => {
-                map.member(*node).map(|member| map.without_member(member.node))?
-            }
-            TopologyTask::RemoveFailed(node) => {
-                let target = alloc::vec![map.member(*node)?.node];
-                let next = map.without_failed_members(&target);
-                if readiness::blocking_nodes(map, &next, &target).is_empty() {
-                    return Some(TargetMap { ownership: next, lost: target });
-                }
-                // Lost nodes that are the only owners of a key would block each other's
-                // replacement, so one task removes all of them. It also removes the members that
-                // cannot catch up without them, which then join again.
-                let mut lost = self.lost_nodes();
-                lost.retain(|node| map.member(*node).is_some());
-                lost.extend(readiness::plan_recovery(map).waiting);
-                return Some(TargetMap { ownership: map.without_failed_members(&lost), lost });
-            }
-            TopologyTask::Edit(edit) => map.edited(edit)?,
-            TopologyTask::CatchUp => return None,
-        };
-        Some(TargetMap { ownership: next, lost: Vec::new() })
     }
 }

@@ -1,19 +1,9 @@
 //! A storage node, which serves keys and replicates writes to their other owners.
 //!
-//! A read asks only one owner, so every serving owner must have every acknowledged write. The owner
-//! that receives a write therefore gives it a version, sends it to the others, and answers the
-//! client once all of them have it on disk. It retransmits until they do, or until a new map takes
-//! the silent owner out of service. Each copy carries the sender's epoch, and a node rejects an
-//! older one by returning its own map, so no write completes under a map that an owner has
-//! replaced.
-//!
-//! For example, n1 coordinates a write to a key that it shares with n2, but n2 has crashed. The
-//! write stays pending until the controller suspects n2. n1 then restarts it under the new map, in
-//! which it is the only serving owner, and answers.
-//!
-//! This file also registers the node with the controller and adopts new maps. `reads` decides
-//! whether the node may answer a request, `migration` streams keys to their next owners, and
-//! `cleanup` drops those that moved. The [crate documentation](crate) defines the terms.
+//! This file holds the node's state, dispatches its inputs, registers it with the controller and
+//! adopts new maps. `reads` decides whether the node may answer a request, `writes` replicates
+//! writes, `migration` streams keys to their next owners, and `cleanup` drops those that moved. The
+//! [crate documentation](crate) defines the terms.
 
 mod cleanup;
 mod migration;
@@ -23,6 +13,7 @@ mod requested_tasks;
 mod stream;
 mod unsynced;
 mod window;
+mod writes;
 
 use super::machine::{Disk, INITIAL_DISK_ID, Process, ProcessContext};
 use super::map::{
@@ -357,43 +348,6 @@ impl Storage {
         }
     }
 
-    /// Stores a write that the owner `from` coordinates, and acknowledges it once it is durable.
-    fn on_replicate(
-        &mut self,
-        from: NodeId,
-        request_id: u32,
-        epoch: u32,
-        id: WriteId,
-        item: Rc<Item>,
-        ctx: &mut ProcessContext<'_>,
-    ) {
-        if epoch < self.cluster_map.epoch {
-            return self.reject(from, request_id, ctx);
-        }
-        self.observe_epoch(epoch);
-        // A map from before this node's restart may be older than one that it had adopted.
-        let is_listed = self.cluster_map.ownership.member(ctx.id).is_some();
-        if !self.has_map || (is_listed && !self.is_incarnation_in_map(ctx.id)) {
-            return;
-        }
-        // The client must not learn of success while only this node has the write's highest
-        // version, which could overwrite its next write. The sender will retransmit.
-        let has_higher_version =
-            |write: &PendingWrite| write.id == id && write.item.version > item.version;
-        if self.pending_writes.values().any(has_higher_version) {
-            return;
-        }
-        self.recent_writes.record(id, item.version);
-        if self.put_if_newer(&item) {
-            self.persist(Write::Item(item.clone()), ctx);
-            ctx.trace(RingEvent::Stored(item));
-        } else {
-            // The stored version, which the acknowledgement relies on, may not be durable.
-            ctx.fence();
-        }
-        ctx.send(from, Message::ReplicateAck { request_id });
-    }
-
     /// Stores the items of `batch` that are newer than this node's. Whatever the step sends next
     /// waits until all of the batch's keys are durable.
     fn store_batch(&mut self, batch: Rc<Batch>, ctx: &mut ProcessContext<'_>) {
@@ -467,27 +421,6 @@ impl Storage {
         }
     }
 
-    /// Assigns a version (timestamp and node ID) above the stored one. The map's `version_floor` is
-    /// the minimum timestamp, so a slow clock cannot date the write before the map was published.
-    fn assign_version(&self, me: NodeId, item: &Item, timestamp: Time) -> Rc<Item> {
-        let existing = self.items.get(&item.key);
-        let existing = existing.map_or(Version(0), |existing| existing.version);
-        // Raising the timestamp, and not merely the version, keeps this node's ID in the version.
-        // Two owners that overwrite the same value at once would otherwise choose the same version.
-        let earliest = self.cluster_map.version_floor.max(existing.timestamp() + 1);
-        let version = Version::next(timestamp.0.max(earliest), me.0, existing);
-        Rc::new(Item { version, ..item.clone() })
-    }
-
-    /// Whether a repeated write keeps its version. A new version is a last resort, because the
-    /// write may have completed at another owner, and would be lifted above the writes that
-    /// followed. It is needed only if a catch-up would skip the write and nothing has overwritten
-    /// it.
-    fn may_keep_version(&self, key: &Key, version: Version) -> bool {
-        version >= migration::oldest_resent_version(self.cluster_map.version_floor)
-            || self.items.get(key).is_some_and(|stored| stored.version > version)
-    }
-
     /// Updates memory only; returns whether the item was newer.
     fn put_if_newer(&mut self, item: &Item) -> bool {
         let existing = self.items.get(&item.key);
@@ -499,63 +432,6 @@ impl Storage {
             self.bytes -= old.bytes();
         }
         true
-    }
-
-    /// Versions a client's write, stores it and sends it to the other owners.
-    fn coordinate_write(&mut self, me: NodeId, write: &ClientWrite, ctx: &mut ProcessContext<'_>) {
-        let (id, item) = (write.id, &*write.item);
-        let WriteId { client, op, .. } = id;
-        if self.awaits_map(me) || self.recent_writes.is_expired(id) {
-            return;
-        }
-        if write.epoch < self.min_put_epoch || !self.serves(&item.key, me) {
-            return self.reject(client, op, ctx);
-        }
-
-        // Choose the version. A duplicate is ignored while the original is pending.
-        let is_new_key = self.items.get(&item.key).is_none();
-        let item = match self.recent_writes.version_of(id) {
-            Some(_) if self.pending_writes.values().any(|write| write.id == id) => return,
-            Some(version) if self.may_keep_version(&item.key, version) => {
-                Rc::new(Item { version, ..item.clone() })
-            }
-            Some(_) | None => self.assign_version(me, item, write.timestamp),
-        };
-        self.recent_writes.record(id, item.version);
-        self.put_if_newer(&item);
-        let request_id = self.next_request_id();
-        if is_new_key {
-            self.split_range_if_full(me, &item.key, ctx);
-        }
-        let early_ack = self.config.bugs.contains(&Bug::EarlyAck);
-        // This planted bug answers the client before the write is replicated or durable.
-        if early_ack {
-            ctx.send(client, Message::Response { op, found: Some(item.clone()) });
-        }
-
-        // Replicate before the local disk write, so that all disks work in parallel.
-        let awaiting_acks: Vec<NodeId> = self.write_targets(&item.key).as_slice().to_vec();
-        let has_peers = awaiting_acks.len() > 1;
-        for &node in awaiting_acks.iter().filter(|node| **node != me) {
-            let epoch = self.cluster_map.epoch;
-            ctx.send(node, Message::Replicate { request_id, epoch, id, item: item.clone() });
-        }
-        let sent_at = ctx.now;
-        let write =
-            PendingWrite { id, item: item.clone(), awaiting_acks, replied: early_ack, sent_at };
-        self.pending_writes.insert(request_id, write);
-        ctx.set_timer(Timer::Retransmit, RETRANSMIT_INTERVAL);
-        self.persist(Write::Item(item.clone()), ctx);
-        ctx.trace(RingEvent::Stored(item.clone()));
-        if has_peers {
-            // Acknowledge to self, so that the local disk write counts like any other replica's.
-            ctx.send(me, Message::ReplicateAck { request_id });
-        } else {
-            if !early_ack {
-                ctx.send(client, Message::Response { op, found: Some(item) });
-            }
-            self.pending_writes.remove(&request_id);
-        }
     }
 
     /// Counts a new key and requests a median split if its range exceeds the limit.
@@ -593,16 +469,6 @@ impl Storage {
             self.range_sizes.insert(partition.start.clone(), count);
             self.requested_tasks.split = Some(split.clone());
             self.request_task(TopologyTask::Edit(split), ctx);
-        }
-    }
-
-    fn reply_if_replicated(&mut self, request_id: u32, ctx: &mut ProcessContext<'_>) {
-        if self.pending_writes.get(&request_id).is_some_and(|write| write.awaiting_acks.is_empty())
-            && let Some(write) = self.pending_writes.remove(&request_id)
-            && !write.replied
-        {
-            let response = Message::Response { op: write.id.op, found: Some(write.item) };
-            ctx.send(write.id.client, response);
         }
     }
 

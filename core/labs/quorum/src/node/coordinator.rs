@@ -1,15 +1,14 @@
-//! Coordinates quorum reads and writes, including read repair and sloppy quorums (DeCandia et al.,
-//! 2007).
+//! Coordinates quorum writes, including sloppy quorums (DeCandia et al., 2007). `quorum_read` does
+//! the same for reads, and shares the choice of the quorum and the timeout.
 //!
 //! Waiting for all replicas would let one slow node stall every operation. The coordinator
 //! therefore sends a write to every replica and a read to every eligible one, but answers the
 //! client as soon as W or R have responded. A replica is *eligible* if it counts toward the
 //! consistency level, which for a local level means that it is in the coordinator's region.
 //!
-//! An operation stays pending after the reply, until all replicas have responded or it times out. A
-//! read then repairs the replicas whose responses were stale. A write places a hint for each silent
-//! replica, and waits for one more timeout, in which the hints of a sloppy quorum can still
-//! complete it.
+//! A write stays pending after the reply, until all replicas have responded or it times out. It
+//! then places a hint for each silent replica, and waits for one more timeout, in which the hints
+//! of a sloppy quorum can still complete it.
 //!
 //! For example, with replicas n1, n2 and n3 and W = 2, n1 coordinates a write while n3 is down. It
 //! answers once its own copy is durable and n2 has acknowledged. At the timeout it stores a hint
@@ -25,28 +24,26 @@ use crate::message::{
     CoordinatedWrite, Message, PutRequest, QuorumEvent, ReplicationReason, Timer,
 };
 use crate::record::{Cell, Cells, Record, is_tombstone, resolve_lww};
-use crate::replication::{
-    ConsistencyLevel, Dot, PreferenceList, QuorumStatus, QuorumTracker, VersionVector,
-};
+use crate::replication::{ConsistencyLevel, Dot, PreferenceList, VersionVector};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, Time};
-use shardlab_storage::{Key, Value};
+use shardlab_storage::Value;
 
 /// An operation older than this many timeouts triggers no repair or hints: the node was paused, and
 /// its data is too stale to propagate.
 const STALE_AFTER_TIMEOUTS: u64 = 4;
 
-fn is_stale_operation(age: Duration, quorum_timeout: Duration) -> bool {
+pub(super) fn is_stale_operation(age: Duration, quorum_timeout: Duration) -> bool {
     age.0 > STALE_AFTER_TIMEOUTS * quorum_timeout.0
 }
 
 /// The responses that an operation waits for.
-struct Quorum {
-    needed: u32,
+pub(super) struct Quorum {
+    pub(super) needed: u32,
     /// The replicas whose responses count.
-    eligible: Vec<NodeId>,
+    pub(super) eligible: Vec<NodeId>,
 }
 
 /// A node that was asked to keep a write for the replica `target`.
@@ -55,22 +52,6 @@ struct HintPlacement {
     /// A fallback, or the coordinator itself.
     holder: NodeId,
     target: NodeId,
-}
-
-/// A read for which some replica has yet to respond.
-#[derive(Clone, Debug)]
-pub(super) struct PendingGet {
-    client: NodeId,
-    op: u32,
-    key: Key,
-    quorum: QuorumTracker<Cell>,
-    started_at: Time,
-    needed: u32,
-    response_count: u32,
-    /// Needed only by `Bug::RepairIgnoresVersions`.
-    first_response: Option<Rc<Cells>>,
-    /// The client has its answer, and further responses matter only for read repair.
-    replied: bool,
 }
 
 /// A write that some replica has yet to acknowledge.
@@ -112,23 +93,9 @@ impl PendingPut {
     }
 }
 
-impl PendingGet {
-    /// The responders that lack something in the merge of all responses.
-    fn stale_replicas(&self, is_expired_tombstone: bool) -> Vec<NodeId> {
-        let mut stale = self.quorum.stale_replicas();
-        if is_expired_tombstone {
-            // A replica without the key does not need an expired tombstone.
-            for (node, _) in self.quorum.responses().filter(|(_, cells)| cells.is_empty()) {
-                stale.retain(|replica| *replica != node);
-            }
-        }
-        stale
-    }
-}
-
 impl Node {
     /// The quorum at `level`. Without a level, it is `default_size` of all replicas.
-    fn quorum(
+    pub(super) fn quorum(
         &self,
         preference: &PreferenceList,
         level: Option<ConsistencyLevel>,
@@ -146,161 +113,6 @@ impl Node {
                 needed: level.required_responses(replicas.len(), local.len()) as u32,
                 eligible: if level.is_local() { local } else { replicas.clone() },
             },
-        }
-    }
-
-    pub(super) fn coordinate_get(
-        &mut self,
-        client: NodeId,
-        op: u32,
-        key: Key,
-        level: Option<ConsistencyLevel>,
-        ctx: &mut ProcessContext<'_>,
-    ) {
-        let preference = self.config.layout.preference_list(&key);
-        let Quorum { needed, eligible: targets } =
-            self.quorum(&preference, level, self.config.spec.read_quorum(), ctx.id);
-        if needed as usize > targets.len() {
-            ctx.trace(QuorumEvent::QuorumFailed { key, received: 0, needed });
-            ctx.send(client, Message::Failed { op, received: 0, needed });
-            return;
-        }
-        let token = self.next_token();
-        let pending = PendingGet {
-            client,
-            op,
-            key: key.clone(),
-            quorum: QuorumTracker::new(targets.iter().copied(), needed as usize),
-            started_at: ctx.now,
-            needed,
-            response_count: 0,
-            first_response: None,
-            replied: false,
-        };
-        self.gets.insert(token, pending);
-        ctx.set_timer(Timer::QuorumTimeout { token }, self.config.spec.quorum_timeout);
-        let local_id = ctx.id;
-        for &node in targets.iter().filter(|node| **node != local_id) {
-            ctx.send(node, Message::Read { token, key: key.clone() });
-        }
-        // The coordinator reads its own copy, unless it is still restoring that from its peers.
-        if targets.contains(&local_id) && self.is_rebuilt(&key) {
-            let cells = self.cells(&key);
-            self.on_read_reply(local_id, token, &cells, ctx);
-        } else if targets.contains(&local_id) {
-            self.on_read_refused(local_id, token, ctx);
-        }
-    }
-
-    /// Handles a refusal from a replica that is still rebuilding its data from its peers.
-    pub(super) fn on_read_refused(
-        &mut self,
-        from: NodeId,
-        token: u32,
-        ctx: &mut ProcessContext<'_>,
-    ) {
-        let Some(pending) = self.gets.get_mut(&token) else { return };
-        pending.quorum.record_failure(from);
-        if pending.quorum.pending().is_empty() {
-            ctx.cancel_timer(Timer::QuorumTimeout { token });
-            self.finish_get(token, ctx);
-        }
-    }
-
-    /// Counts a response, and answers the client if that completes the quorum.
-    pub(super) fn on_read_reply(
-        &mut self,
-        from: NodeId,
-        token: u32,
-        cells: &Rc<Cells>,
-        ctx: &mut ProcessContext<'_>,
-    ) {
-        let lww = self.config.spec.lww;
-        let Some(pending) = self.gets.get_mut(&token) else { return };
-        if !pending.quorum.pending().contains(&from) {
-            return;
-        }
-        pending.response_count += 1;
-        pending.first_response.get_or_insert_with(|| cells.clone());
-        let status = pending.quorum.record_response(from, (**cells).clone());
-        let all_responded = pending.quorum.pending().is_empty();
-        let should_reply = status == QuorumStatus::Reached && !pending.replied;
-        pending.replied |= should_reply;
-        let (client, op, key) = (pending.client, pending.op, pending.key.clone());
-        let response_count = pending.response_count;
-        let merged = should_reply.then(|| pending.quorum.merged());
-        if all_responded {
-            // `finish_get` may write a repair to the local disk, so it must precede the fence
-            // below. If the fence delayed that write, a later step's write could overtake it.
-            ctx.cancel_timer(Timer::QuorumTimeout { token });
-            self.finish_get(token, ctx);
-        }
-        let Some(mut cells) = merged else { return };
-        if lww {
-            resolve_lww(&mut cells);
-        }
-        // The reply may include a local version that a crash could still lose.
-        self.fence_if_unsynced(&key, ctx);
-        let count =
-            cells.values().iter().filter(|(_, cell)| cell.value != Value::Tombstone).count();
-        if count > 1 {
-            let count = count as u32;
-            ctx.trace(QuorumEvent::Siblings { key, count });
-        }
-        ctx.send(client, Message::GetReply { op, cells: Rc::new(cells), copies: response_count });
-    }
-
-    /// Fails the read if it missed its quorum, then performs read repair.
-    fn finish_get(&mut self, token: u32, ctx: &mut ProcessContext<'_>) {
-        let Some(pending) = self.gets.remove(&token) else { return };
-        for node in pending.quorum.pending() {
-            self.suspect(node);
-        }
-        if !pending.replied {
-            let (received, needed) = (pending.response_count, pending.needed);
-            ctx.trace(QuorumEvent::QuorumFailed { key: pending.key.clone(), received, needed });
-            ctx.send(pending.client, Message::Failed { op: pending.op, received, needed });
-        }
-        let spec = &self.config.spec;
-        let is_stale = is_stale_operation(ctx.now.since(pending.started_at), spec.quorum_timeout);
-        if spec.read_repair && !is_stale {
-            self.read_repair(pending, ctx);
-        }
-    }
-
-    /// Sends the merge of a read's responses to the replicas that responded with less.
-    fn read_repair(&mut self, pending: PendingGet, ctx: &mut ProcessContext<'_>) {
-        let spec = self.config.spec;
-        // This bug overwrites replicas with the first response instead of the merged versions.
-        let has_blind_repair_bug = self.has_bug(Bug::RepairIgnoresVersions);
-        let mut cells = match &pending.first_response {
-            Some(first_response) if has_blind_repair_bug => (**first_response).clone(),
-            _ => pending.quorum.merged(),
-        };
-        if spec.lww {
-            resolve_lww(&mut cells);
-        }
-        let record = Record { key: pending.key.clone(), cells: Rc::new(cells) };
-        let outdated_replicas: Vec<NodeId> = if has_blind_repair_bug {
-            let differs = |(_, response): &(NodeId, &Cells)| **response != *record.cells;
-            pending.quorum.responses().filter(differs).map(|(node, _)| node).collect()
-        } else {
-            pending.stale_replicas(record.is_expired_tombstone(spec.gc_grace, ctx.wall))
-        };
-        if outdated_replicas.is_empty() {
-            return;
-        }
-        ctx.trace(QuorumEvent::ReadRepair {
-            key: pending.key,
-            stale_replicas: Rc::new(outdated_replicas.clone()),
-        });
-        let (token, local_id) = (self.next_token(), ctx.id);
-        for &node in outdated_replicas.iter().filter(|node| **node != local_id) {
-            ctx.send(node, Message::replicate(token, record.clone(), ReplicationReason::Repair));
-        }
-        // The local repair comes last, because the effects after a disk write wait for it.
-        if outdated_replicas.contains(&local_id) {
-            self.merge_record(&record, ReplicationReason::Repair, ctx);
         }
     }
 
@@ -508,7 +320,7 @@ impl Node {
     }
 
     /// Marks a node as probably down. Sloppy writes then place its hints without waiting.
-    fn suspect(&mut self, node: NodeId) {
+    pub(super) fn suspect(&mut self, node: NodeId) {
         if !self.suspects.contains(&node) {
             self.suspects.push(node);
         }
