@@ -72,7 +72,8 @@ pub struct KvStore {
     bytes: u64,
     /// Hash chain over the executed commands and their log indexes.
     history_digest: u64,
-    /// Wrapping sum of the hashes of all items and sessions, maintained incrementally.
+    /// The wrapping sum of the hashes of all items and sessions. A sum does not depend on the order
+    /// of its terms, so a write can subtract the old hash and add the new one, without a scan.
     checksum: u64,
 }
 
@@ -134,8 +135,8 @@ impl KvStore {
     }
 
     fn record_result(&mut self, session: ClientId, seq: u32, result: CommandResult) {
-        if let Some((old, _)) = self.sessions.insert(session, (seq, result)) {
-            self.checksum = self.checksum.wrapping_sub(StableHasher::of(&(session, old)));
+        if let Some((old_seq, _)) = self.sessions.insert(session, (seq, result)) {
+            self.checksum = self.checksum.wrapping_sub(StableHasher::of(&(session, old_seq)));
         }
         self.checksum = self.checksum.wrapping_add(StableHasher::of(&(session, seq)));
     }

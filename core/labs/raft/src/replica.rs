@@ -25,7 +25,7 @@ use super::message::{ClientRequest, Message, Outcome, ReplicaEvent, Reply, Reque
 pub use super::read_mode::ReadMode;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use membership::{PendingCommand, PendingJoin};
+use membership::{CommandOrigin, PendingCommand, PendingJoin};
 use shardlab_base::hash::tagged;
 use shardlab_base::machine::Embeds;
 use shardlab_base::machine::Input;
@@ -72,13 +72,19 @@ struct PendingProposal {
 /// A read that waits for its index to be confirmed or applied.
 #[derive(Clone, Debug)]
 struct PendingRead {
-    /// Identifies the ReadIndex request; zero if the read mode needs none.
-    read_id: u64,
     client: NodeId,
     request: Rc<ClientRequest>,
-    /// The index to apply before replying. `None` until the read index is confirmed.
-    min_index: Option<Index>,
+    awaits: ReadCondition,
     received_at: Time,
+}
+
+/// The event for which a read waits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum ReadCondition {
+    /// The result of this ReadIndex request, which is the index to wait for next.
+    ReadIndex { read_id: u64 },
+    /// The application of the log up to this index.
+    Applied(Index),
 }
 
 /// An admin command that the leader executes as soon as it can.
@@ -215,7 +221,8 @@ impl Replica {
     fn handle_request(&mut self, request: Request, ctx: &mut ProcessContext<'_>) {
         match request {
             Request::Admin(command) => {
-                self.pending_command = Some(PendingCommand { command, received_at: Some(ctx.now) });
+                let origin = CommandOrigin::Scenario { received_at: ctx.now };
+                self.pending_command = Some(PendingCommand { command, origin });
                 self.last_rejection = None;
             }
             Request::Leave => {
@@ -322,22 +329,22 @@ impl Replica {
             return;
         }
         if self.config.skip_read_confirmation {
+            // Planted bug: the replica trusts its own state, whatever the client asked for.
             read_mode = ReadMode::Local;
         }
-        let mut read = PendingRead {
-            read_id: 0,
+        let received_at = ctx.now;
+        let pending = |awaits: ReadCondition| PendingRead {
             client,
             request: request.clone(),
-            min_index: Some(request.min_index),
-            received_at: ctx.now,
+            awaits,
+            received_at,
         };
-        match read_mode {
+        let min_index = match read_mode {
+            // `Log` reads are proposed instead, and never get here.
             ReadMode::Log | ReadMode::Index | ReadMode::Lease | ReadMode::Follower => {
                 self.last_read_id += 1;
-                read.read_id = self.last_read_id;
-                read.min_index = None;
                 let (read_id, client_id) = (self.last_read_id, request.session);
-                self.reads.push(read);
+                self.reads.push(pending(ReadCondition::ReadIndex { read_id }));
                 let use_lease = read_mode == ReadMode::Lease;
                 ctx.run_embedded(|raft_ctx| {
                     self.raft_mut().request_read_index(read_id, client_id, use_lease, raft_ctx);
@@ -355,13 +362,13 @@ impl Replica {
                     self.redirect(client, request.op, ctx);
                     return;
                 }
-                read.min_index = Some(self.raft().commit_index());
+                self.raft().commit_index()
             }
-            ReadMode::Local => read.min_index = Some(Index(0)),
-            // These wait for the `min_index` that the client supplied.
-            ReadMode::Session | ReadMode::Monotonic => {}
-        }
-        self.reads.push(read);
+            ReadMode::Local => Index(0),
+            // The client knows how much of the log it has already written or seen.
+            ReadMode::Session | ReadMode::Monotonic => request.min_index,
+        };
+        self.reads.push(pending(ReadCondition::Applied(min_index)));
     }
 
     fn reply(
@@ -413,7 +420,7 @@ impl Replica {
         applied: &ApplyResult,
         ctx: &mut ProcessContext<'_>,
     ) {
-        let is_duplicate = !matches!(applied, ApplyResult::Executed(_));
+        let is_duplicate = matches!(applied, ApplyResult::Duplicate(_));
         let (ApplyResult::Executed(outcomes) | ApplyResult::Duplicate(outcomes)) = applied else {
             // The command is stale: its session has already applied a later one.
             return;
@@ -454,11 +461,12 @@ impl Replica {
         index: Result<Index, RaftError>,
         ctx: &mut ProcessContext<'_>,
     ) {
-        let Some(position) = self.reads.iter().position(|read| read.read_id == read_id) else {
+        let awaited = ReadCondition::ReadIndex { read_id };
+        let Some(position) = self.reads.iter().position(|read| read.awaits == awaited) else {
             return;
         };
         match index {
-            Ok(index) => self.reads[position].min_index = Some(index),
+            Ok(index) => self.reads[position].awaits = ReadCondition::Applied(index),
             Err(_) => {
                 let read = self.reads.swap_remove(position);
                 self.redirect(read.client, read.request.op, ctx);
@@ -469,8 +477,10 @@ impl Replica {
     /// Answers the reads whose index has been applied, and redirects those that have timed out.
     fn serve_reads(&mut self, ctx: &mut ProcessContext<'_>) {
         let (applied, now) = (self.applied(), ctx.now);
-        let is_ready =
-            |read: &PendingRead| read.min_index.is_some_and(|min_index| min_index <= applied);
+        let is_ready = |read: &PendingRead| match read.awaits {
+            ReadCondition::Applied(index) => index <= applied,
+            ReadCondition::ReadIndex { .. } => false,
+        };
         let is_expired = |read: &PendingRead| now.since(read.received_at) > READ_TIMEOUT;
         if !self.reads.iter().any(|read| is_ready(read) || is_expired(read)) {
             return;

@@ -123,6 +123,7 @@ pub(crate) fn lacks_only_recent_writes(
     };
     let mut lagging =
         members.iter().copied().filter(|node| ledger.keys_missing_from_log(*node) > 0).peekable();
+    // An altered value is not lag, because no amount of waiting repairs it.
     lagging.peek().is_some()
         && lagging.all(is_keeping_up)
         && members.iter().all(|node| altered_keys(cluster, ledger, *node) == 0)

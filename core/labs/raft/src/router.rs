@@ -206,6 +206,7 @@ impl Router for LeaderRouter {
             Message::NotLeader { op, leader } => {
                 let pending = &mut in_flight.get_mut(&op)?.route_state;
                 pending.redirects += 1;
+                // A hint that names the replica just tried leads nowhere.
                 let hint = leader.filter(|leader| Some(*leader) != self.target);
                 self.target = hint.or_else(|| self.next_replica());
                 let retry_now =

@@ -28,9 +28,17 @@ const COMMAND_TIMEOUT: Duration = Duration::seconds(10);
 #[derive(Clone, Debug)]
 pub(super) struct PendingCommand {
     pub(super) command: LeaderCommand,
-    /// The start of the timeout. `None` for a command derived from a leave request, which does not
-    /// expire.
-    pub(super) received_at: Option<Time>,
+    pub(super) origin: CommandOrigin,
+}
+
+/// The source of a pending command, which determines how long it is kept.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum CommandOrigin {
+    /// The scenario gives a command only once, so a leader tries it for up to `COMMAND_TIMEOUT`.
+    Scenario { received_at: Time },
+    /// The leaving node repeats its request, so any leader can recreate the command. It does not
+    /// expire, but a follower drops it at once.
+    LeaveRequest,
 }
 
 /// A node that wants to become a member.
@@ -116,7 +124,8 @@ impl super::Replica {
             voters: without_node(&members.voters),
             learners: without_node(&members.learners),
         };
-        self.pending_command.get_or_insert(PendingCommand { command, received_at: None });
+        self.pending_command
+            .get_or_insert(PendingCommand { command, origin: CommandOrigin::LeaveRequest });
     }
 
     /// Drops a follower's pending command once it is complete or a leader has had the chance to run
@@ -126,7 +135,7 @@ impl super::Replica {
     /// if there is none. A follower that kept it would replay it when elected much later.
     pub(super) fn discard_obsolete_command(&mut self) {
         let members = self.raft().members();
-        let Some(PendingCommand { command, received_at }) = &self.pending_command else { return };
+        let Some(PendingCommand { command, origin }) = &self.pending_command else { return };
         let is_complete = match command {
             LeaderCommand::Transfer(to) => self.raft().leader() == Some(*to),
             LeaderCommand::ChangeMembers { voters, learners } => {
@@ -142,11 +151,12 @@ impl super::Replica {
         // Contact with a leader shows that it was alive to receive the command, but only after a
         // grace period: an earlier message may come from a leader that had already crashed.
         let (min_election_timeout, _) = self.config.raft.election_timeout;
-        // A command derived from a leave request can always be dropped: the leaving node repeats
-        // its request, so the next leader recreates the command.
-        let is_left_to_leader = received_at.is_none_or(|received_at| {
-            self.raft().has_leader_contact_since(received_at + min_election_timeout)
-        });
+        let is_left_to_leader = match *origin {
+            CommandOrigin::Scenario { received_at } => {
+                self.raft().has_leader_contact_since(received_at + min_election_timeout)
+            }
+            CommandOrigin::LeaveRequest => true,
+        };
         if is_complete || is_left_to_leader {
             self.pending_command = None;
         }
@@ -159,11 +169,13 @@ impl super::Replica {
     }
 
     fn run_pending_command(&mut self, ctx: &mut ProcessContext<'_>) {
-        let Some(PendingCommand { command, received_at }) = self.pending_command.clone() else {
+        let Some(PendingCommand { command, origin }) = self.pending_command.clone() else {
             return;
         };
-        let is_expired =
-            received_at.is_some_and(|received_at| ctx.now.since(received_at) > COMMAND_TIMEOUT);
+        let is_expired = match origin {
+            CommandOrigin::Scenario { received_at } => ctx.now.since(received_at) > COMMAND_TIMEOUT,
+            CommandOrigin::LeaveRequest => false,
+        };
         let result = if is_expired {
             Err(RaftError::NotReadyToReconfigure)
         } else {
