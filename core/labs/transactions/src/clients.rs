@@ -41,7 +41,8 @@ const START_JITTER_MICROS: u64 = 2_000;
 /// Exclusive upper bound of a bank transfer's amount.
 const AMOUNT_LIMIT: u64 = 10;
 const MAX_SCAN_ROWS: u64 = 100;
-/// The first attempt ID is the boot time in microseconds, shifted right by this many bits.
+/// The first attempt ID is the boot time in microseconds, shifted right by this many bits. IDs thus
+/// keep increasing across a restart if attempts took at least 256 µs on average.
 const ATTEMPT_ID_TIME_SHIFT: u32 = 8;
 
 /// One client and its current transaction.
@@ -235,7 +236,10 @@ impl WorkloadClients {
         }
         match reply {
             WorkloadReply::Value(value) => {
-                client.read_values[client.step.min(1) as usize] = value.unwrap_or_default();
+                // Reads are the first statements of a transaction, so statement 0 reads the first
+                // row, and statement 1 of a transfer reads the second.
+                let slot = client.step.min(1) as usize;
+                client.read_values[slot] = value.unwrap_or_default();
                 client.step += 1;
                 self.send(client_id, ctx);
             }
@@ -254,14 +258,15 @@ impl WorkloadClients {
     /// since the network may have duplicated the request and an earlier copy may have committed.
     fn on_redirect(&mut self, client_id: u32, leader: Option<NodeId>, ctx: Ctx<'_, '_>) {
         let replicas = &self.config.replicas;
-        let index = leader.and_then(|leader| replicas.iter().position(|node| *node == leader));
-        self.target = index.unwrap_or((self.target + 1) % replicas.len().max(1));
+        let leader_index =
+            leader.and_then(|leader| replicas.iter().position(|node| *node == leader));
+        self.target = leader_index.unwrap_or((self.target + 1) % replicas.len().max(1));
         if self.clients[client_id as usize].step == 0 {
             // No transaction has begun, so this is not an abort. Without a leader, wait for the
             // election.
             return ctx.set_timer(
                 Timer::Retry(client_id),
-                if index.is_some() { Duration::ZERO } else { ELECTION_BACKOFF },
+                if leader_index.is_some() { Duration::ZERO } else { ELECTION_BACKOFF },
             );
         }
         let sent_commit = self.clients[client_id as usize].is_committing();
@@ -272,7 +277,8 @@ impl WorkloadClients {
             ConflictDetail::default(),
             ctx,
         );
-        if index.is_none() && !sent_commit {
+        if leader_index.is_none() && !sent_commit {
+            // Replace the backoff that `end_attempt` chose, and wait for the election instead.
             ctx.set_timer(Timer::Retry(client_id), ELECTION_BACKOFF);
         }
     }

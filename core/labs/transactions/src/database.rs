@@ -299,6 +299,8 @@ impl Database {
         self.attach(session_index, id)
     }
 
+    /// Returns `level` on success. A past snapshot must be named in the database's own kind of
+    /// timestamp: a time under a hybrid clock, and otherwise a number of commits.
     fn begin_read_only(
         &mut self,
         session_index: usize,
@@ -356,6 +358,7 @@ impl Database {
     /// Resumes unblocked statements and runs queued steps until none can proceed.
     pub(super) fn run_unblocked_statements(&mut self, ctx: Ctx<'_, '_>) {
         loop {
+            // Blocked statements go first. Each belongs to a workload client or to a session.
             while let Some((id, result)) = self.engine.resume_next() {
                 let client = self.clients.iter().find(|(_, connection)| connection.txn == Some(id));
                 if let Some((client_key, _)) = client {
@@ -370,6 +373,7 @@ impl Database {
                 }
             }
             self.report_wounded_sessions(ctx);
+            // Run only one queued step, because it may unblock further statements.
             let is_ready =
                 |session: &Session| session.blocked_step.is_none() && !session.queue.is_empty();
             let Some(index) = self.sessions.iter().position(is_ready) else { return };
@@ -402,9 +406,11 @@ impl Database {
     /// Runs the next step of a session that is not blocked, and reports its result.
     fn execute_step(&mut self, session_index: usize, step: SessionStep, ctx: Ctx<'_, '_>) {
         let session = &mut self.sessions[session_index];
-        if core::mem::take(&mut session.disconnected)
-            && !matches!(step, SessionStep::Begin(_) | SessionStep::BeginReadOnly(..))
-        {
+        let was_disconnected = core::mem::take(&mut session.disconnected);
+        let begins_txn = matches!(step, SessionStep::Begin(_) | SessionStep::BeginReadOnly(..));
+        if was_disconnected && !begins_txn {
+            // The step may belong to a transaction that the restart discarded. Running it would
+            // begin a new one, which could commit only the second half of the work.
             return self.report_step(
                 session_index,
                 step,
@@ -592,7 +598,8 @@ impl Database {
             Some(id) if result.is_commit() => self.write_set(id),
             _ => Vec::new(),
         };
-        let needs_write = !write_set.is_empty() || self.log_read_only_commits && result.is_commit();
+        let needs_write =
+            !write_set.is_empty() || (self.log_read_only_commits && result.is_commit());
 
         // Build the events.
         if self.access_log.is_some() {

@@ -221,6 +221,7 @@ pub fn explain_reads(db: &DatabaseView, step_index: usize) -> Vec<String> {
             .find(|version| is_committed(version))
             .or_else(|| newer().find(|version| !is_resolved(version)));
         let reason = match skipped {
+            // A transaction always reads its own write, so that needs no further reason.
             Some(version) if version.writer.is_some() && visible.writer != step.transaction => {
                 let cause = if !is_resolved(version) {
                     "is not committed"
@@ -252,6 +253,12 @@ pub struct Witness {
     pub value: Option<i64>,
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum AccessKind {
+    Read,
+    Write,
+}
+
 /// A step's read or write of one row.
 #[derive(Clone, Copy)]
 struct RowAccess {
@@ -261,12 +268,12 @@ struct RowAccess {
     version: Option<usize>,
 }
 
-/// The writes of `row` by `txn` if `is_write` is set, and otherwise its reads, in order.
+/// The reads or the writes of `row` by `txn`, in order.
 fn row_accesses(
     db: &DatabaseView,
     row: usize,
     txn: u32,
-    is_write: bool,
+    kind: AccessKind,
 ) -> impl DoubleEndedIterator<Item = RowAccess> {
     let version_of_row = move |positions: &[VersionPosition]| {
         positions.iter().find(|position| position.row == row).map(|position| position.version)
@@ -275,7 +282,7 @@ fn row_accesses(
         if step.transaction != Some(txn as usize) {
             return None;
         }
-        if is_write {
+        if kind == AccessKind::Write {
             // A commit lists buffered writes again; the witness is the statement that made them.
             let version =
                 version_of_row(&step.writes).filter(|_| step.step != SessionStep::Commit)?;
@@ -295,24 +302,27 @@ pub fn witnesses(db: &DatabaseView, edge: &DependencyEdge) -> Option<[Witness; 2
         return None;
     }
     let row = db.rows.iter().position(|row| *row.name == edge.key)?;
-    let source_is_write =
-        matches!(edge.kind, DependencyKind::WriteWrite | DependencyKind::WriteRead);
-    let target_is_write = edge.kind != DependencyKind::WriteRead;
+    let (source_kind, target_kind) = match edge.kind {
+        DependencyKind::WriteWrite => (AccessKind::Write, AccessKind::Write),
+        DependencyKind::WriteRead => (AccessKind::Write, AccessKind::Read),
+        // The remaining kinds are anti-dependencies, in which the target overwrites what was read.
+        _ => (AccessKind::Read, AccessKind::Write),
+    };
     let to_witness = |access: RowAccess| Witness {
         step: access.step,
         value: access.version.and_then(|index| db.rows[row].versions[index].value),
     };
     // Take the source's last access that the target follows, either by writing a later version or
     // by reading that version or a later one.
-    for source in row_accesses(db, row, edge.from, source_is_write).rev() {
+    for source in row_accesses(db, row, edge.from, source_kind).rev() {
         let follows = |target: &RowAccess| {
-            if target_is_write {
+            if target_kind == AccessKind::Write {
                 source.version < target.version
             } else {
                 source.version <= target.version
             }
         };
-        if let Some(target) = row_accesses(db, row, edge.to, target_is_write).find(follows) {
+        if let Some(target) = row_accesses(db, row, edge.to, target_kind).find(follows) {
             return Some([to_witness(source), to_witness(target)]);
         }
     }

@@ -74,6 +74,8 @@ impl InDoubtCommits {
         recovered: &[WrittenVersion],
     ) -> Vec<Rc<PendingCommit>> {
         let value_of = |row: &str| recovered.iter().find(|version| *version.row == *row)?.value;
+        // The value of each row after the commits up to `index`. A mismatch does not end the
+        // search, because a later commit may have overwritten that row and survived too.
         let mut final_values: BTreeMap<Arc<str>, Option<i64>> = BTreeMap::new();
         let mut survivor_count = 0;
         for (index, commit) in self.commits.iter().enumerate() {

@@ -203,7 +203,11 @@ impl DatabaseMetrics {
         } else if self.verdict.hit_work_limit {
             Some("the search for dependency cycles exhausted its budget")
         } else {
-            (level != "read-uncommitted" && depends_on_open_transaction(&self.history)).then_some(
+            // Such a read becomes an anomaly if its writer aborts, except where dirty reads are
+            // allowed.
+            let is_undecided =
+                level != "read-uncommitted" && depends_on_open_transaction(&self.history);
+            is_undecided.then_some(
                 "a committed transaction read a write of a transaction that is still open",
             )
         }
@@ -383,14 +387,15 @@ impl MetricsCollector for DatabaseMetrics {
         if keyword == "lock-waits" && self.has_workload {
             return Some("waits are counted only for scripted sessions, not for workload clients");
         }
-        let needs_commit = matches!(keyword, "latency" | "p50" | "p99")
-            || keyword == "drift" && self.history.total == self.history.expected_total;
-        // A latency needs an acknowledgement, whereas any commit can cause drift.
-        let commits = match keyword {
-            "drift" => self.workload.committed,
-            _ => self.workload.latency.succeeded(),
+        let lacks_samples = match keyword {
+            // A latency is measured only for a commit that was acknowledged.
+            "latency" | "p50" | "p99" => self.workload.latency.succeeded() == 0,
+            // Any commit can cause drift, and a drift above zero is evidence in itself.
+            "drift" => {
+                self.workload.committed == 0 && self.history.total == self.history.expected_total
+            }
+            _ => false,
         };
-        let lacks_samples = needs_commit && commits == 0;
         lacks_samples.then_some("no client transaction committed")
     }
 

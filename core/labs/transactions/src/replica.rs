@@ -268,6 +268,7 @@ impl Primary {
                 Effect::Persist(DatabaseWrite::Rows(CommitBatch(rows))) => {
                     // Log a session's commit step with its rows, so that a later leader can report
                     // the outcome and recognize a retransmission.
+                    // The event that reports the commit follows its write.
                     let session_step =
                         remaining.as_slice().iter().find_map(|later| self.committed_step(later));
                     let commit = Rc::new(CommitRecord { rows, session_step });
@@ -298,6 +299,7 @@ impl Primary {
         if let Effect::Send { message: Message::StepAck { session, seq }, .. } = &effect
             && let Some(latest) = self.latest_steps.get_mut(session)
         {
+            // An acknowledgement of an earlier step says nothing about the latest one.
             latest.is_acknowledged = latest.seq == *seq;
         }
         emit(effect, ctx);

@@ -167,6 +167,8 @@ impl Database {
                 WorkloadReply::Value(rows.iter().map(|(_, value)| *value).min())
             }
             StatementStatus::Done(StatementOutput::RowsAffected(_)) => WorkloadReply::Done,
+            // `serve` handles a successful commit itself, and clients set no savepoints. Any other
+            // result ends the attempt, because a client retries whole transactions.
             StatementStatus::Done(StatementOutput::Ended { .. } | StatementOutput::Savepoint)
             | StatementStatus::Failed(_) => WorkloadReply::Ended(TxnAttemptOutcome::Aborted),
         };
