@@ -52,8 +52,11 @@ impl RequestClass {
 
     /// Whether a hint on a fallback node can stand in for a replica.
     fn counts_hints(self, spec: &Spec) -> bool {
-        let is_sloppy = self.level.map_or(spec.sloppy, |level| level == ConsistencyLevel::Any);
-        self.access == Access::Write && is_sloppy && spec.hinted_handoff
+        let accepts_hints = match self.level {
+            Some(level) => level == ConsistencyLevel::Any,
+            None => spec.sloppy,
+        };
+        self.access == Access::Write && accepts_hints && spec.hinted_handoff
     }
 }
 

@@ -173,6 +173,7 @@ impl<'t> Operations<'t> {
         });
     }
 
+    /// `cause` is the trace event, such as a delivery, that made the node send `message`.
     fn on_send(&mut self, seq: u32, cause: u32, from: NodeId, to: NodeId, message: &'t Message) {
         match message {
             Message::Read { token, .. } | Message::Replicate { token, .. } => {
@@ -184,7 +185,8 @@ impl<'t> Operations<'t> {
             Message::GetReply { op, .. }
             | Message::PutReply { op, .. }
             | Message::Failed { op, .. } => {
-                // A duplicated request has several entries, of which the best answered one replied.
+                // The network may have duplicated the request, and each copy has an entry. The
+                // reply is attributed to the entry with the most responses.
                 let entries = self.pending.extract_if(.., |entry| {
                     entry.coordinator == from && entry.client == to && entry.op == *op
                 });

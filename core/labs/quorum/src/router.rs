@@ -213,8 +213,11 @@ impl QuorumRouter {
         let Some(PendingWrite { cell, dot }) = &mut route.write else { return };
         // The value to delete may be newer than the delete; the tombstone must outrank it.
         let mut newest_seen = newest_version(cells);
-        // A write with a later dot would supersede the tombstone despite a lower version.
-        if dot.counter < self.write_count {
+        // If this client began other writes during the read, they have later dots and would
+        // supersede the tombstone, even where its raised version is higher. Move the delete behind
+        // them in both orders.
+        let has_later_writes = dot.counter < self.write_count;
+        if has_later_writes {
             self.write_count += 1;
             dot.counter = self.write_count;
             newest_seen = newest_seen.max(self.last_version);
@@ -408,9 +411,10 @@ impl Router for QuorumRouter {
             return;
         }
         let attempt = route.attempts as usize;
-        let next_timeout = ctx.now.since(route.started_at) + self.config.timeout;
+        // The next attempt would start at this one's timeout, and needs a whole timeout itself.
+        let next_attempt_start = ctx.now.since(route.started_at) + self.config.timeout;
         let is_last_retry =
-            attempt > 0 && next_timeout + self.config.timeout > self.config.deadline;
+            attempt > 0 && next_attempt_start + self.config.timeout > self.config.deadline;
         let coordinators = if is_last_retry && attempt < candidates.len() {
             &candidates[attempt..]
         } else {
@@ -454,6 +458,7 @@ impl Router for QuorumRouter {
                 None
             }
             Message::GetReply { op, cells, copies } => {
+                // A second reply to a delete's preliminary read must not complete the delete.
                 let operation = in_flight.get(&op)?;
                 let request = operation.first_op().filter(|request| request.kind == OpKind::Get)?;
                 self.trace_local_quorum(op, &request.key, operation.route_state.level, from, ctx);

@@ -36,6 +36,7 @@ pub(super) fn outage(
     // a few impaired members cannot make it unavailable.
     let unimpaired = members.iter().filter(|node| network.can_coordinate(**node, &members));
     let impaired_count = newest.members().len() - unimpaired.count();
+    // A node that holds keys but is in no map may have their only copies.
     let is_forgotten = |node: NodeId| match cluster.running_machine(node) {
         Some(Process::Storage(storage)) => {
             newest.member(node).is_none() && storage.awaits_map(node) && storage.key_count() > 0
@@ -104,6 +105,8 @@ impl<'w> Reachability<'w> {
     /// or be taken out of service.
     fn can_coordinate(&self, node: NodeId, owners: &[NodeId]) -> bool {
         let is_no_obstacle = |peer: &NodeId| {
+            // The controller suspects a peer that it cannot reach, but that helps only a node
+            // which receives the new map.
             let will_be_suspected =
                 self.supervised.contains(&node) && !self.supervised.contains(peer);
             *peer == node

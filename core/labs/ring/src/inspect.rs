@@ -130,7 +130,7 @@ pub fn placement_view(
             .map(|task| task_text(task, cluster.node_table())),
         // Use the next ownership, so that a joining node's ring points show while it receives keys.
         points: cluster_map.next_or_current_ownership().points().to_vec(),
-        slot_runs: segments(cluster_map.ownership.placement()),
+        slot_runs: slot_runs(cluster_map.ownership.placement()),
         members: members(cluster_map),
         streams: streams(cluster),
     })
@@ -258,25 +258,25 @@ fn member_status(cluster_map: &ClusterMap, node: NodeId) -> MemberStatus {
     }
 }
 
-/// More segments than this cannot be drawn legibly.
-const MAX_SEGMENTS: usize = 512;
+/// More runs than this cannot be drawn legibly.
+const MAX_SLOT_RUNS: usize = 512;
 
-/// Owner and length of each segment of a slot or range table. Adjacent slots with one owner are
-/// merged; every key range is a segment of length 1. Empty for strategies without such a table, or
-/// above `MAX_SEGMENTS`.
-fn segments(placement: &PlacementMap) -> Vec<(NodeId, u32)> {
-    let mut segments: Vec<(NodeId, u32)> = Vec::new();
+/// The owner and length of each run in a slot or range table. A run consists of adjacent slots with
+/// one owner, or of a single key range. Empty for strategies without such a table, or above
+/// `MAX_SLOT_RUNS`.
+fn slot_runs(placement: &PlacementMap) -> Vec<(NodeId, u32)> {
+    let mut runs: Vec<(NodeId, u32)> = Vec::new();
     if let PlacementMap::Range(range) = placement {
-        segments.extend(range.partitions().iter().map(|segment| (segment.node, 1)));
+        runs.extend(range.partitions().iter().map(|partition| (partition.node, 1)));
     } else if matches!(placement, PlacementMap::Slots(_) | PlacementMap::Layered(_)) {
         for node in placement.partition_owners() {
-            match segments.last_mut() {
+            match runs.last_mut() {
                 Some((last, count)) if last == node => *count += 1,
-                _ => segments.push((*node, 1)),
+                _ => runs.push((*node, 1)),
             }
         }
     }
-    if segments.len() > MAX_SEGMENTS { Vec::new() } else { segments }
+    if runs.len() > MAX_SLOT_RUNS { Vec::new() } else { runs }
 }
 
 /// The key transfers in progress between nodes, with their mean rates in bytes per second.

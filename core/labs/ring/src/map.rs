@@ -74,8 +74,8 @@ impl Member {
         }
     }
 
-    /// Whether this entry describes the given boot. Incarnations are random, so the initial map
-    /// cannot know them: it holds 0, which matches any first boot.
+    /// Whether this entry describes the given boot. A node chooses its incarnation when it boots,
+    /// so the initial map cannot know it. That map holds 0, which matches any first boot.
     #[must_use]
     pub fn is_incarnation(&self, incarnation: u64, first_boot: bool) -> bool {
         self.incarnation == incarnation || (first_boot && self.incarnation == 0)
@@ -236,7 +236,7 @@ impl OwnershipMap {
         self.replicas
     }
 
-    /// Ordered by node ID.
+    /// The members, ordered by node ID.
     #[must_use]
     pub fn members(&self) -> &[Member] {
         &self.members
@@ -346,6 +346,7 @@ impl OwnershipMap {
     }
 }
 
+/// `history_hash` stands in for the placement, which is expensive to hash.
 impl Hash for OwnershipMap {
     fn hash<H: Hasher>(&self, state: &mut H) {
         (&*self.strategy, self.replicas as u64, &self.members, self.history_hash).hash(state);

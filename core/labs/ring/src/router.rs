@@ -89,10 +89,12 @@ impl RingRouter {
         let route = &mut operation.route_state;
         let is_newer_epoch = self.cluster_map.epoch > route.last_epoch;
         let retry_now = if route.scan.is_some() {
+            // A scan has no other owner to try, so only a newer map can help.
             is_newer_epoch
         } else if route.last_target == Some(from) {
             route.failed_attempts += 1;
             route.rejections = if is_newer_epoch { 0 } else { route.rejections + 1 };
+            // Forget the target, so that a duplicate of this rejection is ignored.
             route.last_target = None;
             is_newer_epoch || route.rejections < owner_count
         } else {
@@ -198,6 +200,7 @@ impl Router for RingRouter {
         let serving = self.cluster_map.ownership.serving_owners(key);
         let owners = serving.as_slice();
         if owners.is_empty() || self.cluster_map.ownership.is_stranded(key) {
+            // No node may serve the key under this map. The timeout will try again.
             ctx.send(self.config.router.controller, Message::GetClusterMap);
             return;
         }

@@ -130,8 +130,9 @@ pub struct Storage {
     last_request_id: u32,
     /// Outgoing migration streams, by destination. `fill_window` sends a stream's next batches.
     streams: BTreeMap<NodeId, Stream>,
-    /// The last epoch whose phase this node reported as complete to the controller.
-    reported_epoch: u32,
+    /// The last epoch whose phase this node reported as complete to the controller. `None` if no
+    /// report was sent, or the last one is presumed lost.
+    reported_epoch: Option<u32>,
     /// Cached key counts by range start; cleared on each new epoch.
     range_sizes: BTreeMap<Rc<[u8]>, u32>,
     /// Tracks which keys, by ring position, have a write that is not yet durable.
@@ -180,7 +181,7 @@ impl Storage {
             pending_writes: BTreeMap::new(),
             last_request_id: ctx.rng.next_u64() as u32,
             streams: BTreeMap::new(),
-            reported_epoch: 0,
+            reported_epoch: None,
             range_sizes: BTreeMap::new(),
             unsynced: UnsyncedWrites::default(),
             cleanup: CleanupState::default(),
@@ -453,6 +454,7 @@ impl Storage {
             let key = item.key.text().as_bytes();
             *partition.start <= *key && end.as_ref().is_none_or(|end| *key < **end)
         };
+        // The caller has already stored the new key, so only a cached count lacks it.
         let count = match self.range_sizes.get(&partition.start) {
             Some(count) => count + 1,
             None => self.items.iter().filter(in_range).count() as u32,
@@ -479,13 +481,15 @@ impl Storage {
         cluster_map: SharedClusterMap,
         ctx: &mut ProcessContext<'_>,
     ) {
+        // Even a map of the same epoch shows a restarted node that its own is not outdated.
         self.has_map |= cluster_map.epoch >= self.cluster_map.epoch;
         if cluster_map.epoch <= self.cluster_map.epoch {
             return;
         }
-        if !self.is_serving_incarnation(me)
-            || cluster_map.version_floor != self.cluster_map.version_floor
-        {
+        // The controller raises the version floor whenever a member stops serving.
+        let has_member_stopped_serving =
+            cluster_map.version_floor != self.cluster_map.version_floor;
+        if !self.is_serving_incarnation(me) || has_member_stopped_serving {
             self.min_put_epoch = cluster_map.epoch;
         }
         self.cluster_map = cluster_map;

@@ -132,6 +132,7 @@ impl Node {
         let Quorum { needed, eligible } =
             self.quorum(&preference, level, self.config.spec.write_quorum(), ctx.id);
         let is_level_any = level == Some(ConsistencyLevel::Any);
+        // Too few replicas doom the write, except at `ANY`, which a hint alone satisfies.
         if needed as usize > eligible.len() && !is_level_any {
             ctx.trace(QuorumEvent::QuorumFailed { key, received: 0, needed });
             ctx.send(client, Message::Failed { op, received: 0, needed });
@@ -258,6 +259,7 @@ impl Node {
             let target = placement.target;
             put.fallback_acks.push(from);
             if has_hints_as_replicas_bug {
+                // Planted bug: the hint counts as a replica, although no read will consult it.
                 put.replica_acks += 1;
                 put.eligible_acks += 1;
             } else if put.unacked_replicas.contains(&target) {
@@ -286,6 +288,7 @@ impl Node {
 
     /// Ends a read or scan. A write places hints on its first timeout and ends on its second.
     pub(super) fn on_quorum_timeout(&mut self, token: u32, ctx: &mut ProcessContext<'_>) {
+        // The token belongs to one operation, and the handlers for the other kinds ignore it.
         self.finish_get(token, ctx);
         self.fail_scan(token, ctx);
         let timeout = self.config.spec.quorum_timeout;

@@ -78,6 +78,7 @@ impl Node {
                 // Heartbeats are not durable, so a restarted node must overtake its old one.
                 self.gossip.heartbeat = heartbeat + 1;
             } else if let Some(peer) = self.gossip.peers.get_mut(&node)
+                // The planted bug takes even an old heartbeat for a sign of life.
                 && (heartbeat > peer.heartbeat || accepts_stale)
             {
                 if peer.silent_rounds >= self.config.spec.suspect_rounds() {

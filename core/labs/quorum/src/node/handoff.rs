@@ -113,8 +113,10 @@ impl Node {
             if self.config.spec.lww {
                 resolve_lww(&mut cells);
             }
-            // Skip a hint that has a value which survives the tombstone, or is already replaced.
-            if cells.values() != tombstone.cells.values() || cells == *hint.payload.cells {
+            // A hinted value that is newer than the delete, or concurrent, must still be delivered.
+            let has_surviving_value = cells.values() != tombstone.cells.values();
+            let is_already_replaced = cells == *hint.payload.cells;
+            if has_surviving_value || is_already_replaced {
                 continue;
             }
             hint.payload.cells = Rc::new(cells);

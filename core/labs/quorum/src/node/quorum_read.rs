@@ -146,11 +146,10 @@ impl Node {
         }
         // The reply may include a local version that a crash could still lose.
         self.fence_if_unsynced(&key, ctx);
-        let count =
+        let live_count =
             cells.values().iter().filter(|(_, cell)| cell.value != Value::Tombstone).count();
-        if count > 1 {
-            let count = count as u32;
-            ctx.trace(QuorumEvent::Siblings { key, count });
+        if live_count > 1 {
+            ctx.trace(QuorumEvent::Siblings { key, count: live_count as u32 });
         }
         ctx.send(client, Message::GetReply { op, cells: Rc::new(cells), copies: response_count });
     }

@@ -64,8 +64,8 @@ impl Node {
         ctx.set_timer(Timer::Rebuild, RETRY_INTERVAL);
     }
 
-    /// Writes the marker only after all pages are durable. Otherwise a power failure could keep the
-    /// marker and lose the last records.
+    /// Restores the marker, but only after all pages are durable. Otherwise a power failure could
+    /// keep the marker and lose the last records.
     fn finish_rebuild(&mut self, ctx: &mut ProcessContext<'_>) {
         // `rebuild_write_seq` is the number of disk writes issued when the last page was merged.
         match self.rebuild_write_seq {
@@ -76,6 +76,7 @@ impl Node {
                 self.rebuild_write_seq = None;
                 self.persist(Write::RebuildComplete { corrupt_records: self.corrupt_records }, ctx);
             }
+            // The marker has already been written.
             None => {}
         }
     }

@@ -46,6 +46,7 @@ impl Node {
     ) {
         let (token, local_id) = (self.next_token(), ctx.id);
         let layout = &self.config.layout;
+        // If at most N − R nodes stay silent, R replicas of every key have responded.
         let replicas = layout.preference_list(&from).replicas.len() as u32;
         let responses_needed =
             layout.nodes().count() as u32 + self.config.spec.read_quorum() - replicas;

@@ -110,9 +110,11 @@ impl Node {
                 && self.held_for_grace_period(record, ctx)
         };
         let cursor = self.gc_cursor.as_ref();
-        let tail = (cursor.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded);
-        let head = cursor.map(|key| self.records.scan((Bound::Unbounded, Bound::Included(key))));
-        let wrapped = self.records.scan(tail).chain(head.into_iter().flatten());
+        let start = cursor.map_or(Bound::Unbounded, Bound::Excluded);
+        let after_cursor = self.records.scan((start, Bound::Unbounded));
+        let up_to_cursor =
+            cursor.map(|key| self.records.scan((Bound::Unbounded, Bound::Included(key))));
+        let wrapped = after_cursor.chain(up_to_cursor.into_iter().flatten());
         wrapped.filter(is_due).take(GC_BATCH_SIZE).cloned().collect()
     }
 

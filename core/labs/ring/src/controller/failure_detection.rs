@@ -113,11 +113,12 @@ impl Controller {
         ctx: &mut ProcessContext<'_>,
     ) {
         let liveness = self.liveness_mut(node, ctx.now);
-        // Incarnations are random, so the initial map cannot know them. It records 0, which
-        // `is_incarnation` matches to any heartbeat with `first_boot` set. The previous heartbeat
-        // has the real incarnation, so compare with that too.
+        // The initial map records incarnation 0, which `is_incarnation` matches to any first boot.
+        // The previous heartbeat has the real incarnation, so compare with that too.
         let restarted = liveness.incarnation != 0 && liveness.incarnation != incarnation;
-        if core::mem::take(&mut liveness.was_suspected_while_streaming) && !restarted {
+        let has_aborted_task = core::mem::take(&mut liveness.was_suspected_while_streaming);
+        if has_aborted_task && !restarted {
+            // The node was only slow, and the same timeout would abort the task again.
             liveness.timeout_doublings =
                 (liveness.timeout_doublings + 1).min(MAX_TIMEOUT_DOUBLINGS);
         }
@@ -136,13 +137,13 @@ impl Controller {
             }
             return;
         };
+        let is_unchanged = member.is_incarnation(incarnation, first_boot)
+            && !restarted
+            && member.disk_id == disk_id;
         if member.status == RingMemberStatus::Suspected {
             ctx.trace(RingEvent::Recovered(node));
             self.persistent.tasks.retain(|task| *task != TopologyTask::RemoveFailed(node));
-        } else if member.is_incarnation(incarnation, first_boot)
-            && !restarted
-            && member.disk_id == disk_id
-        {
+        } else if is_unchanged {
             return;
         }
         self.update_member(

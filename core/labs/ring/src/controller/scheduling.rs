@@ -144,6 +144,7 @@ impl Controller {
                     continue;
                 };
                 let blockers = readiness::blocking_nodes(&cluster_map.ownership, &next, &lost);
+                // The last member cannot leave, because no node would remain to hold the keys.
                 if blockers.is_empty() && !next.members().is_empty() {
                     self.persistent.tasks.remove(index);
                     // A non-serving member may gain keys whose old writes it never had, so its

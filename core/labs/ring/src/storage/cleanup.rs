@@ -97,8 +97,10 @@ impl Storage {
         for item in self.items.iter() {
             let owners = map.owners(&item.key);
             let all_serving = || owners.as_slice().iter().all(|node| map.serves(*node));
-            let needs_offer = !owners.contains(me)
-                || min_version_to_reconcile.is_some_and(|since| item.version >= since);
+            let has_moved_away = !owners.contains(me);
+            let needs_reconciling =
+                min_version_to_reconcile.is_some_and(|since| item.version >= since);
+            let needs_offer = has_moved_away || needs_reconciling;
             let mut others = owners.as_slice().to_vec();
             others.retain(|node| *node != me);
             if !needs_offer || others.is_empty() {
@@ -230,6 +232,7 @@ impl Storage {
             }
             return;
         }
+        // Send one message's worth. The repeated offer will reveal the rest as still missing.
         let (mut items, mut bytes) = (Vec::new(), 0);
         for index in missing {
             let Some((key, _)) = offer.keys.get(*index as usize) else { continue };

@@ -60,9 +60,10 @@ impl Storage {
     /// Replicates each pending write under the new map, or rejects it if `me` no longer serves it.
     pub(super) fn restart_pending_writes(&mut self, me: NodeId, ctx: &mut ProcessContext<'_>) {
         let request_ids: Vec<u32> = self.pending_writes.keys().copied().collect();
-        // The writes that need a new version, and their new request IDs.
-        let (mut reversioned, mut local_request_ids) = (Vec::new(), Vec::new());
-        for request_id in request_ids {
+        // The writes that get a new version must be stored again, which one batch does for all.
+        let mut reversioned = Vec::new();
+        let mut local_request_ids = Vec::new();
+        for mut request_id in request_ids {
             let Some(mut write) = self.pending_writes.remove(&request_id) else { continue };
             if !self.is_serving_incarnation(me)
                 || !self.cluster_map.ownership.serving_owners(&write.item.key).contains(me)
@@ -70,7 +71,6 @@ impl Storage {
                 self.reject(write.id.client, write.id.op, ctx);
                 continue;
             }
-            let mut request_id = request_id;
             let mut awaits_local_write = write.awaiting_acks.contains(&me);
             if !self.may_keep_version(&write.item.key, write.item.version) {
                 // A member that the new map suspects will miss this write, and its catch-up would
@@ -85,6 +85,7 @@ impl Storage {
                 awaits_local_write = true;
                 local_request_ids.push(request_id);
             }
+            // Peers must acknowledge again, under the new epoch. A durable local copy still counts.
             write.awaiting_acks = self.write_targets(&write.item.key).as_slice().to_vec();
             write.awaiting_acks.retain(|node| *node != me || awaits_local_write);
             for &node in write.awaiting_acks.iter().filter(|node| **node != me) {
@@ -168,6 +169,7 @@ impl Storage {
                 dropped.extend(items.iter().map(|item| item.key.clone()));
             }
             let batch = Rc::new(Batch::new(me, items));
+            // `next_request_id` cannot be called while `stream` is borrowed.
             self.last_request_id = self.last_request_id.wrapping_add(1);
             let request_id = self.last_request_id;
             let in_flight =
@@ -186,7 +188,7 @@ impl Storage {
     /// map was published must not report `Streamed`: it may have lost its disk, and with it the
     /// keys that the controller expects it to send.
     pub(super) fn report_phase_done(&mut self, me: NodeId, ctx: &mut ProcessContext<'_>) {
-        if self.reported_epoch == self.cluster_map.epoch {
+        if self.reported_epoch == Some(self.cluster_map.epoch) {
             return;
         }
         let epoch = self.cluster_map.epoch;
@@ -198,7 +200,7 @@ impl Storage {
             MigrationPhase::Draining => Message::MapAdopted { epoch },
             _ => return,
         };
-        self.reported_epoch = epoch;
+        self.reported_epoch = Some(epoch);
         ctx.send(self.config.controller, message);
     }
 
@@ -210,9 +212,9 @@ impl Storage {
         epoch: u32,
         ctx: &mut ProcessContext<'_>,
     ) {
-        if epoch == self.cluster_map.epoch && self.reported_epoch == epoch {
+        if epoch == self.cluster_map.epoch && self.reported_epoch == Some(epoch) {
             // Forget the earlier report, so that it is sent again.
-            self.reported_epoch = 0;
+            self.reported_epoch = None;
             self.report_phase_done(me, ctx);
         }
     }

@@ -126,6 +126,7 @@ impl Storage {
         };
         let mut witnesses = serving_owners(&self.cluster_map.ownership);
         if self.has_finished_streaming() {
+            // The next map may already be active, and its owners may be taking writes.
             witnesses.extend(self.cluster_map.next_ownership.iter().flat_map(serving_owners));
         }
         witnesses.retain(|node| *node != me);
@@ -137,7 +138,7 @@ impl Storage {
     /// Whether this node has told the controller that it may activate the next map.
     fn has_finished_streaming(&self) -> bool {
         self.cluster_map.phase == MigrationPhase::Streaming
-            && self.reported_epoch == self.cluster_map.epoch
+            && self.reported_epoch == Some(self.cluster_map.epoch)
     }
 
     /// Whether the queried keys may already belong to their next owners. A lease does not rule that
@@ -182,7 +183,8 @@ impl Storage {
     }
 
     /// Acts as a witness. A restarted node has forgotten the epochs that it saw, so it stays silent
-    /// until it has a map that was published after the restart.
+    /// until it has a map that was published after the restart. It also stays silent if a peer has
+    /// revealed a newer epoch, whose map it does not have yet.
     pub(super) fn on_confirm_epoch(
         &self,
         from: NodeId,

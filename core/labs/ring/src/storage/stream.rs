@@ -75,7 +75,8 @@ impl Stream {
         self.acked_bytes += bytes;
         // After a retransmission, it is unknown which copy arrived (Karn's algorithm). The delay is
         // measured one way, because a round trip would include the receiver's disk.
-        if sent.timeout == BATCH_TIMEOUT {
+        let was_retransmitted = sent.timeout != BATCH_TIMEOUT;
+        if !was_retransmitted {
             let delay_micros = received_at.0 as i64 - sent.sent_at.0 as i64;
             self.window.adjust(DelaySample { peer, delay_micros, bytes }, target_delay);
         }

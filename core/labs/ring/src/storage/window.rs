@@ -53,6 +53,8 @@ impl SendWindow {
         self.bytes / MAX_IN_FLIGHT_MESSAGES as u64
     }
 
+    /// One round trip acknowledges a whole window. Adding the size of each message thus doubles the
+    /// window per round trip, and subtracting half of it halves the window.
     pub(super) fn adjust(&mut self, sample: DelaySample, target_delay: Duration) {
         let base = self.base_delay_micros.entry(sample.peer).or_insert(sample.delay_micros);
         *base = sample.delay_micros.min(*base);

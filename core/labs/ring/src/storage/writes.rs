@@ -80,6 +80,7 @@ impl Storage {
             // Acknowledge to self, so that the local disk write counts like any other replica's.
             ctx.send(me, Message::ReplicateAck { request_id });
         } else {
+            // The response follows the disk write, so it is sent only once that is durable.
             if !early_ack {
                 ctx.send(client, Message::Response { op, found: Some(item) });
             }
