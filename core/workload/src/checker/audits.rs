@@ -20,9 +20,12 @@
 //!
 //! An audit can neither pass nor fail once a part has sent the workload's writes to a place that
 //! the audit does not read, such as a promoted standby (see `diversion`).
+//!
+//! The evidence is kept per *subject*, which is one set of tables (see `subject`).
 
 use super::foreign_writes::ForeignWrites;
 use super::ledger::Ledger;
+use super::subject::{Coverage, Subject};
 use super::{Diversion, EvidenceGap, Violation};
 use crate::driver::error_text;
 use crate::script::Row;
@@ -33,64 +36,6 @@ use alloc::{format, rc::Rc, string::String, vec, vec::Vec};
 use shardlab_base::{Time, number::pluralize};
 use shardlab_sql::SqlResult;
 use shardlab_sql::parse::find_identifier;
-
-/// The evidence about one built-in dataset, or about one workload of templates.
-#[derive(Clone, Debug)]
-struct Subject {
-    /// The latest workload on the dataset.
-    workload: Rc<Workload>,
-    has_audit: bool,
-    commits: u64,
-    /// Whether anything but a set-up has changed a row since the workload began.
-    has_changed_rows: bool,
-    /// For each type of request that has committed or failed, whether all such requests failed.
-    always_failed: BTreeMap<Rc<str>, bool>,
-    /// A complete audit has passed, and nothing has changed since it began.
-    is_audited: bool,
-    /// This workload of templates passed its final audit, and the next workload has begun its
-    /// set-up. Later changes to the tables therefore do not invalidate that audit.
-    is_closed: bool,
-    /// Set once the workload has committed while a part was sending its writes to a place that its
-    /// audit does not read. The text explains this to the user.
-    diversion: Option<&'static str>,
-    /// The failure of the latest audit.
-    failure: Option<EvidenceGap>,
-    /// A discrepancy that followed a write from outside the workload, and so need not be the
-    /// database's fault.
-    doubt: Option<EvidenceGap>,
-}
-
-impl Subject {
-    fn on_commit(&mut self, diversions: &BTreeSet<Diversion>) {
-        self.commits += 1;
-        if self.diversion.is_none() {
-            let found = diversions.iter().find(|diversion| diversion.misleads(&self.workload));
-            self.diversion = found.map(|diversion| diversion.reason);
-        }
-    }
-
-    /// The reason why the audits of this subject prove nothing, if there is one.
-    fn gap(&self) -> Option<EvidenceGap> {
-        if let Some(reason) = self.diversion {
-            return Some(EvidenceGap::new(reason));
-        }
-        let is_stale = self.commits > 0 && !self.is_audited;
-        let stale =
-            is_stale.then(|| EvidenceGap::new("no complete audit followed the last commit"));
-        self.doubt.clone().or_else(|| self.failure.clone()).or(stale)
-    }
-
-    /// If a template that writes always fails, for example because of a typo, the other templates
-    /// still commit their reads. The audits have then only seen the rows of the set-up.
-    fn failed_template_gap(&self) -> Option<EvidenceGap> {
-        if self.has_changed_rows || self.workload.is_built_in() {
-            return None;
-        }
-        let (name, _) = self.always_failed.iter().find(|(_, has_failed)| **has_failed)?;
-        let reason = "no row changed, and every request of a template failed";
-        Some(EvidenceGap::with_detail(reason, &**name))
-    }
-}
 
 /// The evidence for `consistent-tables` from all workloads of a run.
 #[derive(Clone, Debug, Default)]
@@ -108,7 +53,9 @@ pub(super) struct Audits {
     audit_start_seq: u32,
     /// The running audit is a final one, and nothing has changed since it began.
     is_audit_conclusive: bool,
+    /// The number of audits that ran all their queries.
     passed: u64,
+    /// The number of audits that an SQL error, such as a timeout, cut short.
     failed: u64,
     has_read_final_state: bool,
     /// A part may finish the workload's writes after their requests have ended.
@@ -128,9 +75,7 @@ impl Audits {
         foreign: &ForeignWrites,
     ) {
         match event {
-            TrafficEvent::SetupStarted => self.update_current(|subject| {
-                subject.is_closed = subject.is_audited && !subject.workload.is_built_in();
-            }),
+            TrafficEvent::SetupStarted => self.update_current(Subject::close),
             TrafficEvent::SetupFailed { error } => self.setup_error = Some(Rc::clone(error)),
             TrafficEvent::Started { workload, .. } => self.start(&workload.0),
             TrafficEvent::Began { client, kind, .. } => {
@@ -159,10 +104,11 @@ impl Audits {
                 self.is_audit_conclusive = is_final.0;
             }
             TrafficEvent::AuditFinished { totals } => {
-                let is_conclusive = self.is_audit_conclusive;
+                let coverage =
+                    if self.is_audit_conclusive { Coverage::Audited } else { Coverage::Unaudited };
                 self.passed += 1;
                 self.update_current(|subject| {
-                    subject.is_audited = is_conclusive;
+                    subject.coverage = coverage;
                     subject.failure = None;
                 });
                 if let Err(problem) = self.ledger.check(totals) {
@@ -175,8 +121,10 @@ impl Audits {
                 let failure = EvidenceGap::with_detail("the last audit failed", &**error);
                 self.update_current(|subject| subject.failure = Some(failure));
             }
+            // A part may yet finish the writes that satisfy this `final-audit`. Leaving the subject
+            // unaudited makes the audit run again on the final state.
             TrafficEvent::WrongResult { description }
-                if self.has_background_work && description.ends_with(FINAL_AUDIT) =>
+                if self.has_background_work && is_final_audit_failure(description) =>
             {
                 self.is_audit_conclusive = false;
             }
@@ -187,48 +135,35 @@ impl Audits {
         }
     }
 
+    /// Records which kinds of request have ever committed, and which have ever failed.
     fn note_outcome(&mut self, client: u32, outcome: &Outcome) {
-        let has_failed = match outcome {
-            Outcome::Committed => false,
-            Outcome::Failed(_) => true,
-            _ => return,
+        let Some(kind) = self.client_kinds.get(&client) else { return };
+        let Some(subject) = self.subjects.last_mut() else { return };
+        let kinds = match outcome {
+            Outcome::Committed => &mut subject.committed_kinds,
+            Outcome::Failed(_) => &mut subject.failed_kinds,
+            Outcome::RolledBack | Outcome::Retrying(_) | Outcome::Unknown(_) => return,
         };
-        let Some(kind) = self.client_kinds.get(&client).cloned() else { return };
-        self.update_current(|subject| {
-            *subject.always_failed.entry(kind).or_insert(true) &= has_failed;
-        });
+        kinds.insert(Rc::clone(kind));
     }
 
     pub(super) fn on_write_after_setup(&mut self) {
-        self.update_current(|subject| subject.has_changed_rows |= !subject.is_closed);
+        self.update_current(|subject| {
+            subject.has_changed_rows |= subject.coverage != Coverage::Closed;
+        });
     }
 
     /// Makes `workload` the current subject. It inherits the evidence of an earlier run on the same
     /// tables.
     fn start(&mut self, workload: &Rc<Workload>) {
-        let is_continued = |earlier: &Subject| {
-            earlier.workload == *workload
-                || (workload.is_built_in() && earlier.workload.dataset() == workload.dataset())
+        let earlier = self.subjects.iter().position(|subject| subject.is_continued_by(workload));
+        let subject = match earlier {
+            Some(position) => self.subjects.remove(position).continue_with(workload),
+            None => Subject::new(workload),
         };
-        let earlier = self.subjects.iter().position(is_continued);
-        let earlier = earlier.map(|position| self.subjects.remove(position));
+        self.subjects.push(subject);
         self.setup_error = None;
         self.clients_mid_request.clear();
-        self.subjects.push(Subject {
-            workload: Rc::clone(workload),
-            has_audit: !workload.audit(AuditRound::Final).is_empty(),
-            commits: earlier.as_ref().map_or(0, |subject| subject.commits),
-            has_changed_rows: earlier.as_ref().is_some_and(|subject| subject.has_changed_rows),
-            always_failed: earlier
-                .as_ref()
-                .map(|subject| subject.always_failed.clone())
-                .unwrap_or_default(),
-            is_audited: false,
-            is_closed: false,
-            diversion: earlier.as_ref().and_then(|subject| subject.diversion),
-            failure: earlier.as_ref().and_then(|subject| subject.failure.clone()),
-            doubt: earlier.and_then(|subject| subject.doubt),
-        });
     }
 
     fn update_current(&mut self, update: impl FnOnce(&mut Subject)) {
@@ -252,8 +187,9 @@ impl Audits {
     pub(super) fn invalidate(&mut self) {
         self.is_audit_conclusive = false;
         let built_in = self.subjects.iter_mut().filter(|subject| subject.workload.is_built_in());
-        built_in.for_each(|subject| subject.is_audited = false);
-        self.update_current(|subject| subject.is_audited &= subject.is_closed);
+        built_in.for_each(Subject::invalidate);
+        // Of the workloads of templates, only the current one still has conditions to satisfy.
+        self.update_current(Subject::invalidate);
     }
 
     fn report_current(
@@ -283,7 +219,7 @@ impl Audits {
     }
 
     fn unaudited_subjects(&self) -> impl Iterator<Item = usize> {
-        self.live_subjects().filter(|position| !self.subjects[*position].is_audited)
+        self.live_subjects().filter(|position| self.subjects[*position].needs_audit())
     }
 
     pub(super) fn needs_final_state(&self) -> bool {
@@ -302,7 +238,7 @@ impl Audits {
             let subject = &mut self.subjects[position];
             match finding {
                 Ok(()) => {
-                    subject.is_audited = true;
+                    subject.coverage = Coverage::Audited;
                     self.passed += 1;
                 }
                 Err(AuditError::Inconclusive(gap)) => {
@@ -310,7 +246,7 @@ impl Audits {
                 }
                 Err(AuditError::Violated(problem)) => {
                     self.fails_only_final_audit =
-                        self.violation.is_none() && problem.ends_with(FINAL_AUDIT);
+                        self.violation.is_none() && is_final_audit_failure(&problem);
                     let description = format!("at the end of the run, {problem}");
                     self.report(position, Violation { description, evidence: Vec::new() }, foreign);
                 }
@@ -333,7 +269,9 @@ impl Audits {
                 AuditError::Inconclusive(EvidenceGap::with_detail(reason, &*error_text(&error)))
             })?;
             let Err(problem) = audit_query.read(&rows, &mut totals) else { continue };
-            if workload.is_built_in() || periodic.contains(&audit_query) {
+            // The conditions of a built-in workload and a user's `audit` hold after every commit.
+            let must_always_hold = workload.is_built_in() || periodic.contains(&audit_query);
+            if must_always_hold {
                 return Err(AuditError::Violated(problem));
             }
             final_problem.get_or_insert(problem);
@@ -350,18 +288,19 @@ impl Audits {
 
     pub(super) fn pending_user_queries(&self) -> Vec<String> {
         let is_pending =
-            |subject: &&Subject| !subject.is_audited && !subject.workload.is_built_in();
+            |subject: &&Subject| subject.needs_audit() && !subject.workload.is_built_in();
         let Some(subject) = self.subjects.last().filter(is_pending) else { return Vec::new() };
         subject.workload.audit(AuditRound::Final).iter().map(|query| query.sql().into()).collect()
     }
 
     pub(super) fn mentions(&self, name: &str) -> bool {
         let mut queries =
-            self.audited().flat_map(|subject| subject.workload.audit(AuditRound::Final));
+            self.auditable_subjects().flat_map(|subject| subject.workload.audit(AuditRound::Final));
         queries.any(|query| !find_identifier(query.sql(), name).is_empty())
     }
 
-    fn audited(&self) -> impl Iterator<Item = &Subject> {
+    /// The subjects that have an audit, whether or not it has run.
+    fn auditable_subjects(&self) -> impl Iterator<Item = &Subject> {
         self.subjects.iter().filter(|subject| subject.has_audit)
     }
 
@@ -372,27 +311,27 @@ impl Audits {
         }
         let reason = if self.subjects.is_empty() {
             "no workload ran"
-        } else if self.audited().next().is_none() {
+        } else if self.auditable_subjects().next().is_none() {
             "the workload has no audit"
-        } else if let Some(gap) = self.audited().find_map(Subject::gap) {
+        } else if let Some(gap) = self.auditable_subjects().find_map(Subject::gap) {
             return Some(gap);
-        } else if self.audited().all(|subject| subject.commits == 0) {
+        } else if self.auditable_subjects().all(|subject| subject.commits == 0) {
             "no transaction of the workload committed"
         } else {
-            return self.audited().find_map(Subject::failed_template_gap);
+            return self.auditable_subjects().find_map(Subject::failed_template_gap);
         };
         Some(EvidenceGap::new(reason))
     }
 
     /// Whether templates were meant to write, but no row changed while an audited workload ran.
     pub(super) fn has_only_ineffective_writes(&self) -> bool {
-        self.audited().any(|subject| subject.workload.has_writing_template())
-            && !self.audited().any(|subject| subject.has_changed_rows)
+        self.auditable_subjects().any(|subject| subject.workload.has_writing_template())
+            && !self.auditable_subjects().any(|subject| subject.has_changed_rows)
     }
 
     /// Describes the audits that passed, for a verdict without a violation.
     pub(super) fn summary(&self) -> String {
-        let commits: u64 = self.audited().map(|subject| subject.commits).sum();
+        let commits: u64 = self.auditable_subjects().map(|subject| subject.commits).sum();
         let all_commits: u64 = self.subjects.iter().map(|subject| subject.commits).sum();
         let last = if self.has_read_final_state { "on the final state, after" } else { "after" };
         let mut text = format!(
@@ -409,6 +348,12 @@ impl Audits {
         }
         text
     }
+}
+
+/// Whether a problem that `AuditQuery::read` has described concerns a `final-audit`. Such a
+/// description ends with the name of the violated condition.
+fn is_final_audit_failure(description: &str) -> bool {
+    description.ends_with(FINAL_AUDIT)
 }
 
 /// The reason why an audit of the final state did not pass.

@@ -13,6 +13,7 @@ mod foreign_writes;
 mod history;
 mod ledger;
 mod projection;
+mod subject;
 
 pub use diversion::Diversion;
 pub use foreign_writes::Writer;
