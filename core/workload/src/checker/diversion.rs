@@ -28,9 +28,11 @@ impl Diversion {
     pub(super) fn misleads(&self, workload: &Workload) -> bool {
         workload.audit(AuditRound::Final).iter().any(|query| {
             let mentions = |name: &str| !find_identifier(query.sql(), name).is_empty();
-            mentions(&self.table)
-                && self.column.as_deref().is_none_or(mentions)
-                && !self.side_table.as_deref().is_some_and(mentions)
+            // Without a column, every column of the table is affected.
+            let reads_diverted_data =
+                mentions(&self.table) && self.column.as_deref().is_none_or(mentions);
+            let reads_side_table = self.side_table.as_deref().is_some_and(mentions);
+            reads_diverted_data && !reads_side_table
         })
     }
 }

@@ -82,11 +82,14 @@ pub(super) struct Histories {
 
 impl Histories {
     pub(super) fn observe(&mut self, seq: u32, event: &TrafficEvent) {
-        match event {
-            TrafficEvent::Ended { outcome: Outcome::Committed, .. } if self.is_full() => {
+        if self.is_full() {
+            if matches!(event, TrafficEvent::Ended { outcome: Outcome::Committed, .. }) {
                 self.commits_beyond_limit += 1;
+                self.verdict.take();
             }
-            _ if self.is_full() => return,
+            return;
+        }
+        match event {
             TrafficEvent::Started { dataset, level, .. } => {
                 let phase = Phase { dataset, level: *level };
                 if self.phases.last() != Some(&phase) {
@@ -106,6 +109,7 @@ impl Histories {
                 };
                 self.open.insert(txn, attempt);
             }
+            // If the run ends before the answer, others may still have read this attempt's writes.
             TrafficEvent::Committing { txn, effects } => {
                 self.open.entry(*txn).and_modify(|attempt| attempt.effects = effects.clone());
             }
@@ -160,7 +164,8 @@ impl Histories {
                 check(whole, self.attempts_on(dataset).collect(), foreign, &mut verdict);
             }
             for (position, phase) in self.phases.iter().enumerate() {
-                if Some(&phase.level) > self.levels.get(phase.dataset) {
+                let weakest = self.levels.get(phase.dataset);
+                if weakest.is_some_and(|weakest| phase.level > *weakest) {
                     let attempts = self.project_phase(position);
                     check(*phase, attempts.iter().collect(), foreign, &mut verdict);
                 }
@@ -235,8 +240,10 @@ fn check(
     for anomaly in report.anomalies.iter().filter(|anomaly| violates(anomaly, level)) {
         let violation = explain(anomaly, level, &attempts);
         // An anomaly that follows a foreign write need not be the database's fault.
+        // Without evidence, its time is unknown, and any foreign write may have preceded it.
         let last_seq = violation.evidence.last().copied().unwrap_or(u32::MAX);
-        let Some(write) = foreign.first(dataset).filter(|write| write.seq < last_seq) else {
+        let earlier_write = foreign.first(dataset).filter(|write| write.seq < last_seq);
+        let Some(write) = earlier_write else {
             verdict.violation.get_or_insert(violation);
             return;
         };
@@ -269,6 +276,7 @@ fn checker_level(isolation: Isolation) -> Level {
     }
 }
 
+/// Only a report can say which levels it allows, so the anomaly is put into one of its own.
 fn violates(anomaly: &Anomaly, level: Level) -> bool {
     let report =
         IsolationReport { anomalies: [anomaly.clone()].into(), ..IsolationReport::default() };
@@ -279,7 +287,7 @@ fn violates(anomaly: &Anomaly, level: Level) -> bool {
 fn explain(anomaly: &Anomaly, level: Level, attempts: &[&Attempt]) -> Violation {
     let steps = anomaly.cycle.iter().map(|step| &step.description);
     let details = join([&anomaly.description].into_iter().chain(steps), "; ");
-    // An anomaly without a cycle identifies its transactions only by name.
+    // An anomaly without a cycle identifies its transactions only by name, as in `T17`.
     let words = details.split(|character: char| !character.is_ascii_alphanumeric());
     let named: Vec<u32> = words.filter_map(|word| word.strip_prefix('T')?.parse().ok()).collect();
     let involved = attempts.iter().filter(|attempt| named.contains(&(attempt.txn as u32)));
@@ -302,21 +310,19 @@ impl Attempt {
 
     fn to_transaction(&self, symbols: &mut SymbolTable) -> Transaction {
         let id = version_symbol(self.txn, symbols);
+        // An attempt with an unknown outcome may commit even after its client has given up.
+        let return_time = match self.end_seq {
+            Some(end_seq) if self.outcome != TxnOutcome::Unknown => end_seq,
+            _ => OPEN,
+        };
+        let accesses = self.effects.accesses.iter().map(|access| micro_op(access, id, symbols));
         Transaction {
             // Each attempt is its own session, because real-time order subsumes session order.
             client: id,
             call_time: self.call_time(),
-            return_time: self
-                .end_seq
-                .filter(|_| self.outcome != TxnOutcome::Unknown)
-                .unwrap_or(OPEN),
+            return_time,
             outcome: self.outcome,
-            accesses: self
-                .effects
-                .accesses
-                .iter()
-                .map(|access| micro_op(access, id, symbols))
-                .collect(),
+            accesses: accesses.collect(),
             display_id: self.txn as u32,
         }
     }

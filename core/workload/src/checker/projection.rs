@@ -6,8 +6,8 @@
 //! part of the initial state. For example, if T1 is from an earlier phase, a read of T1's version
 //! becomes a read of version 0, and the list `[T1, T5]` becomes `[T5]`.
 //!
-//! An earlier transaction with an unknown outcome may still commit in the middle of the phase. A read
-//! of its version has no known place in the order, and is left out.
+//! An earlier transaction with an unknown outcome may still commit in the middle of the phase. A
+//! read of its version has no known place in the order, and is left out.
 
 use crate::{Access, Effects};
 use alloc::collections::BTreeSet;
@@ -30,7 +30,8 @@ impl Projection {
     fn project(&self, access: &Access) -> Option<Access> {
         match access {
             Access::Read { key, version } if !self.members.contains(version) => {
-                (!self.in_doubt.contains(version)).then_some(Access::Read { key: *key, version: 0 })
+                let is_initial_state = !self.in_doubt.contains(version);
+                is_initial_state.then_some(Access::Read { key: *key, version: 0 })
             }
             Access::ReadList { key, elements } => {
                 let own = elements.iter().copied().filter(|writer| self.members.contains(writer));

@@ -47,10 +47,17 @@ struct Audit {
 enum AuditStep {
     Begin,
     Query(AuditQuery),
-    /// `succeeded` tells whether all queries ran.
-    Rollback {
-        succeeded: bool,
-    },
+    /// The transaction only reads, so it ends in ROLLBACK whatever its outcome.
+    Rollback(AuditOutcome),
+}
+
+/// How an audit's transaction went.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum AuditOutcome {
+    /// All queries ran, whether or not they found a violation.
+    Completed,
+    /// A statement returned an error, so the audit must be repeated.
+    Failed,
 }
 
 /// The state of the client `ADMIN_CLIENT`, which has at most one task at a time.
@@ -76,7 +83,7 @@ impl Admin {
     }
 
     /// Drops the task unless a statement is outstanding. Returns whether the client is now idle.
-    pub(super) fn cancel(&mut self) -> bool {
+    pub(super) fn try_cancel(&mut self) -> bool {
         if self.wakeup.is_some() {
             *self = Self::default();
         }
@@ -129,7 +136,7 @@ impl Admin {
             Task::Idle => {}
             Task::Setup(statements) => self.continue_setup(statements, result, cx),
             Task::Audit(mut audit) => match audit.on_result(result, cx) {
-                Some(succeeded) => self.finish_audit(&audit, succeeded, cx),
+                Some(outcome) => self.finish_audit(&audit, outcome, cx),
                 None => self.task = Task::Audit(audit),
             },
         }
@@ -148,8 +155,10 @@ impl Admin {
     ) {
         // In a user's set-up, a duplicate table or key means that the statement has run before.
         let is_user_sql = matches!(cx.generator.spec.workload, Workload::Templates(_));
+        let has_run_before =
+            |error: &SqlError| is_user_sql && DUPLICATE_ERRORS.contains(&error.state.code());
         let wakeup = match result {
-            Err(error) if !(is_user_sql && DUPLICATE_ERRORS.contains(&error.state.code())) => {
+            Err(error) if !has_run_before(error) => {
                 cx.emit(TrafficEvent::SetupFailed { error: error_text(error) });
                 self.retry_time(cx)
             }
@@ -164,8 +173,8 @@ impl Admin {
         }
     }
 
-    fn finish_audit(&mut self, audit: &Audit, succeeded: bool, cx: &mut Context<'_>) {
-        if !succeeded {
+    fn finish_audit(&mut self, audit: &Audit, outcome: AuditOutcome, cx: &mut Context<'_>) {
+        if outcome == AuditOutcome::Failed {
             let time = match audit.round {
                 AuditRound::Periodic(_) => cx.now + MIN_AUDIT_PAUSE,
                 AuditRound::Final => self.retry_time(cx),
@@ -182,19 +191,20 @@ impl Admin {
 }
 
 impl Audit {
-    /// Handles a result and sends the next statement. Once the transaction has ended, returns
-    /// whether the audit ran all its queries.
+    /// Handles a result and sends the next statement. Returns `None` until the transaction has
+    /// ended.
     fn on_result(
         &mut self,
         result: &Result<Reply, SqlError>,
         cx: &mut Context<'_>,
-    ) -> Option<bool> {
+    ) -> Option<AuditOutcome> {
         match (&self.step, result) {
-            (AuditStep::Rollback { .. }, _) if timed_out(result) => {}
-            (AuditStep::Rollback { succeeded }, _) => return Some(*succeeded),
+            // The block may still be open, so the step stays the same and ROLLBACK is sent again.
+            (AuditStep::Rollback(_), _) if timed_out(result) => {}
+            (AuditStep::Rollback(outcome), _) => return Some(*outcome),
             (_, Err(error)) => {
                 cx.emit(TrafficEvent::AuditFailed { error: error_text(error) });
-                self.step = AuditStep::Rollback { succeeded: false };
+                self.step = AuditStep::Rollback(AuditOutcome::Failed);
             }
             (_, Ok(reply)) => {
                 if let AuditStep::Query(query) = &self.step
@@ -218,6 +228,6 @@ impl Audit {
             return AuditStep::Query(query);
         }
         cx.emit(TrafficEvent::AuditFinished { totals: self.totals.as_slice().into() });
-        AuditStep::Rollback { succeeded: true }
+        AuditStep::Rollback(AuditOutcome::Completed)
     }
 }

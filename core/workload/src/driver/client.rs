@@ -30,8 +30,11 @@ const TRANSACTION_RESOLUTION_UNKNOWN: &str = "08007";
 
 #[derive(Clone, Copy, Debug)]
 enum State {
+    /// Awaits the result of one of the transaction's statements.
     Executing(StatementRole),
+    /// The attempt has ended, and the client awaits the result of its ROLLBACK.
     RollingBack { resume_at: Time },
+    /// No statement is outstanding.
     Pausing,
 }
 
@@ -95,6 +98,7 @@ impl Client {
                 self.in_block = timed_out(result);
                 self.leave_block(resume_at, cx)
             }
+            // PostgreSQL answers the COMMIT of a failed block with this tag, and not with an error.
             (State::Executing(StatementRole::Commit), Ok(reply))
                 if reply.command_tag == "ROLLBACK" =>
             {
@@ -110,8 +114,10 @@ impl Client {
             (State::Executing(role), Err(error)) => {
                 let outcome = self.classify(error, role);
                 // Only a conflict proves that a failed COMMIT arrived and ended its block.
-                self.in_block |=
-                    role == StatementRole::Commit && !matches!(outcome, Outcome::Retrying(_));
+                let is_conflict = matches!(outcome, Outcome::Retrying(_));
+                if role == StatementRole::Commit && !is_conflict {
+                    self.in_block = true;
+                }
                 self.end(outcome, cx)
             }
         }
@@ -162,6 +168,8 @@ impl Client {
     }
 
     fn send(&mut self, sql: String, role: StatementRole, cx: &mut Context<'_>) {
+        // From now on, an audit may see this attempt's changes to the totals, so the checker must
+        // learn of them before the outcome is known.
         if commits(role) && !self.effects.deltas.is_empty() {
             cx.emit(TrafficEvent::Committing { txn: self.txn, effects: self.effects.clone() });
         }

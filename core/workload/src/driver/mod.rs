@@ -171,7 +171,8 @@ impl Traffic {
     #[must_use]
     pub fn next_wakeup(&self) -> Option<Time> {
         let immediate = self.needs_poll.then_some(self.now);
-        let start = self.spec().start.filter(|at| self.phase == Phase::Setup && *at > self.now);
+        let start =
+            self.spec().start.filter(|start| self.phase == Phase::Setup && *start > self.now);
         [immediate, start, self.admin.next_wakeup(), self.pool.next_wakeup()]
             .into_iter()
             .flatten()
@@ -227,39 +228,41 @@ impl Traffic {
 
     /// Performs the transition out of the current phase if it is due, and returns the new phase.
     fn next_phase(&mut self, cx: &mut Context<'_>) -> Option<Phase> {
-        Some(match self.phase {
+        // The admin client cannot be cancelled while it awaits a result. The transition is then
+        // tried again when that result arrives.
+        match self.phase {
             Phase::New | Phase::Setup if self.is_stopping => {
-                self.admin.cancel().then_some(Phase::Finished)?
+                self.admin.try_cancel().then_some(Phase::Finished)
             }
             Phase::New => {
                 self.admin.start_setup(self.shard_count, cx);
-                Phase::Setup
+                Some(Phase::Setup)
             }
-            Phase::Setup
-                if self.admin.is_idle() && self.spec().start.is_none_or(|at| at <= cx.now) =>
-            {
-                self.start_traffic(cx)
+            Phase::Setup => {
+                let is_due = self.spec().start.is_none_or(|start| start <= cx.now);
+                (is_due && self.admin.is_idle()).then(|| self.start_traffic(cx))
             }
             Phase::Running if self.is_stopping || self.pool.is_exhausted(cx.now) => {
                 self.pool.stop();
                 cx.emit(TrafficEvent::Stopped);
-                Phase::Draining
+                Some(Phase::Draining)
             }
-            Phase::Draining if self.pool.is_idle() && self.admin.cancel() => {
-                self.finish_draining(cx)
+            // Periodic audits go on until the last request has ended.
+            Phase::Draining if self.pool.is_idle() => {
+                self.admin.try_cancel().then(|| self.finish_draining(cx))
             }
-            Phase::FinalAudit if self.admin.is_idle() => Phase::Finished,
+            Phase::FinalAudit if self.admin.is_idle() => Some(Phase::Finished),
             // An audit that cannot finish must not hold up the next workload.
             Phase::FinalAudit if self.successor.is_some() && self.admin.is_retrying() => {
-                self.admin.cancel().then_some(Phase::Finished)?
+                self.admin.try_cancel().then_some(Phase::Finished)
             }
+            Phase::Running | Phase::Draining | Phase::FinalAudit => None,
             Phase::Finished => {
                 let spec = self.successor.take()?;
                 self.switch_to(spec, cx);
-                Phase::New
+                Some(Phase::New)
             }
-            _ => return None,
-        })
+        }
     }
 
     fn start_traffic(&mut self, cx: &mut Context<'_>) -> Phase {
@@ -272,7 +275,7 @@ impl Traffic {
         });
         // Requests that were due during a slow set-up arrive late, and their wait counts as
         // latency.
-        let start = spec.start.map_or(cx.now, |at| at.max(self.requested_at));
+        let start = spec.start.map_or(cx.now, |start| start.max(self.requested_at));
         self.pool.start(start, self.seed, cx);
         self.admin.start_periodic_audits(cx);
         Phase::Running

@@ -28,7 +28,8 @@ pub(super) struct ClientPool {
     /// When each pausing client continues.
     wakeups: BTreeSet<(Time, u32)>,
     queued: VecDeque<Request>,
-    /// With `from`, requests have their own random stream, which no result can perturb.
+    /// With the `from` option, requests have their own random stream, which no result can perturb.
+    /// Every cluster of a scenario then gets the same requests.
     arrival_rng: Option<Rng>,
     /// The number of requests that `max_requests` still allows.
     remaining_arrivals: u64,
@@ -43,16 +44,16 @@ pub(super) struct ClientPool {
 }
 
 impl ClientPool {
-    /// Starts the arrivals at the time `at`, which may be in the past.
-    pub(super) fn start(&mut self, at: Time, seed: u64, cx: &mut Context<'_>) {
+    /// Starts the arrivals at `start`, which may be in the past.
+    pub(super) fn start(&mut self, start: Time, seed: u64, cx: &mut Context<'_>) {
         let spec = &cx.generator.spec;
         self.idle = (1..=spec.clients).collect();
         self.remaining_arrivals = spec.max_requests.unwrap_or(u64::MAX);
-        self.deadline = spec.duration.map(|duration| at + duration);
-        self.arrival_rng = spec.start.map(|_| Rng::derive(seed, at.0));
+        self.deadline = spec.duration.map(|duration| start + duration);
+        self.arrival_rng = spec.start.map(|_| Rng::derive(seed, start.0));
         // Starting at the clock keeps IDs apart from those that an earlier driver left in tables.
         self.last_txn = self.last_txn.max(cx.now.0);
-        self.schedule_arrival(at, cx);
+        self.schedule_arrival(start, cx);
     }
 
     pub(super) fn stop(&mut self) {
@@ -121,9 +122,10 @@ impl ClientPool {
         }
     }
 
-    fn arrive(&mut self, at: Time, cx: &mut Context<'_>) {
+    fn arrive(&mut self, arrival: Time, cx: &mut Context<'_>) {
         let sequence = self.sequences.entry(cx.generator.spec.workload.dataset()).or_default();
-        let request = cx.generator.draw(at, sequence, self.arrival_rng.as_mut().unwrap_or(cx.rng));
+        let request =
+            cx.generator.draw(arrival, sequence, self.arrival_rng.as_mut().unwrap_or(cx.rng));
         self.assign(request, Origin::New, cx);
     }
 

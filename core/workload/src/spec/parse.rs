@@ -97,6 +97,7 @@ impl TrafficSpec {
             }
             ("record", Workload::Ycsb { records, .. }) => *records = count(1, MAX_ROWS)?,
             ("list", Workload::Append { lists }) => *lists = count(1, MAX_ROWS)?,
+            // The noun is either unknown, which `one_of` reports, or belongs to another workload.
             _ => {
                 reader.next_token();
                 reader.one_of(&COUNTED_NOUNS)?;
@@ -220,6 +221,7 @@ fn parse_distribution(reader: &mut Reader<'_, '_>) -> ParseResult<Distribution> 
         }
         // The rest are Zipf distributions, whose exponent is in thousandths. Zero is uniform.
         "uniform" => 0,
+        // The caller has seen one of `DISTRIBUTIONS`, so only `zipf` remains.
         _ if reader.peek_text() == "of" => YCSB_ZIPF_EXPONENT,
         _ => match reader.quantity_millionths("an exponent or `of`", Unit::Unitless)? / 1_000 {
             thousandths @ 0..=4_000 => thousandths as u32,

@@ -29,7 +29,8 @@ pub(super) fn run(txn: &mut Script<'_>, lists: u64) -> Step {
             let sql = prepare_append(txn, key);
             txn.single_write(sql).map(drop)
         }
-        _ => mixed(txn, lists),
+        "mixed" => mixed(txn, lists),
+        kind => unreachable!("`{kind}` is not in the mix"),
     }
 }
 

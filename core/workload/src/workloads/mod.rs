@@ -228,7 +228,8 @@ fn count_missing(key: &str, count: u64) -> String {
     format!("{count} - count(case when {key} <= {count} then 1 end)")
 }
 
-/// A uniform number in `1..=count` other than `excluded`.
+/// A uniform number in `1..=count` other than `excluded`: it lies 1 to `count - 1` steps further
+/// on, wrapping around. If `count` is 1, there is no other, and the result is 1.
 fn other_than(rng: &mut shardlab_base::Rng, excluded: u64, count: u64) -> u64 {
     (excluded + rng.below(count - 1)) % count + 1
 }

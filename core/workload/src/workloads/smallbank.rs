@@ -91,6 +91,7 @@ pub(super) fn run(txn: &mut Script<'_>, accounts: u64) -> Step {
         "deposit-checking" => apply(txn, &mut [Update::new(id, Checking, amount)]),
         // About half of these are withdrawals.
         "transact-savings" => apply(txn, &mut [Update::new(id, Savings, amount - 1_000)]),
+        // A check may overdraw the account, at a penalty, so it bypasses the rollback in `apply`.
         "write-check" => {
             let Balances { savings, checking } = read_balances(txn, id)?;
             let penalty = if savings + checking < amount { OVERDRAFT_PENALTY } else { 0 };
@@ -109,10 +110,11 @@ pub(super) fn run(txn: &mut Script<'_>, accounts: u64) -> Step {
                 ],
             )
         }
-        _ => apply(
+        "send-payment" => apply(
             txn,
             &mut [Update::new(id, Checking, -amount), Update::new(recipient, Checking, amount)],
         ),
+        _ => unreachable!("`{kind}` is not in the mix"),
     }?;
     txn.commit()
 }

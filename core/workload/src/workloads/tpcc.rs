@@ -55,15 +55,20 @@ impl Tpcc {
             "payment" => self.payment(txn, w, d),
             "order-status" => order_status(txn, w, d),
             "delivery" => delivery(txn, w),
-            _ => stock_level(txn, w, d),
+            "stock-level" => stock_level(txn, w, d),
+            kind => unreachable!("`{kind}` is not in the mix"),
         }?;
         txn.commit()
     }
 
-    /// Clients are bound to warehouses round-robin. If there are too few, each serves several.
+    /// Clients are bound to warehouses round-robin. If there are too few clients, each serves
+    /// several and picks one at random. For example, with 3 clients and 8 warehouses, client 2
+    /// serves warehouses 2, 5 and 8.
     fn home_warehouse(&self, txn: &mut Script<'_>, clients: u64) -> u64 {
-        let first = u64::from(txn.request.client - 1) % self.warehouses;
-        1 + first + clients * txn.rng.below((self.warehouses - first).div_ceil(clients))
+        // Clients and warehouses are numbered from 1, but indexes from 0.
+        let first_index = u64::from(txn.request.client - 1) % self.warehouses;
+        let served_count = (self.warehouses - first_index).div_ceil(clients);
+        first_index + clients * txn.rng.below(served_count) + 1
     }
 
     /// Another warehouse with the probability `remote_share`, in millionths, and otherwise `home`.
@@ -218,7 +223,8 @@ fn update_stock<'a>(txn: &mut Script<'a>, w: u64, d: u64, lines: &[OrderLine]) -
     let cases =
         join(lines.iter().map(|line| format!("when {} then {}", line.item, line.quantity)), " ");
     let remote = u8::from(supplier != w);
-    // The modulus adds 91 to a quantity that would fall below 10.
+    // A quantity that would fall below 10 is restocked by 91, so it stays within 10 to 100. That is
+    // `(quantity - ordered - 10) % 91 + 10`, with 91 added first to keep the dividend positive.
     txn.query_exactly(
         lines.len(),
         format_args!(
@@ -251,7 +257,9 @@ fn ids_by_district(rows: &[Row]) -> Step<IdsByDistrict> {
     rows.iter().map(|row| Ok((integer(row, 0)?, integer(row, 1)?))).collect()
 }
 
-/// A predicate for `ids` on the table with column prefix `prefix`.
+/// A predicate for the rows of warehouse `w` whose `column` has the ID that `ids` gives for their
+/// district. `prefix` is the table's column prefix. For example, order 11 of district 1 and order
+/// 14 of district 2 become `o_id = case o_d_id when 1 then 11 when 2 then 14 end`.
 fn key_filter(prefix: &str, column: &str, w: u64, ids: &IdsByDistrict) -> String {
     let values = join(BTreeSet::from_iter(ids.values()), ", ");
     let cases = join(ids.iter().map(|(d, id)| format!("when {d} then {id}")), " ");

@@ -29,7 +29,9 @@ const LOAD_ITEMS: &str = "insert into item select i, i, 'item ' || i, 1 + i * 37
 pub(super) fn setup(warehouses: u64, shard_count: u64) -> Vec<String> {
     // SHARD BY RANGE needs at least one bound.
     let ranges = shard_count.min(warehouses).max(2);
-    let bounds = join((1..ranges).map(|range| 1 + (range * warehouses).div_ceil(ranges)), ", ");
+    // A bound is the first warehouse of a range: 8 warehouses in 4 ranges have bounds 3, 5 and 7.
+    let first_warehouse = |range: u64| 1 + (range * warehouses).div_ceil(ranges);
+    let bounds = join((1..ranges).map(first_warehouse), ", ");
     let schema = include_str!("tpcc_schema.sql").replace(":bounds", &bounds);
     let mut setup: Vec<String> = statements(&schema).chain([LOAD_ITEMS]).map(Into::into).collect();
     for series in batches(warehouses, WAREHOUSES_PER_LOAD) {
@@ -48,7 +50,7 @@ fn statements(script: &str) -> impl Iterator<Item = &str> {
 }
 
 /// Each query with the names of the totals that it returns. The subtractions make them zero on
-/// fresh tables.
+/// fresh tables, where a district's next order is number 11 and each customer has paid once.
 const TOTALS: [(&[&str], &str); 3] = [
     (&[ORDERS], "select sum(d_next_o_id - 11) from district"),
     (&[ORDER_LINES], "select sum(s_order_cnt) from stock"),

@@ -12,6 +12,8 @@ use alloc::{format, string::String, vec::Vec};
 /// A record has this many fields of 100 bytes.
 const FIELDS: u64 = 10;
 const MAX_SCAN_LENGTH: u64 = 100;
+/// The position of `version` in a row of `usertable`.
+const VERSION_COLUMN: usize = 1;
 const WRITES: &str = "record writes";
 
 /// One of the six core workloads.
@@ -54,22 +56,26 @@ pub(super) fn audit(records: u64) -> AuditQuery {
 
 /// Runs one request. `rank` is a Zipfian sample from `1..=records`, where 1 is the most popular.
 pub(super) fn run(txn: &mut Script<'_>, mix: YcsbMix, records: u64, rank: u64) -> Step {
+    // Only inserts consume sequence numbers, so this is the lowest key that none has claimed.
     let next_key = records + txn.request.sequence + 1;
-    let key = if mix.name == "ycsb-d" { next_key - rank } else { rank };
+    let prefers_newest = mix.name == "ycsb-d";
+    let key = if prefers_newest { next_key - rank } else { rank };
     match &*txn.request.kind {
         "read" => read(txn, key, records),
         "scan" => scan(txn, key, records),
         "insert" => insert(txn, next_key),
         "update" => update(txn, key),
-        _ => read_modify_write(txn, key),
+        "read-modify-write" => read_modify_write(txn, key),
+        kind => unreachable!("`{kind}` is not in the mix"),
     }
 }
 
 /// Reads one record. Only those beyond the `records` of the set-up may be absent.
 fn read(txn: &mut Script<'_>, key: u64, records: u64) -> Step {
     let rows = txn.single_read(format_args!("select * from usertable where ycsb_key = {key}"))?;
-    let version = rows.first().map_or(Ok(0), |row| integer(row, 1))?;
+    let version = rows.first().map_or(Ok(0), |row| integer(row, VERSION_COLUMN))?;
     txn.record(Access::Read { key, version });
+    // A stale read may use a snapshot from before the set-up loaded the record.
     let is_missing = rows.is_empty() && key <= records && !txn.effects.may_be_stale;
     if rows.len() > 1 || is_missing {
         return wrong(format!("found {} records with key {key}", rows.len()));
@@ -111,7 +117,7 @@ fn read_modify_write(txn: &mut Script<'_>, key: u64) -> Step {
     txn.begin()?;
     let row =
         txn.query_row(format_args!("select * from usertable where ycsb_key = {key} for update"))?;
-    txn.record(Access::Read { key, version: integer(row, 1)? });
+    txn.record(Access::Read { key, version: integer(row, VERSION_COLUMN)? });
     let sql = prepare_update(txn, key);
     txn.query_row(sql)?;
     txn.commit()
