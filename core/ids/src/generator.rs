@@ -131,6 +131,8 @@ impl IdGenerator {
         let mut generator = Self::new(scheme, parts.node, ClockRegressionPolicy::Refuse);
         generator.last_time = Some(parts.time);
         generator.sequence = parts.sequence;
+        // Snowflake starts each millisecond at 0. An Instagram ID does not reveal where its
+        // millisecond started, so it counts as the first.
         generator.first_sequence = if scheme == IdScheme::Instagram { parts.sequence } else { 0 };
         generator.random = parts.random;
         generator
@@ -200,7 +202,8 @@ impl IdGenerator {
         let time = now_millis
             .checked_sub(self.scheme.epoch().unwrap_or(0))
             .ok_or(GenerateError::TimeOutOfRange)?;
-        if time >> bits == 0 { Ok(time) } else { Err(GenerateError::TimeOutOfRange) }
+        let fits_field = time >> bits == 0;
+        if fits_field { Ok(time) } else { Err(GenerateError::TimeOutOfRange) }
     }
 
     /// The sequence field for an ID at `time`, in milliseconds since the epoch. Fails if the clock

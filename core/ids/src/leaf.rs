@@ -156,6 +156,7 @@ impl LeafPages {
     pub fn leaves_per_window_millionths(&self) -> u64 {
         let windows = self.inserts / WINDOW_INSERTS;
         let is_window_complete = self.inserts.is_multiple_of(WINDOW_INSERTS);
+        // A partial window has touched fewer leaves and would lower the mean, so it is left out.
         let touches = if is_window_complete || windows == 0 {
             self.leaf_touches
         } else {

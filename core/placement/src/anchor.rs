@@ -29,6 +29,7 @@ const REPLICA_SALT: u64 = 0x616e_6368;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Anchor {
     /// For each bucket, the number of working buckets just after its removal; 0 while it works (A).
+    /// Removing the last working bucket also leaves 0, so lookups first check `working_count`.
     size_at_removal: Vec<u32>,
     /// Replacement of each removed bucket (K).
     successor: Vec<u32>,
@@ -69,6 +70,7 @@ impl Anchor {
             let rehashed = mix(key_hash ^ mix(u64::from(bucket) + 1));
             let mut candidate = scale_hash(rehashed, remaining as usize) as u32;
             // A bucket that was removed no later than `bucket` had already been replaced by then.
+            // The working set only shrank in between, so such a bucket has at least the same size.
             while self.size_at_removal[candidate as usize] >= remaining {
                 candidate = self.successor[candidate as usize];
             }
@@ -94,6 +96,8 @@ impl Anchor {
         let bucket = self.removed.pop()?;
         let index = bucket as usize;
         self.size_at_removal[index] = 0;
+        // `remove` copied the last working bucket into the gap, but left its old entry just beyond
+        // the end of the working set. That entry becomes valid again, which frees the gap.
         let last = self.working_count as usize;
         let displaced = self.working_set[last] as usize;
         self.location[displaced] = last as u32;

@@ -256,14 +256,17 @@ impl Bounded {
         new_nodes: &[NodeId],
     ) {
         let current = *owner;
-        let target = if !self.loads.contains_key(&current) {
+        let has_owner_left = !self.loads.contains_key(&current);
+        let target = if has_owner_left {
             self.choose_node(key, bound)
         } else if new_nodes.is_empty() {
             return;
         } else {
+            // Reaching the current owner ends the walk, and the key stays. Old nodes are passed
+            // over even if they have room by now, so that no key moves between two of them here.
             self.first_fit(key.position, |node, load| {
-                node == current
-                    || (load + key.rows <= bound && new_nodes.binary_search(&node).is_ok())
+                let has_room = load + key.rows <= bound;
+                node == current || (has_room && new_nodes.binary_search(&node).is_ok())
             })
         };
         self.move_rows(key.rows, owner, target);
@@ -271,7 +274,9 @@ impl Bounded {
 
     /// Moves a key off an owner that is above the bound, if another node has room for it.
     fn shed(&mut self, key: KeyRows, owner: &mut NodeId, bound: u32) {
-        if key.rows <= bound && self.loads.get(owner).is_some_and(|load| *load > bound) {
+        let is_overloaded = self.loads.get(owner).is_some_and(|load| *load > bound);
+        // A key with more rows than the bound fits nowhere, so the walk would be wasted.
+        if is_overloaded && key.rows <= bound {
             let target = self.first_fit(key.position, |_, load| load + key.rows <= bound);
             self.move_rows(key.rows, owner, target);
         }

@@ -11,7 +11,7 @@
 //! | `Maglev` | slightly more | table read | table |
 //! | `MultiProbe` | 1/(N+1) | k probes | one point per node |
 //! | `Bounded` | slightly more | ring walk | ring and loads |
-//! | `Anchor` | 1/(N+1) | a few hashes | four integers per bucket |
+//! | `Anchor` | 1/(N+1) | a few hashes | five integers per bucket |
 //! | `Slots` | 1/(N+1), whole slots | table read | table |
 //! | `Range` | by policy | binary search | split points |
 //! | `List`, `Layered` | by policy | search | values |

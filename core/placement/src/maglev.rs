@@ -59,6 +59,7 @@ const BITMAP_THRESHOLD: u32 = 1 << 18;
 /// Populates a table incrementally; five million slots take about a second.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct TableBuilder {
+    /// For each slot, `FREE` or the index of its node in `skips` and the other lists of nodes.
     table: Vec<u32>,
     /// Occupancy bitmap, which stays in cache when the table does not. Empty for small tables.
     occupied: Vec<u64>,
@@ -78,7 +79,7 @@ struct TableBuilder {
 impl TableBuilder {
     fn new(size: u32, permutations: &[Permutation], weights: &[u32]) -> Self {
         let max_weight = weights.iter().copied().max().unwrap_or(0);
-        let empty = permutations.is_empty() || max_weight == 0;
+        let has_no_claimant = permutations.is_empty() || max_weight == 0;
         let bitmap_words = if size > BITMAP_THRESHOLD { (size as usize).div_ceil(64) } else { 0 };
         let first_slot = |permutation: &Permutation| permutation.offset % size.max(1);
         Self {
@@ -91,7 +92,7 @@ impl TableBuilder {
             next_slots: permutations.iter().map(first_slot).collect(),
             credit: alloc::vec![0; permutations.len()],
             next_node_index: 0,
-            free_slots: if empty { 0 } else { size },
+            free_slots: if has_no_claimant { 0 } else { size },
         }
     }
 

@@ -5,8 +5,8 @@
 //! by itself: a partition remains only if, for every condition on the level's column, it may hold a
 //! matching value. The query must read every combination of the remaining partitions.
 //!
-//! For example, 4 regions with 8 hash partitions by user make 32 partitions. `region = eu` leaves 1
-//! · 8 of them, and adding `user = 17` leaves one. `user >= 5` excludes nothing, because hashing
+//! For example, 4 regions with 8 hash partitions by user make 32 partitions. `region = eu` leaves
+//! eight of them, and adding `user = 17` leaves one. `user >= 5` excludes nothing, because hashing
 //! destroys order. All values are compared as strings.
 
 use super::layered::{PartitionLevel, PartitionMethod};

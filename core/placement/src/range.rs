@@ -215,7 +215,9 @@ impl Range {
             let own_load = self.load(node, &sizes);
             let donor_load = self.load(self.partitions[index].node, &sizes);
             let deficit = quota.saturating_sub(own_load);
-            if deficit == 0 || sizes[index] == 0 || donor_load <= own_load + 1 {
+            // With a difference of one key, a move would only swap the two loads.
+            let is_balanced = donor_load <= own_load + 1;
+            if deficit == 0 || sizes[index] == 0 || is_balanced {
                 return;
             }
 
@@ -226,20 +228,25 @@ impl Range {
                 continue;
             }
 
-            // Only the tail of the range moves. Equal keys must stay on one side of the split.
             let end: usize = sizes[..=index].iter().sum();
-            let last_retained = self.sample[end - keys_to_move - 1].clone();
-            let tail = &self.sample[end - keys_to_move..end];
+            let (start, tail_start) = (end - sizes[index], end - keys_to_move);
+            let last_retained = self.sample[tail_start - 1].clone();
+
+            // Only the tail of the range moves. Equal keys must stay on one side of the split, so
+            // taking the last three of `a b b b c` splits at `c`.
+            let tail = &self.sample[tail_start..end];
             let split_key = tail.iter().find(|key| **key != last_retained).cloned();
-            if split_key.is_some_and(|key| self.split(&key)) {
+            if let Some(split_key) = split_key
+                && self.split(&split_key)
+            {
                 self.partitions[index + 1].node = node;
                 continue;
             }
 
-            // The tail is one repeated hot key. Splitting that key off lets the keys before it move
+            // The tail is one repeated hot key, as in `a b b b b`. Splitting at `b` lets `a` move
             // in a later iteration, which is worthwhile while `node` lacks half of its quota.
             let is_far_below_quota = deficit * 2 >= quota;
-            let has_earlier_keys = self.sample[end - sizes[index]] != last_retained;
+            let has_earlier_keys = self.sample[start] != last_retained;
             let is_split_off = is_far_below_quota && has_earlier_keys && self.split(&last_retained);
             if !is_split_off {
                 unsplittable.push(self.partitions[index].start.clone());

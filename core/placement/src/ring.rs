@@ -76,7 +76,7 @@ impl HashSpace {
                 u64::from(u32::from_le_bytes([a, b, c, d])) << 32
             }
             // Murmur3 tokens are signed; flipping the sign bit preserves their order.
-            Self::Cassandra => HashFunction::Cassandra.hash_bytes(hashed.key) ^ 1 << 63,
+            Self::Cassandra => HashFunction::Cassandra.hash_bytes(hashed.key) ^ (1 << 63),
             Self::CassandraRandom => {
                 // Tokens range from 0 to 2^127 inclusive.
                 (random_partitioner_token(hashed.key) >> 63).min(u128::from(u64::MAX)) as u64
@@ -337,6 +337,7 @@ impl Ring {
             while start < end && self.entries[start] < *point {
                 start += 1;
             }
+            // The block moves past this point and the new points before it, which follow later.
             self.entries.copy_within(start..end, start + points_before + 1);
             self.entries[start + points_before] = *point;
             end = start;
@@ -346,6 +347,8 @@ impl Ring {
     /// Advances each bucket's entry index by the number of new `points` in earlier buckets.
     fn patch_index(&mut self, points: &[Point]) {
         for (point_index, (position, _)) in points.iter().enumerate() {
+            // The buckets after this point's, up to and including the next point's, all have the
+            // same `point_index + 1` new points before them.
             let from = self.bucket(*position) + 1;
             let to = match points.get(point_index + 1) {
                 Some((next_position, _)) => self.bucket(*next_position) + 1,

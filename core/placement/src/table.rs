@@ -51,6 +51,7 @@ impl PartitionTable {
         }
         self.nodes = specs.iter().map(|spec| WeightedNode::new(spec.node, spec.weight)).collect();
         valkey::create(&mut self.partition_owners, &self.nodes);
+        // The tool ignores weights when it creates a cluster, so unequal ones need a second step.
         if specs.windows(2).any(|pair| pair[0].weight != pair[1].weight) {
             self.rebalance();
         }
