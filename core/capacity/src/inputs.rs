@@ -182,6 +182,11 @@ impl Inputs {
         Ok(inputs)
     }
 
+    /// The shard count that the user chose, or `None` if the planner should recommend one.
+    pub(crate) fn manual_shards(&self) -> Option<u32> {
+        (self.shards != 0).then_some(self.shards)
+    }
+
     /// The utilization limit, as a fraction.
     pub(crate) fn target(&self) -> f64 {
         self.target_percent / 100.0

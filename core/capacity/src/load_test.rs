@@ -107,7 +107,8 @@ impl LoadTest {
         let cost_ratio = design.read_time(inputs) / design.write_time(inputs);
         let rows = row_counts(cost_ratio, MAX_LOADED_ROWS / keys)
             .ok_or("the costs of a read and a write differ too much to simulate")?;
-        // The factor is a whole number, because reports show it.
+        // The factor covers both reductions: fewer shards and a lower rate. It is rounded up to a
+        // whole number, because reports show it, and the rate and the slowdown follow from it.
         let factor = ceil(peak / sampled_rate.min(MAX_RATE)) as f64;
         let rate = peak / factor;
         Ok(Self {
@@ -250,6 +251,9 @@ impl Measurement {
 
 /// The simulator has one price per row, so row counts express the cost of a read relative to a
 /// write. Returns the smallest counts that come close enough to `cost_ratio`, if any do.
+///
+/// For example, a written row is charged twice, so one row read and two written give a ratio of
+/// 1/4.
 fn row_counts(cost_ratio: f64, max_read_rows: u32) -> Option<RowCounts> {
     (1..=MAX_WRITTEN_ROWS).find_map(|per_write| {
         let exact = cost_ratio * f64::from(per_write * CHARGES_PER_WRITTEN_ROW);

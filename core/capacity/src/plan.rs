@@ -77,9 +77,11 @@ impl Plan {
         let mut alternatives = unsharded(base, &inputs, &last_month);
         let last_resort = sharded(base, &inputs, &last_month);
         // A shard count that the user entered overrides the search.
-        let simplest_fit = match inputs.shards {
-            0 => alternatives.iter().find(|alternative| alternative.sizing.fits(&inputs)).copied(),
-            _ => None,
+        let simplest_fit = match inputs.manual_shards() {
+            None => {
+                alternatives.iter().find(|alternative| alternative.sizing.fits(&inputs)).copied()
+            }
+            Some(_) => None,
         };
         let Alternative { remedy, sizing } = simplest_fit.unwrap_or(last_resort);
         alternatives.push(last_resort);
@@ -119,6 +121,7 @@ fn apply(remedy: Remedy, design: Design, inputs: &Inputs) -> Vec<Design> {
         Remedy::LargerMachine => {
             (2..=inputs.max_size).map(|machine_size| Design { machine_size, ..design }).collect()
         }
+        // Serving reads needs a follower, and must not lower the replication that the user chose.
         Remedy::ReadReplicas => (inputs.replicas.max(2)..=inputs.read_replicas)
             .map(|replicas| Design { replicas, follower_reads: true, ..design })
             .collect(),
@@ -129,20 +132,22 @@ fn apply(remedy: Remedy, design: Design, inputs: &Inputs) -> Vec<Design> {
 
 /// The better of the sharded designs with and without an added index.
 fn sharded(base: Design, inputs: &Inputs, demand: &Demand) -> Alternative {
-    let is_manual = inputs.shards != 0;
+    let manual_shards = inputs.manual_shards();
     let shard = |design: Design| {
-        let shards = if is_manual { inputs.shards } else { shards_needed(design, inputs, demand) };
+        let shards = manual_shards.unwrap_or_else(|| shards_needed(design, inputs, demand));
         Design { shards, ..design }.size(inputs, demand)
     };
     let plain = shard(Design { adds_index: false, ..base });
     let indexed = shard(Design { adds_index: true, ..base });
-    let remedy = if is_manual { Remedy::Manual } else { Remedy::Shards };
+    let remedy = if manual_shards.is_some() { Remedy::Manual } else { Remedy::Shards };
     Alternative { remedy, sizing: better(plain, indexed, inputs) }
 }
 
 /// The fewest shards, but at least two, over which the load of an unsharded design must be spread
 /// for the busiest of them to fit.
 fn shards_needed(design: Design, inputs: &Inputs, demand: &Demand) -> u32 {
+    // If one machine would be 300 % busy and the skew is 10 %, the busiest of n shards is 330 % / n
+    // busy. A limit of 70 % then requires five.
     let load = design.size(inputs, demand).utilization() * one_plus(inputs.skew_percent);
     ceil(load / inputs.target() + ROUNDING_MARGIN).clamp(2, MAX_SHARDS) as u32
 }
