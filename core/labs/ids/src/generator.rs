@@ -78,6 +78,27 @@ pub enum StallReason {
     FieldOverflow = 3,
 }
 
+impl StallReason {
+    /// `now_millis` is the clock reading at which the generator failed.
+    fn from_error(error: GenerateError, now_millis: u64) -> Self {
+        match error {
+            // The error does not say why to wait. An exhausted sequence waits for the next
+            // millisecond, and a clock that is just one millisecond behind looks the same.
+            GenerateError::WaitUntil(until) if until <= now_millis + 1 => Self::SequenceExhausted,
+            GenerateError::WaitUntil(_) => Self::WaitingForClock,
+            GenerateError::ClockRegression(_) => Self::ClockRegressed,
+            GenerateError::Exhausted
+            | GenerateError::TimeOutOfRange
+            | GenerateError::NodeOutOfRange => Self::FieldOverflow,
+        }
+    }
+
+    /// Whether the unserved requests wait for a later tick, rather than being rejected.
+    fn defers_requests(self) -> bool {
+        matches!(self, Self::SequenceExhausted | Self::WaitingForClock)
+    }
+}
+
 impl GeneratorNode {
     /// Resumes after `issued` IDs.
     fn start(config: &Rc<GeneratorConfig>, issued: u32, ctx: &mut Context<'_, Self>) -> Self {
@@ -150,41 +171,38 @@ impl GeneratorNode {
         new_requests
     }
 
+    /// Fills `batch` with `count` IDs. Returns the reason if the generator stalls before that.
+    fn issue_ids(
+        &mut self,
+        count: u32,
+        batch: &mut IdBatch,
+        ctx: &mut Context<'_, Self>,
+    ) -> Option<StallReason> {
+        let now_millis = unix_millis(ctx.wall);
+        for _ in 0..count {
+            match self.generator.generate(now_millis, ctx.rng) {
+                Ok(id) => batch.ids.push(id),
+                Err(error) => return Some(StallReason::from_error(error, now_millis)),
+            }
+        }
+        None
+    }
+
     /// Serves the deferred and the new requests, until all are done or the generator stalls.
     fn generate_batch(&mut self, ctx: &mut Context<'_, Self>) {
         let new_requests = self.admit_requests();
-        let now_millis = unix_millis(ctx.wall);
+        let requests = self.deferred + new_requests;
         let mut batch = IdBatch::new(&self.config, ctx.true_time);
-        let (mut remaining, mut stall) = (self.deferred + new_requests, None);
-        while remaining > 0 {
-            match self.generator.generate(now_millis, ctx.rng) {
-                Ok(id) => {
-                    batch.ids.push(id);
-                    remaining -= 1;
-                }
-                Err(GenerateError::WaitUntil(until)) => {
-                    let is_next_millisecond = until <= now_millis + 1;
-                    stall = Some(if is_next_millisecond {
-                        StallReason::SequenceExhausted
-                    } else {
-                        StallReason::WaitingForClock
-                    });
-                    // The batch reports only newly deferred requests; earlier batches reported the
-                    // rest.
-                    batch.deferred = remaining.saturating_sub(self.deferred);
-                    break;
-                }
-                Err(error) => {
-                    stall = Some(match error {
-                        GenerateError::ClockRegression(_) => StallReason::ClockRegressed,
-                        _ => StallReason::FieldOverflow,
-                    });
-                    batch.rejected = remaining;
-                    remaining = 0;
-                }
-            }
+        let stall = self.issue_ids(requests, &mut batch, ctx);
+        let unserved = requests - batch.ids.len() as u32;
+        if stall.is_some_and(StallReason::defers_requests) {
+            // The batch reports only the growth of the backlog; earlier batches reported the rest.
+            batch.deferred = unserved.saturating_sub(self.deferred);
+            self.deferred = unserved;
+        } else {
+            batch.rejected = unserved;
+            self.deferred = 0;
         }
-        self.deferred = remaining;
         self.issued += batch.ids.len() as u32;
         self.last_id = batch.ids.last().copied().or(self.last_id);
 

@@ -34,12 +34,14 @@ pub(crate) fn predict_ppm(strategy: &Strategy, before: Topology<'_>, after: Topo
     let (old, new) = (before.nodes.len() as u64, after.nodes.len() as u64);
     match strategy {
         Strategy::Range { .. } | Strategy::List { .. } | Strategy::Directory => 0,
+        // With as many nodes as before, at most weights have changed, which these ignore.
         _ if old == new && !strategy.supports_weights() => 0,
         Strategy::Modulo => modulo_movement(before.nodes, after.nodes),
         // The last node takes over the removed bucket's number, so its own keys move too.
         Strategy::Jump if new < old && !removes_last_bucket(before.map, after.nodes) => {
             // With n = `old`, the removed node's 1/n moves. The last bucket's 1/n spreads over the
             // n-1 remaining buckets, one of which is the same node, so (n-2)/(n-1) of it moves.
+            // The sum is (2n-3) / (n(n-1)).
             fraction_ppm(2 * old - 3, old * (old - 1).max(1))
         }
         Strategy::Jump | Strategy::MultiProbe { .. } | Strategy::Anchor { .. } => {
@@ -66,7 +68,8 @@ fn has_formula(strategy: &Strategy, before: &[WeightedNode], after: &[WeightedNo
         // In tree-based rendezvous hashing, every change alters the weights of whole branches. Keys
         // therefore also move between unchanged nodes, in numbers that depend on the tree's shape.
         Strategy::Skeleton { .. } => false,
-        // Each removal under jump hashing may renumber a node that a later one removes.
+        // Each removal under jump hashing may renumber a node that a later one removes. The formula
+        // therefore covers any number of joins, but only one removal.
         Strategy::Jump => new_node_count + 1 >= old_node_count,
         // AnchorHash has `capacity` buckets. Exceeding that doubles them and reassigns all keys.
         Strategy::Anchor { capacity } => new_node_count <= old_node_count.max(*capacity as usize),

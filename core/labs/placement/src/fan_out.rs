@@ -83,6 +83,7 @@ fn is_salted(keys: &KeySet, count: usize) -> bool {
         let key = keys.key(index);
         &key[first_part(key).len()..]
     };
+    // Neighbors may share a suffix, but constant or absent suffixes do not count as ascending.
     has_random_prefix
         && (1..count).all(|index| suffix(index - 1) <= suffix(index))
         && suffix(0) < suffix(count - 1)

@@ -123,6 +123,7 @@ impl KeyCache {
             .previous
             .keys(loads)
             .or_else(|| self.key_collector.step(loads, &self.files, max_new_keys).map(Rc::new));
+        // A reused set never passes through the collector, so a finished set gives its own count.
         let count_after = finished.as_deref().map_or(self.key_collector.count(), KeySet::len);
         self.work_done += COST_PER_KEY * count_after.saturating_sub(count_before) as u64;
         if let Some(keys) = finished {

@@ -113,6 +113,8 @@ impl Membership {
     pub(crate) fn apply(&mut self, change: &PlacementChange, placement: &mut PlacementMap) {
         match change {
             PlacementChange::Initial => {}
+            // A batch comes from one command, so its first step shows the kind of all. New weights
+            // apply together, since a map that rebalanced after each would move keys needlessly.
             PlacementChange::Batch(steps)
                 if matches!(steps.first(), Some(PlacementChange::SetWeight { .. })) =>
             {

@@ -56,6 +56,15 @@ struct InFlightOp {
     acked_writes_at_start: u64,
 }
 
+/// A thread of the embedding program, which runs one operation at a time.
+#[derive(Clone, Copy, Debug, Default)]
+struct Worker {
+    /// The operation that the worker is waiting for.
+    in_flight: Option<InFlightOp>,
+    /// The write of a read-modify-write, which the worker issues next.
+    follow_up: Option<StorageOp>,
+}
+
 /// A running engine with its workers. A crash discards it, and `boot` recovers a new one from the
 /// disk.
 #[derive(Clone, Debug)]
@@ -69,8 +78,8 @@ pub struct Process {
     /// The files including writes that are not durable yet.
     files: Files,
     keys: KeyGenerator,
-    /// The operation that each worker is waiting for. The snapshot reader, if any, comes last.
-    workers: Vec<Option<InFlightOp>>,
+    /// The snapshot reader, if any, comes last.
+    workers: Vec<Worker>,
     /// Reads that the disk has not completed yet.
     pending_reads: Vec<BlockRead>,
     started_ops: u64,
@@ -78,8 +87,6 @@ pub struct Process {
     acked_writes: u64,
     /// The number of keys that the workload has added beyond its initial key space.
     inserted_keys: u32,
-    /// Each worker's pending write of a read-modify-write.
-    follow_up: Vec<Option<StorageOp>>,
     /// Write completions already delivered to the engine.
     delivered_write_completions: u32,
     /// Disk I/O since the last operation completed; reported with the next one.
@@ -117,14 +124,19 @@ impl Process {
     /// The number of workers that have an operation in flight.
     #[must_use]
     pub fn busy_worker_count(&self) -> usize {
-        self.workers.iter().flatten().count()
+        self.workers.iter().filter(|worker| worker.in_flight.is_some()).count()
+    }
+
+    /// The ordinary workers are numbered from 0, and the snapshot reader follows them.
+    fn is_snapshot_reader(&self, worker: u32) -> bool {
+        worker == self.config.workload.workers
     }
 
     fn start_next_op(&mut self, worker: u32, ctx: Ctx<'_, '_>) {
-        // Only the snapshot reader has no slot in `follow_up`.
-        let Some(follow_up) = self.follow_up.get_mut(worker as usize) else {
+        if self.is_snapshot_reader(worker) {
             return self.step_snapshot_reader(worker, ctx);
-        };
+        }
+        let Some(Worker { follow_up, .. }) = self.workers.get_mut(worker as usize) else { return };
         let PlannedOp { op, follow_up: next } = match *follow_up {
             Some(write) => PlannedOp::single(write),
             None => self.config.workload.next_op(
@@ -164,7 +176,7 @@ impl Process {
     /// Starts a worker's operation. A read sees the snapshot `read_ts`, or the latest data for
     /// `None`.
     fn submit(&mut self, worker: u32, op: StorageOp, read_ts: Option<Timestamp>, ctx: Ctx<'_, '_>) {
-        let Some(in_flight) = self.workers.get_mut(worker as usize) else { return };
+        let Some(Worker { in_flight, .. }) = self.workers.get_mut(worker as usize) else { return };
         *in_flight =
             Some(InFlightOp { op, started_at: ctx.now, acked_writes_at_start: self.acked_writes });
         let mut out = EngineOutput::default();
@@ -211,13 +223,14 @@ impl Process {
     fn complete_op(&mut self, completion: Completion, ctx: Ctx<'_, '_>) {
         // Operations are submitted under their worker's index.
         let Completion { op_id: worker, response, cost } = completion;
-        let in_flight = self.workers.get_mut(worker as usize).and_then(Option::take);
+        let in_flight =
+            self.workers.get_mut(worker as usize).and_then(|state| state.in_flight.take());
         let Some(InFlightOp { op, started_at, acked_writes_at_start }) = in_flight else { return };
-        let EngineWorkload { workers, snapshot_window, think_time, .. } = self.config.workload;
+        let EngineWorkload { snapshot_window, think_time, .. } = self.config.workload;
         let context = OpContext {
             version_count: self.mvcc().map(Mvcc::version_count),
             scan_limit: if let StorageOp::Scan { limit, .. } = op { limit } else { 0 },
-            is_snapshot_scan: worker == workers,
+            is_snapshot_scan: self.is_snapshot_reader(worker),
             has_snapshot_window: snapshot_window.is_some(),
             overlapping_writes: self.acked_writes - acked_writes_at_start,
             think_time,
@@ -286,6 +299,7 @@ impl Machine for Process {
     fn boot(config: &Rc<EngineNodeConfig>, disk: &EngineDisk, ctx: &mut Context<'_, Self>) -> Self {
         let Recovered { engine, mut bytes_read } =
             DiskEngine::open(config.engine, config.bugs, &disk.files);
+        // Preloaded keys are recovered like those of an earlier run, so the checker learns of them.
         let is_restart = disk.was_ever_written || config.workload.is_preloaded();
         // The recovered entries go into the trace, where the checker looks for lost writes.
         let mut entries =
@@ -306,6 +320,7 @@ impl Machine for Process {
         ctx.read_disk(Timer::Recovered, bytes_read);
         let EngineWorkload { workers, key_count, distribution, snapshot_window, .. } =
             config.workload;
+        let worker_count = workers as usize + usize::from(snapshot_window.is_some());
         Self {
             config: config.clone(),
             engine,
@@ -314,12 +329,11 @@ impl Machine for Process {
             files: disk.files.clone(),
             // Engine keys are integers, so the generator needs no pattern for key names.
             keys: KeyGenerator::new("", key_count, distribution),
-            workers: alloc::vec![None; workers as usize + usize::from(snapshot_window.is_some())],
+            workers: alloc::vec![Worker::default(); worker_count],
             pending_reads: Vec::new(),
             started_ops: 0,
             acked_writes: 0,
             inserted_keys: 0,
-            follow_up: alloc::vec![None; workers as usize],
             delivered_write_completions: 0,
             unreported_bytes_written: 0,
             unreported_bytes_read: bytes_read,

@@ -45,6 +45,19 @@ impl AckedWrite {
     fn visible(self) -> Option<Entry> {
         self.entry.value_len.map(|_| self.entry)
     }
+
+    /// Checks a read that began after `acks_at_start` acknowledgements and returned `found`, which
+    /// no later write explains. Returns `None` if only an older write can decide.
+    fn decide(self, acks_at_start: u64, found: Option<Entry>) -> Option<ReadCheck> {
+        if self.visible() == found {
+            return Some(ReadCheck::Correct);
+        }
+        // If this write was acknowledged before the read began, the read may see nothing older.
+        let older_writes_are_stale = self.number <= acks_at_start;
+        // An entry that is not older than this write, yet matches none, was never acknowledged.
+        let is_unacknowledged = found.is_some_and(|found| found.seq >= self.entry.seq);
+        (older_writes_are_stale || is_unacknowledged).then_some(ReadCheck::Wrong)
+    }
 }
 
 /// The result of a recovery that lost a key's last write.
@@ -75,33 +88,28 @@ impl KeyHistory {
         let expected = self.last.entry;
         let Some(recovered) = recovered else { return expected.value_len.is_none() };
         // An engine reuses the sequence numbers of the writes that it lost, so after a loss they no
-        // longer show which write is the later one.
+        // longer show which write is the later one. Any entry but the known survivor is then new.
         let is_current = match self.loss {
             Some(loss) => loss.survivor != Some(recovered),
             None => recovered.seq >= expected.seq,
         };
         // A WAL that is not yet truncated may hold an older tombstone of a deleted key.
-        is_current || (recovered.value_len, expected.value_len) == (None, None)
+        let are_both_tombstones = recovered.value_len.is_none() && expected.value_len.is_none();
+        is_current || are_both_tombstones
     }
 
     /// Checks a read that began after `acks_at_start` acknowledgements and returned `found`.
     fn check(&self, acks_at_start: u64, found: Option<Entry>) -> ReadCheck {
         // Go back through the key's states until one matches or the older ones are ruled out.
-        for write in [Some(self.last), self.previous] {
-            // The key was absent before its first write.
-            let Some(write) = write else {
-                return if found.is_none() { ReadCheck::Correct } else { ReadCheck::Wrong };
-            };
-            if write.visible() == found {
-                return ReadCheck::Correct;
-            }
-            let older_writes_are_stale = write.number <= acks_at_start;
-            let is_too_new = found.is_some_and(|found| found.seq >= write.entry.seq);
-            if older_writes_are_stale || is_too_new {
-                return ReadCheck::Wrong;
-            }
+        if let Some(result) = self.last.decide(acks_at_start, found) {
+            return result;
         }
-        ReadCheck::Unchecked
+        match self.previous {
+            Some(previous) => previous.decide(acks_at_start, found).unwrap_or(ReadCheck::Unchecked),
+            // The key was absent before its first write.
+            None if found.is_none() => ReadCheck::Correct,
+            None => ReadCheck::Wrong,
+        }
     }
 }
 
@@ -175,6 +183,8 @@ impl ReferenceModel {
         for (key, history) in before.keys.scan((Bound::Unbounded, Bound::Unbounded)) {
             let survivor = self.keys.get(key).map(|(_, found)| found.last.entry);
             if !history.survives_in(survivor) {
+                // An earlier recovery may already have counted this loss. The number 0 puts the
+                // write before every future read, so that each must return it.
                 newly_lost += u64::from(history.loss.is_none());
                 let last = AckedWrite { number: 0, entry: history.last.entry };
                 let loss = Some(Loss { survivor });

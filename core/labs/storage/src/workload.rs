@@ -205,7 +205,8 @@ impl EngineWorkload {
         match keyword {
             "reads" => self.reads_ppm = fraction_ppm,
             "scans" => self.scans_ppm = fraction_ppm,
-            _ => self.deletes_ppm = fraction_ppm,
+            "deletes" => self.deletes_ppm = fraction_ppm,
+            _ => unreachable!("`{keyword}` is not a kind of operation"),
         }
         if self.reads_ppm + self.scans_ppm + self.deletes_ppm > ALL_OPS_PPM {
             let message = "`reads`, `scans` and `deletes` add up to more than 100%";
