@@ -74,7 +74,7 @@ fn has_formula(strategy: &Strategy, before: &[WeightedNode], after: &[WeightedNo
         // AnchorHash has `capacity` buckets. Exceeding that doubles them and reassigns all keys.
         Strategy::Anchor { capacity } => new_node_count <= old_node_count.max(*capacity as usize),
         // Cassandra's tokens bisect the longest arcs, so a node's share depends on the layout.
-        Strategy::Ring { space: HashSpace::Cassandra, .. } => false,
+        Strategy::Ring { space: HashSpace::Cassandra | HashSpace::CassandraRandom, .. } => false,
         // libketama gives a node points in proportion to its share of the total weight. Unless all
         // weights are equal, a change therefore adds or removes points of the other nodes too.
         Strategy::Ring { space: HashSpace::Ketama, .. } => [before, after].iter().all(|nodes| {

@@ -88,6 +88,7 @@ fn expected_movement_matches_actual() {
     for (strategy, changes) in [
         ("jump, 5 nodes", "at 1s leave n2\nat 2s leave n5"),
         ("cassandra, 4 nodes", "at 1s join n5"),
+        ("cassandra, 4 nodes, random", "at 1s join n5"),
         ("skeleton, 12 nodes", "at 1s leave n2"),
         ("anchor, 4 nodes", "at 1s join n5 n6 n7 n8\nat 2s join n9"),
         ("modulo, 4 nodes", "at 1s join n5"),
