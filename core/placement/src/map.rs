@@ -353,6 +353,10 @@ impl Placement for PlacementMap {
         self.inner().owner(key)
     }
 
+    fn needs_key_bytes(&self) -> bool {
+        self.inner().needs_key_bytes()
+    }
+
     fn place_keys(
         &self,
         keys: &KeySet,
@@ -376,5 +380,16 @@ impl Placement for PlacementMap {
 
     fn leave(&mut self, node: NodeId) {
         self.inner_mut().leave(node);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Placement, PlacementMap, Strategy};
+
+    #[test]
+    fn needs_key_bytes_if_its_strategy_does() {
+        assert!(PlacementMap::new(&Strategy::Directory).needs_key_bytes());
+        assert!(!PlacementMap::new(&Strategy::Jump).needs_key_bytes());
     }
 }
