@@ -16,7 +16,7 @@
 //! A write buffer, a consumer, a standby, a saga or a column migration may still be finishing the
 //! workload's writes after the traffic has stopped. A `final-audit` that fails at that moment may
 //! merely be too early, so with such a part it is repeated on the final state. The same goes for
-//! row expiry, which deletes the workload's rows later.
+//! row expiry and partition retention, which delete the workload's rows later.
 //!
 //! An audit can neither pass nor fail once a part has sent the workload's writes to a place that
 //! the audit does not read, such as a promoted standby (see `diversion`).

@@ -140,7 +140,7 @@ impl Deployment {
     /// Whether the part may still change the workload's tables after the traffic has stopped.
     pub fn has_background_work(&self) -> bool {
         self.backlog_metric().is_some()
-            || matches!(self.kind().command.keyword, "migrate-column" | "expire")
+            || matches!(self.kind().command.keyword, "migrate-column" | "expire" | "retention")
     }
 
     /// The keyword and the name, as in `cache posts`.

@@ -167,7 +167,8 @@ impl SqlInvariant {
             Self::Workload(invariant @ TrafficInvariant::ConsistentTables) => {
                 if is_audit_premature(cluster) {
                     let reason = "the `final-audit` fails, but a write buffer, consumer, standby, \
-                                  saga, migration or row expiry had unfinished work at the end";
+                                  saga, migration, row expiry or retention policy had unfinished \
+                                  work at the end";
                     return Some(EvidenceGap::with_detail(reason, workload.describe(invariant)));
                 }
                 if may_audit_lag(cluster) {

@@ -127,6 +127,12 @@ impl Observer for RetentionObserver {
         self.tiers().map_or(0, |tiers| tiers.hot + tiers.cold)
     }
 
+    fn has_rows_to_expire(&self, tables: Tables<'_>) -> bool {
+        let has_rows = self.sizes.range(i64::MIN, i64::MAX).next().is_some();
+        // `sizes` lacks the rows of a commit that is still being applied.
+        self.spec.drop_after.is_some() && (has_rows || !tables.is_settled())
+    }
+
     fn verdict(&self, keyword: &str, _: Tables<'_>) -> Option<Verdict> {
         let applies = keyword == "safe-retention" && self.spec.drop_after.is_some();
         applies.then(|| match (&self.violation, self.dropped_rows) {
