@@ -46,16 +46,26 @@ pub(super) struct RetryObserver {
     statements: u64,
     retries: u64,
     denied: u64,
+    /// Whether a statement has used the last attempt that the policy allows.
+    has_last_attempt: bool,
     violation: Option<Verdict>,
 }
 
 impl RetryObserver {
     pub(super) fn new(spec: RetrySpec) -> Self {
-        Self { spec, statements: 0, retries: 0, denied: 0, violation: None }
+        Self {
+            spec,
+            statements: 0,
+            retries: 0,
+            denied: 0,
+            has_last_attempt: false,
+            violation: None,
+        }
     }
 
     fn on_retry(&mut self, attempt: u64, seq: u32) {
         self.retries += 1;
+        self.has_last_attempt |= attempt == self.spec.attempts;
         let is_over_budget =
             self.spec.budget.is_some_and(|share| self.retries * MILLION > self.statements * share);
         if self.violation.is_none() && (is_over_budget || attempt > self.spec.attempts) {
@@ -102,6 +112,10 @@ impl Observer for RetryObserver {
         (keyword == INVARIANT).then(|| match &self.violation {
             Some(violation) => violation.clone(),
             None if self.retries == 0 => Verdict::Untested("no statement was retried"),
+            // A policy that never had to give up has not shown that it can enforce its limits.
+            None if self.denied == 0 && !self.has_last_attempt => {
+                Verdict::Untested("the retries reached neither the attempt limit nor the budget")
+            }
             None => Verdict::Holds(self.summary()),
         })
     }
