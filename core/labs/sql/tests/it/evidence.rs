@@ -170,7 +170,7 @@ workload 50/s, from 300ms, for 300ms, \"update posts set likes = likes + 1 where
     },
     Case {
         invariant: "cache-freshness",
-        scenario: "sql 1 shard, 1 cache\ncache posts\nat 0s ann: run \"$posts\"
+        scenario: "sql 1 shard, 1 cache\ncache posts, ttl 200ms\nat 0s ann: run \"$posts\"
 workload 50/s, from 300ms, \"select likes from posts where id = 1\", \"update posts set likes = likes + 1 where id = 1\"\nend 1s",
         variants: &[NO_TRAFFIC, EMPTY_TABLE, FAILING_UPDATES, Add("at 0s crash cache1"), Replace("cache posts", "cache psots")],
     },

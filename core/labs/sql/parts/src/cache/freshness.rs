@@ -103,10 +103,10 @@ impl WriteHistory {
         self.rewrites.last().is_some_and(|rewrite| *rewrite > time)
     }
 
-    /// Whether any write to `key` has changed a column of `fill`, or added or removed a row. No
-    /// other write can make the fill stale.
-    pub(super) fn has_relevant_write(&self, key: &Key, fill: &Fill) -> bool {
-        self.writes_to(key).any(|write| {
+    /// The latest write to `key` that has changed a column of `fill`, or added or removed a row. No
+    /// other kind of write can make the fill stale.
+    pub(super) fn last_relevant_write(&self, key: &Key, fill: &Fill) -> Option<&Write> {
+        self.writes_to(key).find(|write| {
             let Images { before, after } = write.change.project(&fill.reply.columns);
             before != after
         })

@@ -86,8 +86,6 @@ struct Totals {
     coalesced: u64,
     /// The hits that cache nodes have sent, including those that were lost or came too late.
     hits: u64,
-    /// The checked hits on columns that a write to their key had changed. No other hit can be stale.
-    hits_after_write: u64,
     /// The hits on a value from before a rewrite of the table, or on one that no column of a table
     /// stores.
     unchecked_hits: u64,
@@ -113,6 +111,9 @@ pub(super) struct CacheObserver {
     recent_fetches: VecDeque<Time>,
     invalidations: CowLog<Invalidation>,
     totals: Totals,
+    /// The time of the earliest write that a checked hit could have lacked, because it changed the
+    /// hit's row in the cached columns.
+    first_write_at: Option<Time>,
     /// Whether a value was staler than the invariant allows, but may have come from a lagging
     /// index.
     has_doubtful_value: bool,
@@ -129,6 +130,7 @@ impl CacheObserver {
             recent_fetches: VecDeque::new(),
             invalidations: CowLog::default(),
             totals: Totals::default(),
+            first_write_at: None,
             has_doubtful_value: false,
             violation: None,
         }
@@ -136,6 +138,13 @@ impl CacheObserver {
 
     fn has_only_unchecked_hits(&self) -> bool {
         self.totals.hits > 0 && self.totals.unchecked_hits == self.totals.hits
+    }
+
+    /// Whether the run ended before any hit could have violated the invariant. A hit is too stale
+    /// only if it lacks a write that is older than the TTL, but leases forbid a stale set at once.
+    fn is_run_too_short(&self, now: Time) -> bool {
+        !self.spec.has_leases
+            && self.first_write_at.is_some_and(|write| now.since(write) <= self.spec.ttl)
     }
 
     /// The number of cacheable reads, however they were answered.
@@ -276,8 +285,8 @@ impl CacheObserver {
             self.totals.unchecked_hits += 1;
             return;
         }
-        self.totals.hits_after_write +=
-            u64::from(self.history.has_relevant_write(&fetch.key, fill));
+        let written_at = self.history.last_relevant_write(&fetch.key, fill).map(|write| write.at);
+        self.first_write_at = [self.first_write_at, written_at].into_iter().flatten().min();
         let Some(since) = since else { return };
 
         // The hit is stale. If the entry itself is young enough, an index may be at fault instead.
@@ -344,20 +353,23 @@ impl Observer for CacheObserver {
         if keyword == "cache-hit-rate" { self.read_count() } else { 0 }
     }
 
-    fn verdict(&self, keyword: &str, _: Tables<'_>) -> Option<Verdict> {
-        let Totals { hits, hits_after_write, unchecked_hits, stale_hits, .. } = self.totals;
+    fn verdict(&self, keyword: &str, tables: Tables<'_>) -> Option<Verdict> {
+        let Totals { hits, unchecked_hits, stale_hits, .. } = self.totals;
         (keyword == INVARIANT).then(|| match &self.violation {
             Some(violation) => violation.clone(),
             None if self.has_doubtful_value => {
                 Verdict::Untested("an outdated value may come from an asynchronous index")
             }
             None if hits == 0 => Verdict::Untested("no read hit the cache"),
-            None if hits_after_write == 0 && unchecked_hits > 0 => Verdict::Untested(
+            None if self.first_write_at.is_none() && unchecked_hits > 0 => Verdict::Untested(
                 "a view, partition, schema change or whole-row value left the hits unchecked",
             ),
-            None if hits_after_write == 0 => {
+            None if self.first_write_at.is_none() => {
                 Verdict::Untested("no hit followed a change to its row in the cached columns")
             }
+            None if self.is_run_too_short(tables.now()) => Verdict::Untested(
+                "the run ended within one TTL of the first change to a cached row",
+            ),
             None => {
                 let checked = pluralize(hits - unchecked_hits, "hit");
                 let text = format!("{checked} checked, {stale_hits} stale within the bound");
