@@ -12,7 +12,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::{String, ToString};
 use alloc::{format, rc::Rc, vec::Vec};
 use shardlab_base::tagged;
-use shardlab_sql::parse::scanner::starts_with_keyword;
+use shardlab_sql::parse::scanner::{Token, scan, starts_with_keyword};
 
 const MAX_TEMPLATES: usize = 32;
 const MAX_PARAMETERS: usize = 16;
@@ -64,6 +64,17 @@ pub struct Templates {
     parameters: BTreeMap<String, Distribution>,
 }
 
+/// Whether the statement changes rows, either itself or in its WITH clause.
+fn is_write(sql: &str) -> bool {
+    const WRITES: [&str; 4] = ["insert", "update", "delete", "merge"];
+    if !starts_with_keyword(sql, &["with"]) {
+        return starts_with_keyword(sql, &WRITES);
+    }
+    // A nested or main statement follows a bracket, whereas the UPDATE of FOR UPDATE does not.
+    let tokens: Vec<Token<'_>> = scan(sql).collect();
+    tokens.windows(2).any(|pair| pair[0].is_any(&["(", ")"]) && pair[1].is_any(&WRITES))
+}
+
 impl Templates {
     pub(crate) fn add_setup(&mut self, sql: &str) -> Result<(), String> {
         let statements = split(sql, sql)?;
@@ -100,12 +111,10 @@ impl Templates {
         templates.any(|template| *template.name == *name && template.transactions.len() > 1)
     }
 
-    /// Whether some template has a statement that begins with a keyword that changes rows.
+    /// Whether some template has a statement that is meant to change rows.
     pub(super) fn has_write(&self) -> bool {
         let transactions = self.templates.iter().flat_map(|template| &template.transactions);
-        transactions
-            .flat_map(|transaction| &transaction.body)
-            .any(|sql| starts_with_keyword(sql, &["insert", "update", "delete", "merge"]))
+        transactions.flat_map(|transaction| &transaction.body).any(|sql| is_write(sql))
     }
 
     pub(crate) fn names(&self) -> Vec<&str> {
