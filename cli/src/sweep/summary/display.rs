@@ -46,7 +46,8 @@ impl SweepSummary {
             (name, json!({ "min": min, "median": median, "max": max }))
         };
         let warning = |(Warning { line, message }, seeds): (Warning, u64)| json!({ "line": line, "message": message, "seeds": seeds });
-        let passed = self.seeds_where(|record| SeedOutcome::of(record) == SeedOutcome::Passed);
+        let passed =
+            self.seeds_where(|record| SeedOutcome::from_record(record) == SeedOutcome::Passed);
         json!({
             "title": self.title,
             // Despite its name, this field holds only a hash of the scenario's text.

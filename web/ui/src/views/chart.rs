@@ -5,8 +5,8 @@
 //! arrow keys, unlike the playhead, which marks the current time. The *readout* is the line of text
 //! above a chart, which gives the values at the cursor.
 
-mod export_menu;
-mod heat_map;
+pub mod export_menu;
+pub mod heat_map;
 
 use leptos::html;
 use leptos::prelude::*;
