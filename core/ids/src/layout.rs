@@ -23,6 +23,7 @@ pub enum FieldRole {
     TypeTag,
     /// A counter that the generator increments.
     Sequence,
+    /// Bits drawn from the RNG, which make collisions unlikely without coordination.
     Random,
 }
 
@@ -68,7 +69,7 @@ pub fn width(fields: &[BitField], predicate: impl Fn(FieldRole) -> bool) -> u32 
 
 /// Builds an ID, truncating components to their field widths.
 #[must_use]
-pub fn pack(fields: &[BitField], mut parts: IdComponents) -> u128 {
+pub fn pack(fields: &[BitField], mut components: IdComponents) -> u128 {
     let (mut id, mut shift) = (0, 0);
     // Starting at the least significant field, each one consumes the low bits of its component.
     for field in fields.iter().rev() {
@@ -79,13 +80,13 @@ pub fn pack(fields: &[BitField], mut parts: IdComponents) -> u128 {
         };
         let value = match field.role {
             FieldRole::Fixed(constant) => low_bits(u128::from(constant), field.bits),
-            FieldRole::Time { .. } => take_bits(&mut parts.time),
-            FieldRole::Node => take_bits(&mut parts.node),
-            FieldRole::TypeTag => take_bits(&mut parts.type_tag),
-            FieldRole::Sequence => take_bits(&mut parts.sequence),
+            FieldRole::Time { .. } => take_bits(&mut components.time),
+            FieldRole::Node => take_bits(&mut components.node),
+            FieldRole::TypeTag => take_bits(&mut components.type_tag),
+            FieldRole::Sequence => take_bits(&mut components.sequence),
             FieldRole::Random => {
-                let value = low_bits(parts.random, field.bits);
-                parts.random = parts.random.checked_shr(field.bits).unwrap_or(0);
+                let value = low_bits(components.random, field.bits);
+                components.random = components.random.checked_shr(field.bits).unwrap_or(0);
                 value
             }
         };
@@ -107,21 +108,23 @@ pub fn field_values(fields: &[BitField], id: u128) -> impl Iterator<Item = (BitF
 /// The inverse of [`pack`]. Fixed fields are not checked.
 #[must_use]
 pub fn unpack(fields: &[BitField], id: u128) -> IdComponents {
-    let mut parts = IdComponents::default();
+    let mut components = IdComponents::default();
     for (field, value) in field_values(fields, id) {
         let append_bits = |number: &mut u64| {
             *number = number.checked_shl(field.bits).unwrap_or(0) | value as u64;
         };
         match field.role {
             FieldRole::Fixed(_) => {}
-            FieldRole::Time { .. } => append_bits(&mut parts.time),
-            FieldRole::Node => append_bits(&mut parts.node),
-            FieldRole::TypeTag => append_bits(&mut parts.type_tag),
-            FieldRole::Sequence => append_bits(&mut parts.sequence),
-            FieldRole::Random => parts.random = parts.random << field.bits | value,
+            FieldRole::Time { .. } => append_bits(&mut components.time),
+            FieldRole::Node => append_bits(&mut components.node),
+            FieldRole::TypeTag => append_bits(&mut components.type_tag),
+            FieldRole::Sequence => append_bits(&mut components.sequence),
+            FieldRole::Random => {
+ components.random = components.random.checked_shl(field.bits).unwrap_or(0) | value;
+}
         }
     }
-    parts
+    components
 }
 
 #[cfg(test)]
@@ -136,20 +139,21 @@ mod tests {
             BitField::new("variant", 2, FieldRole::Fixed(2)),
             BitField::new("low", 6, FieldRole::Random),
         ];
-        let parts = IdComponents { time: 0x12, random: 0b10_1100_0111, ..IdComponents::default() };
-        let id = pack(&fields, parts);
+        let components = IdComponents { time: 0x12, random: 0b10_1100_0111, ..IdComponents::default() };
+        let id = pack(&fields, components);
         assert_eq!(id, 0b0001_0010_1011_1000_0111);
-        assert_eq!(unpack(&fields, id), parts);
+        assert_eq!(unpack(&fields, id), components);
         assert_eq!(width(&fields, |role| role == FieldRole::Random), 10);
     }
 
     #[test]
     fn full_width_fields_do_not_overflow() {
         let fields = [BitField::new("count", 64, FieldRole::Sequence)];
-        let parts =
+        let components =
             IdComponents { sequence: u64::MAX, random: u128::MAX, ..IdComponents::default() };
-        assert_eq!(unpack(&fields, pack(&fields, parts)).sequence, u64::MAX);
+        assert_eq!(unpack(&fields, pack(&fields, components)).sequence, u64::MAX);
         let fields = [BitField::new("random", 128, FieldRole::Random)];
-        assert_eq!(pack(&fields, parts), u128::MAX);
+        assert_eq!(pack(&fields, components), u128::MAX);
+        assert_eq!(unpack(&fields, u128::MAX).random, u128::MAX);
     }
 }
