@@ -26,6 +26,8 @@ pub(super) struct CopyIn {
     is_csv: bool,
     /// Whether the next line holds the names of the columns instead of a row.
     expects_header: bool,
+    /// Whether the next line is the remainder of the line on which the statement ends.
+    is_after_semicolon: bool,
 }
 
 impl CopyIn {
@@ -40,16 +42,23 @@ impl CopyIn {
             return None;
         }
         let has = |word| tokens.clone().any(|token| token.is(word));
-        Some(Self { source, is_csv: has("csv"), expects_header: has("header") })
+        Some(Self { source, is_csv: has("csv"), expects_header: has("header"), is_after_semicolon: true })
     }
 
     /// Adds one data line, in COPY's text format or in CSV, to `rows`.
     pub(super) fn read(&mut self, line: &str, rows: &mut RowSets) {
+        // An empty line is a row only if there is one column: an empty string, or NULL in CSV.
+        let may_be_empty_row = !take(&mut self.is_after_semicolon) && self.source.columns.len() <= 1;
+        if line.is_empty() && !may_be_empty_row {
+            return;
+        }
         if take(&mut self.expects_header) {
             return;
         }
         rows.add(&self.source, || {
-            if self.is_csv {
+            if self.is_csv && line.is_empty() {
+ core::iter::once(None).collect()
+ } else if self.is_csv {
                 // `headers` splits the first line of any CSV text.
                 let cells = shardlab_base::text::csv::headers(line.as_bytes());
                 cells.into_iter().map(|field| (!field.is_empty()).then_some(field)).collect()

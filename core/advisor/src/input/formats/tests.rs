@@ -68,6 +68,14 @@ fn inserts_are_rows_after_a_schema_but_calls_among_queries() {
 }
 
 #[test]
+fn an_empty_copy_line_is_a_row_of_a_table_with_one_column() {
+    for options in ["", " csv"] {
+        let text = alloc::format!("copy t (a) from stdin{options};\nx\n\ny\n\\.\n");
+        assert_eq!(row_count(&parse(&text).unwrap()), 3, "{text}");
+    }
+}
+
+#[test]
 fn the_header_of_a_csv_copy_is_not_a_row() {
     let dump = parse("copy t (a, b) from stdin csv header;\na,b\n1,x\n2,y\n\\.\n").unwrap();
     assert_eq!(row_count(&dump), 2);

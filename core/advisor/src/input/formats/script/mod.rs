@@ -106,7 +106,6 @@ impl Format for Script {
                     None => break,
                     // This line ends the rows of a COPY.
                     Some("\\.") => self.statements.copy = None,
-                    Some("") => {}
                     Some(line) => copy.read(line, &mut contents.rows),
                 }
             } else if let Some(SourceStatement { sql, line }) = self.splitter.next_statement() {
