@@ -184,11 +184,9 @@ fn parse_statement(
 ) -> ParseResult<()> {
     let labs = scenario.labs;
     let is_timed = when != When::Start;
-    if is_timed && reader.peek().is_none() {
-        return reader.expected_next("a command");
-    }
     let subject = parse_subject(reader);
-    let Some(first) = reader.peek() else { return Ok(()) };
+    // Blank lines never get here, so a timing clause or a subject lacks its command.
+    let Some(first) = reader.peek() else { return reader.expected_next("a command") };
     if first.kind != TokenKind::Word {
         reader.next_token();
         return reader.expected("a keyword");
@@ -330,4 +328,19 @@ pub(super) fn unknown_keyword<T>(
 /// Parses a number without a unit, in millionths.
 pub(super) fn parse_unitless(reader: &mut Reader<'_, '_>, expected: &str) -> ParseResult<u64> {
     reader.quantity_millionths(expected, Unit::Unitless)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_missing_command_is_reported() {
+        for text in ["at 1s", "c1:", "at 1s c1:"] {
+            let (_, diagnostics) = parse(Registry::default(), text);
+            let is_reported =
+                diagnostics.iter().any(|diagnostic| diagnostic.message.contains("a command"));
+            assert!(is_reported, "{text}");
+        }
+    }
 }
