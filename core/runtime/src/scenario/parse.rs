@@ -29,8 +29,10 @@ use shardlab_base::{Duration, Time};
 /// Scenarios arrive in links and are untrusted, so their size is limited.
 pub const MAX_SOURCE_BYTES: usize = 256 * 1024;
 
+/// Parsing stops after this many statements, which bounds the work of the checks.
 pub const MAX_STATEMENTS: usize = 5_000;
 
+/// Once there are this many diagnostics, the remaining lines are only formatted.
 pub(super) const MAX_DIAGNOSTICS: usize = 200;
 
 /// Parses and checks a scenario. Statements that fail to parse are reported and skipped.
@@ -47,7 +49,9 @@ pub fn parse(labs: Registry, text: &str) -> (Scenario, Vec<Diagnostic>) {
     }
     let lines = tokenize(text);
     parse_lines(&mut scenario, &lines, &mut diagnostics);
-    expand_and_check(&mut scenario, &lines, &mut diagnostics);
+    let all_clusters_parsed = are_all_clusters_parsed(labs, &lines, &diagnostics);
+    expand_and_limit(&mut scenario, &lines, &mut diagnostics);
+    check_scenario(&scenario, &lines, all_clusters_parsed, &mut diagnostics);
     diagnostics.truncate(MAX_DIAGNOSTICS);
     (scenario, diagnostics)
 }
@@ -79,13 +83,22 @@ fn parse_lines(scenario: &mut Scenario, lines: &[Line<'_>], diagnostics: &mut Ve
     }
 }
 
-/// Expands each nemesis into its faults, and runs the checks that need the whole scenario.
-fn expand_and_check(
+/// Adds the faults of each nemesis, and removes whatever is too costly to simulate.
+///
+/// The limits apply after the expansion, so that they cover generated statements too. The placement
+/// cost comes last, because loads that were dropped for their size must not count towards it.
+fn expand_and_limit(
     scenario: &mut Scenario,
     lines: &[Line<'_>],
     diagnostics: &mut Vec<Diagnostic>,
 ) {
-    let labs = scenario.labs;
+    super::nemesis::expand(scenario);
+    check::drop_loads_if_too_large(scenario, lines, diagnostics);
+    super::cost::enforce_placement_limit(scenario, lines, diagnostics);
+}
+
+/// Whether no line that declares a cluster has an error among `diagnostics`.
+fn are_all_clusters_parsed(labs: Registry, lines: &[Line<'_>], diagnostics: &[Diagnostic]) -> bool {
     let declares_cluster =
         |line: &Line<'_>| line.tokens.first().is_some_and(|first| labs.declares_cluster(first.raw));
     let has_error = |line: &Line<'_>| {
@@ -93,13 +106,21 @@ fn expand_and_check(
             .iter()
             .any(|diagnostic| !diagnostic.is_warning && diagnostic.line == line.number)
     };
-    // Node names cannot be resolved if a cluster failed to parse.
-    let all_clusters_parsed = !lines.iter().any(|line| declares_cluster(line) && has_error(line));
+    !lines.iter().any(|line| declares_cluster(line) && has_error(line))
+}
 
-    super::nemesis::expand(scenario);
-    // The first two checks also remove key loads and statements that are too costly to simulate.
-    check::drop_loads_if_too_large(scenario, lines, diagnostics);
-    super::cost::enforce_placement_limit(scenario, lines, diagnostics);
+/// Runs the checks that need the whole scenario. None of them changes it, so their order decides
+/// only the order of the diagnostics.
+///
+/// A cluster that failed to parse has no nodes. Unless `all_clusters_parsed`, the names in
+/// statements are therefore not resolved, or one typo would put an error on most lines. Groups,
+/// racks and regions are checked regardless, since that check also finds their duplicate names.
+fn check_scenario(
+    scenario: &Scenario,
+    lines: &[Line<'_>],
+    all_clusters_parsed: bool,
+    diagnostics: &mut Vec<Diagnostic>,
+) {
     check::report_misconfigurations(scenario, lines, diagnostics);
     check::warn_duplicate_headers(lines, diagnostics);
     check::report_unsupported_commands(scenario, diagnostics);
@@ -110,12 +131,10 @@ fn expand_and_check(
     super::clock::warn_excess_drift(scenario, diagnostics);
     super::nemesis::check_faults(scenario, lines, diagnostics);
     if all_clusters_parsed {
-        // A name can denote a set of nodes, which is an error where one node is required.
         check::report_sets_used_as_nodes(scenario, lines, diagnostics);
         check::check_names_and_timing(scenario, lines, diagnostics);
     }
     check::warn_about_declarations(scenario, diagnostics);
-    // `vary` declares a parameter sweep, such as `vary nodes 1 2 4`.
     super::vary::check(scenario, lines, diagnostics);
 }
 
