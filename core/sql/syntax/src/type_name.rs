@@ -81,9 +81,14 @@ impl Parser<'_> {
         // Quoted, `char` is a one-byte internal type.
         let builtin =
             Type::from_name(&name.text, self.dialect).filter(|_| !is_quoted || name.text != "char");
-        // Some names have a second word: DOUBLE PRECISION and CHARACTER VARYING.
-        self.eat_keyword("precision");
-        let is_varying = self.eat_keyword("varying");
+        // Some names have a second word: DOUBLE PRECISION, CHARACTER VARYING and BIT VARYING.
+        // SQLite allows such a word after any name.
+        let is_sqlite = self.dialect.is_sqlite();
+        if is_sqlite || name.text == "double" {
+            self.eat_keyword("precision");
+        }
+        let may_vary = matches!(name.text.as_str(), "char" | "character" | "nchar" | "bit");
+        let is_varying = (is_sqlite || may_vary) && self.eat_keyword("varying");
         let modifiers = self.parse_type_modifiers()?;
         let Some(mut data_type) = builtin else {
             // `_int4` is the catalog's name for `int4[]`.
@@ -100,7 +105,7 @@ impl Parser<'_> {
         };
         // MySQL's UNSIGNED is accepted, but does not change the range.
         self.eat_keyword("unsigned");
-        if self.dialect.is_sqlite() {
+        if is_sqlite {
             return Ok(data_type.into());
         }
         if is_varying && data_type.is_string() {
@@ -113,7 +118,11 @@ impl Parser<'_> {
 
     /// Parses an optional WITH TIME ZONE or WITHOUT TIME ZONE, and returns the resulting type.
     fn parse_temporal_suffix(&mut self, data_type: Type) -> SqlResult<Type> {
-        self.eat_keywords(&["without", "time", "zone"]);
+        if matches!(data_type, Type::Timestamp | Type::Time)
+            && self.eat_keywords(&["without", "time", "zone"])
+        {
+            return Ok(data_type);
+        }
         let has_zone = self.eat_keywords(&["with", "time", "zone"]);
         match data_type {
             Type::Timestamp if has_zone => Ok(Type::TimestampTz),

@@ -251,3 +251,14 @@ fn having_rejects_window_functions() {
     let error = run_with_table("select id from t group by id having rank() over () = 1");
     assert!(error.contains("window functions are only allowed"), "{error}");
 }
+
+#[test]
+fn a_second_word_belongs_only_to_its_own_type() {
+    let create = |name: &str| run_with_table(&format!("create table u (c {name}); select 'created'"));
+    for name in ["double precision", "character varying(3)", "time without time zone"] {
+        assert_eq!(create(name), "created", "{name}");
+    }
+    for name in ["integer precision", "text varying", "boolean without time zone"] {
+        assert_ne!(create(name), "created", "{name}");
+    }
+}
