@@ -16,6 +16,9 @@ use shardlab_sql_value::{SqlError, SqlResult, SqlState, Type, Value, limits};
 /// PostgreSQL's limit on the `n` of VARCHAR(n) and CHAR(n).
 const MAX_STRING_LENGTH: i64 = 10_485_760;
 
+/// MySQL's limit on the `n` of INT(n).
+const MAX_DISPLAY_WIDTH: i64 = 255;
+
 /// A type as written. `Catalog::resolve_type` resolves it.
 #[derive(Clone, Debug, PartialEq)]
 pub enum TypeName {
@@ -101,6 +104,7 @@ impl Parser<'_> {
             {
                 return Ok(array.into());
             }
+            // Enums and domains have no modifiers, so any that were given are ignored.
             return Ok(TypeName::Named { name: name.into(), is_array: false });
         };
         // MySQL's UNSIGNED is accepted, but does not change the range.
@@ -136,9 +140,9 @@ impl Parser<'_> {
         }
     }
 
-    /// Parses an optional list such as `(10, 2)`. A modifier that is not an integer becomes
-    /// `i64::MIN`, which is outside the range of every length and precision.
-    pub(crate) fn parse_type_modifiers(&mut self) -> SqlResult<Vec<i64>> {
+    /// Parses an optional list such as `(10, 2)`. A modifier that is not an integer is `None`.
+    /// That is no syntax error, because an extension's type may take words: `geometry(point)`.
+    pub(crate) fn parse_type_modifiers(&mut self) -> SqlResult<Vec<Option<i64>>> {
         if !self.eat_symbol("(") {
             return Ok(Vec::new());
         }
@@ -149,7 +153,7 @@ impl Parser<'_> {
             }
             parser.pos += 1;
             let magnitude = parser.source_text(parser.prev_span()).parse::<i64>();
-            Ok(magnitude.map_or(i64::MIN, |magnitude| sign * magnitude))
+            Ok(magnitude.ok().map(|magnitude| sign * magnitude))
         })?;
         self.expect_symbol(")")?;
         Ok(modifiers)
@@ -159,7 +163,9 @@ impl Parser<'_> {
     fn parse_array_bounds(&mut self) -> SqlResult<bool> {
         let mut is_array = self.eat_keyword("array");
         while self.eat_symbol("[") {
-            self.pos += usize::from(self.peek().kind == TokenKind::Number);
+            if self.peek().kind == TokenKind::Number {
+ self.pos += 1;
+ }
             self.expect_symbol("]")?;
             is_array = true;
         }
@@ -214,15 +220,22 @@ impl Parser<'_> {
 }
 
 /// Combines a type with the numbers in parentheses after its name.
-pub(crate) fn apply_modifiers(data_type: Type, modifiers: &[i64]) -> SqlResult<TypeName> {
+pub(crate) fn apply_modifiers(data_type: Type, modifiers: &[Option<i64>]) -> SqlResult<TypeName> {
+    let invalid_modifier = || {
+        let message = format!("invalid type modifier for type {}", data_type.name());
+        SqlError::new(SqlState::InvalidParameterValue, message)
+    };
+    let integers: Option<Vec<i64>> = modifiers.iter().copied().collect();
+    let integers = integers.ok_or_else(invalid_modifier)?;
     let has_seconds =
         matches!(data_type, Type::Timestamp | Type::TimestampTz | Type::Time | Type::Interval);
-    Ok(TypeName::from(match (data_type, modifiers) {
+    Ok(TypeName::from(match (data_type, integers.as_slice()) {
         // The modifier of FLOAT counts bits, of which single precision has 24 and double 53.
+        // `Type::Real` is double precision; SQL's REAL is `Type::Float4`.
         (_, []) | (Type::Real, [25..=53]) => data_type,
         (Type::Real, [1..=24]) => Type::Float4,
         // MySQL's display width, as in `int(11)`.
-        (_, [_]) if data_type.is_integer() => data_type,
+        (_, [0..=MAX_DISPLAY_WIDTH]) if data_type.is_integer() => data_type,
         (Type::Varchar(_), &[length @ 1..=MAX_STRING_LENGTH]) => Type::Varchar(Some(length as u32)),
         (Type::Char(_), &[length @ 1..=MAX_STRING_LENGTH]) => Type::Char(Some(length as u32)),
         (Type::Decimal(_), &[precision]) => decimal_type(precision, 0)?,
@@ -234,10 +247,7 @@ pub(crate) fn apply_modifiers(data_type: Type, modifiers: &[i64]) -> SqlResult<T
                 precision: (digits < 6).then_some(digits as u8),
             });
         }
-        _ => {
-            let message = format!("invalid type modifier for type {}", data_type.name());
-            return Err(SqlError::new(SqlState::InvalidParameterValue, message));
-        }
+        _ => return Err(invalid_modifier()),
     }))
 }
 

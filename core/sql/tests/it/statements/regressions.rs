@@ -262,3 +262,11 @@ fn a_second_word_belongs_only_to_its_own_type() {
         assert_ne!(create(name), "created", "{name}");
     }
 }
+
+#[test]
+fn the_display_width_of_an_integer_is_checked() {
+    assert_eq!(run_with_table("select 1::int(11)"), "1");
+    for sql in ["select 1::int(foo)", "select 1::int(-5)"] {
+        assert_ne!(run_with_table(sql), "1", "{sql}");
+    }
+}
