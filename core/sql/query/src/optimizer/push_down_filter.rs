@@ -73,7 +73,7 @@ pub fn push_down_filters(plan: LogicalPlan, mut conditions: Vec<PlanExpr>) -> Lo
         }
         LogicalOp::InnerJoin(inputs, mut on) => {
             on.append(&mut conditions);
-            Rewritten::without_filter(push_into_inner_join(inputs, on))
+            push_into_inner_join(inputs, on)
         }
         LogicalOp::OuterJoin(outer) => push_into_outer_join(*outer, conditions),
         LogicalOp::Lateral(lateral) => push_into_lateral(*lateral, conditions),
@@ -198,7 +198,11 @@ fn is_correlated_with(expr: &PlanExpr, source: &LogicalPlan) -> bool {
     found
 }
 
-fn push_into_inner_join(inputs: Vec<LogicalPlan>, on: Vec<PlanExpr>) -> LogicalOp {
+/// Moves each condition that reads a single input to that input. A volatile condition becomes a
+/// filter above the join, so that it is evaluated once per joined row, as it would be in WHERE.
+fn push_into_inner_join(inputs: Vec<LogicalPlan>, on: Vec<PlanExpr>) -> Rewritten {
+    let DividedConditions { pushed: on, retained } =
+        DividedConditions::by(on, |condition| !is_volatile(condition));
     let mut pushed: Vec<Vec<PlanExpr>> = inputs.iter().map(|_| Vec::new()).collect();
     let mut join_filters = Vec::new();
     for condition in on {
@@ -210,7 +214,9 @@ fn push_into_inner_join(inputs: Vec<LogicalPlan>, on: Vec<PlanExpr>) -> LogicalO
         let referenced = ColumnSet::from_expr(&condition);
         let mut referenced_inputs =
             (0..inputs.len()).filter(|index| referenced.contains_any(&inputs[*index].columns));
-        let sole_input = referenced_inputs.next().filter(|_| referenced_inputs.next().is_none());
+        let first_input = referenced_inputs.next();
+ let reads_other_inputs = referenced_inputs.next().is_some();
+ let sole_input = first_input.filter(|_| !reads_other_inputs);
         // A correlated subquery runs once per row, so it stays at the join, which is expected to
         // leave fewer rows. A join of a single input removes none.
         let should_wait_for_join =
@@ -222,7 +228,7 @@ fn push_into_inner_join(inputs: Vec<LogicalPlan>, on: Vec<PlanExpr>) -> LogicalO
     }
     let inputs =
         inputs.into_iter().zip(pushed).map(|(input, pushed)| push_down_filters(input, pushed));
-    LogicalOp::InnerJoin(inputs.collect(), join_filters)
+    Rewritten { operation: LogicalOp::InnerJoin(inputs.collect(), join_filters), retained }
 }
 
 fn push_into_outer_join(outer: OuterJoin, conditions: Vec<PlanExpr>) -> Rewritten {
@@ -233,7 +239,7 @@ fn push_into_outer_join(outer: OuterJoin, conditions: Vec<PlanExpr>) -> Rewritte
         |condition: &PlanExpr| rejects_nulls(condition, &ColumnSet::from_columns(&right.columns));
     if !full && conditions.iter().any(rejects_padded_rows) {
         on.extend(conditions);
-        return Rewritten::without_filter(push_into_inner_join(alloc::vec![left, right], on));
+        return push_into_inner_join(alloc::vec![left, right], on);
     }
     // In a LEFT join, a filter from above may move only to the left input, and an ON condition only
     // to the right one. Any other move would change which rows are padded with NULLs.
@@ -242,6 +248,7 @@ fn push_into_outer_join(outer: OuterJoin, conditions: Vec<PlanExpr>) -> Rewritte
         (referenced.contains_any(&side.columns) || condition.literal().is_some())
             && !referenced.contains_any(&other.columns)
             && !has_subquery(condition)
+            && !is_volatile(condition)
     };
     let from_above = DividedConditions::by(conditions, |condition| {
         !full && references_only(condition, &left, &right)

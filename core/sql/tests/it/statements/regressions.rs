@@ -270,3 +270,15 @@ fn the_display_width_of_an_integer_is_checked() {
         assert_ne!(run_with_table(sql), "1", "{sql}");
     }
 }
+
+#[test]
+fn a_volatile_join_condition_is_evaluated_for_each_pair_of_rows() {
+    for join in ["join", "left join"] {
+        let sql = format!(
+            "create sequence s;
+            select count(*) from t a {join} t b on b.id > -nextval('s');
+            select nextval('s')"
+        );
+        assert_eq!(run_with_table(&sql), "5", "{join}");
+    }
+}
