@@ -73,7 +73,7 @@ fn bind_write(
     let filter =
         filter.as_ref().map(|condition| binder.bind_predicate(condition, &scope)).transpose()?;
     let values = bind_values(binder, assignments.iter().map(|(_, value)| value), &scope);
-    Ok(vec![push_down_filters(plan, Vec::from_iter(filter)), values])
+    Ok(vec![push_down_filters(plan, Vec::from_iter(filter), &binder.columns), values])
 }
 
 /// A plan of those values that have subqueries, since only they read tables. A value that does not

@@ -112,7 +112,7 @@ pub(super) fn scans(cluster: &Cluster, statement: &Statement) -> Result<Vec<Scan
     let BoundStatement { plans, column_info } = bind(cluster, statement)?;
     let mut scans = BTreeMap::new();
     for plan in plans {
-        let stated = push_down_filters(plan.clone(), Vec::new());
+        let stated = push_down_filters(plan.clone(), Vec::new(), &column_info);
         stated.for_each_scan(&mut |scan| {
             if let LogicalOp::Scan(table) = &scan.operation {
                 let (table, column_info) = (Rc::clone(table), Rc::clone(&column_info));

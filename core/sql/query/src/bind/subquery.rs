@@ -109,6 +109,6 @@ impl Binder<'_> {
             return Err(SqlError::at(SqlState::SyntaxError, span, message));
         }
         self.resolve_unknown_types(&plan);
-        Ok(push_down_filters(plan, Vec::new()))
+        Ok(push_down_filters(plan, Vec::new(), &self.columns))
     }
 }

@@ -13,17 +13,17 @@ use super::disjunctions::{common_conjuncts, restrict_to};
 use super::has_subquery;
 use super::key_lists::membership;
 use super::known_values::KnownValues;
-use crate::plan::{ColumnId, Expr, LogicalOp, LogicalPlan, PlanExpr};
+use crate::plan::{ColumnId, ColumnInfo, Expr, LogicalOp, LogicalPlan, PlanExpr};
 use alloc::vec;
 use alloc::vec::Vec;
 use shardlab_sql_value::operator::Comparison;
 
 /// Adds implied filters throughout `plan`, whose own filters must have been pushed down. `outer`
 /// holds the known values of the enclosing queries' columns.
-pub(super) fn infer_filters(plan: &mut LogicalPlan, outer: &KnownValues) {
-    add_conditions(plan, implied_by_disjunctions(plan));
+pub(super) fn infer_filters(plan: &mut LogicalPlan, outer: &KnownValues, column_info: &[ColumnInfo]) {
+    add_conditions(plan, implied_by_disjunctions(plan), column_info);
     if plan.conditions().iter().any(passes_values) {
-        add_conditions(plan, implied_by_equalities(plan, outer));
+        add_conditions(plan, implied_by_equalities(plan, outer), column_info);
     }
 
     // Values pass into subqueries, through the operand of IN and through outer references.
@@ -32,17 +32,17 @@ pub(super) fn infer_filters(plan: &mut LogicalPlan, outer: &KnownValues) {
     if has_subqueries {
         let known = stated_values(plan, outer);
         for condition in plan.conditions_mut().into_iter().flatten() {
-            restrict_in_subquery(condition, &known);
+            restrict_in_subquery(condition, &known, column_info);
         }
-        plan.rewrite_subqueries(&mut |query| infer_filters(query, &known));
+        plan.rewrite_subqueries(&mut |query| infer_filters(query, &known, column_info));
     }
 
     // The right side of a lateral join sees the left row as a subquery sees its outer row.
     if let LogicalOp::Lateral(lateral) = &mut plan.operation {
-        infer_filters(&mut lateral.left, outer);
-        infer_filters(&mut lateral.right, &KnownValues::of_output(&lateral.left).with(outer));
+        infer_filters(&mut lateral.left, outer, column_info);
+        infer_filters(&mut lateral.right, &KnownValues::of_output(&lateral.left).with(outer), column_info);
     } else {
-        plan.rewrite_inputs(&mut |input| infer_filters(input, outer));
+        plan.rewrite_inputs(&mut |input| infer_filters(input, outer, column_info));
     }
 }
 
@@ -54,10 +54,10 @@ fn passes_values(condition: &PlanExpr) -> bool {
 }
 
 /// Appends `implied` to the conditions of `plan`, and pushes them down.
-fn add_conditions(plan: &mut LogicalPlan, mut implied: Vec<PlanExpr>) {
+fn add_conditions(plan: &mut LogicalPlan, mut implied: Vec<PlanExpr>, column_info: &[ColumnInfo]) {
     if let Some(conditions) = plan.conditions_mut().filter(|_| !implied.is_empty()) {
         conditions.append(&mut implied);
-        plan.push_down(Vec::new());
+        plan.push_down(Vec::new(), column_info);
     }
 }
 
@@ -123,12 +123,12 @@ fn implied_by_equalities(plan: &LogicalPlan, outer: &KnownValues) -> Vec<PlanExp
 
 /// In `k IN (subquery)`, only rows with a value that `k` can have matter. Filters the subquery by
 /// those values, unless it is already known to return as few.
-fn restrict_in_subquery(condition: &mut PlanExpr, known: &KnownValues) {
+fn restrict_in_subquery(condition: &mut PlanExpr, known: &KnownValues, column_info: &[ColumnInfo]) {
     if let Expr::InSubquery { operand, query, negated: false } = condition
         && let (Expr::Column(id), &[output]) = (&**operand, &query.columns[..])
         && let Some(values) = known.get(*id)
         && KnownValues::of_first_column(query).is_none_or(|returned| values.len() < returned.len())
     {
-        query.push_down(vec![membership(output, values)]);
+        query.push_down(vec![membership(output, values)], column_info);
     }
 }

@@ -37,6 +37,6 @@ use shardlab_sql_value::Dialect;
 /// indexes. `columns` describes the statement's columns, by ID.
 pub fn optimize(mut plan: LogicalPlan, columns: &[ColumnInfo], dialect: Dialect) -> LogicalPlan {
     simplify::Simplifier { columns, dialect }.simplify_query(&mut plan);
-    infer_filters::infer_filters(&mut plan, &known_values::KnownValues::default());
+    infer_filters::infer_filters(&mut plan, &known_values::KnownValues::default(), columns);
     plan
 }

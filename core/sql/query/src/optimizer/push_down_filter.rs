@@ -14,17 +14,21 @@
 //!
 //! The condition on `region` removes whole groups, so it may run first. The one on the sum can be
 //! evaluated only afterwards.
+//!
+//! Two hazards recur. A volatile condition, such as `random() < 0.5`, stays where it was written,
+//! because moving it would change how often it is evaluated. And a condition may pass an operator
+//! that groups equal rows only if it keeps or removes each group whole: see `treats_equals_alike`.
 
 use super::disjunctions::{is_plain_comparison, reads_only};
 use super::{has_volatile_call, is_volatile};
 use crate::plan::{
-    Aggregation, ColumnId, ColumnSet, Expr, ExprRewriter, LateralJoin, LogicalOp, LogicalPlan,
+    Aggregation, ColumnId, ColumnInfo, ColumnSet, Expr, ExprRewriter, LateralJoin, LogicalOp, LogicalPlan,
     OuterJoin, PlanExpr, RecursiveCte,
 };
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use shardlab_sql_syntax::ast::SetOperator;
-use shardlab_sql_value::SqlResult;
+use shardlab_sql_value::{SqlResult, Type};
 
 /// The number of expression nodes that inlining column definitions may add to a predicate.
 const MAX_INLINING_GROWTH: usize = 256;
@@ -56,11 +60,11 @@ impl Rewritten {
 }
 
 /// Pushes the plan's filters, and the extra `conditions`, as close to the scans as possible.
-pub fn push_down_filters(plan: LogicalPlan, mut conditions: Vec<PlanExpr>) -> LogicalPlan {
+/// `column_info` describes the statement's columns, by ID.
+pub fn push_down_filters(plan: LogicalPlan, mut conditions: Vec<PlanExpr>, column_info: &[ColumnInfo]) -> LogicalPlan {
     let LogicalPlan { operation, columns } = plan;
-    let push_into = |input: Box<LogicalPlan>, pushed| Box::new(push_down_filters(*input, pushed));
+    let push_into = |input: Box<LogicalPlan>, pushed| Box::new(push_down_filters(*input, pushed, column_info));
     let Rewritten { operation, retained } = match operation {
-        // Moving a condition such as `random() < 0.5` would change how often it is evaluated.
         LogicalOp::Filter(input, predicates) if predicates.iter().any(is_volatile) => {
             let (volatile, mut pushed): (Vec<_>, Vec<_>) =
                 predicates.into_iter().partition(is_volatile);
@@ -69,18 +73,18 @@ pub fn push_down_filters(plan: LogicalPlan, mut conditions: Vec<PlanExpr>) -> Lo
         }
         LogicalOp::Filter(input, mut predicates) => {
             predicates.append(&mut conditions);
-            return push_down_filters(*input, predicates);
+            return push_down_filters(*input, predicates, column_info);
         }
         LogicalOp::InnerJoin(inputs, mut on) => {
             on.append(&mut conditions);
-            push_into_inner_join(inputs, on)
+            push_into_inner_join(inputs, on, column_info)
         }
-        LogicalOp::OuterJoin(outer) => push_into_outer_join(*outer, conditions),
-        LogicalOp::Lateral(lateral) => push_into_lateral(*lateral, conditions),
+        LogicalOp::OuterJoin(outer) => push_into_outer_join(*outer, conditions, column_info),
+        LogicalOp::Lateral(lateral) => push_into_lateral(*lateral, conditions, column_info),
         LogicalOp::Aggregate(aggregation) => {
-            push_into_aggregation(*aggregation, &columns, conditions)
+            push_into_aggregation(*aggregation, &columns, conditions, column_info)
         }
-        LogicalOp::Set(operator, inputs) => push_into_set(operator, inputs, &columns, conditions),
+        LogicalOp::Set(operator, inputs) => push_into_set(operator, inputs, &columns, conditions, column_info),
         LogicalOp::Project(input, exprs) => {
             let DividedConditions { pushed, retained } =
                 inline_definitions(conditions, &columns, &exprs);
@@ -90,7 +94,10 @@ pub fn push_down_filters(plan: LogicalPlan, mut conditions: Vec<PlanExpr>) -> Lo
             Rewritten::without_filter(LogicalOp::Sort(push_into(input, conditions), keys))
         }
         LogicalOp::Distinct(input) => {
-            Rewritten::without_filter(LogicalOp::Distinct(push_into(input, conditions)))
+            let DividedConditions { pushed, retained } = DividedConditions::by(conditions, |condition| {
+                treats_equals_alike(condition, &columns, column_info)
+            });
+            Rewritten { operation: LogicalOp::Distinct(push_into(input, pushed)), retained }
         }
         // Filtering first would let other rows move up into the limit.
         LogicalOp::Limit { input, offset, count } => {
@@ -112,8 +119,8 @@ pub fn push_down_filters(plan: LogicalPlan, mut conditions: Vec<PlanExpr>) -> Lo
         }
         // Filtering one iteration would also drop the rows derived from it.
         LogicalOp::Recursive(cte) => {
-            let base_term = push_down_filters(cte.base_term, Vec::new());
-            let recursive_term = push_down_filters(cte.recursive_term, Vec::new());
+            let base_term = push_down_filters(cte.base_term, Vec::new(), column_info);
+            let recursive_term = push_down_filters(cte.recursive_term, Vec::new(), column_info);
             let cte = RecursiveCte { base_term, recursive_term, ..*cte };
             Rewritten { operation: LogicalOp::Recursive(cte.into()), retained: conditions }
         }
@@ -137,19 +144,19 @@ pub fn push_down_filters(plan: LogicalPlan, mut conditions: Vec<PlanExpr>) -> Lo
 fn push_into_aggregation(
     aggregation: Aggregation,
     output_columns: &[ColumnId],
-    conditions: Vec<PlanExpr>,
-) -> Rewritten {
+    conditions: Vec<PlanExpr>, column_info: &[ColumnInfo]) -> Rewritten {
     let Aggregation { input, keys, calls } = aggregation;
     // The output columns are the keys followed by the aggregates.
-    let references_only_keys = |condition: &PlanExpr| {
+    let removes_whole_groups = |condition: &PlanExpr| {
         let referenced = ColumnSet::from_expr(condition);
         !keys.is_empty() && !referenced.contains_any(&output_columns[keys.len()..])
+ && treats_equals_alike(condition, output_columns, column_info)
     };
     let DividedConditions { pushed: on_keys, mut retained } =
-        DividedConditions::by(conditions, references_only_keys);
+        DividedConditions::by(conditions, removes_whole_groups);
     let inlined = inline_definitions(on_keys, output_columns, &keys);
     retained.extend(inlined.retained);
-    let input = push_down_filters(input, inlined.pushed);
+    let input = push_down_filters(input, inlined.pushed, column_info);
     Rewritten {
         operation: LogicalOp::Aggregate(Aggregation { input, keys, calls }.into()),
         retained,
@@ -161,21 +168,50 @@ fn push_into_set(
     operator: SetOperator,
     inputs: Vec<LogicalPlan>,
     output_columns: &[ColumnId],
-    conditions: Vec<PlanExpr>,
-) -> Rewritten {
-    let DividedConditions { pushed, retained } =
-        DividedConditions::by(conditions, |condition| !has_subquery(condition));
+    conditions: Vec<PlanExpr>, column_info: &[ColumnInfo]) -> Rewritten {
+    let compares_rows = !matches!(operator, SetOperator::UnionAll);
+    let DividedConditions { pushed, retained } = DividedConditions::by(conditions, |condition| {
+        !has_subquery(condition)
+            && (!compares_rows || treats_equals_alike(condition, output_columns, column_info))
+    });
     let inputs = inputs.into_iter().map(|input| {
         let input_columns: Vec<PlanExpr> =
             input.columns.iter().map(|id| Expr::Column(*id)).collect();
         // Nothing is retained here: this only renames columns in subquery-free conditions.
         let renamed = inline_definitions(pushed.clone(), output_columns, &input_columns).pushed;
-        push_down_filters(input, renamed)
+        push_down_filters(input, renamed, column_info)
     });
     Rewritten { operation: LogicalOp::Set(operator, inputs.collect()), retained }
 }
 
-/// Pushes the conditions that treat all rows with equal `keys` alike.
+/// Whether `condition` has the same result for all rows whose `keys` are equal.
+///
+/// Equal values need not be identical. The numerics `1.0` and `1.00` fall into one group, which
+/// `x::text = '1.0'` would split. A plain comparison cannot tell equal values apart, and any other
+/// condition is safe if the keys that it reads have only one representation of each value.
+fn treats_equals_alike(condition: &PlanExpr, keys: &[ColumnId], column_info: &[ColumnInfo]) -> bool {
+    if is_plain_comparison(condition) {
+        return true;
+    }
+    let referenced = ColumnSet::from_expr(condition);
+    keys.iter().filter(|id| referenced.contains(**id)).all(|id| {
+        let data_type = column_info.get(*id as usize).and_then(|column| column.data_type);
+        data_type.is_some_and(has_unique_representation)
+    })
+}
+
+/// Whether equal values of a type are always identical. Counterexamples are `0.0` and `-0.0`, the
+/// intervals `1 day` and `24 hours`, and containers that may hold such values.
+fn has_unique_representation(data_type: Type) -> bool {
+    data_type.is_integer()
+        || matches!(
+            data_type,
+            Type::Boolean | Type::Oid | Type::Decimal(Some(_)) | Type::Text | Type::Varchar(_) | Type::Char(Some(_)) | Type::Name | Type::Uuid | Type::Bytes | Type::Date | Type::Timestamp | Type::TimestampTz | Type::Time | Type::Enum(_)
+        )
+}
+
+/// Pushes the plain comparisons of `keys`, for DISTINCT ON and windows. These pass the test of
+/// `treats_equals_alike` whatever their types, and are the conditions that can prune shards.
 fn divide_by_group_keys(conditions: Vec<PlanExpr>, keys: &[ColumnId]) -> DividedConditions {
     DividedConditions::by(conditions, |condition| {
         is_plain_comparison(condition) && reads_only(condition, keys)
@@ -200,7 +236,7 @@ fn is_correlated_with(expr: &PlanExpr, source: &LogicalPlan) -> bool {
 
 /// Moves each condition that reads a single input to that input. A volatile condition becomes a
 /// filter above the join, so that it is evaluated once per joined row, as it would be in WHERE.
-fn push_into_inner_join(inputs: Vec<LogicalPlan>, on: Vec<PlanExpr>) -> Rewritten {
+fn push_into_inner_join(inputs: Vec<LogicalPlan>, on: Vec<PlanExpr>, column_info: &[ColumnInfo]) -> Rewritten {
     let DividedConditions { pushed: on, retained } =
         DividedConditions::by(on, |condition| !is_volatile(condition));
     let mut pushed: Vec<Vec<PlanExpr>> = inputs.iter().map(|_| Vec::new()).collect();
@@ -227,11 +263,11 @@ fn push_into_inner_join(inputs: Vec<LogicalPlan>, on: Vec<PlanExpr>) -> Rewritte
         }
     }
     let inputs =
-        inputs.into_iter().zip(pushed).map(|(input, pushed)| push_down_filters(input, pushed));
+        inputs.into_iter().zip(pushed).map(|(input, pushed)| push_down_filters(input, pushed, column_info));
     Rewritten { operation: LogicalOp::InnerJoin(inputs.collect(), join_filters), retained }
 }
 
-fn push_into_outer_join(outer: OuterJoin, conditions: Vec<PlanExpr>) -> Rewritten {
+fn push_into_outer_join(outer: OuterJoin, conditions: Vec<PlanExpr>, column_info: &[ColumnInfo]) -> Rewritten {
     // The join is a FULL join if `full` is set, and otherwise a LEFT join.
     let OuterJoin { left, right, full, mut on } = outer;
     // A condition that rejects all rows padded with NULLs reduces a LEFT join to an inner join.
@@ -239,7 +275,7 @@ fn push_into_outer_join(outer: OuterJoin, conditions: Vec<PlanExpr>) -> Rewritte
         |condition: &PlanExpr| rejects_nulls(condition, &ColumnSet::from_columns(&right.columns));
     if !full && conditions.iter().any(rejects_padded_rows) {
         on.extend(conditions);
-        return push_into_inner_join(alloc::vec![left, right], on);
+        return push_into_inner_join(alloc::vec![left, right], on, column_info);
     }
     // In a LEFT join, a filter from above may move only to the left input, and an ON condition only
     // to the right one. Any other move would change which rows are padded with NULLs.
@@ -255,14 +291,14 @@ fn push_into_outer_join(outer: OuterJoin, conditions: Vec<PlanExpr>) -> Rewritte
     });
     let on =
         DividedConditions::by(on, |condition| !full && references_only(condition, &right, &left));
-    let left = push_down_filters(left, from_above.pushed);
-    let right = push_down_filters(right, on.pushed);
+    let left = push_down_filters(left, from_above.pushed, column_info);
+    let right = push_down_filters(right, on.pushed, column_info);
     let join = OuterJoin { left, right, full, on: on.retained };
     Rewritten { operation: LogicalOp::OuterJoin(join.into()), retained: from_above.retained }
 }
 
 /// The right side sees the left row, so it can evaluate predicates on both.
-fn push_into_lateral(lateral: LateralJoin, conditions: Vec<PlanExpr>) -> Rewritten {
+fn push_into_lateral(lateral: LateralJoin, conditions: Vec<PlanExpr>, column_info: &[ColumnInfo]) -> Rewritten {
     let LateralJoin { left, right, preserve_unmatched } = lateral;
     let (mut to_left, mut to_right, mut retained) = (Vec::new(), Vec::new(), Vec::new());
     for condition in conditions {
@@ -279,7 +315,7 @@ fn push_into_lateral(lateral: LateralJoin, conditions: Vec<PlanExpr>) -> Rewritt
         };
         target.push(condition);
     }
-    let (left, right) = (push_down_filters(left, to_left), push_down_filters(right, to_right));
+    let (left, right) = (push_down_filters(left, to_left, column_info), push_down_filters(right, to_right, column_info));
     let join = LateralJoin { left, right, preserve_unmatched };
     Rewritten { operation: LogicalOp::Lateral(join.into()), retained }
 }

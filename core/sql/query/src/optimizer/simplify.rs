@@ -71,7 +71,7 @@ impl Simplifier<'_> {
     /// Simplifies a query and its subqueries, and pushes down their filters.
     pub(super) fn simplify_query(&self, plan: &mut LogicalPlan) {
         self.simplify_operator(plan);
-        plan.push_down(Vec::new());
+        plan.push_down(Vec::new(), self.columns);
     }
 
     fn simplify_operator(&self, plan: &mut LogicalPlan) {

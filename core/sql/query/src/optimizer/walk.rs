@@ -5,7 +5,7 @@
 //! but is not optimized.
 
 use super::{has_subquery, push_down_filters};
-use crate::plan::{ColumnId, Expr, ExprRewriter, LogicalOp, LogicalPlan, PlanExpr};
+use crate::plan::{ColumnId, ColumnInfo, Expr, ExprRewriter, LogicalOp, LogicalPlan, PlanExpr};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use shardlab_sql_value::SqlResult;
@@ -14,10 +14,10 @@ type PlanVisitor<'v> = &'v mut dyn FnMut(&mut LogicalPlan);
 
 impl LogicalPlan {
     /// Filters the output by `conditions`, and pushes all filters down.
-    pub(super) fn push_down(&mut self, conditions: Vec<PlanExpr>) {
+    pub(super) fn push_down(&mut self, conditions: Vec<PlanExpr>, column_info: &[ColumnInfo]) {
         // `push_down_filters` takes the plan by value, so an empty plan briefly stands in for it.
         let empty = Self { operation: LogicalOp::Values(Vec::new()), columns: Vec::new() };
-        *self = push_down_filters(core::mem::replace(self, empty), conditions);
+        *self = push_down_filters(core::mem::replace(self, empty), conditions, column_info);
     }
 
     /// The conjuncts of a filter or join.

@@ -282,3 +282,15 @@ fn a_volatile_join_condition_is_evaluated_for_each_pair_of_rows() {
         assert_eq!(run_with_table(&sql), "5", "{join}");
     }
 }
+
+#[test]
+fn a_filter_does_not_split_a_group_of_equal_numerics() {
+    let table = "create table n (id int primary key, x numeric);
+        insert into n values (1, 1.0), (2, 1.00);";
+    // Either value may represent the group, so the query tries both.
+    let count = |text: &str| {
+        format!("select c from (select x, count(*) c from n group by x) g where x::text = '{text}'")
+    };
+    let sql = format!("{table} {} union all {}", count("1.0"), count("1.00"));
+    assert_eq!(run_with_table(&sql), "2");
+}
