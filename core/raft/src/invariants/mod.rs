@@ -219,7 +219,7 @@ impl RaftChecker {
     /// `known_committed`.
     #[must_use]
     pub fn committed_log_end<P: Payload>(&self, log: &Log<P>, known_committed: Index) -> Index {
-        let committed = self.current_history();
+        let committed = self.current_committed_log();
         let mut index = log.last().index.min(committed.last());
         // Skip a suffix whose terms are known to differ from the committed ones.
         let diverges = |index: Index| match (log.term(index), committed.term_at(index)) {
