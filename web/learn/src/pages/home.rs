@@ -7,7 +7,7 @@ use shardlab_course::{Document, Section};
 
 use super::{frame, heading};
 use crate::href;
-use crate::model::library::{Library, summary, track_lessons};
+use crate::model::library::{Library, Step, summary, track_lessons};
 use crate::prose::inline;
 use crate::store::{self, PROGRESS};
 
@@ -22,6 +22,7 @@ const INDEXES: [(&str, &str); 7] = [
     ("tour", "Guided tour of the source"),
 ];
 
+/// The home page, with one track for each section of `index`.
 pub(super) fn page(library: &'static Library, index: &'static Document) -> AnyView {
     let resume = move || {
         let progress = PROGRESS.get();
@@ -55,11 +56,16 @@ pub(super) fn challenges(library: &'static Library) -> AnyView {
     frame("Design challenges", content.into_any())
 }
 
-fn track(library: &'static Library, track: &'static Section) -> impl IntoView {
-    let lessons = Vec::from_iter(track_lessons(track));
+/// A track: the title and summary of `section`, and a card for each lesson that it lists.
+fn track(library: &'static Library, section: &'static Section) -> impl IntoView {
+    let lessons = Vec::from_iter(track_lessons(section));
     view! {
         <section class="learn-group">
-            <div><h2>{track.title.as_str()}</h2><p>{inline(summary(track))}</p>{tally(library, lessons.clone())}</div>
+            <div>
+                <h2>{section.title.as_str()}</h2>
+                <p>{inline(summary(section))}</p>
+                {tally(library, lessons.clone())}
+            </div>
             {cards(library, lessons)}
         </section>
     }
@@ -75,25 +81,39 @@ fn tally(library: &'static Library, ids: Vec<String>) -> impl IntoView {
 }
 
 fn cards(library: &'static Library, ids: Vec<String>) -> impl IntoView {
-    view! { <ol class="learn-cards">{ids.into_iter().map(|id| card(library, id)).collect_view()}</ol> }
+    let items = ids.into_iter().map(|id| card(library, id)).collect_view();
+    view! { <ol class="learn-cards">{items}</ol> }
 }
 
+/// A link to the document `id`, with its summary, its prerequisites and the learner's progress.
 fn card(library: &'static Library, id: String) -> impl IntoView {
-    let details = library.step(&id).map(|first| {
-        let status = move || {
-            let progress = PROGRESS.read();
-            let is_complete = progress.is_complete(library, first.id);
-            let total = first.document.sections.len();
-            let text = match first.siblings().filter(|step| progress.is_done(*step)).count() {
-                _ if is_complete => "✓ Complete".to_owned(),
-                0 => return None,
-                done => format!("{done} of {total} steps"),
-            };
-            Some(view! { <span class="learn-tag" class:good=is_complete>{text}</span> })
-        };
-        view! { <p>{inline(summary(&first.document.intro))}</p>{prerequisites(library, first.document)}{status} }
+    // The ID of a document is also the path of its first step.
+    let details = library.step(&id).map(|first_step| {
+        view! {
+            <p>{inline(summary(&first_step.document.intro))}</p>
+            {prerequisites(library, first_step.document)}
+            {move || progress_tag(first_step)}
+        }
     });
-    view! { <li data-document=id.clone()><a href=href(&id)>{library.title(&id)}</a>{details}</li> }
+    view! {
+        <li data-document=id.clone()>
+            <a href=href(&id)>{library.title(&id)}</a>
+            {details}
+        </li>
+    }
+}
+
+/// The learner's progress in the document that begins with `first_step`; `None` if there is none.
+fn progress_tag(first_step: Step) -> Option<impl IntoView> {
+    let progress = PROGRESS.read();
+    let is_complete = progress.is_complete(first_step.library, first_step.id);
+    let done = first_step.siblings().filter(|step| progress.is_done(*step)).count();
+    if !is_complete && done == 0 {
+        return None;
+    }
+    let total = first_step.document.sections.len();
+    let text = if is_complete { "✓ Complete".to_owned() } else { format!("{done} of {total} steps") };
+    Some(view! { <span class="learn-tag" class:good=is_complete>{text}</span> })
 }
 
 /// Links to the lessons that a document builds on, or nothing if it requires none.
@@ -103,8 +123,15 @@ pub(crate) fn prerequisites(
 ) -> impl IntoView {
     let link = |(index, name): (usize, &String)| {
         let id = format!("lessons/{name}");
-        view! { {if index == 0 { "Builds on: " } else { ", " }}<a href=href(&id)>{library.title(&id)}</a> }
+        let separator = (index > 0).then_some(", ");
+        view! {
+            {separator}
+            <a href=href(&id)>{library.title(&id)}</a>
+        }
     };
     let names = &document.intro.meta.requires;
-    (!names.is_empty()).then(|| view! { <small class="muted">{names.iter().enumerate().map(link).collect_view()}</small> })
+    (!names.is_empty()).then(|| {
+        let links = names.iter().enumerate().map(link).collect_view();
+        view! { <small class="muted">"Builds on: "{links}</small> }
+    })
 }
