@@ -14,9 +14,7 @@ pub enum FieldRole {
     /// Always has this value, like a sign bit or a UUID version.
     Fixed(u64),
     /// Milliseconds since `epoch`, which is in Unix milliseconds.
-    Time {
-        epoch: u64,
-    },
+    Time { epoch: u64 },
     /// Node, machine or shard number.
     Node,
     /// The type of the identified entity.
@@ -120,8 +118,8 @@ pub fn unpack(fields: &[BitField], id: u128) -> IdComponents {
             FieldRole::TypeTag => append_bits(&mut components.type_tag),
             FieldRole::Sequence => append_bits(&mut components.sequence),
             FieldRole::Random => {
- components.random = components.random.checked_shl(field.bits).unwrap_or(0) | value;
-}
+                components.random = components.random.checked_shl(field.bits).unwrap_or(0) | value;
+            }
         }
     }
     components
@@ -139,7 +137,8 @@ mod tests {
             BitField::new("variant", 2, FieldRole::Fixed(2)),
             BitField::new("low", 6, FieldRole::Random),
         ];
-        let components = IdComponents { time: 0x12, random: 0b10_1100_0111, ..IdComponents::default() };
+        let components =
+            IdComponents { time: 0x12, random: 0b10_1100_0111, ..IdComponents::default() };
         let id = pack(&fields, components);
         assert_eq!(id, 0b0001_0010_1011_1000_0111);
         assert_eq!(unpack(&fields, id), components);

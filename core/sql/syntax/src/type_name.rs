@@ -164,8 +164,8 @@ impl Parser<'_> {
         let mut is_array = self.eat_keyword("array");
         while self.eat_symbol("[") {
             if self.peek().kind == TokenKind::Number {
- self.pos += 1;
- }
+                self.pos += 1;
+            }
             self.expect_symbol("]")?;
             is_array = true;
         }

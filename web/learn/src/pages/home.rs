@@ -112,7 +112,8 @@ fn progress_tag(first_step: Step) -> Option<impl IntoView> {
         return None;
     }
     let total = first_step.document.sections.len();
-    let text = if is_complete { "✓ Complete".to_owned() } else { format!("{done} of {total} steps") };
+    let text =
+        if is_complete { "✓ Complete".to_owned() } else { format!("{done} of {total} steps") };
     Some(view! { <span class="learn-tag" class:good=is_complete>{text}</span> })
 }
 

@@ -42,13 +42,19 @@ impl CopyIn {
             return None;
         }
         let has = |word| tokens.clone().any(|token| token.is(word));
-        Some(Self { source, is_csv: has("csv"), expects_header: has("header"), is_after_semicolon: true })
+        Some(Self {
+            source,
+            is_csv: has("csv"),
+            expects_header: has("header"),
+            is_after_semicolon: true,
+        })
     }
 
     /// Adds one data line, in COPY's text format or in CSV, to `rows`.
     pub(super) fn read(&mut self, line: &str, rows: &mut RowSets) {
         // An empty line is a row only if there is one column: an empty string, or NULL in CSV.
-        let may_be_empty_row = !take(&mut self.is_after_semicolon) && self.source.columns.len() <= 1;
+        let may_be_empty_row =
+            !take(&mut self.is_after_semicolon) && self.source.columns.len() <= 1;
         if line.is_empty() && !may_be_empty_row {
             return;
         }
@@ -57,8 +63,8 @@ impl CopyIn {
         }
         rows.add(&self.source, || {
             if self.is_csv && line.is_empty() {
- core::iter::once(None).collect()
- } else if self.is_csv {
+                core::iter::once(None).collect()
+            } else if self.is_csv {
                 // `headers` splits the first line of any CSV text.
                 let cells = shardlab_base::text::csv::headers(line.as_bytes());
                 cells.into_iter().map(|field| (!field.is_empty()).then_some(field)).collect()

@@ -236,7 +236,10 @@ impl Binder<'_> {
             }
             ExprKind::Exists(query) => {
                 let plan = self.bind_query(query, scope, ctes)?.plan;
-                Ok(Expr::Exists(push_down_filters(plan, /* extra conditions */ Vec::new(), &self.columns).into()))
+                Ok(Expr::Exists(
+                    push_down_filters(plan, /* extra conditions */ Vec::new(), &self.columns)
+                        .into(),
+                ))
             }
         }
     }

@@ -20,7 +20,11 @@ use shardlab_sql_value::operator::Comparison;
 
 /// Adds implied filters throughout `plan`, whose own filters must have been pushed down. `outer`
 /// holds the known values of the enclosing queries' columns.
-pub(super) fn infer_filters(plan: &mut LogicalPlan, outer: &KnownValues, column_info: &[ColumnInfo]) {
+pub(super) fn infer_filters(
+    plan: &mut LogicalPlan,
+    outer: &KnownValues,
+    column_info: &[ColumnInfo],
+) {
     add_conditions(plan, implied_by_disjunctions(plan), column_info);
     if plan.conditions().iter().any(passes_values) {
         add_conditions(plan, implied_by_equalities(plan, outer), column_info);
@@ -40,7 +44,11 @@ pub(super) fn infer_filters(plan: &mut LogicalPlan, outer: &KnownValues, column_
     // The right side of a lateral join sees the left row as a subquery sees its outer row.
     if let LogicalOp::Lateral(lateral) = &mut plan.operation {
         infer_filters(&mut lateral.left, outer, column_info);
-        infer_filters(&mut lateral.right, &KnownValues::of_output(&lateral.left).with(outer), column_info);
+        infer_filters(
+            &mut lateral.right,
+            &KnownValues::of_output(&lateral.left).with(outer),
+            column_info,
+        );
     } else {
         plan.rewrite_inputs(&mut |input| infer_filters(input, outer, column_info));
     }

@@ -22,8 +22,8 @@
 use super::disjunctions::{is_plain_comparison, reads_only};
 use super::{has_volatile_call, is_volatile};
 use crate::plan::{
-    Aggregation, ColumnId, ColumnInfo, ColumnSet, Expr, ExprRewriter, LateralJoin, LogicalOp, LogicalPlan,
-    OuterJoin, PlanExpr, RecursiveCte,
+    Aggregation, ColumnId, ColumnInfo, ColumnSet, Expr, ExprRewriter, LateralJoin, LogicalOp,
+    LogicalPlan, OuterJoin, PlanExpr, RecursiveCte,
 };
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -61,9 +61,14 @@ impl Rewritten {
 
 /// Pushes the plan's filters, and the extra `conditions`, as close to the scans as possible.
 /// `column_info` describes the statement's columns, by ID.
-pub fn push_down_filters(plan: LogicalPlan, mut conditions: Vec<PlanExpr>, column_info: &[ColumnInfo]) -> LogicalPlan {
+pub fn push_down_filters(
+    plan: LogicalPlan,
+    mut conditions: Vec<PlanExpr>,
+    column_info: &[ColumnInfo],
+) -> LogicalPlan {
     let LogicalPlan { operation, columns } = plan;
-    let push_into = |input: Box<LogicalPlan>, pushed| Box::new(push_down_filters(*input, pushed, column_info));
+    let push_into =
+        |input: Box<LogicalPlan>, pushed| Box::new(push_down_filters(*input, pushed, column_info));
     let Rewritten { operation, retained } = match operation {
         LogicalOp::Filter(input, predicates) if predicates.iter().any(is_volatile) => {
             let (volatile, mut pushed): (Vec<_>, Vec<_>) =
@@ -84,7 +89,9 @@ pub fn push_down_filters(plan: LogicalPlan, mut conditions: Vec<PlanExpr>, colum
         LogicalOp::Aggregate(aggregation) => {
             push_into_aggregation(*aggregation, &columns, conditions, column_info)
         }
-        LogicalOp::Set(operator, inputs) => push_into_set(operator, inputs, &columns, conditions, column_info),
+        LogicalOp::Set(operator, inputs) => {
+            push_into_set(operator, inputs, &columns, conditions, column_info)
+        }
         LogicalOp::Project(input, exprs) => {
             let DividedConditions { pushed, retained } =
                 inline_definitions(conditions, &columns, &exprs);
@@ -94,9 +101,10 @@ pub fn push_down_filters(plan: LogicalPlan, mut conditions: Vec<PlanExpr>, colum
             Rewritten::without_filter(LogicalOp::Sort(push_into(input, conditions), keys))
         }
         LogicalOp::Distinct(input) => {
-            let DividedConditions { pushed, retained } = DividedConditions::by(conditions, |condition| {
-                treats_equals_alike(condition, &columns, column_info)
-            });
+            let DividedConditions { pushed, retained } =
+                DividedConditions::by(conditions, |condition| {
+                    treats_equals_alike(condition, &columns, column_info)
+                });
             Rewritten { operation: LogicalOp::Distinct(push_into(input, pushed)), retained }
         }
         // Filtering first would let other rows move up into the limit.
@@ -144,13 +152,16 @@ pub fn push_down_filters(plan: LogicalPlan, mut conditions: Vec<PlanExpr>, colum
 fn push_into_aggregation(
     aggregation: Aggregation,
     output_columns: &[ColumnId],
-    conditions: Vec<PlanExpr>, column_info: &[ColumnInfo]) -> Rewritten {
+    conditions: Vec<PlanExpr>,
+    column_info: &[ColumnInfo],
+) -> Rewritten {
     let Aggregation { input, keys, calls } = aggregation;
     // The output columns are the keys followed by the aggregates.
     let removes_whole_groups = |condition: &PlanExpr| {
         let referenced = ColumnSet::from_expr(condition);
-        !keys.is_empty() && !referenced.contains_any(&output_columns[keys.len()..])
- && treats_equals_alike(condition, output_columns, column_info)
+        !keys.is_empty()
+            && !referenced.contains_any(&output_columns[keys.len()..])
+            && treats_equals_alike(condition, output_columns, column_info)
     };
     let DividedConditions { pushed: on_keys, mut retained } =
         DividedConditions::by(conditions, removes_whole_groups);
@@ -168,7 +179,9 @@ fn push_into_set(
     operator: SetOperator,
     inputs: Vec<LogicalPlan>,
     output_columns: &[ColumnId],
-    conditions: Vec<PlanExpr>, column_info: &[ColumnInfo]) -> Rewritten {
+    conditions: Vec<PlanExpr>,
+    column_info: &[ColumnInfo],
+) -> Rewritten {
     let compares_rows = !matches!(operator, SetOperator::UnionAll);
     let DividedConditions { pushed, retained } = DividedConditions::by(conditions, |condition| {
         !has_subquery(condition)
@@ -189,7 +202,11 @@ fn push_into_set(
 /// Equal values need not be identical. The numerics `1.0` and `1.00` fall into one group, which
 /// `x::text = '1.0'` would split. A plain comparison cannot tell equal values apart, and any other
 /// condition is safe if the keys that it reads have only one representation of each value.
-fn treats_equals_alike(condition: &PlanExpr, keys: &[ColumnId], column_info: &[ColumnInfo]) -> bool {
+fn treats_equals_alike(
+    condition: &PlanExpr,
+    keys: &[ColumnId],
+    column_info: &[ColumnInfo],
+) -> bool {
     if is_plain_comparison(condition) {
         return true;
     }
@@ -206,7 +223,20 @@ fn has_unique_representation(data_type: Type) -> bool {
     data_type.is_integer()
         || matches!(
             data_type,
-            Type::Boolean | Type::Oid | Type::Decimal(Some(_)) | Type::Text | Type::Varchar(_) | Type::Char(Some(_)) | Type::Name | Type::Uuid | Type::Bytes | Type::Date | Type::Timestamp | Type::TimestampTz | Type::Time | Type::Enum(_)
+            Type::Boolean
+                | Type::Oid
+                | Type::Decimal(Some(_))
+                | Type::Text
+                | Type::Varchar(_)
+                | Type::Char(Some(_))
+                | Type::Name
+                | Type::Uuid
+                | Type::Bytes
+                | Type::Date
+                | Type::Timestamp
+                | Type::TimestampTz
+                | Type::Time
+                | Type::Enum(_)
         )
 }
 
@@ -236,7 +266,11 @@ fn is_correlated_with(expr: &PlanExpr, source: &LogicalPlan) -> bool {
 
 /// Moves each condition that reads a single input to that input. A volatile condition becomes a
 /// filter above the join, so that it is evaluated once per joined row, as it would be in WHERE.
-fn push_into_inner_join(inputs: Vec<LogicalPlan>, on: Vec<PlanExpr>, column_info: &[ColumnInfo]) -> Rewritten {
+fn push_into_inner_join(
+    inputs: Vec<LogicalPlan>,
+    on: Vec<PlanExpr>,
+    column_info: &[ColumnInfo],
+) -> Rewritten {
     let DividedConditions { pushed: on, retained } =
         DividedConditions::by(on, |condition| !is_volatile(condition));
     let mut pushed: Vec<Vec<PlanExpr>> = inputs.iter().map(|_| Vec::new()).collect();
@@ -251,8 +285,8 @@ fn push_into_inner_join(inputs: Vec<LogicalPlan>, on: Vec<PlanExpr>, column_info
         let mut referenced_inputs =
             (0..inputs.len()).filter(|index| referenced.contains_any(&inputs[*index].columns));
         let first_input = referenced_inputs.next();
- let reads_other_inputs = referenced_inputs.next().is_some();
- let sole_input = first_input.filter(|_| !reads_other_inputs);
+        let reads_other_inputs = referenced_inputs.next().is_some();
+        let sole_input = first_input.filter(|_| !reads_other_inputs);
         // A correlated subquery runs once per row, so it stays at the join, which is expected to
         // leave fewer rows. A join of a single input removes none.
         let should_wait_for_join =
@@ -262,12 +296,18 @@ fn push_into_inner_join(inputs: Vec<LogicalPlan>, on: Vec<PlanExpr>, column_info
             None => join_filters.push(condition),
         }
     }
-    let inputs =
-        inputs.into_iter().zip(pushed).map(|(input, pushed)| push_down_filters(input, pushed, column_info));
+    let inputs = inputs
+        .into_iter()
+        .zip(pushed)
+        .map(|(input, pushed)| push_down_filters(input, pushed, column_info));
     Rewritten { operation: LogicalOp::InnerJoin(inputs.collect(), join_filters), retained }
 }
 
-fn push_into_outer_join(outer: OuterJoin, conditions: Vec<PlanExpr>, column_info: &[ColumnInfo]) -> Rewritten {
+fn push_into_outer_join(
+    outer: OuterJoin,
+    conditions: Vec<PlanExpr>,
+    column_info: &[ColumnInfo],
+) -> Rewritten {
     // The join is a FULL join if `full` is set, and otherwise a LEFT join.
     let OuterJoin { left, right, full, mut on } = outer;
     // A condition that rejects all rows padded with NULLs reduces a LEFT join to an inner join.
@@ -298,7 +338,11 @@ fn push_into_outer_join(outer: OuterJoin, conditions: Vec<PlanExpr>, column_info
 }
 
 /// The right side sees the left row, so it can evaluate predicates on both.
-fn push_into_lateral(lateral: LateralJoin, conditions: Vec<PlanExpr>, column_info: &[ColumnInfo]) -> Rewritten {
+fn push_into_lateral(
+    lateral: LateralJoin,
+    conditions: Vec<PlanExpr>,
+    column_info: &[ColumnInfo],
+) -> Rewritten {
     let LateralJoin { left, right, preserve_unmatched } = lateral;
     let (mut to_left, mut to_right, mut retained) = (Vec::new(), Vec::new(), Vec::new());
     for condition in conditions {
@@ -315,7 +359,10 @@ fn push_into_lateral(lateral: LateralJoin, conditions: Vec<PlanExpr>, column_inf
         };
         target.push(condition);
     }
-    let (left, right) = (push_down_filters(left, to_left, column_info), push_down_filters(right, to_right, column_info));
+    let (left, right) = (
+        push_down_filters(left, to_left, column_info),
+        push_down_filters(right, to_right, column_info),
+    );
     let join = LateralJoin { left, right, preserve_unmatched };
     Rewritten { operation: LogicalOp::Lateral(join.into()), retained }
 }

@@ -254,7 +254,8 @@ fn having_rejects_window_functions() {
 
 #[test]
 fn a_second_word_belongs_only_to_its_own_type() {
-    let create = |name: &str| run_with_table(&format!("create table u (c {name}); select 'created'"));
+    let create =
+        |name: &str| run_with_table(&format!("create table u (c {name}); select 'created'"));
     for name in ["double precision", "character varying(3)", "time without time zone"] {
         assert_eq!(create(name), "created", "{name}");
     }
