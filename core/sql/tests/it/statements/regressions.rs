@@ -275,12 +275,12 @@ fn the_display_width_of_an_integer_is_checked() {
 #[test]
 fn a_volatile_join_condition_is_evaluated_for_each_pair_of_rows() {
     for join in ["join", "left join"] {
+        // If the one row of `b` were filtered before the join, all pairs or none would match.
         let sql = format!(
-            "create sequence s;
-            select count(*) from t a {join} t b on b.id > -nextval('s');
-            select nextval('s')"
+            "select count(b.id) between 1 and 199 from generate_series(1, 200) a
+            {join} t b on b.id = 5 and b.id * random() < 2.5"
         );
-        assert_eq!(run_with_table(&sql), "5", "{join}");
+        assert_eq!(run_with_table(&sql), "t", "{join}");
     }
 }
 
