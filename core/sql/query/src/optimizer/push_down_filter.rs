@@ -27,7 +27,7 @@ use crate::plan::{
 };
 use alloc::boxed::Box;
 use alloc::vec::Vec;
-use shardlab_sql_syntax::ast::SetOperator;
+use shardlab_sql_syntax::ast::{SetKind, SetOperator};
 use shardlab_sql_value::{SqlResult, Type};
 
 /// The number of expression nodes that inlining column definitions may add to a predicate.
@@ -182,10 +182,11 @@ fn push_into_set(
     conditions: Vec<PlanExpr>,
     column_info: &[ColumnInfo],
 ) -> Rewritten {
-    let compares_rows = !matches!(operator, SetOperator::UnionAll);
+    // UNION ALL is the only set operation that does not compare rows.
+    let is_union_all = operator.kind == SetKind::Union && operator.all;
     let DividedConditions { pushed, retained } = DividedConditions::by(conditions, |condition| {
         !has_subquery(condition)
-            && (!compares_rows || treats_equals_alike(condition, output_columns, column_info))
+            && (is_union_all || treats_equals_alike(condition, output_columns, column_info))
     });
     let inputs = inputs.into_iter().map(|input| {
         let input_columns: Vec<PlanExpr> =
