@@ -19,7 +19,7 @@ const KEYSPACE: &str = "CREATE KEYSPACE app\n    \
     WITH replication = {'class': 'NetworkTopologyStrategy', 'replication_factor': 3}";
 
 const VALIDATION: &str = "Syntax only: the test suite reads exports of other schemas with cqlsh's \
-    parser. Never run on Cassandra.";
+    parser. It has never been run on Cassandra.";
 
 const REQUIREMENTS: &str = "Set `TARGET` to the address of a node (Cassandra 4 or later), and \
     review the replication factor in `schema.cql`. The copy inserts one row at a time; use DSBulk \

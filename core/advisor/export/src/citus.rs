@@ -11,7 +11,7 @@ use crate::quote::{identifier, postgres_literal};
 use alloc::{collections::BTreeMap, format, string::String, vec, vec::Vec};
 
 const VALIDATION: &str = "Syntax only: the test suite applies exports of other schemas to plain \
-    PostgreSQL, with stand-ins for Citus's functions. Never run on Citus.";
+    PostgreSQL, with stand-ins for Citus's functions. It has never been run on Citus.";
 
 const REQUIREMENTS: &str = "Set `TARGET` to the URI of an empty database on a Citus coordinator \
     (12 or later), after `citus_set_coordinator_host` and `citus_add_node`. Raise \

@@ -15,7 +15,7 @@ use shardlab_advisor_model::{Column, Kind};
 const MAX_NAME_BYTES: usize = 255;
 
 const VALIDATION: &str = "Validated on an emulator: the test suite creates the tables of other \
-    schemas in dynalite. Never run on DynamoDB.";
+    schemas in dynalite. It has never been run on DynamoDB.";
 
 const REQUIREMENTS: &str = "Configure version 2 of the AWS CLI. `tables.json` has the same \
     requests for other tools. The copy puts one item at a time; import large tables from S3.";
