@@ -29,9 +29,14 @@ pub(super) fn vendor_hash(target: Target) -> Option<&'static str> {
     }
 }
 
+/// Whether the target can enforce a unique index that lacks a part of the shard key.
+fn has_global_uniqueness(target: Target) -> bool {
+    target == Target::CockroachDb
+}
+
 /// The columns that the target requires in each unique index.
 pub(super) fn required_in_unique(design: &TableDesign, target: Target) -> &[String] {
-    if target == Target::CockroachDb { &[] } else { &design.key }
+    if has_global_uniqueness(target) { &[] } else { &design.key }
 }
 
 /// The SQL that creates the indexes of one table under a design.
@@ -62,42 +67,93 @@ impl Indexes {
     }
 
     fn add(&mut self, index: &Index, design: &TableDesign, target: Target, used: &UsedNames) {
-        let is_unique = index.is_unique || index.is_primary;
-        // A unique index that lacks a part of the shard key cannot be checked on one shard. Most
-        // targets widen it by the missing columns, and one that does not needs a global index.
-        let is_missing = |column: &String| !index.columns.contains(column);
-        let spans_shards = is_unique && design.key.iter().any(is_missing);
-        let required = required_in_unique(design, target).iter();
-        let added: Vec<&String> =
-            required.filter(|&column| spans_shards && is_missing(column)).collect();
-        let is_global = spans_shards && added.is_empty();
-        let columns = match &index.expression {
-            // An index on an expression matters only if it is unique. On a sharded table, it is
-            // left out even then, because the engine would check it on every shard.
-            Some(_) if !is_unique || !design.key.is_empty() => return,
-            Some(expression) => expression.clone(),
-            None => identifiers(index.columns.iter().chain(added.iter().copied())),
-        };
-        // A table constraint has no syntax for a global, partial or expression index.
-        let can_be_constraint =
-            is_unique && !is_global && index.predicate.is_none() && index.expression.is_none();
-        if can_be_constraint {
+        let is_plain = index.predicate.is_none() && index.expression.is_none();
+        let (form, added) = match Treatment::choose(index, design, target) {
+            Treatment::Omit => return,
+            Treatment::Keep if !is_unique(index) => (Form::Index, Vec::new()),
+            // A table constraint has no syntax for a global, partial or expression index.
+            Treatment::MakeGlobal => (Form::GlobalUniqueIndex, Vec::new()),
+            Treatment::Keep if !is_plain => (Form::UniqueIndex, Vec::new()),
+            Treatment::Widen(added) if !is_plain => (Form::UniqueIndex, added),
+            Treatment::Keep if index.is_primary => (Form::PrimaryKey, Vec::new()),
+            Treatment::Keep => (Form::UniqueConstraint, Vec::new()),
             // A widened primary key is only declared unique, because an added column may be NULL.
-            let kind = if index.is_primary && added.is_empty() { "primary key" } else { "unique" };
-            // The name is needed only by a template with ON CONFLICT ON CONSTRAINT.
-            let is_named = used.contains("constraint") && used.contains(&index.name);
-            let name = is_named.then(|| format!("constraint {} ", quote_identifier(&index.name)));
-            self.constraints.push(format!("{}{kind} ({columns})", name.unwrap_or_default()));
-        } else {
-            let filter = index.predicate.as_ref().map(|predicate| format!(" where {predicate}"));
-            self.statements.push(format!(
-                "create {}index on {} ({columns}){}{}",
-                if is_unique { "unique " } else { "" },
-                quote_identifier(&design.table),
-                if is_global { " global" } else { "" },
-                filter.unwrap_or_default(),
-            ));
+            Treatment::Widen(added) => (Form::UniqueConstraint, added),
+        };
+        let columns = match &index.expression {
+            Some(expression) => expression.clone(),
+            None => identifiers(index.columns.iter().chain(added)),
+        };
+        let table = quote_identifier(&design.table);
+        let filter = index.predicate.as_ref().map(|predicate| format!(" where {predicate}"));
+        let filter = filter.unwrap_or_default();
+        let name = constraint_name(index, used);
+        match form {
+            Form::PrimaryKey => self.constraints.push(format!("{name}primary key ({columns})")),
+            Form::UniqueConstraint => self.constraints.push(format!("{name}unique ({columns})")),
+            Form::Index => {
+                self.statements.push(format!("create index on {table} ({columns}){filter}"))
+            }
+            Form::UniqueIndex => {
+                self.statements.push(format!("create unique index on {table} ({columns}){filter}"))
+            }
+            Form::GlobalUniqueIndex => self
+                .statements
+                .push(format!("create unique index on {table} ({columns}) global{filter}")),
         }
+    }
+}
+
+/// What a design does to an index of the user's schema.
+enum Treatment<'d> {
+    Keep,
+    /// Adds these columns of the shard key, so that one shard can check uniqueness.
+    Widen(Vec<&'d String>),
+    /// Checks uniqueness across shards.
+    MakeGlobal,
+    Omit,
+}
+
+impl<'d> Treatment<'d> {
+    fn choose(index: &Index, design: &'d TableDesign, target: Target) -> Self {
+        // An index on an expression matters only if it is unique. On a sharded table, it is left
+        // out even then, because the engine would check it on every shard.
+        if index.expression.is_some() && (!is_unique(index) || !design.key.is_empty()) {
+            return Self::Omit;
+        }
+        let missing: Vec<&String> =
+            design.key.iter().filter(|column| !index.columns.contains(column)).collect();
+        if !is_unique(index) || missing.is_empty() {
+            Self::Keep
+        } else if has_global_uniqueness(target) {
+            Self::MakeGlobal
+        } else {
+            Self::Widen(missing)
+        }
+    }
+}
+
+/// The syntax that declares an index.
+enum Form {
+    PrimaryKey,
+    UniqueConstraint,
+    Index,
+    UniqueIndex,
+    GlobalUniqueIndex,
+}
+
+fn is_unique(index: &Index) -> bool {
+    index.is_unique || index.is_primary
+}
+
+/// `constraint name ` if a template may say ON CONFLICT ON CONSTRAINT with that name, or else an
+/// empty string.
+fn constraint_name(index: &Index, used: &UsedNames) -> String {
+    let has_constraint_keyword = used.words.contains("constraint");
+    if has_constraint_keyword && used.contains(&index.name) {
+        format!("constraint {} ", quote_identifier(&index.name))
+    } else {
+        String::new()
     }
 }
 
