@@ -202,9 +202,27 @@ fn created_name(sql: &str) -> Option<&str> {
     let is_kind =
         |token: &&str| matches!(&*token.to_lowercase(), "type" | "domain" | "sequence" | "view");
     let kind = tokens.iter().position(is_kind)?;
-    match tokens[kind + 1..] {
-        // The name follows IF NOT EXISTS, a schema, or the kind itself.
-        ["if" | "IF", _, _, name, ..] | [_, ".", name, ..] | [name, ..] => Some(name),
+    let mut path = &tokens[kind + 1..];
+    if let [first, second, _exists, rest @ ..] = path
+        && first.eq_ignore_ascii_case("if")
+        && second.eq_ignore_ascii_case("not")
+    {
+        path = rest;
+    }
+    match *path {
+        [_, ".", name, ..] | [name, ..] => Some(name),
         [] => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn created_name_skips_both_if_not_exists_and_the_schema() {
+        for name in ["v", "public.v", "If Not Exists v", "if not exists public.v"] {
+            assert_eq!(created_name(&format!("create view {name} as select 1")), Some("v"));
+        }
     }
 }
