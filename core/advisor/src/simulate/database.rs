@@ -42,6 +42,30 @@ enum Defaults {
     Omitted,
 }
 
+/// The IDs of the rows that will be loaded, which sequences must not yield again.
+#[derive(Clone, Copy)]
+pub(super) enum UsedIds<'d> {
+    /// The same range, from 1 to this ID, in every column.
+    UpTo(i64),
+    In(&'d Dataset),
+}
+
+impl UsedIds<'_> {
+    /// For each column of the table at `position`, the first ID that is free. Only those of serial
+    /// columns are meaningful.
+    fn first_free(self, position: usize, table: &Table) -> Vec<i64> {
+        let last_id = |column: usize| match self {
+            Self::UpTo(last) => last,
+            Self::In(_) if !table.columns[column].is_serial => 0,
+            Self::In(dataset) => {
+                let cells = dataset.rows[position].iter().filter_map(|row| row[column].as_ref());
+                cells.filter_map(|cell| cell.parse().ok()).fold(0, i64::max)
+            }
+        };
+        (0..table.columns.len()).map(|column| last_id(column).saturating_add(1)).collect()
+    }
+}
+
 /// The design that shards nothing.
 pub(super) fn unsharded(schema: &Schema) -> Design {
     let table = |table: &Table| TableDesign { table: table.name.clone(), ..TableDesign::default() };
@@ -49,13 +73,12 @@ pub(super) fn unsharded(schema: &Schema) -> Design {
 }
 
 impl Database {
-    /// Creates the empty tables of `scope`. `last_id` gives the value after which the sequence of a
-    /// table's column starts.
+    /// Creates the empty tables of `scope`, with sequences that start after `used_ids`.
     pub(super) fn create(
         scope: &Scope<'_>,
         design: &Design,
         shards: usize,
-        last_id: &dyn Fn(usize, usize) -> i64,
+        used_ids: UsedIds<'_>,
     ) -> Self {
         let schema = migrated_schema(&scope.advisor.input.schema, design);
         let mut database = Self {
@@ -79,9 +102,9 @@ impl Database {
         for &position in &scope.tables {
             let (table, design) = (&schema.tables[position], &design.tables[position]);
             let indexes = Indexes::new(table, design, target, &used);
-            let last_id = |column: usize| last_id(position, column);
+            let first_ids = used_ids.first_free(position, table);
             let mut create = |defaults: Defaults| {
-                let body = database.table_body(table, &indexes, defaults, &last_id);
+                let body = database.table_body(table, &indexes, defaults, &first_ids);
                 database.create_table(&body, design, target)
             };
             // If the engine refuses the table, it is tried again without defaults.
@@ -99,12 +122,8 @@ impl Database {
         design: &Design,
         dataset: &Dataset,
     ) -> Result<Self, String> {
-        let last_id = |table: usize, column: usize| {
-            let ids =
-                dataset.rows[table].iter().filter_map(|row| row[column].as_ref()?.parse().ok());
-            ids.fold(0, i64::max)
-        };
-        let mut database = Self::create(scope, design, scope.advisor.options.shards, &last_id);
+        let mut database =
+            Self::create(scope, design, scope.advisor.options.shards, UsedIds::In(dataset));
         for &table in &scope.tables {
             for rows in dataset.rows[table].chunks(ROWS_PER_INSERT) {
                 let sql = insert_head(&database.schema.tables[table]).values(rows);
@@ -132,42 +151,47 @@ impl Database {
         self.cluster.describe(SESSION, &format!("select {expression}"), &[]).is_ok()
     }
 
-    /// The columns and constraints of a CREATE TABLE. `last_id` gives the value after which the
-    /// sequence of a column starts.
+    /// The columns and constraints of a CREATE TABLE. `first_ids` has the start of each column's
+    /// sequence.
     fn table_body(
         &mut self,
         table: &Table,
         indexes: &Indexes,
         defaults: Defaults,
-        last_id: &dyn Fn(usize) -> i64,
+        first_ids: &[i64],
     ) -> String {
         let mut parts = Vec::new();
-        for (position, column) in table.columns.iter().enumerate() {
-            parts.push(self.column_definition(column, defaults, || last_id(position)));
+        for (column, &first_id) in table.columns.iter().zip(first_ids) {
+            parts.push(self.column_definition(column, defaults, first_id));
         }
         parts.extend_from_slice(&indexes.constraints);
         comma_separated(parts)
     }
 
-    /// Text stands in for a type that the engine lacks.
-    fn column_definition(
-        &mut self,
-        column: &Column,
-        defaults: Defaults,
-        last_id: impl Fn() -> i64,
-    ) -> String {
+    /// One column of a CREATE TABLE. Text stands in for a type that the engine lacks.
+    fn column_definition(&mut self, column: &Column, defaults: Defaults, first_id: i64) -> String {
         let is_supported = self.supports(&format!("null::{}", column.sql_type));
         let sql_type = if is_supported { &column.sql_type } else { "text" };
-        let default = match (&column.generated, &column.default) {
-            _ if defaults == Defaults::Omitted => String::new(),
-            _ if column.is_serial => {
-                format!(" generated by default as identity (start {})", last_id().saturating_add(1))
-            }
-            (Some(expression), _) => format!(" generated always as ({expression}) stored"),
-            (_, Some(default)) if self.supports(default) => format!(" default ({default})"),
-            _ => String::new(),
+        let default = match defaults {
+            Defaults::Kept => self.default_clause(column, first_id),
+            Defaults::Omitted => String::new(),
         };
         format!("{} {sql_type}{default}", quote_identifier(&column.name))
+    }
+
+    /// The column's identity, generation expression or default, with a leading space. Empty if it
+    /// has none that the engine supports.
+    fn default_clause(&mut self, column: &Column, first_id: i64) -> String {
+        if column.is_serial {
+            return format!(" generated by default as identity (start {first_id})");
+        }
+        if let Some(expression) = &column.generated {
+            return format!(" generated always as ({expression}) stored");
+        }
+        match &column.default {
+            Some(default) if self.supports(default) => format!(" default ({default})"),
+            _ => String::new(),
+        }
     }
 
     /// Creates a table with the target's hash, or else with Shardlab's. Returns whether either

@@ -1,6 +1,6 @@
 //! Describes the simulated tables to the row generator, `shardlab_sql_datagen`.
 
-use super::database::{Database, unsharded};
+use super::database::{Database, UsedIds, unsharded};
 use super::scope::{Scope, unique_keys};
 use crate::model::{Column, Kind, Table};
 use shardlab_sql_datagen::Population;
@@ -15,8 +15,7 @@ pub(super) fn real_rows(table: &Table) -> Option<u64> {
 /// An empty population that aims at `budget` rows in the tables of `scope`.
 pub(super) fn empty<'a>(scope: &Scope<'a>, budget: usize) -> Population<'a> {
     let design = unsharded(&scope.advisor.input.schema);
-    let no_ids_used = |_table, _column| 0;
-    let scratch = Database::create(scope, &design, /* shards */ 1, &no_ids_used).cluster;
+    let scratch = Database::create(scope, &design, /* shards */ 1, UsedIds::UpTo(0)).cluster;
     let specs = (0..design.tables.len()).map(|table| table_spec(scope, table)).collect();
     Population::new(specs, &scope.tables, scratch, budget)
 }

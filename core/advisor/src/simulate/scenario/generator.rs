@@ -13,7 +13,7 @@ use crate::access::{Binding, ColumnId, Operation, Shape};
 use crate::input::instantiate;
 use crate::model::{Design, Kind};
 use crate::simulate::comma_separated;
-use crate::simulate::database::{Database, insert_head};
+use crate::simulate::database::{Database, UsedIds, insert_head};
 use crate::simulate::parameters::{ARRAY_LENGTH, Parameter, parameters};
 use crate::simulate::rewrite::Rewrite;
 use crate::simulate::scope::{Scope, positions, unique_keys};
@@ -58,8 +58,8 @@ pub(super) struct Generator<'g> {
 
 impl<'g> Generator<'g> {
     pub(super) fn new(scope: &'g Scope<'g>, design: &'g Design) -> Self {
-        let last_id = |_table, _column| ROWS as i64;
-        let database = Database::create(scope, design, scope.advisor.options.shards, &last_id);
+        let used_ids = UsedIds::UpTo(ROWS as i64);
+        let database = Database::create(scope, design, scope.advisor.options.shards, used_ids);
         let values = Values::new(database.cluster.clone());
         let tenants = vec![BTreeMap::new(); design.tables.len()];
         let mut generator = Self { scope, design, database, values, tenants };
