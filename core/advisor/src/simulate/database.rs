@@ -25,7 +25,8 @@ const ROWS_PER_INSERT: usize = 500;
 /// A cluster that holds one design, and the script that reproduces it.
 pub(super) struct Database {
     pub(super) cluster: Cluster,
-    /// The user's schema with the backfilled keys added.
+    /// The user's schema with the backfilled keys added, and without refused generation
+    /// expressions.
     pub(super) schema: Schema,
     /// The statements that have succeeded.
     pub(super) script: Vec<String>,
@@ -80,7 +81,7 @@ impl Database {
         shards: usize,
         used_ids: UsedIds<'_>,
     ) -> Self {
-        let schema = migrated_schema(&scope.advisor.input.schema, design);
+        let mut schema = migrated_schema(&scope.advisor.input.schema, design);
         let mut database = Self {
             cluster: Cluster::new(Settings {
                 shards,
@@ -108,8 +109,17 @@ impl Database {
                 database.create_table(&body, design, target)
             };
             // If the engine refuses the table, it is tried again without defaults.
-            let is_created = create(Defaults::Kept) || create(Defaults::Omitted);
-            database.refused_definitions += usize::from(!is_created);
+            match [Defaults::Kept, Defaults::Omitted].into_iter().find(|defaults| create(*defaults))
+            {
+                Some(Defaults::Kept) => {}
+                Some(Defaults::Omitted) => {
+                    // The generated columns are now plain ones, which INSERTs must fill.
+                    for column in &mut schema.tables[position].columns {
+                        column.generated = None;
+                    }
+                }
+                None => database.refused_definitions += 1,
+            }
             indexes.statements.iter().for_each(|sql| database.define(sql));
         }
         views.into_iter().for_each(|sql| database.define(sql));

@@ -1,12 +1,13 @@
 //! Tests of the steps that prepare a simulation. `cli/advisor/tests` runs whole simulations.
 
+use super::database::{Database, UsedIds, insert_head, unsharded};
 use super::rewrite::Rewrite;
 use super::sample::{Limits, Sample};
 use super::scope::Scope;
 use super::skew::peak_to_mean;
 use crate::Advisor;
 use crate::input::read_all;
-use crate::model::{Call, Input, Options, Pin, Template};
+use crate::model::{Call, Column, Input, Options, Pin, Target, Template};
 use alloc::string::{String, ToString};
 use alloc::{vec, vec::Vec};
 use shardlab_sql::Value;
@@ -116,4 +117,42 @@ fn inserted_rows_and_conflict_targets_gain_the_shard_key() {
 fn skew_compares_the_fullest_shard_with_the_mean() {
     assert_eq!(peak_to_mean(&[6.0, 1.0, 1.0, 0.0]), Some(3.0));
     assert_eq!(peak_to_mean(&[0.0, 0.0]), None);
+}
+
+/// An unsharded database in which `jobs` has the further `columns`.
+fn database_with(columns: Vec<Column>) -> Database {
+    let mut input = input(vec![template(ADD_JOB, 1)]);
+    input
+        .schema
+        .tables
+        .iter_mut()
+        .find(|table| table.name == "jobs")
+        .unwrap()
+        .columns
+        .extend(columns);
+    let advisor = advisor(input);
+    let scope = Scope::new(&advisor, LIMITS.tables, usize::MAX);
+    Database::create(
+        &scope,
+        &unsharded(&advisor.input.schema),
+        /* shards */ 1,
+        UsedIds::UpTo(0),
+    )
+}
+
+fn column(name: &str, sql_type: &str) -> Column {
+    Column { name: name.into(), sql_type: sql_type.into(), ..Column::default() }
+}
+
+fn refused_generated_column() -> Column {
+    Column { generated: Some("no_such_function(id)".into()), ..column("bucket", "integer") }
+}
+
+#[test]
+fn column_whose_generation_is_refused_is_loaded() {
+    let mut database = database_with(vec![refused_generated_column()]);
+    let head = insert_head(database.schema.table("jobs").unwrap());
+    let insert = head.values(&[vec![Some("1".into()), Some("7".into())]]);
+    assert!(insert.contains("'7'"), "{insert}");
+    database.run(&insert).unwrap();
 }
