@@ -34,6 +34,11 @@ pub(super) struct Database {
     /// key.
     tables_with_own_hash: usize,
     refused_definitions: usize,
+    /// The tables that were accepted only with `Defaults::Omitted`.
+    tables_without_defaults: usize,
+    columns_stored_as_text: usize,
+    /// The defaults left out one by one, because the engine cannot evaluate them.
+    dropped_defaults: usize,
 }
 
 /// Whether column definitions include their defaults, identities and generation expressions.
@@ -93,6 +98,9 @@ impl Database {
             script: Vec::new(),
             tables_with_own_hash: 0,
             refused_definitions: 0,
+            tables_without_defaults: 0,
+            columns_stored_as_text: 0,
+            dropped_defaults: 0,
         };
         let (mut used, target) = (UsedNames::new(scope), scope.advisor.options.target);
         // Views are created last but selected first, because they may use further types.
@@ -113,6 +121,7 @@ impl Database {
             {
                 Some(Defaults::Kept) => {}
                 Some(Defaults::Omitted) => {
+                    database.tables_without_defaults += 1;
                     // The generated columns are now plain ones, which INSERTs must fill.
                     for column in &mut schema.tables[position].columns {
                         column.generated = None;
@@ -181,6 +190,8 @@ impl Database {
     /// One column of a CREATE TABLE. Text stands in for a type that the engine lacks.
     fn column_definition(&mut self, column: &Column, defaults: Defaults, first_id: i64) -> String {
         let is_supported = self.supports(&format!("null::{}", column.sql_type));
+        // A table's second attempt must not count its columns again.
+        self.columns_stored_as_text += usize::from(!is_supported && defaults == Defaults::Kept);
         let sql_type = if is_supported { &column.sql_type } else { "text" };
         let default = match defaults {
             Defaults::Kept => self.default_clause(column, first_id),
@@ -200,7 +211,11 @@ impl Database {
         }
         match &column.default {
             Some(default) if self.supports(default) => format!(" default ({default})"),
-            _ => String::new(),
+            Some(_) => {
+                self.dropped_defaults += 1;
+                String::new()
+            }
+            None => String::new(),
         }
     }
 
@@ -277,6 +292,22 @@ impl Database {
         if self.refused_definitions > 0 {
             let count = pluralize(self.refused_definitions, "definition");
             notes.push(format!("The run left out {count} that the simulator does not support."));
+        }
+        if self.columns_stored_as_text > 0 {
+            let count = pluralize(self.columns_stored_as_text, "column");
+            notes
+                .push(format!("The run used text for {count} of a type that the simulator lacks."));
+        }
+        if self.dropped_defaults > 0 {
+            let count = pluralize(self.dropped_defaults, "default");
+            notes.push(format!("The run left out {count} that the simulator cannot evaluate."));
+        }
+        if self.tables_without_defaults > 0 {
+            let count = pluralize(self.tables_without_defaults, "table");
+            notes.push(format!(
+                "The run created {count} without defaults, identities or generation expressions. \
+                 Such columns may be NULL, even in a shard key."
+            ));
         }
         notes
     }

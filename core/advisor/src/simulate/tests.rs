@@ -156,3 +156,16 @@ fn column_whose_generation_is_refused_is_loaded() {
     assert!(insert.contains("'7'"), "{insert}");
     database.run(&insert).unwrap();
 }
+
+#[test]
+fn notes_count_every_fallback() {
+    let database = database_with(vec![
+        refused_generated_column(),
+        column("shape", "no_such_type"),
+        Column { default: Some("no_such_function()".into()), ..column("token", "text") },
+    ]);
+    let notes = database.notes(Target::Postgres, &unsharded(&database.schema)).join(" ");
+    for expected in ["text for 1 column", "left out 1 default", "1 table without defaults"] {
+        assert!(notes.contains(expected), "{notes}");
+    }
+}
