@@ -43,16 +43,35 @@ pub(super) struct SerialValue {
     pub(super) value: i64,
 }
 
-/// An entry of a lookup table.
+/// A value in a column with a global index. Its hash places the entries of the lookup table.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-struct LookupEntry {
-    /// The position of the indexed column in its table.
+struct IndexedValue {
+    /// The position of the column in its table.
     column: usize,
-    /// The indexed value, whose hash places the entry.
     value: Value,
-    /// The entry's other columns and its number of copies, which serve only to notice that an
-    /// UPDATE has changed it. Other writes need no comparison, and leave this empty.
-    details: Vec<Value>,
+}
+
+/// An entry of a lookup table.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct LookupEntry {
+    indexed: IndexedValue,
+    /// The shard key and the primary key of the row to which the entry points.
+    row_key: Vec<Value>,
+    /// The number of rows with this entry. A table without a primary key may have several.
+    copies: Value,
+}
+
+/// The result of a statement on the simulated cluster.
+struct Execution {
+    /// The rows that the statement read or wrote.
+    rows: Vec<Row>,
+    touched_shards: Shards,
+}
+
+/// The result of a write, with the values whose lookup entries it added, removed or changed.
+struct WriteEffects {
+    execution: Execution,
+    changed_values: Vec<IndexedValue>,
 }
 
 /// Keeps a simulated cluster in step with the real one while the statements are replayed.
@@ -68,28 +87,23 @@ impl Predictor<'_> {
 
     pub(super) fn predict(&mut self, template: usize, sql: &str) -> Result<Prediction> {
         let statement = parse(sql)?;
-        let mut prediction = Prediction::default();
+        let mut scanned = Shards::default();
         for scan in scans(&self.cluster, &statement)? {
-            prediction.shards.extend(scan.shards(self.shard_count())?);
+            scanned.extend(scan.shards(self.shard_count())?);
         }
-        match written_table(&self.cluster, &statement)? {
-            Some(table) => self.predict_write(template, &table, &statement, &mut prediction)?,
-            None => drop(self.execute(statement, &mut prediction)?),
+        if let Some(table) = written_table(&self.cluster, &statement)? {
+            return self.predict_write(template, &table, &statement, scanned);
         }
-        Ok(prediction)
+        let simulator_shards = Some(self.execute(statement)?.touched_shards.len() as u64);
+        Ok(Prediction { shards: scanned, simulator_shards, ..Prediction::default() })
     }
 
     fn shard_count(&self) -> usize {
         self.experiment.advisor.options.shards
     }
 
-    /// Runs a statement, and notes how many shards it touched. Returns the rows that it read or, by
-    /// adding `RETURNING *`, those that it wrote.
-    fn execute(
-        &mut self,
-        mut statement: Statement,
-        prediction: &mut Prediction,
-    ) -> Result<Vec<Row>> {
+    /// Runs a statement. A write gets `RETURNING *`, so that its rows can be seen.
+    fn execute(&mut self, mut statement: Statement) -> Result<Execution> {
         if let Statement::Insert(Insert { returning, .. })
         | Statement::Update(Update { returning, .. })
         | Statement::Delete(Delete { returning, .. }) = &mut statement
@@ -97,62 +111,82 @@ impl Predictor<'_> {
             returning.insert(0, SelectItem::Star(None, Span::default()));
         }
         let rows = self.cluster.run_statement(statement).map_err(simulator_error)?.rows;
-        prediction.simulator_shards = Some(self.cluster.footprint(SESSION).statement.len() as u64);
-        Ok(rows)
+        let mut touched_shards = Shards::default();
+        touched_shards.extend(&self.cluster.footprint(SESSION).statement);
+        Ok(Execution { rows, touched_shards })
     }
 
-    /// Runs a write, and adds the shards of its rows and of their lookup entries to `prediction`.
+    /// Runs a write, and finds the lookup entries that it affects.
+    fn execute_write(&mut self, table: &Table, statement: &Statement) -> Result<WriteEffects> {
+        if let Statement::Update(update) = statement {
+            // An UPDATE affects the entries that differ afterwards.
+            let before = self.updatable_entries(table, update)?;
+            let execution = self.execute(statement.clone())?;
+            let after = self.updatable_entries(table, update)?;
+            let changed = before.symmetric_difference(&after);
+            let changed_values = changed.map(|entry| entry.indexed.clone()).collect();
+            return Ok(WriteEffects { execution, changed_values });
+        }
+        // Any other write adds or removes one entry in each lookup table for each of its rows.
+        let execution = self.execute(statement.clone())?;
+        let mut changed_values = Vec::new();
+        for column in self.lookup_columns(table) {
+            for row in &execution.rows {
+                changed_values.push(IndexedValue { column, value: row[column].clone() });
+            }
+        }
+        Ok(WriteEffects { execution, changed_values })
+    }
+
+    /// Runs a write, which contacts the `scanned` shards and those of its rows and lookup entries.
     fn predict_write(
         &mut self,
         template: usize,
         table: &Table,
         statement: &Statement,
-        prediction: &mut Prediction,
-    ) -> Result<()> {
-        let lookups = self.lookup_columns(table);
-        let entries_before = self.updatable_entries(table, &lookups, statement)?;
-        let rows = self.execute(statement.clone(), prediction)?;
-        for row in &rows {
-            prediction.shards.extend(table.shards_holding(row, self.shard_count()));
+        scanned: Shards,
+    ) -> Result<Prediction> {
+        let WriteEffects { execution, changed_values } = self.execute_write(table, statement)?;
+        let mut table_shards = scanned;
+        for row in &execution.rows {
+            table_shards.extend(table.shards_holding(row, self.shard_count()));
         }
+        // The simulator hashes index entries differently, so its count is comparable only if no
+        // entry changed, or if the table alone takes the statement to every shard.
+        let is_comparable = changed_values.is_empty() || table_shards.len() >= self.shard_count();
+        let simulator_shards = is_comparable.then_some(execution.touched_shards.len() as u64);
 
-        // An UPDATE changes the entries that differ afterwards. Any other write adds or removes one
-        // entry in each lookup table for each of its rows.
-        let mut changed: Vec<LookupEntry> = Vec::new();
-        if let Statement::Update(_) = statement {
-            let entries_after = self.updatable_entries(table, &lookups, statement)?;
-            changed.extend(entries_after.symmetric_difference(&entries_before).cloned());
+        let mut shards = table_shards;
+        shards.extend(self.lookup_shards(table, &changed_values)?);
+        let Statement::Insert(insert) = statement else {
+            return Ok(Prediction { shards, simulator_shards, ..Prediction::default() });
+        };
+
+        // Rows that ON CONFLICT DO NOTHING skips also travel to their shards. RETURNING does not
+        // show them, so the shards that the simulator touched are added.
+        let sends_skipped_rows = may_send_skipped_rows(table, insert, execution.rows.len());
+        if sends_skipped_rows {
+            shards.extend(&execution.touched_shards);
+        }
+        let uncertainty = if sends_skipped_rows && table.has_index_tables() {
+            // The simulator's shards then include those of its own, differently hashed index.
+            Some("ON CONFLICT skipped rows of a table with a global index")
+        } else if table.sharding.rule.has_key() && self.may_generate_key(template, table) {
+            Some("the server generates a key, such as a random UUID or the time")
         } else {
-            for row in &rows {
-                let entry = |&column: &usize| LookupEntry {
-                    column,
-                    value: row[column].clone(),
-                    details: Vec::new(),
-                };
-                changed.extend(lookups.iter().map(entry));
-            }
-        }
-        if !changed.is_empty() && prediction.shards.len() < self.shard_count() {
-            // The simulator hashes index entries differently, so its count is not comparable. That
-            // makes no difference if the statement contacts every shard anyway.
-            prediction.simulator_shards = None;
-        }
-        // A lookup table has no entries for NULL.
-        for entry in changed.iter().filter(|entry| !entry.value.is_null()) {
-            prediction.shards.insert(self.shard_of_entry(table, entry)?);
-        }
-        if let Statement::Insert(insert) = statement {
-            prediction.serials = rows.first().map_or_else(Vec::new, |row| self.serials(table, row));
-            if table.sharding.rule.has_key() && self.has_generated_key(template, table) {
-                prediction.uncertainty =
-                    Some("the server generates a key, such as a random UUID or the time");
-            }
-            self.predict_skipped_rows(table, insert, rows.len(), prediction);
-        }
-        Ok(())
+            None
+        };
+        let serials = execution.rows.first().map_or_else(Vec::new, |row| self.serials(table, row));
+        Ok(Prediction { shards, simulator_shards, serials, uncertainty })
     }
 
-    fn shard_of_entry(&self, table: &Table, entry: &LookupEntry) -> Result<usize> {
+    /// The shards that hold the lookup entries of `values`. A lookup table has none for NULL.
+    fn lookup_shards(&self, table: &Table, values: &[IndexedValue]) -> Result<Shards> {
+        let non_null = values.iter().filter(|indexed| !indexed.value.is_null());
+        non_null.map(|indexed| self.shard_of_entry(table, indexed)).collect()
+    }
+
+    fn shard_of_entry(&self, table: &Table, entry: &IndexedValue) -> Result<usize> {
         let key_type = VendorHash::Postgres
             .key_type(table.columns[entry.column].data_type)
             .ok_or("the simulator lacks PostgreSQL's hash for a global index")?;
@@ -166,24 +200,19 @@ impl Predictor<'_> {
         design.global_indexes.iter().filter_map(|name| table.column_position(name)).collect()
     }
 
-    /// The present entries of the lookup tables that an UPDATE can change. Empty for other
-    /// statements. Each entry ends with its number of copies, since a table without a primary key
-    /// may have several.
+    /// The present entries of those lookup tables in which `update` assigns to a column.
     fn updatable_entries(
         &mut self,
         table: &Table,
-        lookups: &[usize],
-        statement: &Statement,
+        update: &Update,
     ) -> Result<BTreeSet<LookupEntry>> {
         let mut entries = BTreeSet::new();
-        let Statement::Update(update) = statement else { return Ok(entries) };
         let declared = self.experiment.advisor.input.schema.table(&table.name);
         let primary_key = declared.map(model::Table::primary_key).unwrap_or_default();
-        for lookup in lookups {
+        for lookup in self.lookup_columns(table) {
             // The columns of the lookup table: the indexed one, the shard key and the primary key.
-            let positions = [lookup].into_iter().chain(&table.sharding.columns);
-            let mut names: Vec<_> =
-                positions.map(|position| &table.columns[*position].name).collect();
+            let mut names = vec![&table.columns[lookup].name];
+            names.extend(table.sharding.columns.iter().map(|column| &table.columns[*column].name));
             names.extend(primary_key);
             if update.assignments.iter().any(|(column, _)| names.contains(&&column.text)) {
                 let sql = format!(
@@ -192,8 +221,12 @@ impl Predictor<'_> {
                     identifier(&table.name)
                 );
                 for values in self.run(&sql)? {
-                    let (value, details) = (values[0].clone(), values[1..].to_vec());
-                    entries.insert(LookupEntry { column: *lookup, value, details });
+                    let [value, row_key @ .., copies] = &values[..] else { continue };
+                    entries.insert(LookupEntry {
+                        indexed: IndexedValue { column: lookup, value: value.clone() },
+                        row_key: row_key.to_vec(),
+                        copies: copies.clone(),
+                    });
                 }
             }
         }
@@ -224,36 +257,9 @@ impl Predictor<'_> {
         self.declared_columns(table).iter().zip(row).filter_map(serial).collect()
     }
 
-    /// Rows that ON CONFLICT DO NOTHING skips also travel to their shards. RETURNING does not show
-    /// them, so the shards that the simulator touched are added.
-    fn predict_skipped_rows(
-        &mut self,
-        table: &Table,
-        insert: &Insert,
-        inserted: usize,
-        prediction: &mut Prediction,
-    ) {
-        let source = insert.rows.as_ref().map(|query| &query.first);
-        // Only a VALUES list shows how many rows were offered. A query may have offered any number.
-        let inserted_all =
-            matches!(source, Some(QueryTerm::Values(rows, _)) if rows.len() == inserted);
-        let may_have_skipped =
-            insert.default_resolution == ConflictResolution::Ignore && !inserted_all;
-        // A reference table's conflicts are found on the coordinator, so skipped rows stay there.
-        if !may_have_skipped || table.is_reference() {
-            return;
-        }
-        if table.has_index_tables() {
-            // The simulator's shards then include those of its own, differently hashed index.
-            prediction.uncertainty =
-                Some("ON CONFLICT skipped rows of a table with a global index");
-        }
-        prediction.shards.extend(&self.cluster.footprint(SESSION).statement);
-    }
-
     /// Whether an INSERT may leave a shard key or an indexed column to a function such as `now()`,
     /// whose result differs between the simulator and the server.
-    fn has_generated_key(&self, template: usize, table: &Table) -> bool {
+    fn may_generate_key(&self, template: usize, table: &Table) -> bool {
         let Some(Ok(shape)) = self.experiment.advisor.analysis.shapes.get(template) else {
             return false;
         };
@@ -277,4 +283,15 @@ impl Predictor<'_> {
         };
         table.sharding.columns.iter().chain(&self.lookup_columns(table)).any(is_computed)
     }
+}
+
+/// Whether an INSERT that wrote `inserted` rows may have sent others, which ON CONFLICT DO NOTHING
+/// then skipped on their shards.
+fn may_send_skipped_rows(table: &Table, insert: &Insert, inserted: usize) -> bool {
+    let source = insert.rows.as_ref().map(|query| &query.first);
+    // Only a VALUES list shows how many rows were offered. A query may have offered any number.
+    let inserted_all = matches!(source, Some(QueryTerm::Values(rows, _)) if rows.len() == inserted);
+    let may_have_skipped = insert.default_resolution == ConflictResolution::Ignore && !inserted_all;
+    // A reference table's conflicts are found on the coordinator, so skipped rows stay there.
+    may_have_skipped && !table.is_reference()
 }
