@@ -13,8 +13,8 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_sql::quote_literal;
 use shardlab_sql_import::Definitions;
-use shardlab_sql_import::draft::ColumnDraft;
-use shardlab_sql_import::lexer::TokenKind;
+use shardlab_sql_import::draft::{ColumnDraft, Generation};
+use shardlab_sql_import::lexer::{Token, TokenKind, tokenize};
 
 /// PostgreSQL's built-in types that the simulated database approximates.
 const APPROXIMATED_TYPES: [&str; 22] = [
@@ -136,17 +136,37 @@ fn sql_type(draft: &ColumnDraft) -> String {
     serial_base(name).unwrap_or(name).into()
 }
 
+fn is_parenthesis(token: &Token) -> bool {
+    token.kind == TokenKind::Symbol && matches!(token.text.as_str(), "(" | ")")
+}
+
 /// Replaces MySQL's defaults that PostgreSQL refuses. Returns `None` for one that amounts to no
 /// default, such as NULL or the zero date.
 fn portable_default(sql: String, kind: Kind) -> Option<String> {
-    Some(match (kind, sql.as_str()) {
-        (_, "null" | "" | "()") => return None,
-        (Kind::Date | Kind::Timestamp, _) if sql.starts_with("'0000-") => return None,
-        (_, "(current_timestamp())") => "current_timestamp".into(),
-        (Kind::Boolean, "0" | "(b '0')") => "false".into(),
-        (Kind::Boolean, "1" | "(b '1')") => "true".into(),
+    use TokenKind::{Number, StringLiteral, Word};
+    let tokens = tokenize(&sql);
+    let significant = tokens.iter().filter(|token| !is_parenthesis(token));
+    let pattern: Vec<_> = significant.map(|token| (&token.kind, token.text.as_str())).collect();
+    Some(match (kind, &pattern[..]) {
+        (_, [] | [(Word, "null")]) => return None,
+        (Kind::Date | Kind::Timestamp, [(StringLiteral, date)]) if date.starts_with("0000-") => {
+            return None;
+        }
+        // MySQL allows `current_timestamp()`.
+        (_, [(Word, "current_timestamp")]) => "current_timestamp".into(),
+        // MySQL writes a boolean as a number or as a bit string, such as `b'0'`.
+        (Kind::Boolean, [(Number, "0")] | [(Word, "b"), (StringLiteral, "0")]) => "false".into(),
+        (Kind::Boolean, [(Number, "1")] | [(Word, "b"), (StringLiteral, "1")]) => "true".into(),
         _ => sql,
     })
+}
+
+/// Whether a default starts with a call that draws an ID. `unique_rowid` is CockroachDB's default
+/// for a serial column.
+fn calls_sequence(default: &str) -> bool {
+    let mut tokens = scan(default).skip_while(|token| token.text == "(");
+    tokens.next().is_some_and(|token| token.is_any(&["nextval", "unique_rowid"]))
+        && tokens.next().is_some_and(|token| token.text == "(")
 }
 
 /// MySQL's default for a binary column, in the hexadecimal format of `bytea`. As text, PostgreSQL
@@ -156,9 +176,7 @@ fn binary_default(draft: &ColumnDraft) -> Option<String> {
     if !source_type.ends_with("binary") && !source_type.ends_with("blob") {
         return None;
     }
-    let mut tokens = draft.default.iter().flatten().filter(|token| {
-        token.kind != TokenKind::Symbol || !matches!(token.text.as_str(), "(" | ")")
-    });
+    let mut tokens = draft.default.iter().flatten().filter(|token| !is_parenthesis(token));
     // The default must be a literal with at most one prefix, as in `x'ff'` or `_binary 'ab'`.
     let value = tokens.next_back()?;
     let prefix = tokens.next_back().map_or("_binary", |token| token.text.as_str());
@@ -191,6 +209,7 @@ fn default_expression(
     portable_default(binary_default(draft).or(translated)?, kind)
 }
 
+/// Converts one imported column, whose type may be one of `types`.
 pub(super) fn convert(draft: &ColumnDraft, definitions: &Definitions, types: &UserTypes) -> Column {
     let sql_type = sql_type(draft);
     // MySQL lists the labels of an enum in the column's own type.
@@ -199,20 +218,16 @@ pub(super) fn convert(draft: &ColumnDraft, definitions: &Definitions, types: &Us
         labels => ResolvedType { kind: Kind::Enum, enum_labels: labels.into() },
     };
     let default = default_expression(draft, kind, definitions);
-    // A GENERATED clause either has a stored expression or makes an identity column.
-    let generated = draft
-        .generated_sql
-        .as_ref()
-        .and_then(|clause| clause.strip_prefix("generated always as (")?.strip_suffix(") stored"));
-    let is_identity = draft.generated_sql.is_some() && generated.is_none();
-    // `unique_rowid` is CockroachDB's default for a serial column.
-    let calls_sequence = default
-        .as_ref()
-        .is_some_and(|sql| sql.starts_with("(nextval(") || sql.starts_with("(unique_rowid("));
+    let generation = draft.generated.as_ref().map(|clause| &clause.kind);
+    let is_identity = matches!(generation, Some(Generation::Identity));
+    let generated = match generation {
+        Some(Generation::Computed(expression)) => Some(expression.clone()),
+        Some(Generation::Identity) | None => None,
+    };
     let is_serial = kind == Kind::Integer
         && (draft.auto_increments
             || is_identity
-            || calls_sequence
+            || default.as_deref().is_some_and(calls_sequence)
             || serial_base(&draft.data_type.name).is_some());
     Column {
         name: draft.name.clone(),
@@ -221,7 +236,7 @@ pub(super) fn convert(draft: &ColumnDraft, definitions: &Definitions, types: &Us
         enum_labels,
         not_null: draft.not_null || is_serial,
         default: default.filter(|_| !is_serial),
-        generated: generated.map(String::from),
+        generated,
         is_serial,
         ..Column::default()
     }

@@ -178,9 +178,9 @@ impl SchemaImporter {
         } else if reader.eat(&["drop", "not", "null"]) {
             column.not_null = false;
         } else if reader.eat(&["add"])
-            && let Some(sql) = self.read_generated(&mut reader)
+            && let Some(clause) = self.read_generated(&mut reader)
         {
-            column.generated_sql = Some(sql);
+            column.generated = Some(clause);
         } else if reader.eat(&["type"]) || reader.eat(&["set", "data", "type"]) {
             self.warn(line, &object, "ALTER COLUMN TYPE skipped; the original type is kept");
         } else {

@@ -40,9 +40,25 @@ pub struct ColumnDraft {
     pub default: Option<Vec<Token>>,
     /// MySQL's AUTO_INCREMENT.
     pub auto_increments: bool,
-    /// The GENERATED clause of an identity or generated column.
-    pub generated_sql: Option<String>,
+    pub generated: Option<GeneratedClause>,
     pub line: u32,
+}
+
+/// The GENERATED clause of a column.
+#[derive(Clone, Debug)]
+pub struct GeneratedClause {
+    pub kind: Generation,
+    /// The whole clause in PostgreSQL's syntax.
+    pub sql: String,
+}
+
+/// The source of a generated column's values.
+#[derive(Clone, Debug)]
+pub enum Generation {
+    /// A sequence.
+    Identity,
+    /// This SQL expression over the row's other columns.
+    Computed(String),
 }
 
 /// A CHECK constraint.

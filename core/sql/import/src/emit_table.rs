@@ -7,7 +7,10 @@
 //! `unique (a)`. The crate's documentation defines the terms.
 
 use crate::SchemaImporter;
-use crate::draft::{ColumnDraft, ForeignKeyDraft, IndexDraft, TableDraft, UniqueKeyDraft};
+use crate::draft::{
+    ColumnDraft, ForeignKeyDraft, GeneratedClause, Generation, IndexDraft, TableDraft,
+    UniqueKeyDraft,
+};
 use crate::expression::{identifier_list, strip_parens};
 use crate::script::Script;
 use alloc::format;
@@ -106,7 +109,10 @@ fn resolve_auto_increment(column: &mut ColumnDraft) {
     match column.data_type.name.as_str() {
         "integer" => column.data_type.name = "serial".into(),
         "bigint" => column.data_type.name = "bigserial".into(),
-        _ => column.generated_sql = Some(DEFAULT_IDENTITY.into()),
+        _ => {
+            column.generated =
+                Some(GeneratedClause { kind: Generation::Identity, sql: DEFAULT_IDENTITY.into() })
+        }
     }
 }
 
@@ -215,8 +221,8 @@ impl SchemaImporter {
                 ..Clause::new(Place::Column(position), kind, sql, column.line)
             }
         };
-        if let Some(sql) = &column.generated_sql {
-            return Some(clause("GENERATED", sql.clone()));
+        if let Some(generated) = &column.generated {
+            return Some(clause("GENERATED", generated.sql.clone()));
         }
         let type_name = &column.data_type.name;
         let value = self.translate_default_or_bound(column.default.as_ref()?);

@@ -6,7 +6,7 @@
 //! terms.
 
 use crate::constraints::read_nulls;
-use crate::draft::{ColumnDraft, IndexDraft, TableDraft};
+use crate::draft::{ColumnDraft, GeneratedClause, Generation, IndexDraft, TableDraft};
 use crate::expression::{identifier_list, strip_parens};
 use crate::lexer::{Token, TokenKind};
 use crate::reader::{QualifiedName, TokenReader, split_commas};
@@ -213,8 +213,8 @@ impl SchemaImporter {
                 let reason = "AUTO_INCREMENT imported as a sequence: NULL and 0 do not generate a \
                     value, and explicit values do not advance it";
                 self.warn(line, &object, reason);
-            } else if let Some(sql) = self.read_generated(&mut reader) {
-                column.generated_sql = Some(sql);
+            } else if let Some(clause) = self.read_generated(&mut reader) {
+                column.generated = Some(clause);
             } else if reader.eat(&["on", "update"]) {
                 reader.take_until(&COLUMN_OPTION_KEYWORDS);
                 self.warn(line, &object, "ON UPDATE is not supported on columns");
@@ -241,8 +241,8 @@ impl SchemaImporter {
         draft.columns.push(column);
     }
 
-    /// Reads the clause of an identity or generated column, and returns it as SQL.
-    pub(crate) fn read_generated(&self, reader: &mut TokenReader<'_>) -> Option<String> {
+    /// Reads the clause of an identity or generated column.
+    pub(crate) fn read_generated(&self, reader: &mut TokenReader<'_>) -> Option<GeneratedClause> {
         let kind = if reader.eat(&["generated", "by", "default", "as"]) {
             "by default"
         } else {
@@ -250,15 +250,20 @@ impl SchemaImporter {
                 .then_some("always")?
         };
         let is_identity = reader.eat(&["identity"]);
-        let body = reader
-            .bracketed()
-            .map_or_else(String::new, |body| format!(" ({})", self.translate(body)));
+        let contents = reader.bracketed().map(|tokens| self.translate(tokens));
+        let body = contents.as_ref().map_or_else(String::new, |sql| format!(" ({sql})"));
         // A virtual column has the same values as a stored one.
         reader.eat_any(&["stored", "virtual"]);
         Some(if is_identity {
-            format!("generated {kind} as identity{body}")
+            GeneratedClause {
+                kind: Generation::Identity,
+                sql: format!("generated {kind} as identity{body}"),
+            }
         } else {
-            format!("generated {kind} as{body} stored")
+            GeneratedClause {
+                kind: Generation::Computed(contents.unwrap_or_default()),
+                sql: format!("generated {kind} as{body} stored"),
+            }
         })
     }
 
