@@ -4,7 +4,7 @@
 //! by its `Kind`, and the many ways to generate an ID, such as `serial`, identity columns and
 //! AUTO_INCREMENT, all become `is_serial`.
 
-use super::scanner::{Class, Syntax, scan};
+use super::scanner::{Class, Scanner, Syntax, scan};
 use crate::export::quote;
 use crate::model::{Column, Kind};
 use alloc::collections::BTreeMap;
@@ -64,26 +64,28 @@ pub(super) struct UserTypes {
 
 impl UserTypes {
     /// Reads CREATE TYPE, CREATE DOMAIN or ALTER TYPE … ADD VALUE, and ignores anything else.
-    /// Returns `None` if the statement is malformed or alters an unknown type.
-    pub(super) fn define(&mut self, sql: &str) -> Option<()> {
+    pub(super) fn define(&mut self, sql: &str) {
         let mut tokens = scan(sql);
-        let is_domain = tokens.nth(1)?.is("domain");
-        let name = tokens.next()?.name()?;
-        let strings = scan(sql).filter(|token| token.class == Class::Text);
-        let mut labels = strings.map(|token| token.value(Syntax::Postgres));
-        if tokens.eat("as") {
-            let definition = if tokens.eat("enum") {
-                ResolvedType { kind: Kind::Enum, enum_labels: labels.collect() }
-            } else if is_domain {
+        let (Some(verb), Some(object)) = (tokens.next(), tokens.next()) else { return };
+        let Some(name) = tokens.next().and_then(|token| token.name()) else { return };
+        if verb.is("create") && object.is_any(&["type", "domain"]) && tokens.eat("as") {
+            let definition = if object.is("domain") {
                 self.resolve(tokens.rest())
+            } else if tokens.eat("enum") {
+                ResolvedType { kind: Kind::Enum, enum_labels: string_literals(tokens) }
             } else {
                 ResolvedType::without_labels(Kind::Other)
             };
             self.by_name.insert(name, definition);
-        } else if tokens.eat("add") && tokens.eat("value") {
-            self.by_name.get_mut(&name)?.enum_labels.extend(labels.next());
+        } else if verb.is("alter")
+            && object.is("type")
+            && tokens.eat("add")
+            && tokens.eat("value")
+            && let Some(altered) = self.by_name.get_mut(&name)
+        {
+            // A second label only positions the first, as in `ADD VALUE 'b' AFTER 'a'`.
+            altered.enum_labels.extend(string_literals(tokens).into_iter().next());
         }
-        Some(())
     }
 
     /// Classifies a type by its first word. The importer has already replaced aliases such as
@@ -109,6 +111,12 @@ impl UserTypes {
         };
         ResolvedType::without_labels(kind)
     }
+}
+
+/// The values of the string literals among the remaining tokens.
+fn string_literals(tokens: Scanner<'_>) -> Vec<String> {
+    let strings = tokens.filter(|token| token.class == Class::Text);
+    strings.map(|token| token.value(Syntax::Postgres)).collect()
 }
 
 /// Whether a column keeps its original type, such as `inet`, instead of the importer's
@@ -239,5 +247,19 @@ pub(super) fn convert(draft: &ColumnDraft, definitions: &Definitions, types: &Us
         generated,
         is_serial,
         ..Column::default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_types_and_domains_are_defined() {
+        let mut types = UserTypes::default();
+        types.define("create type state as enum ('new')");
+        types.define("alter type state add value 'paid' after 'new'");
+        types.define("create view state as select 1");
+        assert_eq!(types.resolve("state").enum_labels, ["new", "paid"]);
     }
 }
