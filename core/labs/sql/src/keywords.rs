@@ -6,11 +6,13 @@
 //! `collect_keywords!` appends at compile time. In a metric's sentence, `{count} row[s]` becomes `1
 //! row` or `2 rows`.
 
-use crate::parts::{KINDS, PartKind, collect_keywords};
+use crate::parts::{KINDS, collect_keywords};
 use alloc::format;
 use alloc::vec::Vec;
 use shardlab_base::command_doc;
-use shardlab_base::text::{CommandDoc, InvariantDoc, KeywordDoc, MetricDoc, ReferenceSection};
+use shardlab_base::text::{
+    CommandDoc, InvariantDoc, KeywordDoc, MetricDoc, ReferenceEntry, ReferenceSection,
+};
 use shardlab_runtime::concat_keywords;
 use shardlab_runtime::lab::shared_keywords;
 use shardlab_sharding::keywords as sharding;
@@ -87,7 +89,38 @@ const SQL_COMMANDS: &[CommandDoc] = &[
 
 /// The options of each command that has any, by the command's keyword.
 pub(crate) const COMMAND_OPTIONS: &[(&str, &[KeywordDoc])] =
-    collect_keywords!(WORKLOAD_OPTIONS, |kind| [(kind.command.keyword, kind.options)].as_slice());
+    concat_keywords!(WORKLOAD_OPTIONS, PART_OPTIONS);
+
+/// A constant cannot allocate, so each part's options are converted in an array of this length.
+/// A part with more options fails to compile.
+const MAX_PART_OPTIONS: usize = 16;
+
+/// For each kind of part, its options as `KeywordDoc`s, followed by padding.
+const PADDED_PART_OPTIONS: &[[KeywordDoc; MAX_PART_OPTIONS]] = &{
+    let mut docs = [[("", ""); MAX_PART_OPTIONS]; KINDS.len()];
+    let mut kind = 0;
+    while kind < KINDS.len() {
+        let mut position = 0;
+        while position < KINDS[kind].options.len() {
+            let option = KINDS[kind].options[position];
+            docs[kind][position] = (option.keyword, option.full_text);
+            position += 1;
+        }
+        kind += 1;
+    }
+    docs
+};
+
+const PART_OPTIONS: &[(&str, &[KeywordDoc])] = &{
+    let mut commands: [(&str, &[KeywordDoc]); KINDS.len()] = [("", &[]); KINDS.len()];
+    let mut kind = 0;
+    while kind < KINDS.len() {
+        let (docs, _padding) = PADDED_PART_OPTIONS[kind].split_at(KINDS[kind].options.len());
+        commands[kind] = (KINDS[kind].command.keyword, docs);
+        kind += 1;
+    }
+    commands
+};
 
 const WORKLOAD_OPTIONS: &[(&str, &[KeywordDoc])] = &[("workload", workload::ARGUMENTS)];
 
@@ -99,14 +132,20 @@ pub(crate) fn reference_sections() -> Vec<ReferenceSection> {
         format!("sql      {prerequisite}{}", ReferenceSection::example(entry))
     });
     let parts = KINDS.iter().map(|kind| {
-        ReferenceSection::new(kind.title, kind.options, |entry| {
-            let shows_option = kind.example.contains(&format!(", {}", entry.0));
-            if shows_option {
+        let entries = kind.options.iter().map(|option| {
+            let shows_option = kind.example.contains(&format!(", {}", option.keyword));
+            let example = if shows_option {
                 kind.example.into()
             } else {
-                format!("{}, {}", kind.example, PartKind::split_doc(entry).example)
+                format!("{}, {}", kind.example, option.example)
+            };
+            ReferenceEntry {
+                keyword: option.keyword,
+                description: option.full_text.into(),
+                example,
             }
-        })
+        });
+        ReferenceSection { title: kind.title, entries: entries.collect() }
     });
     [options, workload::reference_section()].into_iter().chain(parts).collect()
 }

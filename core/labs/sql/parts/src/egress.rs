@@ -9,6 +9,7 @@
 
 use crate::bugs::PartBug;
 use crate::geography::{Geography, RegionId};
+use crate::kind::{BackgroundWork, option_help};
 use crate::{
     ClusterOptions, Observation, Observer, Part, PartContext, PartKind, PartSpec, Payload, Status,
     Tables, Verdict,
@@ -39,7 +40,12 @@ pub(super) const KIND: PartKind = PartKind {
     title: "Transfer prices",
     example: "egress east, to west 0.05",
     requires: "",
-    options: &[("to", "a destination and its dollars per GB, by default 0.02: to west 0.05")],
+    background_work: BackgroundWork::None,
+    options: &[option_help!(
+        "to",
+        "a destination and its dollars per GB, by default 0.02",
+        "to west 0.05"
+    )],
     metrics: &[],
     invariants: &[InvariantDoc {
         keyword: INVARIANT,

@@ -10,9 +10,7 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
-use shardlab_base::text::{
-    CommandDoc, InvariantDoc, KeywordDoc, MetricDoc, ParseResult, Reader, ReferenceSection,
-};
+use shardlab_base::text::{CommandDoc, InvariantDoc, KeywordDoc, MetricDoc, ParseResult, Reader};
 
 /// Parses the options of a command into the settings of the part with the given name.
 type Parser = fn(Rc<str>, &mut Reader<'_, '_>) -> ParseResult<Rc<dyn PartSpec>>;
@@ -27,8 +25,8 @@ pub struct PartKind {
     pub example: &'static str,
     /// The cluster option that the part needs, such as `1 worker`, or an empty string.
     pub requires: &'static str,
-    /// An option with a value ends its description in an example, as in "entry lifetime: ttl 1s".
-    pub options: &'static [KeywordDoc],
+    pub background_work: BackgroundWork,
+    pub options: &'static [OptionHelp],
     pub metrics: &'static [MetricDoc],
     /// Checked in every run that deploys the part.
     pub invariants: &'static [InvariantDoc],
@@ -38,30 +36,47 @@ pub struct PartKind {
     pub parse: Parser,
 }
 
-/// The two halves of an option's description, such as "entry lifetime: ttl 1s".
-#[derive(Clone, Copy, Debug)]
-pub struct OptionHelp {
-    pub description: &'static str,
-    pub example: &'static str,
+/// Whether a part may still change the workload's tables after the traffic has stopped.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum BackgroundWork {
+    None,
+    /// The part finishes the workload's writes later, and this metric counts its remaining work.
+    Backlog(&'static str),
+    /// The part changes tables on its own schedule, as when it deletes expired rows.
+    Unmeasured,
 }
 
-impl PartKind {
-    /// Splits an option's description into its prose and its example. Without an example, the
-    /// keyword itself serves as one.
-    #[must_use]
-    pub fn split_doc(doc: KeywordDoc) -> OptionHelp {
-        let (keyword, text) = doc;
-        match text.rsplit_once(": ") {
-            Some((description, examples)) if examples.contains(keyword) => {
-                // Commas separate several examples, except in quoted SQL.
-                let is_quoted = examples.contains('"');
-                let example = if is_quoted { examples } else { ReferenceSection::example(doc) };
-                OptionHelp { description, example }
-            }
-            _ => OptionHelp { description: text, example: keyword },
-        }
-    }
+/// The documentation of one option of a part's command.
+#[derive(Clone, Copy, Debug)]
+pub struct OptionHelp {
+    pub keyword: &'static str,
+    pub description: &'static str,
+    /// The option as it may be written, such as `ttl 1s`. For a flag, this is the keyword.
+    pub example: &'static str,
+    /// The description followed by any example, as in "lifetime of an entry: ttl 1s".
+    pub full_text: &'static str,
 }
+
+/// Builds an `OptionHelp` from a keyword, a description and, unless it is a flag, an example.
+macro_rules! option_help {
+    ($keyword:literal, $description:literal $(,)?) => {
+        $crate::OptionHelp {
+            keyword: $keyword,
+            description: $description,
+            example: $keyword,
+            full_text: $description,
+        }
+    };
+    ($keyword:literal, $description:literal, $example:literal $(,)?) => {
+        $crate::OptionHelp {
+            keyword: $keyword,
+            description: $description,
+            example: $example,
+            full_text: concat!($description, ": ", $example),
+        }
+    };
+}
+pub(crate) use option_help;
 
 /// Appends one table of every [`PartKind`] to `$own` at compile time.
 ///
@@ -129,18 +144,15 @@ impl Deployment {
     /// For a part that finishes the workload's writes later, the metric that counts its remaining
     /// work.
     pub fn backlog_metric(&self) -> Option<&'static str> {
-        match self.kind().command.keyword {
-            "buffer" => Some("unflushed-writes"),
-            "consumer" | "standby" => Some("consumer-backlog"),
-            "saga" => Some("sagas-open"),
-            _ => None,
+        match self.kind().background_work {
+            BackgroundWork::Backlog(metric) => Some(metric),
+            BackgroundWork::None | BackgroundWork::Unmeasured => None,
         }
     }
 
     /// Whether the part may still change the workload's tables after the traffic has stopped.
     pub fn has_background_work(&self) -> bool {
-        self.backlog_metric().is_some()
-            || matches!(self.kind().command.keyword, "migrate-column" | "expire" | "retention")
+        self.kind().background_work != BackgroundWork::None
     }
 
     /// The keyword and the name, as in `cache posts`.

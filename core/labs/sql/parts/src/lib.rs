@@ -112,7 +112,7 @@ pub use cluster::{AppliedRequest, DiskVisitor, Disks, LogPositions, SentMessage}
 pub use config::{ClusterOptions, MAX_PART_NODES, PartConfig};
 pub use context::{Call, Caller, PartContext, PartId, PartResult};
 pub use host::{Host, Output};
-pub use kind::{Deployment, OptionHelp, PartKind};
+pub use kind::{BackgroundWork, Deployment, OptionHelp, PartKind};
 pub use node::{Node, PartEffect, RunsParts};
 pub use observer::{Observation, Observer, Status, Verdict};
 pub use observers::Observers;

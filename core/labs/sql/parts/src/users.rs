@@ -9,6 +9,7 @@
 
 use crate::bugs::PartBug;
 use crate::geography::RegionId;
+use crate::kind::{BackgroundWork, option_help};
 use crate::{
     Call, ClusterOptions, Observation, Observer, Part, PartContext, PartKind, PartSpec, Payload,
     Status, Tables, Verdict, unhandled_option,
@@ -33,10 +34,15 @@ pub(super) const KIND: PartKind = PartKind {
     title: "Users in a region",
     example: "users visitors, in east",
     requires: "",
+    background_work: BackgroundWork::None,
     options: &[
-        ("in", "the users' region, or several that they visit in turn: in east"),
-        ("stay", "time spent in each region: stay 5s"),
-        ("matching", "only the statements that contain this text: matching \"posts\""),
+        option_help!("in", "the users' region, or several that they visit in turn", "in east"),
+        option_help!("stay", "time spent in each region", "stay 5s"),
+        option_help!(
+            "matching",
+            "only the statements that contain this text",
+            "matching \"posts\""
+        ),
     ],
     metrics: &[MetricDoc::count(
         "user-requests",

@@ -17,9 +17,6 @@ use shardlab_ui::widgets::button::Button;
 
 use super::form::Editor;
 
-/// An option's word and its description.
-type OptionDoc = (&'static str, &'static str);
-
 /// Builds the fields of one part, and turns their input into edits of the scenario.
 #[derive(Clone, Copy)]
 pub(super) struct Options {
@@ -44,8 +41,8 @@ impl Options {
 
     /// A field for each option, with the list of groups in the place of the repeating one.
     pub(super) fn fields(self) -> AnyView {
-        let field = |&doc: &OptionDoc| {
-            let (word, _description) = doc;
+        let field = |&doc: &OptionHelp| {
+            let word = doc.keyword;
             if self.group_words().first() == Some(&word) {
                 Some(self.list())
             } else if self.group_words().contains(&word) {
@@ -69,7 +66,7 @@ impl Options {
     fn group(self, nth: usize, count: Memo<usize>) -> AnyView {
         let (editor, words) = (Editor::new(self.player), self.group_words());
         let fields = move |words: &[&str]| {
-            let docs = self.kind.options.iter().filter(|(word, _)| words.contains(word));
+            let docs = self.kind.options.iter().filter(|doc| words.contains(&doc.keyword));
             Vec::from_iter(docs.map(|doc| self.field(*doc, Some(nth))))
         };
         let move_up =
@@ -152,10 +149,9 @@ impl Options {
     }
 
     /// The labelled input for one option. Only the first group repeats the description.
-    fn field(self, doc: OptionDoc, group: Option<usize>) -> AnyView {
-        let (word, _) = doc;
+    fn field(self, doc: OptionHelp, group: Option<usize>) -> AnyView {
         let editor = Editor::new(self.player);
-        let OptionHelp { description, example } = PartKind::split_doc(doc);
+        let OptionHelp { keyword: word, description, example, .. } = doc;
         let current = Memo::new(move |_| {
             self.part.with(|part| {
                 let (_word, value) = &part.options[self.position(part, word, group)?];

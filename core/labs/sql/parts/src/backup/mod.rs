@@ -19,6 +19,7 @@ mod observer;
 mod restore;
 
 use super::{Deployment, Observer, Part, PartContext, PartKind, PartSpec, Payload};
+use crate::kind::{BackgroundWork, option_help};
 use crate::{ClusterOptions, unhandled_option};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
@@ -43,14 +44,15 @@ pub(super) const KIND: PartKind = PartKind {
     title: "Backup",
     example: "backup posts",
     requires: "1 worker",
+    background_work: BackgroundWork::None,
     options: &[
-        ("including", "further tables: including \"users comments\""),
-        ("per-shard", "takes a separate snapshot of each shard"),
-        ("stagger", "delay between two shards: stagger 100ms"),
-        (
+        option_help!("including", "further tables", "including \"users comments\""),
+        option_help!("per-shard", "takes a separate snapshot of each shard"),
+        option_help!("stagger", "delay between two shards", "stagger 100ms"),
+        option_help!(
             "discrepancy",
-            "a query that should return 0 after a restore: \
-             discrepancy \"select count(*) from posts where likes < 0\"",
+            "a query that should return 0 after a restore",
+            "discrepancy \"select count(*) from posts where likes < 0\""
         ),
     ],
     metrics: &[

@@ -24,6 +24,7 @@ mod worker;
 mod write_cost;
 
 use super::{Observer, Part, PartContext, PartKind, PartSpec};
+use crate::kind::{BackgroundWork, option_help};
 use crate::{ClusterOptions, unhandled_option};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
@@ -46,10 +47,22 @@ pub(super) const KIND: PartKind = PartKind {
     title: "Write buffer",
     example: "buffer posts",
     requires: "1 worker",
+    background_work: BackgroundWork::Backlog("unflushed-writes"),
     options: &[
-        ("flush", "time from a row's first buffered increment to its flush: flush 100ms"),
-        ("capacity", "unflushed increments beyond which new ones are rejected: capacity 10000"),
-        ("ack-after-flush", "clients wait for the flush, so a crash loses no acknowledged write"),
+        option_help!(
+            "flush",
+            "time from a row's first buffered increment to its flush",
+            "flush 100ms"
+        ),
+        option_help!(
+            "capacity",
+            "unflushed increments beyond which new ones are rejected",
+            "capacity 10000"
+        ),
+        option_help!(
+            "ack-after-flush",
+            "clients wait for the flush, so a crash loses no acknowledged write"
+        ),
     ],
     metrics: &[
         MetricDoc::count(

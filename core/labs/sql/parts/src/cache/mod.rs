@@ -23,6 +23,7 @@ mod protocol;
 mod server;
 
 use super::{Observer, Part, PartContext, PartKind, PartSpec};
+use crate::kind::{BackgroundWork, option_help};
 use crate::{ClusterOptions, unhandled_option};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
@@ -46,13 +47,17 @@ pub(super) const KIND: PartKind = PartKind {
     title: "Cache",
     example: "cache posts",
     requires: "1 cache",
+    background_work: BackgroundWork::None,
     options: &[
-        ("ttl", "lifetime of an entry: ttl 1s"),
-        ("capacity", "entries per cache node: capacity 1000"),
-        ("evict", "eviction policy, one of `lru`, `lfu` and `fifo`: evict lru"),
-        ("invalidate", "a writer deletes the affected entries after it commits"),
-        ("coalesce", "concurrent misses for one entry share a database read"),
-        ("leases", "one reader at a time may fill an entry, and invalidation revokes its lease"),
+        option_help!("ttl", "lifetime of an entry", "ttl 1s"),
+        option_help!("capacity", "entries per cache node", "capacity 1000"),
+        option_help!("evict", "eviction policy, one of `lru`, `lfu` and `fifo`", "evict lru"),
+        option_help!("invalidate", "a writer deletes the affected entries after it commits"),
+        option_help!("coalesce", "concurrent misses for one entry share a database read"),
+        option_help!(
+            "leases",
+            "one reader at a time may fill an entry, and invalidation revokes its lease"
+        ),
     ],
     metrics: &[
         MetricDoc::fraction(
@@ -139,7 +144,7 @@ fn parse(table: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<dyn Part
         coalesces: false,
         has_leases: false,
     };
-    let keywords: Vec<&str> = KIND.options.iter().map(|(keyword, _)| *keyword).collect();
+    let keywords: Vec<&str> = KIND.options.iter().map(|option| option.keyword).collect();
     while reader.accept(",") {
         match reader.one_of(&keywords)? {
             "ttl" => spec.ttl = reader.interval("an entry lifetime")?,

@@ -14,6 +14,7 @@ use super::delta::{Column, Delta, column_list, values_clause};
 use super::pipeline::{CursorSaving, Pipeline, Sink};
 use super::subscription::{self, Subscription};
 use crate::bugs::PartBug;
+use crate::kind::{BackgroundWork, OptionHelp, option_help};
 use crate::{
     ClusterOptions, Deployment, Observer, Part, PartContext, PartKind, PartSpec, parse_quoted_sql,
     unhandled_option,
@@ -24,7 +25,7 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::command_doc;
-use shardlab_base::text::{InvariantDoc, KeywordDoc, MetricDoc, ParseResult, Reader};
+use shardlab_base::text::{InvariantDoc, MetricDoc, ParseResult, Reader};
 use shardlab_runtime::concat_keywords;
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::parse::statement::Statement;
@@ -33,16 +34,19 @@ use shardlab_sql::{Dialect, SqlResult, Value};
 
 pub(super) const INVARIANT: &str = "exactly-once-effects";
 
-const OWN_OPTIONS: &[KeywordDoc] = &[
-    (
+const OWN_OPTIONS: &[OptionHelp] = &[
+    option_help!(
         "apply",
-        "SQL to run per batch, over the tables `inserted` and `deleted`: \
-         apply \"insert into authored select author, id from inserted\"",
+        "SQL to run per batch, over the tables `inserted` and `deleted`",
+        "apply \"insert into authored select author, id from inserted\""
     ),
-    ("at-least-once", "saves the cursor at the next poll, so that a crash can repeat a batch"),
+    option_help!(
+        "at-least-once",
+        "saves the cursor at the next poll, so that a crash can repeat a batch"
+    ),
 ];
 
-const OPTIONS: &[KeywordDoc] = concat_keywords!(subscription::OPTIONS, OWN_OPTIONS);
+const OPTIONS: &[OptionHelp] = concat_keywords!(subscription::OPTIONS, OWN_OPTIONS);
 
 pub(crate) const KIND: PartKind = PartKind {
     command: command_doc!(
@@ -55,6 +59,7 @@ pub(crate) const KIND: PartKind = PartKind {
     example: "consumer by_author, from posts, \
               apply \"insert into authored select author, id from inserted\"",
     requires: "1 worker",
+    background_work: BackgroundWork::Backlog("consumer-backlog"),
     options: OPTIONS,
     metrics: &[
         MetricDoc::time(

@@ -13,6 +13,7 @@ use super::pipeline::{CursorSaving, Pipeline};
 use super::standby_observer::StandbyObserver;
 use super::subscription::{self, Subscription};
 use crate::bugs::PartBug;
+use crate::kind::{BackgroundWork, OptionHelp, option_help};
 use crate::shape::identifier;
 use crate::{
     ClusterOptions, Deployment, Observer, Part, PartContext, PartKind, PartSpec, parse_quoted_sql,
@@ -23,20 +24,28 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
-use shardlab_base::text::{InvariantDoc, KeywordDoc, MetricDoc, ParseResult, Reader};
+use shardlab_base::text::{InvariantDoc, MetricDoc, ParseResult, Reader};
 use shardlab_base::{Duration, command_doc};
 use shardlab_runtime::concat_keywords;
 
 pub(super) const INVARIANT: &str = "consistent-standby";
 const DEFAULT_PROMOTE_AFTER: Duration = Duration::seconds(1);
 
-const OWN_OPTIONS: &[KeywordDoc] = &[
-    ("into", "an empty table with the same columns, placed on other shards: into posts_copy"),
-    ("promote-after", "how long the source must be unavailable: promote-after 1s"),
-    ("probe", "the health check of the source: probe \"select 1 from posts where id = 1\""),
+const OWN_OPTIONS: &[OptionHelp] = &[
+    option_help!(
+        "into",
+        "an empty table with the same columns, placed on other shards",
+        "into posts_copy"
+    ),
+    option_help!("promote-after", "how long the source must be unavailable", "promote-after 1s"),
+    option_help!(
+        "probe",
+        "the health check of the source",
+        "probe \"select 1 from posts where id = 1\""
+    ),
 ];
 
-const OPTIONS: &[KeywordDoc] = concat_keywords!(subscription::OPTIONS, OWN_OPTIONS);
+const OPTIONS: &[OptionHelp] = concat_keywords!(subscription::OPTIONS, OWN_OPTIONS);
 
 pub(crate) const KIND: PartKind = PartKind {
     command: command_doc!(
@@ -47,6 +56,7 @@ pub(crate) const KIND: PartKind = PartKind {
     title: "Standby",
     example: "standby spare, from posts, into posts_copy",
     requires: "1 worker",
+    background_work: BackgroundWork::Backlog("consumer-backlog"),
     options: OPTIONS,
     metrics: &[
         MetricDoc::count(

@@ -6,6 +6,7 @@
 //! The parent module defines *source*, *batch* and *cursor*.
 
 use super::cursor::CursorTable;
+use crate::kind::{OptionHelp, option_help};
 use crate::{ClusterOptions, Deployment, MAX_PART_NODES, PartContext};
 use alloc::format;
 use alloc::rc::Rc;
@@ -13,19 +14,23 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::Duration;
 use shardlab_base::number::pluralize;
-use shardlab_base::text::{KeywordDoc, ParseResult, Reader};
+use shardlab_base::text::{ParseResult, Reader};
 use shardlab_sql::limits::MAX_SHARDS;
 
 const DEFAULT_POLL: Duration = Duration::millis(100);
 const DEFAULT_BATCH: usize = 200;
 const MAX_BATCH: u64 = 10_000;
 
-pub(super) const OPTIONS: &[KeywordDoc] = &[
-    ("from", "the table whose changes are consumed: from posts"),
-    ("poll", "pause between fetches: poll 100ms"),
-    ("batch", "most changes per transaction: batch 200"),
-    ("worker", "number of the worker that runs the part while it is up: worker 1"),
-    ("cursor-shard", "the shard that stores the cursor, by default the last: cursor-shard 0"),
+pub(super) const OPTIONS: &[OptionHelp] = &[
+    option_help!("from", "the table whose changes are consumed", "from posts"),
+    option_help!("poll", "pause between fetches", "poll 100ms"),
+    option_help!("batch", "most changes per transaction", "batch 200"),
+    option_help!("worker", "number of the worker that runs the part while it is up", "worker 1"),
+    option_help!(
+        "cursor-shard",
+        "the shard that stores the cursor, by default the last",
+        "cursor-shard 0"
+    ),
 ];
 
 /// Describes which table a consumer or a standby follows, how often, and on which worker.
@@ -49,10 +54,10 @@ impl Subscription {
     pub(super) fn parse(
         name: Rc<str>,
         reader: &mut Reader<'_, '_>,
-        options: &[KeywordDoc],
+        options: &[OptionHelp],
         mut parse_other: impl FnMut(&str, &mut Reader<'_, '_>) -> ParseResult<()>,
     ) -> ParseResult<Self> {
-        let keywords: Vec<&str> = options.iter().map(|(keyword, _)| *keyword).collect();
+        let keywords: Vec<&str> = options.iter().map(|option| option.keyword).collect();
         let mut source = None;
         let (mut poll, mut batch) = (DEFAULT_POLL, DEFAULT_BATCH);
         let (mut worker, mut cursor_shard) = (None, None);

@@ -21,6 +21,7 @@ use super::shape::{Operation, identifier, literal};
 use super::{Call, Observer, Part, PartContext, PartKind, PartResult, PartSpec, Sql};
 use crate::ClusterOptions;
 use crate::bugs::PartBug;
+use crate::kind::{BackgroundWork, option_help};
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -43,13 +44,18 @@ pub(super) const KIND: PartKind = PartKind {
     title: "Follow the user",
     example: "follow-user posts, rehome-after 3",
     requires: "",
+    background_work: BackgroundWork::None,
     options: &[
-        ("user-column", "unique column that identifies the user: user-column id"),
-        ("home-column", "shard key column that names the row's region: home-column region"),
-        (
+        option_help!("user-column", "unique column that identifies the user", "user-column id"),
+        option_help!(
+            "home-column",
+            "shard key column that names the row's region",
+            "home-column region"
+        ),
+        option_help!(
             "rehome-after",
-            "consecutive requests from another region that move the row, by default never: \
-             rehome-after 3",
+            "consecutive requests from another region that move the row, by default never",
+            "rehome-after 3"
         ),
     ],
     metrics: &[MetricDoc::count(

@@ -5,15 +5,19 @@
 
 use super::{HotSpec, Mode};
 use crate::PartKind;
+use crate::kind::{BackgroundWork, OptionHelp, option_help};
 use shardlab_base::command_doc;
-use shardlab_base::text::{InvariantDoc, KeywordDoc, MetricDoc};
+use shardlab_base::text::{InvariantDoc, MetricDoc};
 
-const THRESHOLD: KeywordDoc = (
+const THRESHOLD: OptionHelp = option_help!(
     "threshold",
-    "a key is hot at this multiple of the other keys' mean request rate: threshold 5x",
+    "a key is hot at this multiple of the other keys' mean request rate",
+    "threshold 5x"
 );
-const WINDOW: KeywordDoc = ("window", "the period over which requests are counted: window 250ms");
-const KEY: KeywordDoc = ("key", "a key that is known to be hot, which turns detection off: key 1");
+const WINDOW: OptionHelp =
+    option_help!("window", "the period over which requests are counted", "window 250ms");
+const KEY: OptionHelp =
+    option_help!("key", "a key that is known to be hot, which turns detection off", "key 1");
 
 pub(crate) const DETECT: PartKind = PartKind {
     command: command_doc!(
@@ -24,6 +28,7 @@ pub(crate) const DETECT: PartKind = PartKind {
     title: "Hot key detector",
     example: "detect posts",
     requires: "",
+    background_work: BackgroundWork::None,
     options: &[THRESHOLD, WINDOW],
     metrics: &[MetricDoc::count(
         "hot-keys",
@@ -49,9 +54,14 @@ pub(crate) const SALT: PartKind = PartKind {
     title: "Key salting",
     example: "salt posts",
     requires: "",
+    background_work: BackgroundWork::None,
     options: &[
-        ("ways", "sub-keys per hot key: ways 8"),
-        ("counter", "the column to salt, by default the first to be incremented: counter likes"),
+        option_help!("ways", "sub-keys per hot key", "ways 8"),
+        option_help!(
+            "counter",
+            "the column to salt, by default the first to be incremented",
+            "counter likes"
+        ),
         KEY,
         THRESHOLD,
         WINDOW,
@@ -93,6 +103,7 @@ pub(crate) const COPY: PartKind = PartKind {
     title: "Hot row copies",
     example: "copy posts",
     requires: "",
+    background_work: BackgroundWork::None,
     options: &[KEY, THRESHOLD, WINDOW],
     metrics: &[
         MetricDoc::count(

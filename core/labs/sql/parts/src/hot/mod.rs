@@ -141,7 +141,7 @@ impl HotSpec {
             ways: DEFAULT_WAYS,
             counter: None,
         };
-        let options = Vec::from_iter(mode.kind().options.iter().map(|(keyword, _)| *keyword));
+        let options = Vec::from_iter(mode.kind().options.iter().map(|option| option.keyword));
         while reader.accept(",") {
             match reader.one_of(&options)? {
                 "ways" => spec.ways = reader.count("a number of sub-keys", 2, MAX_WAYS)?,

@@ -12,6 +12,7 @@
 use super::expiry_observer::ExpiryObserver;
 use super::{Cutoff, SESSION, parse_age};
 use crate::bugs::PartBug;
+use crate::kind::{BackgroundWork, option_help};
 use crate::shape::{identifier, literal};
 use crate::{ClusterOptions, Observer, Part, PartContext, PartKind, PartResult, PartSpec};
 use alloc::boxed::Box;
@@ -32,11 +33,16 @@ pub(crate) const KIND: PartKind = PartKind {
     title: "Row expiry",
     example: "expire posts, ttl 1s",
     requires: "1 worker",
+    background_work: BackgroundWork::Unmeasured,
     options: &[
-        ("ttl", "age at which a row expires, as a duration or in days: ttl 1s"),
-        ("column", "date, timestamp or milliseconds from which the age counts: column created_at"),
-        ("batch", "most rows deleted per transaction: batch 100"),
-        ("poll", "interval between searches for expired rows: poll 200ms"),
+        option_help!("ttl", "age at which a row expires, as a duration or in days", "ttl 1s"),
+        option_help!(
+            "column",
+            "date, timestamp or milliseconds from which the age counts",
+            "column created_at"
+        ),
+        option_help!("batch", "most rows deleted per transaction", "batch 100"),
+        option_help!("poll", "interval between searches for expired rows", "poll 200ms"),
     ],
     metrics: &[
         MetricDoc::count(

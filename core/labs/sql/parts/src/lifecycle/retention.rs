@@ -7,6 +7,7 @@
 
 use super::retention_observer::RetentionObserver;
 use super::{Cutoff, SESSION, parse_age};
+use crate::kind::{BackgroundWork, option_help};
 use crate::shape::identifier;
 use crate::{
     ClusterOptions, Deployment, Observer, Part, PartContext, PartKind, PartResult, PartSpec,
@@ -27,14 +28,24 @@ pub(crate) const KIND: PartKind = PartKind {
     title: "Partition retention",
     example: "retention posts, drop-after 3s",
     requires: "1 worker",
+    background_work: BackgroundWork::Unmeasured,
     options: &[
-        (
+        option_help!(
             "drop-after",
-            "age at which a partition is dropped, as a duration or in days: drop-after 3s",
+            "age at which a partition is dropped, as a duration or in days",
+            "drop-after 3s"
         ),
-        ("cold-after", "age at which a partition moves to the cold tier: cold-after 1s"),
-        ("cold-price", "assumed price of a cold byte, relative to a local one: cold-price 25%"),
-        ("poll", "interval at which the policy is applied: poll 500ms"),
+        option_help!(
+            "cold-after",
+            "age at which a partition moves to the cold tier",
+            "cold-after 1s"
+        ),
+        option_help!(
+            "cold-price",
+            "assumed price of a cold byte, relative to a local one",
+            "cold-price 25%"
+        ),
+        option_help!("poll", "interval at which the policy is applied", "poll 500ms"),
     ],
     metrics: &[
         MetricDoc::count(

@@ -13,12 +13,13 @@ pub(crate) mod retry;
 pub mod throttle;
 
 use super::{PartId, Payload};
+use crate::kind::OptionHelp;
 use crate::{Node, PartEffect};
 use alloc::collections::BTreeSet;
 use alloc::{format, rc::Rc, string::String, vec::Vec};
 use core::ops::Range;
 use shardlab_base::number::pluralize;
-use shardlab_base::text::{KeywordDoc, ParseResult, Reader};
+use shardlab_base::text::{ParseResult, Reader};
 use shardlab_base::{Duration, Time};
 use shardlab_sql::shard::ShardRequest;
 
@@ -95,8 +96,8 @@ impl Payload for LimitEvent {
 /// Reads a comma and the keyword of an option, if any follows.
 fn next_option<'t>(
     reader: &mut Reader<'_, 't>,
-    options: &[KeywordDoc],
+    options: &[OptionHelp],
 ) -> ParseResult<Option<&'t str>> {
-    let keywords: Vec<&str> = options.iter().map(|(keyword, _)| *keyword).collect();
+    let keywords: Vec<&str> = options.iter().map(|option| option.keyword).collect();
     reader.accept(",").then(|| reader.one_of(&keywords)).transpose()
 }

@@ -25,6 +25,7 @@ pub(crate) use event::Released;
 
 use super::{Deployment, Observer, Part, PartContext, PartKind, PartSpec};
 use crate::ClusterOptions;
+use crate::kind::{BackgroundWork, option_help};
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::rc::Rc;
@@ -47,16 +48,17 @@ pub(super) const KIND: PartKind = PartKind {
     title: "Schema migration",
     example: "migrate-column posts, old likes, new \"like_count bigint\"",
     requires: "1 worker",
+    background_work: BackgroundWork::Unmeasured,
     options: &[
-        ("old", "the column that the workload's statements use: old likes"),
-        ("new", "name and type of its replacement: new \"like_count bigint\""),
-        (
+        option_help!("old", "the column that the workload's statements use", "old likes"),
+        option_help!("new", "name and type of its replacement", "new \"like_count bigint\""),
+        option_help!(
             "steps",
-            "the steps to run, in order: \
-             steps \"expand dual-write backfill read-new stop-old contract\"",
+            "the steps to run, in order",
+            "steps \"expand dual-write backfill read-new stop-old contract\""
         ),
-        ("wave", "shards that change at the same time: wave 10"),
-        ("batch", "rows per backfill transaction: batch 100"),
+        option_help!("wave", "shards that change at the same time", "wave 10"),
+        option_help!("batch", "rows per backfill transaction", "batch 100"),
     ],
     metrics: &[
         MetricDoc::time(

@@ -21,6 +21,7 @@ mod texts;
 
 use super::{Observer, Part, PartContext, PartKind, PartSpec};
 use crate::ClusterOptions;
+use crate::kind::{BackgroundWork, option_help};
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::rc::Rc;
@@ -38,10 +39,15 @@ pub(super) const KIND: PartKind = PartKind {
     title: "Data residency",
     example: "residency posts, personal author",
     requires: "",
+    background_work: BackgroundWork::None,
     options: &[
-        ("personal", "text columns whose values must stay in their region: personal author"),
-        ("home-column", "column that names the row's region: home-column region"),
-        ("report-only", "count the violations without failing the run"),
+        option_help!(
+            "personal",
+            "text columns whose values must stay in their region",
+            "personal author"
+        ),
+        option_help!("home-column", "column that names the row's region", "home-column region"),
+        option_help!("report-only", "count the violations without failing the run"),
     ],
     metrics: &[
         MetricDoc::count(

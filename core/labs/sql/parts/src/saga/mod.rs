@@ -21,6 +21,7 @@ mod worker;
 
 use super::{Observer, Part, PartContext, PartKind, PartSpec};
 use crate::ClusterOptions;
+use crate::kind::{BackgroundWork, option_help};
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::rc::Rc;
@@ -43,22 +44,31 @@ pub(super) const KIND: PartKind = PartKind {
     title: "Saga",
     example: "saga orders, step count \"update posts set likes = likes + 1 where id = :id\"",
     requires: "1 worker",
+    background_work: BackgroundWork::Backlog("sagas-open"),
     options: &[
-        (
+        option_help!(
             "step",
-            "a named transaction, whose parameters are the saga's columns: \
-             step count \"update posts set likes = likes + 1 where id = :id\"",
+            "a named transaction, whose parameters are the saga's columns",
+            "step count \"update posts set likes = likes + 1 where id = :id\""
         ),
-        (
+        option_help!(
             "undo",
-            "compensation of the preceding step: \
-             undo \"update posts set likes = likes - 1 where id = :id\"",
+            "compensation of the preceding step",
+            "undo \"update posts set likes = likes - 1 where id = :id\""
         ),
-        ("wait", "delay before the preceding step: wait 200ms"),
-        ("saga-key", "shard key of the saga's table, unless that is `id`: saga-key city"),
-        ("saga-filter", "condition that limits polls to some shards: saga-filter \"id < 1000\""),
-        ("poll", "interval of polls and retries: poll 50ms"),
-        ("concurrency", "most sagas in progress at a time: concurrency 32"),
+        option_help!("wait", "delay before the preceding step", "wait 200ms"),
+        option_help!(
+            "saga-key",
+            "shard key of the saga's table, unless that is `id`",
+            "saga-key city"
+        ),
+        option_help!(
+            "saga-filter",
+            "condition that limits polls to some shards",
+            "saga-filter \"id < 1000\""
+        ),
+        option_help!("poll", "interval of polls and retries", "poll 50ms"),
+        option_help!("concurrency", "most sagas in progress at a time", "concurrency 32"),
     ],
     metrics: &[
         MetricDoc::count(

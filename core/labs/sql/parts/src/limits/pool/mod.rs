@@ -13,6 +13,7 @@ mod pools;
 pub use pools::Pools;
 
 use super::{Limits, next_option};
+use crate::kind::{BackgroundWork, option_help};
 use crate::{ClusterOptions, Deployment, Observer, Part, PartContext, PartId, PartKind, PartSpec};
 use alloc::{boxed::Box, format, rc::Rc, string::String};
 use shardlab_base::command_doc;
@@ -29,9 +30,14 @@ pub(crate) const KIND: PartKind = PartKind {
     title: "Connection pool",
     example: "pool backend",
     requires: "",
+    background_work: BackgroundWork::None,
     options: &[
-        ("size", "connections from one gateway to one shard: size 10"),
-        ("max-connections", "connections that a shard accepts in total: max-connections 100"),
+        option_help!("size", "connections from one gateway to one shard", "size 10"),
+        option_help!(
+            "max-connections",
+            "connections that a shard accepts in total",
+            "max-connections 100"
+        ),
     ],
     metrics: &[
         MetricDoc::count(

@@ -13,6 +13,7 @@ mod observer;
 
 use super::{MILLION, next_option};
 use crate::bugs::PartBug;
+use crate::kind::{BackgroundWork, option_help};
 use crate::{Call, ClusterOptions, Observer, Part, PartContext, PartKind, PartResult, PartSpec};
 use alloc::collections::BTreeMap;
 use alloc::{boxed::Box, rc::Rc, string::String};
@@ -36,13 +37,15 @@ pub(crate) const KIND: PartKind = PartKind {
     title: "Retry policy",
     example: "retry driver",
     requires: "",
+    background_work: BackgroundWork::None,
     options: &[
-        ("attempts", "most attempts at a statement, including the first: attempts 3"),
-        (
+        option_help!("attempts", "most attempts at a statement, including the first", "attempts 3"),
+        option_help!(
             "backoff",
-            "longest random pause before the first retry, which then doubles: backoff 20ms",
+            "longest random pause before the first retry, which then doubles",
+            "backoff 20ms"
         ),
-        ("budget", "most retries as a share of new statements: budget 10%"),
+        option_help!("budget", "most retries as a share of new statements", "budget 10%"),
     ],
     metrics: &[
         MetricDoc::ratio(

@@ -14,6 +14,7 @@ pub use buckets::{Buckets, OverLimit};
 
 use super::{Limits, MILLION, next_option};
 use crate::bugs::PartBug;
+use crate::kind::{BackgroundWork, option_help};
 use crate::{ClusterOptions, Deployment, Observer, Part, PartContext, PartId, PartKind, PartSpec};
 use alloc::{boxed::Box, format, rc::Rc, string::String};
 use shardlab_base::text::{InvariantDoc, MetricDoc, ParseResult, Reader, Unit};
@@ -33,12 +34,20 @@ pub(crate) const KIND: PartKind = PartKind {
     title: "Throttle",
     example: "throttle quota",
     requires: "",
+    background_work: BackgroundWork::None,
     options: &[
-        ("reads", "hard limit on the reads of one shard: reads 3000/s"),
-        ("writes", "hard limit on the writes of one shard: writes 1000/s"),
-        ("provisioned", "total reads, and total writes, split among shards: provisioned 400/s"),
-        ("burst", "how much unused provisioned capacity is saved up: burst 300s"),
-        ("adaptive", "a shard may use the provisioned capacity that others leave unused"),
+        option_help!("reads", "hard limit on the reads of one shard", "reads 3000/s"),
+        option_help!("writes", "hard limit on the writes of one shard", "writes 1000/s"),
+        option_help!(
+            "provisioned",
+            "total reads, and total writes, split among shards",
+            "provisioned 400/s"
+        ),
+        option_help!("burst", "how much unused provisioned capacity is saved up", "burst 300s"),
+        option_help!(
+            "adaptive",
+            "a shard may use the provisioned capacity that others leave unused"
+        ),
     ],
     metrics: &[MetricDoc::count(
         "throttled",
