@@ -129,7 +129,7 @@ impl Deployment {
         // The text is rebuilt from the tokens, so that spacing does not affect equality.
         let mut words = Vec::from([keyword]);
         words.extend(reader.line().tokens[reader.position()..].iter().map(|token| token.raw));
-        let text = words.join(" ").replace(" ,", ",");
+        let text = join_tokens(&words);
         let expected = alloc::format!("a name, as in `{}`", KINDS[layer].example);
         let name: Rc<str> = reader.word(&expected)?.into();
         let spec = (KINDS[layer].parse)(Rc::clone(&name), reader)?;
@@ -172,6 +172,18 @@ impl Deployment {
     }
 }
 
+/// Joins tokens with spaces, except before a comma. Quoted tokens stay as they are.
+fn join_tokens(tokens: &[&str]) -> String {
+    let mut text = String::new();
+    for &token in tokens {
+        if !text.is_empty() && token != "," {
+            text.push(' ');
+        }
+        text.push_str(token);
+    }
+    text
+}
+
 impl PartialEq for Deployment {
     fn eq(&self, other: &Self) -> bool {
         self.text == other.text
@@ -183,5 +195,16 @@ impl Eq for Deployment {}
 impl Hash for Deployment {
     fn hash<H: Hasher>(&self, state: &mut H) {
         self.text.hash(state);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn quoted_text_keeps_a_space_before_a_comma() {
+        let tokens = ["users", "all", ",", "matching", "'a ,b'"];
+        assert_eq!(join_tokens(&tokens), "users all, matching 'a ,b'");
     }
 }
