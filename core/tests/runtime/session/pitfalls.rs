@@ -255,8 +255,10 @@ fn metric_without_samples_is_untested() {
         "throughput",
         "retries",
         "redirects",
+        "siblings",
     ];
     let key_metrics = [
+        "divergent-keys",
         "lost",
         "balance",
         "load-cv",

@@ -178,7 +178,8 @@ fn audited_scenario(seed: u64, options: &str, extra: &str) -> String {
     if options.contains("snapshot-reads") || (uses_clock_snapshots && !scenario.contains("mix,")) {
         scenario += "expect fresh-audits\n";
     }
-    if options.contains("lock-order") {
+    // A transfer within one shard takes its locks in one step, so the metric is undefined there.
+    if options.contains("lock-order") && !options.contains("across 1") {
         scenario += "expect deadlocks = 0\n";
     }
     if options.contains("counters") {
