@@ -92,10 +92,10 @@ impl Indexes {
             Form::PrimaryKey => self.constraints.push(format!("{name}primary key ({columns})")),
             Form::UniqueConstraint => self.constraints.push(format!("{name}unique ({columns})")),
             Form::Index => {
-                self.statements.push(format!("create index on {table} ({columns}){filter}"))
+                self.statements.push(format!("create index on {table} ({columns}){filter}"));
             }
             Form::UniqueIndex => {
-                self.statements.push(format!("create unique index on {table} ({columns}){filter}"))
+                self.statements.push(format!("create unique index on {table} ({columns}){filter}"));
             }
             Form::GlobalUniqueIndex => self
                 .statements

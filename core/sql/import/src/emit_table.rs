@@ -111,7 +111,7 @@ fn resolve_auto_increment(column: &mut ColumnDraft) {
         "bigint" => column.data_type.name = "bigserial".into(),
         _ => {
             column.generated =
-                Some(GeneratedClause { kind: Generation::Identity, sql: DEFAULT_IDENTITY.into() })
+                Some(GeneratedClause { kind: Generation::Identity, sql: DEFAULT_IDENTITY.into() });
         }
     }
 }
