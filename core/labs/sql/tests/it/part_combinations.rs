@@ -17,7 +17,7 @@ const CONSUMER: &str =
 fn a_migration_does_not_turn_off_caches_and_buffers() {
     check(&format!(
         r#"{TRAFFIC}
-        cache posts
+        cache posts, ttl 300ms
         buffer posts
         at 200ms migrate-column log, old n, new "m bigint"
         expect cache-freshness

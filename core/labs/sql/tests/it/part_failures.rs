@@ -120,7 +120,7 @@ fn parts_are_deployed_and_resume_after_a_crash_of_the_clients() {
             at 200ms {CONSUMER}
             at 600ms crash {crashed}
             at 700ms restart {crashed}
-            at 800ms cache posts, ttl 600ms
+            at 800ms cache posts, ttl 200ms
             at 800ms workload 100/s, from 1s, for 500ms, "select likes from posts where id = 1"
             at 1s bob: run "insert into posts values (3, 0)"
             at 1200ms bob: run "update posts set likes = 1 where id = 1"

@@ -114,6 +114,8 @@ pub(super) struct CacheObserver {
     /// The time of the earliest write that a checked hit could have lacked, because it changed the
     /// hit's row in the cached columns.
     first_write_at: Option<Time>,
+    /// The time of the latest hit or miss.
+    last_read_at: Time,
     /// Whether a value was staler than the invariant allows, but may have come from a lagging
     /// index.
     has_doubtful_value: bool,
@@ -131,6 +133,7 @@ impl CacheObserver {
             invalidations: CowLog::default(),
             totals: Totals::default(),
             first_write_at: None,
+            last_read_at: Time::ZERO,
             has_doubtful_value: false,
             violation: None,
         }
@@ -140,11 +143,12 @@ impl CacheObserver {
         self.totals.hits > 0 && self.totals.unchecked_hits == self.totals.hits
     }
 
-    /// Whether the run ended before any hit could have violated the invariant. A hit is too stale
+    /// Whether the reads ended before any hit could have violated the invariant. A hit is too stale
     /// only if it lacks a write that is older than the TTL, but leases forbid a stale set at once.
-    fn is_run_too_short(&self, now: Time) -> bool {
-        !self.spec.has_leases
-            && self.first_write_at.is_some_and(|write| now.since(write) <= self.spec.ttl)
+    /// A late miss counts as evidence, because an entry that never expired would have made it a hit.
+    fn have_reads_ended_early(&self) -> bool {
+        let is_within_ttl = |write: Time| self.last_read_at <= write + self.spec.ttl;
+        !self.spec.has_leases && self.first_write_at.is_some_and(is_within_ttl)
     }
 
     /// The number of cacheable reads, however they were answered.
@@ -153,6 +157,9 @@ impl CacheObserver {
     }
 
     fn on_event(&mut self, meta: EventMeta, event: &Event) {
+        if matches!(event, Event::Hit(_) | Event::Fetching { .. } | Event::Coalesced(_)) {
+            self.last_read_at = meta.at;
+        }
         match event {
             Event::Fetching { read, equalities, replica_lag } => {
                 self.on_fetching(meta.at, *read, equalities, *replica_lag);
@@ -353,7 +360,7 @@ impl Observer for CacheObserver {
         if keyword == "cache-hit-rate" { self.read_count() } else { 0 }
     }
 
-    fn verdict(&self, keyword: &str, tables: Tables<'_>) -> Option<Verdict> {
+    fn verdict(&self, keyword: &str, _: Tables<'_>) -> Option<Verdict> {
         let Totals { hits, unchecked_hits, stale_hits, .. } = self.totals;
         (keyword == INVARIANT).then(|| match &self.violation {
             Some(violation) => violation.clone(),
@@ -367,8 +374,8 @@ impl Observer for CacheObserver {
             None if self.first_write_at.is_none() => {
                 Verdict::Untested("no hit followed a change to its row in the cached columns")
             }
-            None if self.is_run_too_short(tables.now()) => Verdict::Untested(
-                "the run ended within one TTL of the first change to a cached row",
+            None if self.have_reads_ended_early() => Verdict::Untested(
+                "the reads ended within one TTL of the first change to a cached row",
             ),
             None => {
                 let checked = pluralize(hits - unchecked_hits, "hit");
