@@ -144,11 +144,13 @@ impl CacheObserver {
     }
 
     /// Whether the reads ended before any hit could have violated the invariant. A hit is too stale
-    /// only if it lacks a write that is older than the TTL, but leases forbid a stale set at once.
-    /// A late miss counts as evidence, because an entry that never expired would have made it a hit.
+    /// only if it lacks a write that is older than the TTL. A late miss counts as evidence, because
+    /// an entry that never expired would have made it a hit.
     fn have_reads_ended_early(&self) -> bool {
         let is_within_ttl = |write: Time| self.last_read_at <= write + self.spec.ttl;
-        !self.spec.has_leases && self.first_write_at.is_some_and(is_within_ttl)
+        // Leases forbid a stale set at once, but a set can be stale only after an invalidation.
+        let are_leases_tested = self.spec.has_leases && !self.invalidations.is_empty();
+        !are_leases_tested && self.first_write_at.is_some_and(is_within_ttl)
     }
 
     /// The number of cacheable reads, however they were answered.
