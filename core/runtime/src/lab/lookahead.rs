@@ -34,12 +34,17 @@ impl<'w, L: Lab> Lookahead<'w, L> {
     /// Simulates up to `until`. It stops earlier once the lookahead has used up its events.
     pub fn run_until(&mut self, until: Time) {
         let mut events = Vec::new();
-        while self.event_count < MAX_EVENTS && self.world.next_due().is_some_and(|due| due <= until)
-        {
+        while !self.is_exhausted() && self.world.next_due().is_some_and(|due| due <= until) {
             self.world.step(&mut events);
             self.event_count += events.len();
             events.clear();
         }
+    }
+
+    /// Whether the lookahead has used up its events, and so cannot advance any further.
+    #[must_use]
+    pub fn is_exhausted(&self) -> bool {
+        self.event_count >= MAX_EVENTS
     }
 
     /// The state that the copy has reached.

@@ -280,7 +280,7 @@ impl CleanupChecker {
             }
         }
         // Overdue work is a leftover only if it does not end in the lookahead either.
-        let stuck = stuck_work(overdue.keys().cloned().collect(), state, cluster);
+        let stuck = stuck_work(overdue.keys().cloned().collect(), state, config, cluster);
         for (work, description) in overdue {
             if stuck.contains(&work) {
                 cleanup.leftovers.record(None, Err(description));
@@ -358,9 +358,13 @@ impl CleanupChecker {
 }
 
 /// The `suspects` that would not end even if the run went on.
+///
+/// A busy cluster exhausts the lookahead within seconds. That is long enough for a recovery, but a
+/// slow disk may not have finished its sync by then, so no work is known to be stuck in that case.
 fn stuck_work(
     mut suspects: BTreeSet<Work>,
     state: &FinalState,
+    config: &ClusterConfig,
     cluster: &ClusterView<'_, Process>,
 ) -> BTreeSet<Work> {
     if suspects.is_empty() {
@@ -376,7 +380,16 @@ fn stuck_work(
             break;
         }
     }
+    if lookahead.is_exhausted() && has_slow_disk(config, cluster) {
+        suspects.clear();
+    }
     suspects
+}
+
+/// Whether some disk takes so long to sync that the work behind it seems to stand still.
+fn has_slow_disk(config: &ClusterConfig, cluster: &ClusterView<'_, Process>) -> bool {
+    let active_time = config.ticks(ACTIVE_TICKS);
+    cluster.nodes().any(|node| cluster.disk(node).sync_latency.median() > active_time)
 }
 
 /// The longest that a healthy cluster takes to notice and resolve abandoned work: the gateway's
