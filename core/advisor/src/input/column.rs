@@ -14,7 +14,7 @@ use alloc::vec::Vec;
 use shardlab_sql::quote_literal;
 use shardlab_sql_import::Definitions;
 use shardlab_sql_import::draft::{ColumnDraft, Generation};
-use shardlab_sql_import::lexer::{Token, TokenKind, tokenize};
+use shardlab_sql_import::lexer::{Token, TokenKind};
 
 /// PostgreSQL's built-in types that the simulated database approximates.
 const APPROXIMATED_TYPES: [&str; 22] = [
@@ -150,21 +150,16 @@ fn is_parenthesis(token: &Token) -> bool {
 
 /// Replaces MySQL's defaults that PostgreSQL refuses. Returns `None` for one that amounts to no
 /// default, such as NULL or the zero date.
+///
+/// `sql` is compared as the importer prints it. Tokenizing it would drop a malformed literal, and
+/// such a default must reach the export, which reports that it was left out.
 fn portable_default(sql: String, kind: Kind) -> Option<String> {
-    use TokenKind::{Number, StringLiteral, Word};
-    let tokens = tokenize(&sql);
-    let significant = tokens.iter().filter(|token| !is_parenthesis(token));
-    let pattern: Vec<_> = significant.map(|token| (&token.kind, token.text.as_str())).collect();
-    Some(match (kind, &pattern[..]) {
-        (_, [] | [(Word, "null")]) => return None,
-        (Kind::Date | Kind::Timestamp, [(StringLiteral, date)]) if date.starts_with("0000-") => {
-            return None;
-        }
-        // MySQL allows `current_timestamp()`.
-        (_, [(Word, "current_timestamp")]) => "current_timestamp".into(),
-        // MySQL writes a boolean as a number or as a bit string, such as `b'0'`.
-        (Kind::Boolean, [(Number, "0")] | [(Word, "b"), (StringLiteral, "0")]) => "false".into(),
-        (Kind::Boolean, [(Number, "1")] | [(Word, "b"), (StringLiteral, "1")]) => "true".into(),
+    Some(match (kind, sql.as_str()) {
+        (_, "null" | "" | "()") => return None,
+        (Kind::Date | Kind::Timestamp, _) if sql.starts_with("'0000-") => return None,
+        (_, "(current_timestamp())") => "current_timestamp".into(),
+        (Kind::Boolean, "0" | "(b '0')") => "false".into(),
+        (Kind::Boolean, "1" | "(b '1')") => "true".into(),
         _ => sql,
     })
 }
