@@ -9,7 +9,7 @@ use crate::Advisor;
 use crate::input::read_all;
 use crate::model::{Call, Column, Input, Options, Pin, Target, Template};
 use alloc::string::{String, ToString};
-use alloc::{vec, vec::Vec};
+use alloc::{format, vec, vec::Vec};
 use shardlab_sql::Value;
 use shardlab_sql_datagen::population::State;
 
@@ -144,8 +144,11 @@ fn column(name: &str, sql_type: &str) -> Column {
     Column { name: name.into(), sql_type: sql_type.into(), ..Column::default() }
 }
 
+/// A call that passes the advisor's check of the schema, but that the simulator lacks.
+const UNSUPPORTED_CALL: &str = "gen_salt('bf')";
+
 fn refused_generated_column() -> Column {
-    Column { generated: Some("no_such_function(id)".into()), ..column("bucket", "integer") }
+    Column { generated: Some(format!("length({UNSUPPORTED_CALL})")), ..column("bucket", "integer") }
 }
 
 #[test]
@@ -162,7 +165,7 @@ fn notes_count_every_fallback() {
     let database = database_with(vec![
         refused_generated_column(),
         column("shape", "no_such_type"),
-        Column { default: Some("no_such_function()".into()), ..column("token", "text") },
+        Column { default: Some(UNSUPPORTED_CALL.into()), ..column("token", "text") },
     ]);
     let notes = database.notes(Target::Postgres, &unsharded(&database.schema)).join(" ");
     for expected in ["text for 1 column", "left out 1 default", "1 table without defaults"] {

@@ -196,7 +196,7 @@ fn delete_using_removes_global_index_entries() {
 #[test]
 fn numeric_scale_of_i64_min_is_rejected() {
     let error = run_with_table("select 1::numeric(1, -9223372036854775808)");
-    assert!(error.contains("NUMERIC"), "{error}");
+    assert!(error.contains("22023"), "{error}");
 }
 
 #[test]
