@@ -14,7 +14,9 @@ use super::expression::as_composite;
 use super::walker::{Result, Walker, column_terms, not_in_schema};
 use alloc::{collections::BTreeMap, vec, vec::Vec};
 use shardlab_sql::operator::{BinaryOp, Comparison};
-use shardlab_sql::parse::ast::{CompositeExpr, Expr, ExprKind, Ident, QuantifiedOperator, Query};
+use shardlab_sql::parse::ast::{
+    CompositeExpr, Expr, ExprKind, Ident, QuantifiedOperator, Query, ROW_ID_QUALIFIER,
+};
 
 /// Names that a condition may use although the schema has no such column.
 const SYSTEM_COLUMNS: [&str; 6] = ["ctid", "oid", "tableoid", "user", "xmax", "xmin"];
@@ -137,8 +139,10 @@ impl Walker<'_> {
     fn semi_join(&mut self, left: &Expr, query: &Query) -> Result<Equalities> {
         // The parser expresses the LIMIT of UPDATE and DELETE as a subquery on the row ID. That
         // subquery is not part of the user's statement, so it must not add an access.
-        if matches!(&left.kind, ExprKind::Column { name, .. } if name.text == "rowid")
-            && self.resolve(None, "rowid").is_none()
+        if let ExprKind::Column { table, name } = &left.kind
+            && name.text == "rowid"
+            && (table.as_ref().is_some_and(|table| table.text == ROW_ID_QUALIFIER)
+                || self.resolve(None, "rowid").is_none())
         {
             return Ok(Vec::new());
         }

@@ -24,6 +24,10 @@ pub struct Ident {
     pub span: Span,
 }
 
+/// The table name with which the parser refers to the hidden `rowid`, even if a declared column has
+/// the same name. No identifier matches it.
+pub const ROW_ID_QUALIFIER: &str = "";
+
 /// An expression, with its place in the text.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Expr {

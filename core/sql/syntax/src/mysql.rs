@@ -4,7 +4,8 @@
 
 use crate::Parser;
 use crate::ast::{
-    Expr, ExprKind, Ident, LockMode, LockWaitPolicy, LockingClause, Query, Select, SelectItem,
+    Expr, ExprKind, Ident, LockMode, LockWaitPolicy, LockingClause, Query, ROW_ID_QUALIFIER,
+    Select, SelectItem,
 };
 use crate::lexer::TokenKind;
 use crate::statement::{ConflictTarget, OnConflictClause};
@@ -114,7 +115,8 @@ impl Parser<'_> {
             return Ok(filter);
         }
         let name = Ident { text: "rowid".into(), span };
-        let row_id = self.make_leaf(ExprKind::Column { table: None, name }, span)?;
+        let qualifier = Ident { text: ROW_ID_QUALIFIER.into(), span };
+        let row_id = self.make_leaf(ExprKind::Column { table: Some(qualifier), name }, span)?;
         let items = vec![SelectItem::Expr(row_id.clone(), None)];
         let select = Select {
             filter: filter.clone(),

@@ -5,8 +5,9 @@
 /// Length of one SQL text, which may hold several statements.
 pub const MAX_SQL_BYTES: usize = 16 << 20;
 
-/// Tokens in one SQL text. The syntax tree and the plan exist before a statement has a memory
-/// budget, and take about 150 bytes for each token, so this limit bounds them instead.
+/// Tokens in one SQL text. The syntax tree exists before a statement has a memory budget, and grows
+/// with the number of tokens, so this limit bounds it instead. It does not bound the plan, in which
+/// one token can expand to thousands of nodes. The binder charges the plan to the memory limit.
 pub const MAX_TOKENS: usize = 3_000_000;
 
 /// Nesting depth of an expression. Parentheses, calls, subqueries and operators of different
@@ -69,6 +70,9 @@ pub const MAX_RECURSIVE_ITERATIONS: u64 = 100_000;
 
 /// Bytes that a statement may hold on one node. `crate::memory` describes what counts.
 pub const DEFAULT_MEMORY_LIMIT: u64 = 500_000_000;
+
+/// Bytes that the optimizer may add to a plan. It skips further rewrites instead of failing.
+pub const MAX_OPTIMIZER_GROWTH_BYTES: u64 = 32 << 20;
 
 /// Global indexes per table. Each adds a participant to most writes.
 pub const MAX_GLOBAL_INDEXES: usize = 20;

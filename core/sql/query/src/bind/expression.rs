@@ -10,9 +10,11 @@
 
 use super::call_collector::CallCollector;
 use super::domain::is_domain;
+use super::group::is_constant;
 use super::subquery::{as_row, select_columns};
 use super::{Binder, CteScope, Scope, row_comparison};
-use crate::optimizer::{fold_constants, is_foldable, push_down_filters};
+use crate::optimizer::{fold_constants, is_foldable};
+use crate::plan::size::{expr_bytes, node_bytes};
 use crate::plan::{Expr, LogicalPlan, PlanExpr};
 use alloc::boxed::Box;
 use alloc::format;
@@ -35,10 +37,13 @@ impl Binder<'_> {
         let bound = self.bind_unfolded(expr, scope, ctes, calls)?;
         let bound = self.extract_set_call(bound, expr.span, calls)?;
         // A placeholder has no real value, and folding would lose the chance to infer its type.
-        if self.placeholders.len() > placeholder_count {
-            return Ok(bound);
-        }
-        Ok(self.fold_keeping_type(bound))
+        let has_placeholder = self.placeholders.len() > placeholder_count;
+        let bound = if has_placeholder { bound } else { self.fold_keeping_type(bound) };
+        // The operands are already paid for, unless folding has replaced them. A subquery is
+        // charged once more, because later passes copy it at each level of nesting.
+        let bytes = if is_constant(&bound) { expr_bytes(&bound) } else { node_bytes(&bound) };
+        self.memory.charge(bytes)?;
+        Ok(bound)
     }
 
     /// Binds an expression that must be boolean.
@@ -96,7 +101,7 @@ impl Binder<'_> {
         ctes: Option<&CteScope<'_>>,
         calls: &mut CallCollector,
     ) -> SqlResult<PlanExpr> {
-        if let Some(expanded) = row_comparison::expand_predicate(expr)? {
+        if let Some(expanded) = row_comparison::expand_predicate(expr, &self.memory)? {
             return self.bind_row_comparison(&expanded, scope, ctes, calls);
         }
         let span = expr.span;
@@ -182,7 +187,8 @@ impl Binder<'_> {
             ExprKind::InList { operand, list, negated }
                 if matches!(operand.kind, ExprKind::Row(_)) =>
             {
-                let expanded = row_comparison::expand_in_list(operand, list, *negated, span)?;
+                let expanded =
+                    row_comparison::expand_in_list(operand, list, *negated, span, &self.memory)?;
                 self.bind_row_comparison(&expanded, scope, ctes, calls)
             }
             ExprKind::InList { operand, list, negated } => {
@@ -236,10 +242,7 @@ impl Binder<'_> {
             }
             ExprKind::Exists(query) => {
                 let plan = self.bind_query(query, scope, ctes)?.plan;
-                Ok(Expr::Exists(
-                    push_down_filters(plan, /* extra conditions */ Vec::new(), &self.columns)
-                        .into(),
-                ))
+                Ok(Expr::Exists(self.push_down_filters(plan).into()))
             }
         }
     }
@@ -317,7 +320,8 @@ impl Binder<'_> {
         if let [(BinaryOp::Compare(comparison), right)] = rest
             && [first, right].iter().all(|side| matches!(side.kind, ExprKind::Row(_)))
         {
-            let expanded = row_comparison::expand_comparison(*comparison, first, right, span)?;
+            let expanded =
+                row_comparison::expand_comparison(*comparison, first, right, span, &self.memory)?;
             return self.bind_row_comparison(&expanded, scope, ctes, calls);
         }
         let mut left = self.bind_expr(first, scope, ctes, calls)?;

@@ -11,6 +11,7 @@
 use super::call_collector::{CallCollector, ScalarContext};
 use super::scope::{ColumnVisibility, ScopeColumn, ScopeRelation};
 use super::{Binder, BoundQuery, CteScope, Scope, with_same_columns};
+use crate::plan::size::{NODE_BYTES, column_bytes, plan_bytes};
 use crate::plan::{
     ColumnId, ColumnInfo, ColumnSet, Expr, Function, LateralJoin, LogicalOp, LogicalPlan,
     OuterJoin, PlanExpr,
@@ -205,6 +206,7 @@ impl Binder<'_> {
         }
         let BoundFrom { mut plan, mut relations } = joined;
         let mut columns = Vec::new();
+        let (mut computed_exprs, mut computed_ids) = (Vec::new(), Vec::new());
         for UsingColumn { name, left, right } in using_columns {
             for column in relations.iter_mut().flat_map(|relation| &mut relation.columns) {
                 if [left, right].contains(&column.id) && column.name == name {
@@ -223,10 +225,15 @@ impl Binder<'_> {
                 id
             } else {
                 let id = self.add_computed_column(&name, &merged_expr);
-                plan = with_column(plan, merged_expr, id);
+                computed_exprs.push(merged_expr);
+                computed_ids.push(id);
                 id
             };
             columns.push(ScopeColumn { name, id, visibility: ColumnVisibility::Normal });
+        }
+        if !computed_ids.is_empty() {
+            plan = with_columns(plan, computed_exprs, computed_ids);
+            self.memory.charge(NODE_BYTES * plan.columns.len() as u64)?;
         }
         relations.insert(0, ScopeRelation { name: None, columns });
         Ok(BoundFrom { plan, relations })
@@ -242,6 +249,12 @@ impl Binder<'_> {
     ) -> SqlResult<BoundFrom> {
         let first_column = self.next_column_id();
         let bound = self.bind_relation(source, lateral_scope, outer_scope, ctes)?;
+        let visible = bound.relations.iter().flat_map(|relation| &relation.columns);
+        self.memory.charge(visible.map(|column| column_bytes(&column.name)).sum())?;
+        if source.lateral {
+            // The planner copies a lateral item at each level of nesting.
+            self.memory.charge(plan_bytes(&bound.plan))?;
+        }
         if !matches!(source.kind, TableRefKind::NestedJoin(_)) {
             let columns = first_column..self.next_column_id();
             self.from_items.push(FromItem { span: source.span, columns });
@@ -315,6 +328,7 @@ impl Binder<'_> {
         // distinguish scans of the same table.
         if is_repeated && let Some(alias) = &source.alias {
             for id in &plan.columns {
+                self.memory.charge(alias.text.len() as u64)?;
                 let display_name = &mut self.columns[*id as usize].name;
                 *display_name = format!("{}{}", alias.text, &display_name[table.name.len()..]);
             }
@@ -501,12 +515,12 @@ pub(super) fn lateral_join(
     }
 }
 
-/// Appends a column that `expr` computes.
-fn with_column(plan: LogicalPlan, expr: PlanExpr, id: ColumnId) -> LogicalPlan {
+/// Appends the columns `ids`, whose values are `computed`.
+fn with_columns(plan: LogicalPlan, computed: Vec<PlanExpr>, ids: Vec<ColumnId>) -> LogicalPlan {
     let mut exprs: Vec<PlanExpr> =
         plan.columns.iter().map(|column| Expr::Column(*column)).collect();
     let mut columns = plan.columns.clone();
-    exprs.push(expr);
-    columns.push(id);
+    exprs.extend(computed);
+    columns.extend(ids);
     LogicalPlan { operation: LogicalOp::Project(plan.into(), exprs), columns }
 }

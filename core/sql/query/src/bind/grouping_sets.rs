@@ -11,6 +11,7 @@ use super::call_collector::{CallCollector, ScalarContext};
 use super::group::is_constant;
 use super::select::{Output, resolve_output_ref};
 use super::{Binder, CteScope, Scope};
+use crate::plan::size::{NODE_BYTES, column_bytes, plan_bytes};
 use crate::plan::{
     Aggregate, Aggregation, ColumnId, ColumnSet, Expr, LogicalOp, LogicalPlan, PlanExpr,
 };
@@ -94,7 +95,10 @@ impl Binder<'_> {
         let sets =
             sets.iter().map(|set| set.iter().map(|position| keys[*position].clone()).collect());
         let mut branches = Vec::new();
+        let width = (plan.columns.len() + groupings.len()) as u64;
+        let branch_bytes = plan_bytes(&plan) + width * (NODE_BYTES + column_bytes("key"));
         for set in sets.chain(plain) {
+            self.memory.charge(branch_bytes)?;
             self.check_ungrouped_columns(aggregation, &set)?;
             let input = group_by_set(aggregation, &plan.columns, &set);
             let output = |id: &ColumnId| {

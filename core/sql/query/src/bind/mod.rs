@@ -75,7 +75,8 @@ use crate::Settings;
 use crate::catalog::{Catalog, Table, TableColumn};
 use crate::clock::readings;
 use crate::executor::evaluate_constant;
-use crate::optimizer::compile_scalar;
+use crate::optimizer::{RewriteContext, compile_scalar, push_conditions};
+use crate::plan::size::{column_bytes, plan_bytes};
 use crate::plan::{
     ColumnId, ColumnInfo, ColumnSet, ColumnSource, LogicalOp, LogicalPlan, PlanExpr,
 };
@@ -130,8 +131,8 @@ pub struct Binder<'c> {
     substatement_outputs: Vec<(Span, Vec<ColumnInfo>)>,
     /// Comparisons of row values, such as `(a, b) < (1, 2)`; limited by `MAX_ROW_COMPARISONS`.
     row_comparison_count: usize,
-    /// Limits the total size of the values that `eval_constant` returns, since callers keep them.
-    constant_memory: MemoryBudget,
+    /// Pays for the plan (see `plan::size`), and for the values that `eval_constant` returns.
+    memory: MemoryBudget,
     /// Nesting depth of view and CTE expansion.
     depth: u16,
     next_recursive_cte_id: u32,
@@ -204,7 +205,7 @@ impl<'c> Binder<'c> {
             cte_columns: Vec::new(),
             substatement_outputs: Vec::new(),
             row_comparison_count: 0,
-            constant_memory: MemoryBudget::new(settings.memory_limit),
+            memory: MemoryBudget::new(settings.memory_limit),
             depth: 0,
             next_recursive_cte_id: 0,
             visible_statement_ctes,
@@ -229,6 +230,12 @@ impl<'c> Binder<'c> {
             return Err(SqlError::new(SqlState::StatementTooComplex, message));
         }
         Ok(())
+    }
+
+    /// Pushes down the filters of a subquery, and charges any copies of them to the statement.
+    fn push_down_filters(&self, plan: LogicalPlan) -> LogicalPlan {
+        let context = RewriteContext { columns: &self.columns, memory: &self.memory };
+        push_conditions(plan, Vec::new(), context)
     }
 
     fn result_columns(&self, bound: &BoundQuery) -> Vec<ResultColumn> {
@@ -259,12 +266,15 @@ impl<'c> Binder<'c> {
             // `first_column_id` tells apart several scans of the same table.
             let source = Some(ColumnSource { table: Rc::clone(table), position, first_column_id });
             let name = format!("{}.{name}", table.name);
+            self.memory.charge(column_bytes(&name))?;
             columns.push(self.add_column(ColumnInfo { name, data_type: Some(data_type), source }));
         }
-        definition::filter_partition(
+        let plan = definition::filter_partition(
             table,
             LogicalPlan { operation: LogicalOp::Scan(Rc::clone(table)), columns },
-        )
+        )?;
+        self.memory.charge(plan_bytes(&plan))?;
+        Ok(plan)
     }
 
     /// Binds an expression in which aggregates and window functions are not allowed.
@@ -299,7 +309,7 @@ impl<'c> Binder<'c> {
                 SqlError::at(SqlState::FeatureNotSupported, expr.span, message)
             }
         })?;
-        self.constant_memory.charge(value_bytes(&value)).map(|()| value)
+        self.memory.charge(value_bytes(&value)).map(|()| value)
     }
 
     /// A reference to a column that the statement names, which is recorded in `named_columns`.

@@ -9,6 +9,7 @@ use super::array::{composite_call, literal_value};
 use super::call_collector::CallCollector;
 use super::{Binder, CteScope, Scope};
 use crate::functions::BOOL;
+use crate::plan::size::expr_bytes;
 use crate::plan::{ColumnInfo, CompositeOp, ElementTest, Expr, Function, PlanExpr};
 use alloc::vec;
 use alloc::vec::Vec;
@@ -88,6 +89,7 @@ impl Binder<'_> {
         if test == ElementTest::Compare(membership)
             && let Some(list) = listed_elements(&array)
         {
+            self.memory.charge(list.iter().map(expr_bytes).sum())?;
             return Ok(Expr::In { operand: left.into(), list, negated: all });
         }
         Ok(composite_call(CompositeOp::Quantified { test, all }, vec![left, array]))

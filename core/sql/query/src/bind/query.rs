@@ -15,6 +15,7 @@ use super::substatement::ReadQuery;
 use super::{
     Binder, BoundQuery, CteScope, LockingQuery, Scope, SubstatementMode, with_same_columns,
 };
+use crate::plan::size::{column_bytes, plan_bytes};
 use crate::plan::{ColumnId, ColumnInfo, Expr, LogicalOp, LogicalPlan, PlanExpr, SortKey};
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -33,6 +34,7 @@ impl Binder<'_> {
         outer_scope: &Scope<'_>,
         ctes: Option<&CteScope<'_>>,
     ) -> SqlResult<BoundQuery> {
+        let used_before = self.memory.used();
         let local_ctes = CteScope {
             ctes: &query.with,
             recursive: None,
@@ -78,6 +80,9 @@ impl Binder<'_> {
             let columns = bound.plan.columns[..bound.output_names.len()].to_vec();
             bound.plan = select_columns(bound.plan, columns);
         }
+        // Charge the parts of the plan that nothing has paid for yet, such as implicit casts.
+        let charged = self.memory.used() - used_before;
+        self.memory.charge(plan_bytes(&bound.plan).saturating_sub(charged))?;
         Ok(bound)
     }
 
@@ -175,7 +180,10 @@ impl Binder<'_> {
         let operation = match calls.set_calls.filter(|set_calls| !set_calls.is_empty()) {
             Some(set_calls) => {
                 let no_from = self.bind_from(&[], outer_scope, ctes)?.plan;
-                LogicalOp::Project(expand_set_calls(no_from, set_calls).into(), values.concat())
+                LogicalOp::Project(
+                    expand_set_calls(no_from, set_calls, &self.memory).into(),
+                    values.concat(),
+                )
             }
             None => LogicalOp::Values(values),
         };
@@ -284,6 +292,7 @@ impl Binder<'_> {
         }
         let mut columns = Vec::with_capacity(width);
         for (name, data_type) in left.output_names.iter().zip(types) {
+            self.memory.charge(column_bytes(name))?;
             columns.push(self.add_column(ColumnInfo {
                 name: name.clone(),
                 data_type,

@@ -11,6 +11,7 @@ use super::call_collector::CallCollector;
 use super::scope::{ColumnVisibility, ScopeColumn};
 use super::select::empty_wildcard_error;
 use super::{Binder, CteScope, Scope};
+use crate::plan::size::{NODE_BYTES, column_bytes};
 use crate::plan::{ColumnSource, CompositeOp, Expr, Function, PlanExpr};
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -125,6 +126,8 @@ impl Binder<'_> {
             return Ok(Expr::Column(*id));
         }
         let visible = columns.iter().filter(|column| column.visibility != ColumnVisibility::Hidden);
+        let field_bytes = |column: &ScopeColumn| NODE_BYTES + column_bytes(&column.name);
+        self.memory.charge(visible.clone().map(field_bytes).sum())?;
         let record = self.make_record(
             visible.map(|column| (column.name.clone(), Expr::Column(column.id))).collect(),
         );

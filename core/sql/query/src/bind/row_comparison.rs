@@ -4,11 +4,13 @@
 //! NULL, and lets the planner use its parts to prune shards and to choose an index. It works on the
 //! syntax tree, so each pair of members is then coerced like any other comparison.
 
+use crate::plan::size::syntax_bytes;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use alloc::{format, vec};
 use shardlab_sql_syntax::ast::{Expr, ExprKind};
 use shardlab_sql_value::error::{Span, unsupported};
+use shardlab_sql_value::memory::MemoryBudget;
 use shardlab_sql_value::operator::{BinaryOp, Comparison};
 use shardlab_sql_value::{SqlError, SqlResult, SqlState, Type};
 
@@ -35,7 +37,10 @@ pub(super) fn expand_comparison(
     left: &Expr,
     right: &Expr,
     span: Span,
+    memory: &MemoryBudget,
 ) -> SqlResult<Expr> {
+    let operand_bytes = syntax_bytes(left) + syntax_bytes(right);
+    memory.charge(operand_bytes)?;
     let (ExprKind::Row(left), ExprKind::Row(right)) = (&left.kind, &right.kind) else {
         // The operands are compared as records.
         return Ok(compare(op, left, right, span));
@@ -57,6 +62,8 @@ pub(super) fn expand_comparison(
         Comparison::Greater | Comparison::GreaterEqual => Comparison::Greater,
     };
     let last = left.len() - 1;
+    // Each member is repeated for every member after it.
+    memory.charge(operand_bytes * last as u64)?;
     // The member at `index` decides if all before it are equal. Only the last may also be equal.
     let disjunct = |(index, (lhs, rhs)): (usize, (&Expr, &Expr))| {
         let mut parts = prefix_equalities(index);
@@ -67,13 +74,13 @@ pub(super) fn expand_comparison(
 }
 
 /// Expands BETWEEN or IS DISTINCT FROM on row constructors; `None` for any other expression.
-pub(super) fn expand_predicate(expr: &Expr) -> SqlResult<Option<Expr>> {
+pub(super) fn expand_predicate(expr: &Expr, memory: &MemoryBudget) -> SqlResult<Option<Expr>> {
     let span = expr.span;
     let (kind, negated) = match &expr.kind {
         ExprKind::Between { operands, negated } if matches!(operands.0.kind, ExprKind::Row(_)) => {
             let (row, low, high) = &**operands;
-            let low = expand_comparison(Comparison::GreaterEqual, row, low, span)?;
-            let high = expand_comparison(Comparison::LessEqual, row, high, span)?;
+            let low = expand_comparison(Comparison::GreaterEqual, row, low, span, memory)?;
+            let high = expand_comparison(Comparison::LessEqual, row, high, span, memory)?;
             (ExprKind::And(vec![low, high]), negated)
         }
         ExprKind::IsDistinct { operands, negated } => {
@@ -100,8 +107,9 @@ pub(super) fn expand_in_list(
     list: &[Expr],
     negated: bool,
     span: Span,
+    memory: &MemoryBudget,
 ) -> SqlResult<Expr> {
-    let equals = |rhs: &Expr| expand_comparison(Comparison::Equal, row, rhs, span);
+    let equals = |rhs: &Expr| expand_comparison(Comparison::Equal, row, rhs, span, memory);
     let disjunction =
         make_expr(ExprKind::Or(list.iter().map(equals).collect::<SqlResult<_>>()?), span);
     Ok(if negated { make_expr(ExprKind::Not(disjunction.into()), span) } else { disjunction })

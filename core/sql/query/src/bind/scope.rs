@@ -5,6 +5,10 @@
 //! unambiguous at the first level that has it. For example, in
 //! `SELECT (SELECT a + b FROM u) FROM t`, `a` is `u.a` if `u` has such a column, and otherwise a
 //! correlated reference to `t.a`.
+//!
+//! Every table also has a hidden `rowid`. PostgreSQL has no such column, so it must not change the
+//! meaning of a query that PostgreSQL accepts. It is therefore found only if no level declares a
+//! column of that name.
 
 use crate::catalog::Table;
 use crate::plan::{ColumnId, ColumnSet};
@@ -13,7 +17,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
 use shardlab_base::text::nearest;
-use shardlab_sql_syntax::ast::Ident;
+use shardlab_sql_syntax::ast::{Ident, ROW_ID_QUALIFIER};
 use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 
 /// The relations visible at one query level, linked to the enclosing levels.
@@ -69,14 +73,19 @@ impl<'s> Scope<'s> {
             .unwrap_or(self)
     }
 
-    /// Resolves a column in the innermost scope that has it.
+    /// Resolves a column in the innermost scope that declares it, or else as a hidden column.
     pub(super) fn resolve(&self, table: Option<&Ident>, name: &Ident) -> SqlResult<ColumnId> {
-        let mut scope = Some(self);
-        while let Some(current) = scope {
-            if let Some(id) = current.resolve_local(table, name)? {
+        let levels = || core::iter::successors(Some(self), |level| level.parent);
+        for level in levels() {
+            if let Some(id) = level.resolve_local(table, name)? {
                 return Ok(id);
             }
-            scope = current.parent;
+        }
+        let table = table.filter(|table| table.text != ROW_ID_QUALIFIER);
+        for level in levels() {
+            if let Some(id) = level.find_column(table, name, &[ColumnVisibility::Hidden])? {
+                return Ok(id);
+            }
         }
         Err(self.unresolved_error(table, name))
     }
@@ -97,11 +106,25 @@ impl<'s> Scope<'s> {
         local.or_else(|| self.parent?.relation(name))
     }
 
-    /// Resolves a column at this level only. Fails if different columns match.
+    /// Resolves a declared column at this level only.
     pub(super) fn resolve_local(
         &self,
         table: Option<&Ident>,
         name: &Ident,
+    ) -> SqlResult<Option<ColumnId>> {
+        let visibilities: &[_] = match table {
+            Some(_) => &[ColumnVisibility::Normal, ColumnVisibility::QualifiedOnly],
+            None => &[ColumnVisibility::Normal],
+        };
+        self.find_column(table, name, visibilities)
+    }
+
+    /// Finds a column of this level with one of the `visibilities`. Fails if different ones match.
+    fn find_column(
+        &self,
+        table: Option<&Ident>,
+        name: &Ident,
+        visibilities: &[ColumnVisibility],
     ) -> SqlResult<Option<ColumnId>> {
         let mut found = None;
         for relation in &self.relations {
@@ -109,7 +132,7 @@ impl<'s> Scope<'s> {
                 continue;
             }
             for column in relation.columns.iter().filter(|column| column.name == name.text) {
-                if table.is_none() && column.visibility == ColumnVisibility::QualifiedOnly {
+                if !visibilities.contains(&column.visibility) {
                     continue;
                 }
                 if found.is_some_and(|id| id != column.id) {

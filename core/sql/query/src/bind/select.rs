@@ -25,6 +25,7 @@ use super::set_function::{
 };
 use super::subquery::select_columns;
 use super::{Binder, BoundQuery, CteScope, Scope, with_same_columns};
+use crate::plan::size::{column_bytes, expr_bytes};
 use crate::plan::{
     AggregateCall, ColumnId, ColumnSet, Expr, LogicalOp, LogicalPlan, OrderKey, PlanExpr, SortKey,
     WindowCall,
@@ -92,7 +93,8 @@ impl Binder<'_> {
         let windows = calls.windows.take().unwrap_or_default();
         let mut set_calls = calls.set_calls.take().unwrap_or_default();
         // The set-returning calls in GROUP BY run before the aggregation, and the others after it.
-        plan = expand_set_calls(plan, take_grouped_calls(&mut set_calls, &group_keys));
+        plan =
+            expand_set_calls(plan, take_grouped_calls(&mut set_calls, &group_keys), &self.memory);
         for expr in windows.iter().flat_map(|window| window.call.exprs()) {
             reject_set_calls(expr, &set_calls, "a window function", select.span)?;
         }
@@ -142,7 +144,7 @@ impl Binder<'_> {
             let key_exprs = positions.map(|position| &list.outputs[*position].expr);
             reject_postponed_calls(key_exprs, &set_calls, select.span)?;
         }
-        plan = expand_set_calls(plan, set_calls);
+        plan = expand_set_calls(plan, set_calls, &self.memory);
         Ok(self.plan_result(plan, list, select, order, &keys))
     }
 
@@ -348,6 +350,7 @@ impl Binder<'_> {
     ) -> SqlResult<SelectList> {
         let (mut outputs, mut names) = (Vec::new(), Vec::new());
         for item in items {
+            let earlier_names = names.len();
             match item {
                 SelectItem::Star(table, span) => {
                     for column in expand_wildcard(table.as_ref(), *span, scope)? {
@@ -371,6 +374,8 @@ impl Binder<'_> {
                     outputs.push(Output { expr: bound, span: expr.span });
                 }
             }
+            self.memory
+                .charge(names[earlier_names..].iter().map(|name| column_bytes(name)).sum())?;
         }
         if outputs.len() > limits::MAX_COLUMNS {
             let message = format!(
@@ -403,7 +408,10 @@ impl Binder<'_> {
             };
             let position = if is_column { None } else { resolve_output_ref(expr, names)? };
             let key = match position {
-                Some(position) => outputs[position].expr.clone(),
+                Some(position) => {
+                    self.memory.charge(expr_bytes(&outputs[position].expr))?;
+                    outputs[position].expr.clone()
+                }
                 None => self.bind_expr(
                     expr,
                     scope,

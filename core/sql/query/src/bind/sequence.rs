@@ -15,6 +15,7 @@ use super::call_collector::CallCollector;
 use super::{Binder, CteScope, Scope};
 use crate::executor::PhysicalExpr;
 use crate::optimizer::{bare_literal, compile_scalar};
+use crate::plan::size::NODE_BYTES;
 use crate::plan::{
     ColumnId, ColumnSet, Expr, ExprRewriter, Function, LogicalOp, LogicalPlan, PlanExpr,
 };
@@ -259,6 +260,8 @@ impl Binder<'_> {
                 "sequence calls have too many operands",
             ));
         }
+        let padding: u64 = rows.iter().map(|row| (width - row.len()) as u64).sum();
+        self.memory.charge(NODE_BYTES * padding)?;
         rows.iter_mut().for_each(|row| row.resize(width, null.clone()));
         for _ in columns.len()..width {
             self.add_computed_column("operand", &null);

@@ -26,6 +26,7 @@ use alloc::vec;
 use alloc::vec::Vec;
 use shardlab_sql_syntax::ast::{self, TableRef};
 use shardlab_sql_value::error::{Span, unsupported};
+use shardlab_sql_value::memory::MemoryBudget;
 use shardlab_sql_value::{Dialect, Row, SqlResult, Type};
 
 /// A constant call with more rows than this remains a function scan.
@@ -88,7 +89,11 @@ pub(super) fn take_grouped_calls(calls: &mut Vec<SetCall>, keys: &[PlanExpr]) ->
 }
 
 /// Joins each row of `plan` with the results of `calls`.
-pub(super) fn expand_set_calls(mut plan: LogicalPlan, calls: Vec<SetCall>) -> LogicalPlan {
+pub(super) fn expand_set_calls(
+    mut plan: LogicalPlan,
+    calls: Vec<SetCall>,
+    memory: &MemoryBudget,
+) -> LogicalPlan {
     let mut levels: Vec<Vec<SetCall>> = Vec::new();
     for call in calls {
         // A call runs at the level after the last one whose results it uses.
@@ -98,7 +103,7 @@ pub(super) fn expand_set_calls(mut plan: LogicalPlan, calls: Vec<SetCall>) -> Lo
         levels[level].push(call);
     }
     for level in levels {
-        let scan = function_scan(level, /* ordinality */ None);
+        let scan = function_scan(level, /* ordinality */ None, memory);
         let has_no_from = plan.operation == LogicalOp::Values(vec![Vec::new()]);
         plan = if has_no_from {
             scan
@@ -110,13 +115,17 @@ pub(super) fn expand_set_calls(mut plan: LogicalPlan, calls: Vec<SetCall>) -> Lo
 }
 
 /// Runs `calls` in lockstep. `ordinality` is the column that numbers the rows, if any.
-fn function_scan(calls: Vec<SetCall>, ordinality: Option<ColumnId>) -> LogicalPlan {
+fn function_scan(
+    calls: Vec<SetCall>,
+    ordinality: Option<ColumnId>,
+    memory: &MemoryBudget,
+) -> LogicalPlan {
     let columns = calls.iter().flat_map(|call| &call.columns).copied().chain(ordinality).collect();
     let calls: Vec<_> = calls.into_iter().map(|call| call.expr).collect();
     let with_ordinality = ordinality.is_some();
     let literals = |row: &Row| row.iter().cloned().map(Expr::Literal).collect();
     // The planner can route by the contents of VALUES.
-    let operation = match constant_rows(&calls, with_ordinality) {
+    let operation = match constant_rows(&calls, with_ordinality, memory) {
         Some(rows) => LogicalOp::Values(rows.iter().map(literals).collect()),
         None => LogicalOp::FunctionScan { calls, with_ordinality },
     };
@@ -125,7 +134,11 @@ fn function_scan(calls: Vec<SetCall>, ordinality: Option<ColumnId>) -> LogicalPl
 
 /// Evaluates calls whose arguments are all constant. Streams, such as `generate_series`, are left
 /// alone, because their arguments are far smaller than their results.
-fn constant_rows(calls: &[PlanExpr], with_ordinality: bool) -> Option<Vec<Row>> {
+fn constant_rows(
+    calls: &[PlanExpr],
+    with_ordinality: bool,
+    memory: &MemoryBudget,
+) -> Option<Vec<Row>> {
     let compile = |call: &PlanExpr| {
         let SetReturningCall { builtin, args } = call.as_set_call()?;
         let is_constant = args.iter().all(|arg| literal_value(arg).is_some());
@@ -135,9 +148,10 @@ fn constant_rows(calls: &[PlanExpr], with_ordinality: bool) -> Option<Vec<Row>> 
         compile_scalar(call, &[]).ok()
     };
     let calls = calls.iter().map(compile).collect::<Option<_>>()?;
-    let meter = ResourceMeter::new(MAX_INLINED_ROWS);
+    let meter = ResourceMeter::new(MAX_INLINED_ROWS).with_memory(memory.clone());
     let scan = PhysicalPlan::FunctionScan { calls, with_ordinality };
-    Executor::scalar(Dialect::Postgres, &meter).collect_rows(&scan).ok()
+    let rows = Executor::scalar(Dialect::Postgres, &meter).collect_rows(&scan).ok()?;
+    memory.charge_rows(&rows).is_ok().then_some(rows)
 }
 
 impl Binder<'_> {
@@ -198,7 +212,11 @@ impl Binder<'_> {
         let has_one_column = matches!(&bound[..], [call] if call.columns.len() == 1);
         let ordinality =
             ColumnInfo { name: "ordinality".into(), data_type: Some(Type::BigInt), source: None };
-        let plan = function_scan(bound, with_ordinality.then(|| self.add_column(ordinality)));
+        let plan = function_scan(
+            bound,
+            with_ordinality.then(|| self.add_column(ordinality)),
+            &self.memory,
+        );
         self.resolve_unknown_types(&plan);
         let function = calls.first().map(|call| self.default_column_name(call)).unwrap_or_default();
         let name = source.alias.as_ref().map_or(&function, |alias| &alias.text);

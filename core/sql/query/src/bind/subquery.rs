@@ -8,7 +8,6 @@
 use super::call_collector::CallCollector;
 use super::{Binder, BoundQuery, CteScope, Scope};
 use crate::functions::{Builtin, Param};
-use crate::optimizer::push_down_filters;
 use crate::plan::{ColumnId, ColumnSet, Expr, Function, LogicalOp, LogicalPlan, PlanExpr};
 use alloc::format;
 use alloc::rc::Rc;
@@ -109,6 +108,6 @@ impl Binder<'_> {
             return Err(SqlError::at(SqlState::SyntaxError, span, message));
         }
         self.resolve_unknown_types(&plan);
-        Ok(push_down_filters(plan, Vec::new(), &self.columns))
+        Ok(self.push_down_filters(plan))
     }
 }

@@ -114,8 +114,10 @@ impl Binder<'_> {
                 outputs
             }
         };
-        let rows = substatements.rows(id).unwrap_or_default().iter();
-        let rows = rows.map(|row| row.iter().cloned().map(Expr::Literal).collect()).collect();
+        let rows = substatements.rows(id).unwrap_or_default();
+        self.memory.charge_rows(rows)?;
+        let rows =
+            rows.iter().map(|row| row.iter().cloned().map(Expr::Literal).collect()).collect();
         let output_names = outputs.iter().map(|info| info.name.clone()).collect();
         let columns = outputs.into_iter().map(|info| self.add_column(info)).collect();
         Ok(BoundQuery {

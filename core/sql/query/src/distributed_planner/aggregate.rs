@@ -18,6 +18,7 @@ use super::{Fragment, Location, Planner};
 use crate::executor::{
     self, AggregateMode, ColumnSlot, PhysicalAggregate, PhysicalExpr, PhysicalPlan,
 };
+use crate::optimizer::{is_volatile, treats_equals_alike};
 use crate::plan::{
     Aggregate, AggregateCall, Aggregation, ColumnId, ColumnSet, Expr, LogicalOp, LogicalPlan,
     PlanExpr, SortKey, format_expr,
@@ -190,7 +191,13 @@ impl Planner<'_> {
             (call.distinct && !needs_order)
                 || matches!(call.function, Aggregate::Min | Aggregate::Max)
         };
-        if aggregation.calls.iter().all(ignores_duplicates) {
+        // The rows are compared before the keys and arguments are evaluated, so those must agree on
+        // equal rows. `n::text` tells 1.0 from 1.00, and `random()` differs even on identical rows.
+        let call_exprs = aggregation.calls.iter().flat_map(AggregateCall::exprs);
+        let equal_rows_are_duplicates = aggregation.keys.iter().chain(call_exprs).all(|expr| {
+            !is_volatile(expr) && treats_equals_alike(expr, &input.columns, self.column_info)
+        });
+        if equal_rows_are_duplicates && aggregation.calls.iter().all(ignores_duplicates) {
             let retained: Vec<ColumnId> =
                 input.columns.iter().copied().filter(|id| required.contains(*id)).collect();
             input = self.add_distinct(Self::project_columns(input, &retained));

@@ -47,7 +47,7 @@ fn evaluate_within(
     Executor::scalar(dialect, &meter).evaluate(expr, &[])
 }
 
-/// Evaluates a constant that is to replace `expr` in a plan. Plans are outside the memory budget,
+/// Evaluates a constant that is to replace `expr` in a plan. A plan keeps its constants to the end,
 /// so this fails if the value is much larger than the literals that it is computed from. The caller
 /// then leaves `repeat('x', 1000000)`, for example, to the executor.
 pub(crate) fn evaluate_for_folding(expr: &PhysicalExpr, dialect: Dialect) -> SqlResult<Value> {

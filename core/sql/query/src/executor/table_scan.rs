@@ -60,12 +60,18 @@ impl Executor<'_> {
         let evaluate_all = |exprs: &[PhysicalExpr]| -> SqlResult<Vec<Value>> {
             exprs.iter().map(|expr| self.evaluate(expr, &[])).collect()
         };
+        let mut seen_prefixes = KeyInterner::default();
         for range in ranges {
             let prefix = evaluate_all(&range.prefix)?;
             // Each bound has one value, or none if that end is unbounded.
             let (low, high) = (evaluate_all(&range.low)?, evaluate_all(&range.high)?);
             // A NULL bound matches nothing.
             if prefix.iter().chain(&low).chain(&high).any(Value::is_null) {
+                continue;
+            }
+            // Several ranges come from an IN list, and differ only in their prefixes. Different
+            // items may have equal values, as in `IN (1.0, 1.00)`, and would find the same rows.
+            if ranges.len() > 1 && !seen_prefixes.intern(&prefix).is_new {
                 continue;
             }
             if table.scan_index(index, &prefix, low.first(), high.first(), emit)? == RowFlow::Stop {

@@ -9,11 +9,13 @@
 //! a join input such as VALUES, from a subquery, or from the query that encloses a correlated
 //! subquery. The pass also adds the conditions that an OR implies (`disjunctions`).
 
+use super::RewriteContext;
 use super::disjunctions::{common_conjuncts, restrict_to};
 use super::has_subquery;
 use super::key_lists::membership;
 use super::known_values::KnownValues;
-use crate::plan::{ColumnId, ColumnInfo, Expr, LogicalOp, LogicalPlan, PlanExpr};
+use crate::plan::size::{NODE_BYTES, expr_bytes};
+use crate::plan::{ColumnId, Expr, LogicalOp, LogicalPlan, PlanExpr};
 use alloc::vec;
 use alloc::vec::Vec;
 use shardlab_sql_value::operator::Comparison;
@@ -23,11 +25,11 @@ use shardlab_sql_value::operator::Comparison;
 pub(super) fn infer_filters(
     plan: &mut LogicalPlan,
     outer: &KnownValues,
-    column_info: &[ColumnInfo],
+    context: RewriteContext<'_>,
 ) {
-    add_conditions(plan, implied_by_disjunctions(plan), column_info);
+    add_conditions(plan, implied_by_disjunctions(plan, context), context);
     if plan.conditions().iter().any(passes_values) {
-        add_conditions(plan, implied_by_equalities(plan, outer), column_info);
+        add_conditions(plan, implied_by_equalities(plan, outer, context), context);
     }
 
     // Values pass into subqueries, through the operand of IN and through outer references.
@@ -36,21 +38,21 @@ pub(super) fn infer_filters(
     if has_subqueries {
         let known = stated_values(plan, outer);
         for condition in plan.conditions_mut().into_iter().flatten() {
-            restrict_in_subquery(condition, &known, column_info);
+            restrict_in_subquery(condition, &known, context);
         }
-        plan.rewrite_subqueries(&mut |query| infer_filters(query, &known, column_info));
+        plan.rewrite_subqueries(&mut |query| infer_filters(query, &known, context));
     }
 
     // The right side of a lateral join sees the left row as a subquery sees its outer row.
     if let LogicalOp::Lateral(lateral) = &mut plan.operation {
-        infer_filters(&mut lateral.left, outer, column_info);
+        infer_filters(&mut lateral.left, outer, context);
         infer_filters(
             &mut lateral.right,
             &KnownValues::of_output(&lateral.left).with(outer),
-            column_info,
+            context,
         );
     } else {
-        plan.rewrite_inputs(&mut |input| infer_filters(input, outer, column_info));
+        plan.rewrite_inputs(&mut |input| infer_filters(input, outer, context));
     }
 }
 
@@ -62,10 +64,10 @@ fn passes_values(condition: &PlanExpr) -> bool {
 }
 
 /// Appends `implied` to the conditions of `plan`, and pushes them down.
-fn add_conditions(plan: &mut LogicalPlan, mut implied: Vec<PlanExpr>, column_info: &[ColumnInfo]) {
+fn add_conditions(plan: &mut LogicalPlan, mut implied: Vec<PlanExpr>, context: RewriteContext<'_>) {
     if let Some(conditions) = plan.conditions_mut().filter(|_| !implied.is_empty()) {
         conditions.append(&mut implied);
-        plan.push_down(Vec::new(), column_info);
+        plan.push_down(Vec::new(), context);
     }
 }
 
@@ -83,13 +85,15 @@ fn filterable_inputs(plan: &LogicalPlan) -> &[LogicalPlan] {
     }
 }
 
-fn implied_by_disjunctions(plan: &LogicalPlan) -> Vec<PlanExpr> {
-    let common = common_conjuncts(plan.conditions());
+fn implied_by_disjunctions(plan: &LogicalPlan, context: RewriteContext<'_>) -> Vec<PlanExpr> {
+    let mut common = common_conjuncts(plan.conditions());
+    common.retain(|term| context.try_grow(expr_bytes(term)));
     let mut implied = common.clone();
     for condition in plan.conditions() {
         if matches!(condition, Expr::Or(_) | Expr::InKeys(..)) {
             for input in filterable_inputs(plan) {
-                implied.extend(restrict_to(condition, &input.columns, &common));
+                let restricted = restrict_to(condition, &input.columns, &common);
+                implied.extend(restricted.filter(|term| context.try_grow(expr_bytes(term))));
             }
         }
     }
@@ -104,7 +108,11 @@ fn stated_values(plan: &LogicalPlan, outer: &KnownValues) -> KnownValues {
 }
 
 /// A condition for each column whose list of values the equalities of `plan` shorten.
-fn implied_by_equalities(plan: &LogicalPlan, outer: &KnownValues) -> Vec<PlanExpr> {
+fn implied_by_equalities(
+    plan: &LogicalPlan,
+    outer: &KnownValues,
+    context: RewriteContext<'_>,
+) -> Vec<PlanExpr> {
     // An outer join keeps the rows of a preserved side even if they fail its conditions, so only
     // the columns of the other side may be filtered.
     let columns: &[ColumnId] = match &plan.operation {
@@ -121,6 +129,7 @@ fn implied_by_equalities(plan: &LogicalPlan, outer: &KnownValues) -> Vec<PlanExp
     for &column in columns {
         if let Some(values) = implied.get(column)
             && stated.narrow(column, Some(values.clone()))
+            && context.try_grow(NODE_BYTES * values.len() as u64)
         {
             // `narrow` has succeeded, so this list is shorter than any that is already enforced.
             conditions.push(membership(column, values));
@@ -131,12 +140,17 @@ fn implied_by_equalities(plan: &LogicalPlan, outer: &KnownValues) -> Vec<PlanExp
 
 /// In `k IN (subquery)`, only rows with a value that `k` can have matter. Filters the subquery by
 /// those values, unless it is already known to return as few.
-fn restrict_in_subquery(condition: &mut PlanExpr, known: &KnownValues, column_info: &[ColumnInfo]) {
+fn restrict_in_subquery(
+    condition: &mut PlanExpr,
+    known: &KnownValues,
+    context: RewriteContext<'_>,
+) {
     if let Expr::InSubquery { operand, query, negated: false } = condition
         && let (Expr::Column(id), &[output]) = (&**operand, &query.columns[..])
         && let Some(values) = known.get(*id)
         && KnownValues::of_first_column(query).is_none_or(|returned| values.len() < returned.len())
+        && context.try_grow(NODE_BYTES * values.len() as u64)
     {
-        query.push_down(vec![membership(output, values)], column_info);
+        query.push_down(vec![membership(output, values)], context);
     }
 }

@@ -18,6 +18,9 @@ use shardlab_sql_value::{Dialect, Type, Value, cast};
 
 /// Longer lists are not tracked. They would rarely exclude a shard.
 const MAX_VALUES: usize = 4_096;
+/// A cast that changes the values needs its own copy of the list, and a statement may have
+/// thousands of casts. Only lists up to this length are copied.
+const MAX_CONVERTED_VALUES: usize = 64;
 
 /// A sorted list of values, without duplicates or NULL.
 type ValueList = Rc<[Value]>;
@@ -136,7 +139,13 @@ impl KnownValues {
                 let convert = |value| cast(value, *to, Dialect::Postgres).ok();
                 let values = self.values_of(operand)?;
                 let converted: Vec<_> = values.iter().map(convert).collect();
-                value_list(converted.iter().map(Option::as_ref))
+                let converted = value_list(converted.iter().map(Option::as_ref))?;
+                let is_unchanged = converted.len() == values.len()
+                    && converted.iter().zip(&*values).all(|(new, old)| new.is_identical(old));
+                if is_unchanged {
+                    return Some(values);
+                }
+                (converted.len() <= MAX_CONVERTED_VALUES).then_some(converted)
             }
             Expr::ScalarSubquery(query) => Self::of_first_column(query),
             _ => None,

@@ -26,17 +26,49 @@ mod walk;
 pub(crate) use constant_folding::{bare_literal, is_foldable};
 pub use constant_folding::{compile_scalar, fold_constants};
 pub(crate) use key_lists::MAX_UNHASHED_KEYS;
-pub use push_down_filter::{has_subquery, push_down_filters};
+pub use push_down_filter::has_subquery;
+pub(crate) use push_down_filter::{push_conditions, treats_equals_alike};
 pub use volatility::is_volatile_plan;
 pub use volatility::{has_volatile_call, is_volatile};
 
-use crate::plan::{ColumnInfo, LogicalPlan};
+use crate::plan::{ColumnInfo, LogicalPlan, PlanExpr};
+use alloc::vec::Vec;
 use shardlab_sql_value::Dialect;
+use shardlab_sql_value::limits::MAX_OPTIMIZER_GROWTH_BYTES;
+use shardlab_sql_value::memory::MemoryBudget;
+
+/// The state that all rewrites of one plan share.
+#[derive(Clone, Copy)]
+pub(crate) struct RewriteContext<'c> {
+    /// The statement's columns, by ID.
+    pub(crate) columns: &'c [ColumnInfo],
+    /// Pays for the conditions that rewrites copy or derive (see `plan::size`).
+    pub(crate) memory: &'c MemoryBudget,
+}
+
+impl RewriteContext<'_> {
+    /// Charges a rewrite that adds `bytes` to the plan. Returns false if it must be skipped.
+    fn try_grow(self, bytes: u64) -> bool {
+        self.memory.charge(bytes).is_ok()
+    }
+}
+
+/// Runs only predicate pushdown, on the plan's filters and the extra `conditions`.
+pub fn push_down_filters(
+    plan: LogicalPlan,
+    conditions: Vec<PlanExpr>,
+    columns: &[ColumnInfo],
+) -> LogicalPlan {
+    let memory = MemoryBudget::new(MAX_OPTIMIZER_GROWTH_BYTES);
+    push_conditions(plan, conditions, RewriteContext { columns, memory: &memory })
+}
 
 /// Gives each scan the simplest and strongest filter, from which the planner selects shards and
 /// indexes. `columns` describes the statement's columns, by ID.
 pub fn optimize(mut plan: LogicalPlan, columns: &[ColumnInfo], dialect: Dialect) -> LogicalPlan {
-    simplify::Simplifier { columns, dialect }.simplify_query(&mut plan);
-    infer_filters::infer_filters(&mut plan, &known_values::KnownValues::default(), columns);
+    let memory = MemoryBudget::new(MAX_OPTIMIZER_GROWTH_BYTES);
+    let context = RewriteContext { columns, memory: &memory };
+    simplify::Simplifier { context, dialect }.simplify_query(&mut plan);
+    infer_filters::infer_filters(&mut plan, &known_values::KnownValues::default(), context);
     plan
 }

@@ -19,8 +19,10 @@
 //! because moving it would change how often it is evaluated. And a condition may pass an operator
 //! that groups equal rows only if it keeps or removes each group whole: see `treats_equals_alike`.
 
+use super::RewriteContext;
 use super::disjunctions::{is_plain_comparison, reads_only};
 use super::{has_volatile_call, is_volatile};
+use crate::plan::size::{NODE_BYTES, expr_bytes};
 use crate::plan::{
     Aggregation, ColumnId, ColumnInfo, ColumnSet, Expr, ExprRewriter, LateralJoin, LogicalOp,
     LogicalPlan, OuterJoin, PlanExpr, RecursiveCte,
@@ -60,15 +62,14 @@ impl Rewritten {
 }
 
 /// Pushes the plan's filters, and the extra `conditions`, as close to the scans as possible.
-/// `column_info` describes the statement's columns, by ID.
-pub fn push_down_filters(
+pub(crate) fn push_conditions(
     plan: LogicalPlan,
     mut conditions: Vec<PlanExpr>,
-    column_info: &[ColumnInfo],
+    context: RewriteContext<'_>,
 ) -> LogicalPlan {
     let LogicalPlan { operation, columns } = plan;
     let push_into =
-        |input: Box<LogicalPlan>, pushed| Box::new(push_down_filters(*input, pushed, column_info));
+        |input: Box<LogicalPlan>, pushed| Box::new(push_conditions(*input, pushed, context));
     let Rewritten { operation, retained } = match operation {
         LogicalOp::Filter(input, predicates) if predicates.iter().any(is_volatile) => {
             let (volatile, mut pushed): (Vec<_>, Vec<_>) =
@@ -78,23 +79,23 @@ pub fn push_down_filters(
         }
         LogicalOp::Filter(input, mut predicates) => {
             predicates.append(&mut conditions);
-            return push_down_filters(*input, predicates, column_info);
+            return push_conditions(*input, predicates, context);
         }
         LogicalOp::InnerJoin(inputs, mut on) => {
             on.append(&mut conditions);
-            push_into_inner_join(inputs, on, column_info)
+            push_into_inner_join(inputs, on, context)
         }
-        LogicalOp::OuterJoin(outer) => push_into_outer_join(*outer, conditions, column_info),
-        LogicalOp::Lateral(lateral) => push_into_lateral(*lateral, conditions, column_info),
+        LogicalOp::OuterJoin(outer) => push_into_outer_join(*outer, conditions, context),
+        LogicalOp::Lateral(lateral) => push_into_lateral(*lateral, conditions, context),
         LogicalOp::Aggregate(aggregation) => {
-            push_into_aggregation(*aggregation, &columns, conditions, column_info)
+            push_into_aggregation(*aggregation, &columns, conditions, context)
         }
         LogicalOp::Set(operator, inputs) => {
-            push_into_set(operator, inputs, &columns, conditions, column_info)
+            push_into_set(operator, inputs, &columns, conditions, context)
         }
         LogicalOp::Project(input, exprs) => {
             let DividedConditions { pushed, retained } =
-                inline_definitions(conditions, &columns, &exprs);
+                inline_definitions(conditions, &columns, &exprs, context);
             Rewritten { operation: LogicalOp::Project(push_into(input, pushed), exprs), retained }
         }
         LogicalOp::Sort(input, keys) => {
@@ -103,7 +104,7 @@ pub fn push_down_filters(
         LogicalOp::Distinct(input) => {
             let DividedConditions { pushed, retained } =
                 DividedConditions::by(conditions, |condition| {
-                    treats_equals_alike(condition, &columns, column_info)
+                    treats_equals_alike(condition, &columns, context.columns)
                 });
             Rewritten { operation: LogicalOp::Distinct(push_into(input, pushed)), retained }
         }
@@ -127,8 +128,8 @@ pub fn push_down_filters(
         }
         // Filtering one iteration would also drop the rows derived from it.
         LogicalOp::Recursive(cte) => {
-            let base_term = push_down_filters(cte.base_term, Vec::new(), column_info);
-            let recursive_term = push_down_filters(cte.recursive_term, Vec::new(), column_info);
+            let base_term = push_conditions(cte.base_term, Vec::new(), context);
+            let recursive_term = push_conditions(cte.recursive_term, Vec::new(), context);
             let cte = RecursiveCte { base_term, recursive_term, ..*cte };
             Rewritten { operation: LogicalOp::Recursive(cte.into()), retained: conditions }
         }
@@ -153,7 +154,7 @@ fn push_into_aggregation(
     aggregation: Aggregation,
     output_columns: &[ColumnId],
     conditions: Vec<PlanExpr>,
-    column_info: &[ColumnInfo],
+    context: RewriteContext<'_>,
 ) -> Rewritten {
     let Aggregation { input, keys, calls } = aggregation;
     // The output columns are the keys followed by the aggregates.
@@ -161,13 +162,13 @@ fn push_into_aggregation(
         let referenced = ColumnSet::from_expr(condition);
         !keys.is_empty()
             && !referenced.contains_any(&output_columns[keys.len()..])
-            && treats_equals_alike(condition, output_columns, column_info)
+            && treats_equals_alike(condition, output_columns, context.columns)
     };
     let DividedConditions { pushed: on_keys, mut retained } =
         DividedConditions::by(conditions, removes_whole_groups);
-    let inlined = inline_definitions(on_keys, output_columns, &keys);
+    let inlined = inline_definitions(on_keys, output_columns, &keys, context);
     retained.extend(inlined.retained);
-    let input = push_down_filters(input, inlined.pushed, column_info);
+    let input = push_conditions(input, inlined.pushed, context);
     Rewritten {
         operation: LogicalOp::Aggregate(Aggregation { input, keys, calls }.into()),
         retained,
@@ -180,38 +181,40 @@ fn push_into_set(
     inputs: Vec<LogicalPlan>,
     output_columns: &[ColumnId],
     conditions: Vec<PlanExpr>,
-    column_info: &[ColumnInfo],
+    context: RewriteContext<'_>,
 ) -> Rewritten {
     // UNION ALL is the only set operation that does not compare rows.
     let is_union_all = operator.kind == SetKind::Union && operator.all;
     let DividedConditions { pushed, retained } = DividedConditions::by(conditions, |condition| {
         !has_subquery(condition)
-            && (is_union_all || treats_equals_alike(condition, output_columns, column_info))
+            && (is_union_all || treats_equals_alike(condition, output_columns, context.columns))
+            && context.try_grow(expr_bytes(condition) * inputs.len() as u64)
     });
     let inputs = inputs.into_iter().map(|input| {
         let input_columns: Vec<PlanExpr> =
             input.columns.iter().map(|id| Expr::Column(*id)).collect();
         // Nothing is retained here: this only renames columns in subquery-free conditions.
-        let renamed = inline_definitions(pushed.clone(), output_columns, &input_columns).pushed;
-        push_down_filters(input, renamed, column_info)
+        let renamed =
+            inline_definitions(pushed.clone(), output_columns, &input_columns, context).pushed;
+        push_conditions(input, renamed, context)
     });
     Rewritten { operation: LogicalOp::Set(operator, inputs.collect()), retained }
 }
 
-/// Whether `condition` has the same result for all rows whose `keys` are equal.
+/// Whether `expr` has equal results for all rows whose `keys` are equal.
 ///
 /// Equal values need not be identical. The numerics `1.0` and `1.00` fall into one group, which
 /// `x::text = '1.0'` would split. A plain comparison cannot tell equal values apart, and any other
-/// condition is safe if the keys that it reads have only one representation of each value.
-fn treats_equals_alike(
-    condition: &PlanExpr,
+/// expression is safe if the keys that it reads have only one representation of each value.
+pub(crate) fn treats_equals_alike(
+    expr: &PlanExpr,
     keys: &[ColumnId],
     column_info: &[ColumnInfo],
 ) -> bool {
-    if is_plain_comparison(condition) {
+    if is_plain_comparison(expr) {
         return true;
     }
-    let referenced = ColumnSet::from_expr(condition);
+    let referenced = ColumnSet::from_expr(expr);
     keys.iter().filter(|id| referenced.contains(**id)).all(|id| {
         let data_type = column_info.get(*id as usize).and_then(|column| column.data_type);
         data_type.is_some_and(has_unique_representation)
@@ -270,7 +273,7 @@ fn is_correlated_with(expr: &PlanExpr, source: &LogicalPlan) -> bool {
 fn push_into_inner_join(
     inputs: Vec<LogicalPlan>,
     on: Vec<PlanExpr>,
-    column_info: &[ColumnInfo],
+    context: RewriteContext<'_>,
 ) -> Rewritten {
     let DividedConditions { pushed: on, retained } =
         DividedConditions::by(on, |condition| !is_volatile(condition));
@@ -278,7 +281,7 @@ fn push_into_inner_join(
     let mut join_filters = Vec::new();
     for condition in on {
         // A constant is copied to every input. If it rejects all rows, it prunes all their shards.
-        if condition.literal().is_some() {
+        if condition.literal().is_some() && context.try_grow(NODE_BYTES * inputs.len() as u64) {
             pushed.iter_mut().for_each(|filter| filter.push(condition.clone()));
             continue;
         }
@@ -300,14 +303,14 @@ fn push_into_inner_join(
     let inputs = inputs
         .into_iter()
         .zip(pushed)
-        .map(|(input, pushed)| push_down_filters(input, pushed, column_info));
+        .map(|(input, pushed)| push_conditions(input, pushed, context));
     Rewritten { operation: LogicalOp::InnerJoin(inputs.collect(), join_filters), retained }
 }
 
 fn push_into_outer_join(
     outer: OuterJoin,
     conditions: Vec<PlanExpr>,
-    column_info: &[ColumnInfo],
+    context: RewriteContext<'_>,
 ) -> Rewritten {
     // The join is a FULL join if `full` is set, and otherwise a LEFT join.
     let OuterJoin { left, right, full, mut on } = outer;
@@ -316,7 +319,7 @@ fn push_into_outer_join(
         |condition: &PlanExpr| rejects_nulls(condition, &ColumnSet::from_columns(&right.columns));
     if !full && conditions.iter().any(rejects_padded_rows) {
         on.extend(conditions);
-        return push_into_inner_join(alloc::vec![left, right], on, column_info);
+        return push_into_inner_join(alloc::vec![left, right], on, context);
     }
     // In a LEFT join, a filter from above may move only to the left input, and an ON condition only
     // to the right one. Any other move would change which rows are padded with NULLs.
@@ -332,8 +335,8 @@ fn push_into_outer_join(
     });
     let on =
         DividedConditions::by(on, |condition| !full && references_only(condition, &right, &left));
-    let left = push_down_filters(left, from_above.pushed, column_info);
-    let right = push_down_filters(right, on.pushed, column_info);
+    let left = push_conditions(left, from_above.pushed, context);
+    let right = push_conditions(right, on.pushed, context);
     let join = OuterJoin { left, right, full, on: on.retained };
     Rewritten { operation: LogicalOp::OuterJoin(join.into()), retained: from_above.retained }
 }
@@ -342,7 +345,7 @@ fn push_into_outer_join(
 fn push_into_lateral(
     lateral: LateralJoin,
     conditions: Vec<PlanExpr>,
-    column_info: &[ColumnInfo],
+    context: RewriteContext<'_>,
 ) -> Rewritten {
     let LateralJoin { left, right, preserve_unmatched } = lateral;
     let (mut to_left, mut to_right, mut retained) = (Vec::new(), Vec::new(), Vec::new());
@@ -360,10 +363,8 @@ fn push_into_lateral(
         };
         target.push(condition);
     }
-    let (left, right) = (
-        push_down_filters(left, to_left, column_info),
-        push_down_filters(right, to_right, column_info),
-    );
+    let (left, right) =
+        (push_conditions(left, to_left, context), push_conditions(right, to_right, context));
     let join = LateralJoin { left, right, preserve_unmatched };
     Rewritten { operation: LogicalOp::Lateral(join.into()), retained }
 }
@@ -415,13 +416,31 @@ struct ColumnSubstitution<'p> {
     definitions: &'p [PlanExpr],
 }
 
+impl ColumnSubstitution<'_> {
+    fn definition(&self, column: ColumnId) -> Option<&PlanExpr> {
+        self.definitions.get(self.columns.iter().position(|id| *id == column)?)
+    }
+
+    /// The nodes that substitution would add to `expr`. Counting stops above `MAX_INLINING_GROWTH`.
+    fn growth(&self, expr: &PlanExpr) -> usize {
+        if let Expr::Column(id) = expr {
+            return self.definition(*id).map_or(0, |definition| node_count(definition) - 1);
+        }
+        let mut growth = 0;
+        expr.for_each_child(&mut |child| {
+            if growth <= MAX_INLINING_GROWTH {
+                growth += self.growth(child);
+            }
+        });
+        growth
+    }
+}
+
 impl ExprRewriter<ColumnId, Box<LogicalPlan>, ColumnId, Box<LogicalPlan>>
     for ColumnSubstitution<'_>
 {
     fn column(&mut self, column: &ColumnId) -> SqlResult<PlanExpr> {
-        let position = self.columns.iter().position(|id| id == column);
-        let definition = position.and_then(|position| self.definitions.get(position));
-        Ok(definition.map_or(Expr::Column(*column), Clone::clone))
+        Ok(self.definition(*column).map_or(Expr::Column(*column), Clone::clone))
     }
 
     fn query(&mut self, query: &Box<LogicalPlan>) -> SqlResult<Box<LogicalPlan>> {
@@ -441,6 +460,7 @@ fn inline_definitions(
     conditions: Vec<PlanExpr>,
     columns: &[ColumnId],
     definitions: &[PlanExpr],
+    context: RewriteContext<'_>,
 ) -> DividedConditions {
     let mut divided = DividedConditions::default();
     for condition in conditions {
@@ -457,10 +477,15 @@ fn inline_definitions(
             divided.retained.push(condition);
         } else {
             // Nested projections could grow the condition exponentially.
-            let max_nodes = node_count(&condition) + MAX_INLINING_GROWTH;
-            match condition.rewrite(&mut ColumnSubstitution { columns, definitions }) {
-                Ok(inlined) if node_count(&inlined) <= max_nodes => divided.pushed.push(inlined),
-                _ => divided.retained.push(condition),
+            let mut substitution = ColumnSubstitution { columns, definitions };
+            let growth = substitution.growth(&condition);
+            if growth <= MAX_INLINING_GROWTH
+                && context.try_grow(NODE_BYTES * growth as u64)
+                && let Ok(inlined) = condition.rewrite(&mut substitution)
+            {
+                divided.pushed.push(inlined);
+            } else {
+                divided.retained.push(condition);
             }
         }
     }

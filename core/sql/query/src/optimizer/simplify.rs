@@ -7,18 +7,17 @@
 //!
 //! With the argument 7, the filter above becomes `false OR k = 7`, and then `k = 7`.
 
-use super::compile_scalar;
 use super::key_lists::as_key_list;
+use super::{RewriteContext, compile_scalar};
 use crate::executor::evaluate_for_folding;
-use crate::plan::{ColumnInfo, Expr, Function, LogicalOp, LogicalPlan, PlanExpr};
+use crate::plan::{Expr, Function, LogicalOp, LogicalPlan, PlanExpr};
 use alloc::vec::Vec;
 use shardlab_sql_value::operator::Comparison;
 use shardlab_sql_value::{Dialect, Type, Value};
 
 /// The context in which the expressions of one statement are simplified.
 pub(super) struct Simplifier<'c> {
-    /// The statement's columns, by ID.
-    pub(super) columns: &'c [ColumnInfo],
+    pub(super) context: RewriteContext<'c>,
     pub(super) dialect: Dialect,
 }
 
@@ -71,7 +70,7 @@ impl Simplifier<'_> {
     /// Simplifies a query and its subqueries, and pushes down their filters.
     pub(super) fn simplify_query(&self, plan: &mut LogicalPlan) {
         self.simplify_operator(plan);
-        plan.push_down(Vec::new(), self.columns);
+        plan.push_down(Vec::new(), self.context);
     }
 
     fn simplify_operator(&self, plan: &mut LogicalPlan) {
@@ -172,7 +171,8 @@ impl Simplifier<'_> {
             Expr::Cast(operand, to) if !self.dialect.is_sqlite() => {
                 let Expr::Column(id) = **operand else { return None };
                 // Only a stored value is certain to have the representation of its column's type.
-                let info = self.columns.get(id as usize).filter(|info| info.source.is_some())?;
+                let info =
+                    self.context.columns.get(id as usize).filter(|info| info.source.is_some())?;
                 is_identity_cast(info.data_type?, *to).then(|| take(operand))
             }
             Expr::Call(Function::Coalesce, args) => {

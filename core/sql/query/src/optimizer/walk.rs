@@ -4,8 +4,9 @@
 //! rewrite recurses by calling itself from the visitor. Whatever these methods skip stays correct,
 //! but is not optimized.
 
-use super::{has_subquery, push_down_filters};
-use crate::plan::{ColumnId, ColumnInfo, Expr, ExprRewriter, LogicalOp, LogicalPlan, PlanExpr};
+use super::RewriteContext;
+use super::{has_subquery, push_conditions};
+use crate::plan::{ColumnId, Expr, ExprRewriter, LogicalOp, LogicalPlan, PlanExpr};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use shardlab_sql_value::SqlResult;
@@ -14,10 +15,10 @@ type PlanVisitor<'v> = &'v mut dyn FnMut(&mut LogicalPlan);
 
 impl LogicalPlan {
     /// Filters the output by `conditions`, and pushes all filters down.
-    pub(super) fn push_down(&mut self, conditions: Vec<PlanExpr>, column_info: &[ColumnInfo]) {
-        // `push_down_filters` takes the plan by value, so an empty plan briefly stands in for it.
+    pub(super) fn push_down(&mut self, conditions: Vec<PlanExpr>, context: RewriteContext<'_>) {
+        // `push_conditions` takes the plan by value, so an empty plan briefly stands in for it.
         let empty = Self { operation: LogicalOp::Values(Vec::new()), columns: Vec::new() };
-        *self = push_down_filters(core::mem::replace(self, empty), conditions, column_info);
+        *self = push_conditions(core::mem::replace(self, empty), conditions, context);
     }
 
     /// The conjuncts of a filter or join.

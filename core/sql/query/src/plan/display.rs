@@ -46,7 +46,13 @@ fn write(expr: &PlanExpr, columns: &[ColumnInfo], text: &mut String) {
         Expr::Literal(value) => value.to_text(shardlab_sql_value::Dialect::Postgres),
         Expr::Column(id) => {
             let info = columns.get(*id as usize);
-            info.map_or_else(|| format!("#{id}"), |info| info.name.clone())
+            info.map_or_else(
+                || format!("#{id}"),
+                |info| {
+                    // One character beyond the limit makes `format_expr` add its ellipsis.
+                    info.name.chars().take(MAX_CHARS + 1).collect()
+                },
+            )
         }
         Expr::Chain { first, rest } => {
             let rest = rest.iter().take(MAX_CHARS);

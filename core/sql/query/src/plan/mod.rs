@@ -23,6 +23,7 @@ mod display;
 mod expr;
 mod function;
 mod identity;
+pub mod size;
 
 pub use column_set::ColumnSet;
 pub use composite::{CompositeOp, ElementTest};

@@ -7,8 +7,10 @@ use alloc::borrow::Cow;
 use alloc::format;
 use shardlab_sql_query::Settings;
 use shardlab_sql_query::catalog::{Column, Table};
+use shardlab_sql_query::plan::size::syntax_bytes;
 use shardlab_sql_syntax::ast::{Expr, ExprKind, Query, QueryTerm};
 use shardlab_sql_syntax::schema::{Identity, Overriding};
+use shardlab_sql_value::memory::{MemoryBudget, value_bytes};
 use shardlab_sql_value::{SqlError, SqlResult, SqlState, Value};
 
 /// The target position of a value that OVERRIDING USER VALUE discards.
@@ -97,6 +99,8 @@ pub(super) fn expand_values<'q>(
         return Ok(Cow::Borrowed(query));
     }
     let mut rows = rows.clone();
+    // Each keyword gets its own copy of the default, before the binder can charge any of them.
+    let memory = MemoryBudget::new(settings.memory_limit);
     for row in &mut rows {
         for (expr, position) in row.iter_mut().zip(positions).filter(|(expr, _)| is_default(expr)) {
             match &table.columns[*position] {
@@ -105,6 +109,10 @@ pub(super) fn expand_values<'q>(
                 }
                 column => *expr = default_expr(expr, column, settings)?,
             }
+            memory.charge(match &expr.kind {
+                ExprKind::Literal(value) => value_bytes(value),
+                _ => syntax_bytes(expr),
+            })?;
         }
     }
     Ok(Cow::Owned(Query { first: QueryTerm::Values(rows, *span), ..query.clone() }))
