@@ -1,7 +1,9 @@
 //! Applies the ALTER statements of a dump to the drafts. ALTER DATABASE matters only for the list
 //! of CockroachDB's regions, which is also read here. The crate's documentation defines the terms.
 
+use crate::deferred::Effect;
 use crate::draft::{TableDistribution, TableDraft};
+use crate::lexer::tokenize;
 use crate::reader::{TokenReader, split_commas};
 use crate::{IGNORED_REASON, MISSING_NAME_REASON, SchemaImporter};
 use alloc::format;
@@ -46,7 +48,12 @@ impl SchemaImporter {
         } else if reader.peek().is_some() {
             let action = self.translate(reader.tokens);
             let sql = format!("alter {kind} {} {action}", crate::quote_identifier(&name));
-            self.add_prerequisite(&sql, &name, line);
+            // Earlier rows can use the object without naming it, through a column.
+            if self.follows(Effect::Load) {
+                self.defer(&tokenize(&sql), line);
+            } else {
+                self.add_prerequisite(&sql, &name, line);
+            }
         }
     }
 

@@ -71,6 +71,7 @@ impl SchemaImporter {
                 referenced_table: reader.qualified_name().unwrap_or_default(),
                 referenced_columns: reader.column_list().unwrap_or_default(),
                 options: self.read_reference_options(reader),
+                statement_number: self.statement_number,
                 line,
             });
         } else {

@@ -10,15 +10,80 @@
 //! ```
 //!
 //! Folded into the draft, the new column would already exist when the SELECT runs. Such DDL is
-//! therefore deferred too, and deferred statements keep their order. The crate's documentation
-//! defines the terms.
+//! therefore deferred too, and deferred statements keep their order.
+//!
+//! A dump also has DDL after its rows, because it adds the keys last. Those must be folded, since
+//! the primary key is the default shard key. Each deferred statement therefore has an [`Effect`],
+//! which says what may overtake it. The crate's documentation defines the terms.
 
-use crate::lexer::Token;
-use crate::reader::TokenReader;
-use crate::{DeferredStatement, SchemaImporter, detect};
-use alloc::string::String;
+use crate::draft::TableDraft;
+use crate::lexer::{Token, TokenKind};
+use crate::reader::{QualifiedName, TokenReader, split_commas};
+use crate::{DeferredStatement, IGNORED_REASON, SchemaImporter, detect};
+use alloc::vec::Vec;
 use shardlab_sql_syntax::parse;
+use shardlab_sql_syntax::scanner::scan;
 use shardlab_sql_value::Dialect;
+
+const REORDERED_REASON: &str =
+    "ALTER TABLE is applied when the table is created, so earlier statements see its effect";
+
+const STALE_TEMPLATE_REASON: &str = "LIKE may miss columns or changes of the table that it copies";
+
+/// What a deferred statement does, in order of how much later DDL has to wait for it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Effect {
+    /// The statement leaves tables and their rows alone, as CREATE VIEW and COMMIT do.
+    Neutral,
+    /// The statement adds rows or advances a sequence, as the data of a dump does. New tables and
+    /// constraints may overtake it, because they do not change the values that it stores.
+    /// Foreign keys could reject its rows, so `foreign_keys` moves them back behind it.
+    Load,
+    /// The statement may read or change any table, so no definition of a table may overtake it.
+    Barrier,
+}
+
+/// The parts of `DROP kind [IF EXISTS] name, …`.
+struct DropStatement {
+    /// `None` for a kind of object that is never imported.
+    kind: Option<&'static str>,
+    if_exists: bool,
+    targets: Vec<QualifiedName>,
+}
+
+impl DropStatement {
+    fn read(statement: &[Token]) -> Option<Self> {
+        let mut reader = TokenReader::new(statement);
+        reader.eat_any(&["drop"])?;
+        reader.eat(&["materialized"]);
+        let kind = reader.eat_any(&["table", "view", "index", "type", "domain", "sequence"]);
+        if kind.is_none() {
+            reader.next();
+        }
+        reader.eat(&["concurrently"]);
+        let if_exists = reader.eat(&["if", "exists"]);
+        let items = split_commas(reader.tokens).into_iter();
+        let targets = items.filter_map(|item| TokenReader::new(item).qualified_name()).collect();
+        Some(Self { kind, if_exists, targets })
+    }
+}
+
+impl DeferredStatement {
+    pub(crate) fn mentions(&self, name: &str) -> bool {
+        self.tokens.iter().any(|token| {
+            matches!(token.kind, TokenKind::Word | TokenKind::QuotedIdent) && token.text == name
+        })
+    }
+}
+
+fn contains(tokens: &[Token], words: &[&str]) -> bool {
+    tokens.windows(words.len()).any(|window| TokenReader::new(window).at(words))
+}
+
+fn creates_index(statement: &[Token]) -> bool {
+    let reader = TokenReader::new(statement);
+    reader.at(&["create", "index"]) || reader.at(&["create", "unique", "index"])
+}
 
 /// Whether the statement runs as written, once the tables exist.
 pub(crate) fn is_passthrough(statement: &[Token]) -> bool {
@@ -32,23 +97,22 @@ pub(crate) fn is_passthrough(statement: &[Token]) -> bool {
         // This engine's own settings, as opposed to those of a dump.
         "set" => ["scatter", "join_strategy", "semi_join", "eager_aggregate", "transaction"]
             .contains(&word(1)),
-        // DROP … IF EXISTS is a dump's cleanup before CREATE, and must not run after it.
-        "drop" => word(2) != "if",
         // COPY with inline CSV is the user's, whereas the table data of a dump is skipped.
-        "copy" => statement.windows(2).any(|pair| TokenReader::new(pair).at(&["from", "csv"])),
+        "copy" => contains(statement, &["from", "csv"]),
         "truncate" => true,
         "prepare" => word(1) == "transaction",
         word => shardlab_sql_syntax::STATEMENT_KEYWORDS.contains(&word),
     }
 }
 
-/// Consumes `ALTER TABLE [ONLY] name` and returns the name, or `None` for any other statement.
-fn read_altered_table(reader: &mut TokenReader<'_>) -> Option<String> {
+/// Consumes `ALTER TABLE [IF EXISTS] [ONLY] name`. Returns `None` for any other statement.
+fn read_altered_table(reader: &mut TokenReader<'_>) -> Option<QualifiedName> {
     if !reader.eat(&["alter", "table"]) {
         return None;
     }
+    reader.eat(&["if", "exists"]);
     reader.eat(&["only"]);
-    Some(reader.qualified_name()?.name)
+    reader.qualified_name()
 }
 
 /// Whether an action of ALTER TABLE drops or renames something, or changes the type of a column.
@@ -61,85 +125,236 @@ fn is_migration(action: TokenReader<'_>) -> bool {
     action.at(&["drop"]) || action.at(&["rename"]) || changes_type
 }
 
+/// Whether an action of ALTER TABLE could change the result of an `earlier` statement if it were
+/// folded into the draft of `table`.
+fn conflicts(mut action: TokenReader<'_>, table: &str, earlier: &DeferredStatement) -> bool {
+    const CONSTRAINTS: [&str; 8] =
+        ["constraint", "primary", "unique", "foreign", "check", "key", "index", "fulltext"];
+    // Other actions, such as OWNER TO and ATTACH PARTITION, affect no result.
+    let Some(verb) = action.eat_any(&["add", "alter", "modify", "change", "shard"]) else {
+        return false;
+    };
+    let adds_constraint = verb == "add" && action.eat_any(&CONSTRAINTS).is_some();
+    match earlier.effect {
+        Effect::Barrier => true,
+        Effect::Load => {
+            // NOT VALID exempts the existing rows. phpMyAdmin adds AUTO_INCREMENT with the keys.
+            let keeps_rows = (adds_constraint && !contains(action.tokens, &["not", "valid"]))
+                || (verb == "modify" && contains(action.tokens, &["auto_increment"]));
+            !keeps_rows && earlier.mentions(table)
+        }
+        // The `*` of a view stands for the columns that exist when the view is created.
+        Effect::Neutral => {
+            let adds_column = verb == "add" && !adds_constraint;
+            adds_column && earlier.mentions(table) && contains(&earlier.tokens, &["*"])
+        }
+    }
+}
+
 impl SchemaImporter {
     pub(crate) fn defer(&mut self, statement: &[Token], line: u32) {
-        self.deferred.push(DeferredStatement { view_name: None, line, tokens: statement.into() });
+        let mut action = TokenReader::new(statement);
+        if let Some(table) = read_altered_table(&mut action)
+            && action.at(&["rename", "to"])
+        {
+            self.release_name(&table);
+        }
+        self.deferred.push(DeferredStatement {
+            view_name: None,
+            line,
+            number: self.statement_number,
+            effect: self.effect_of(statement),
+            ignores_foreign_keys: self.ignores_foreign_keys,
+            tokens: statement.into(),
+        });
     }
 
-    /// Whether the input so far has created the object that a DROP statement names.
-    pub(crate) fn drop_target_exists(&self, mut reader: TokenReader<'_>) -> bool {
-        // Skip DROP and the object type.
-        reader.next();
-        reader.next();
-        let Some(target) = reader.qualified_name() else { return true };
-        let creates_target = |tokens: &[Token]| {
-            TokenReader::new(tokens).at(&["create"])
-                && tokens.iter().any(|token| token.text == target.name)
+    fn effect_of(&self, statement: &[Token]) -> Effect {
+        let has = |words: &[&str]| contains(statement, words);
+        match statement.first().map_or("", |token| token.text.as_str()) {
+            "begin" | "start" if self.has_rollback => Effect::Barrier,
+            "begin" | "start" | "commit" | "end" | "set" | "analyze" => Effect::Neutral,
+            "create" if creates_index(statement) => Effect::Neutral,
+            "insert" if !has(&["select"]) && !has(&["on", "conflict"]) => Effect::Load,
+            "select" if !has(&["from"]) => Effect::Load,
+            "copy" => Effect::Load,
+            _ => Effect::Barrier,
+        }
+    }
+
+    /// Whether a statement with at least this effect has been deferred.
+    pub(crate) fn follows(&self, effect: Effect) -> bool {
+        self.deferred.iter().any(|deferred| deferred.effect >= effect)
+    }
+
+    fn release_name(&mut self, table: &QualifiedName) {
+        if let Some(draft) = self.find_draft_mut(table) {
+            draft.has_lost_name = true;
+        }
+    }
+
+    /// Defers a DROP, unless it is the cleanup with which a dump precedes a CREATE.
+    pub(crate) fn defer_drop(&mut self, statement: &[Token], line: u32) {
+        let Some(DropStatement { kind, if_exists, targets }) = DropStatement::read(statement)
+        else {
+            return;
+        };
+        if !kind.is_some_and(|kind| targets.iter().any(|target| self.may_exist(kind, target))) {
+            let reason =
+                if if_exists { IGNORED_REASON } else { "skipped: object does not exist yet" };
+            return self.warn(line, "DROP", reason);
+        }
+        if kind == Some("table") {
+            for target in &targets {
+                self.release_name(target);
+            }
+        }
+        self.defer(statement, line);
+    }
+
+    /// Whether the input so far may have created `target` as an object of this `kind`.
+    pub(crate) fn may_exist(&self, kind: &str, target: &QualifiedName) -> bool {
+        let is_target = |draft: &TableDraft| {
+            // A dump of several schemas or databases can use the same name in each of them.
+            let is_same_schema = match (&draft.source_name.schema, &target.schema) {
+                (Some(created_in), Some(dropped_from)) => created_in == dropped_from,
+                _ => draft.database == self.database,
+            };
+            is_same_schema && draft.source_name.name == target.name
         };
         let mut indexes = self.drafts.iter().flat_map(|draft| &draft.indexes);
-        self.draft_index(&target).is_some()
-            || indexes.any(|index| index.name == target.name)
-            || self.deferred.iter().any(|deferred| creates_target(&deferred.tokens))
+        let is_folded = match kind {
+            "table" => self.drafts.iter().any(is_target),
+            "index" => indexes.any(|index| index.name == target.name),
+            _ => scan(&self.prerequisites.sql)
+                .any(|token| token.name().is_some_and(|name| *name == *target.name)),
+        };
+        let may_create_target = |deferred: &DeferredStatement| match &deferred.view_name {
+            Some(view) => view.name == target.name,
+            None if creates_index(&deferred.tokens) => kind == "index",
+            None => deferred.effect == Effect::Barrier && deferred.mentions(&target.name),
+        };
+        is_folded || self.deferred.iter().any(may_create_target)
+    }
+
+    /// `mysqldump` first defines each view as a placeholder view or table, and drops that before
+    /// the real definition. Removes both statements, unless another may have used the placeholder.
+    /// Returns whether the name is now known to be free.
+    pub(crate) fn remove_placeholder(&mut self, view: &QualifiedName) -> bool {
+        let is_placeholder = |deferred: &DeferredStatement| {
+            deferred.view_name.as_ref() == Some(view)
+                || DropStatement::read(&deferred.tokens).is_some_and(|drop| {
+                    drop.targets == core::slice::from_ref(view)
+                        && !contains(&deferred.tokens, &["cascade"])
+                })
+        };
+        let mut others = self.deferred.iter().filter(|deferred| !is_placeholder(deferred));
+        if others.any(|deferred| deferred.effect == Effect::Barrier) {
+            return false;
+        }
+        self.drafts.retain(|draft| draft.source_name != *view);
+        self.deferred.retain(|deferred| !is_placeholder(deferred));
+        true
     }
 
     /// Whether DDL must run in input order, as a deferred statement, instead of being folded into a
     /// draft. DDL that this engine cannot parse is generally folded anyway, since that at least
-    /// imports the parts that are understood.
-    pub(crate) fn must_keep_order(&self, statement: &[Token]) -> bool {
+    /// imports the parts that are understood. If that may change a result, it causes a warning.
+    pub(crate) fn must_keep_order(&mut self, statement: &[Token], line: u32) -> bool {
         let mut reader = TokenReader::new(statement);
-        let mut action = reader;
         let is_order_dependent = if reader.eat(&["create", "table"]) {
-            // The query of CREATE TABLE AS reads the other tables and their rows.
             reader.eat(&["if", "not", "exists"]);
-            reader.qualified_name().is_some() && reader.at(&["as"])
-        } else if let Some(table) = read_altered_table(&mut action) {
-            // Once one ALTER TABLE is deferred, the draft is out of date. Nothing more can be
-            // folded into it, whether or not the statement parses.
-            if self.has_deferred_alter(&table) {
-                return true;
+            let Some(table) = reader.qualified_name() else { return false };
+            if self.copies_stale_draft(reader) {
+                let is_native = self.is_native(statement);
+                if !is_native {
+                    self.warn(line, &table.name, STALE_TEMPLATE_REASON);
+                }
+                return is_native;
             }
-            self.is_order_dependent_alter(statement, &table, action)
+            // The query of CREATE TABLE AS reads the other tables and their rows.
+            reader.at(&["as"])
+        } else if let Some(table) = read_altered_table(&mut reader) {
+            return self.must_defer_alter(statement, &table, reader, line);
         } else {
-            let creates_index =
-                reader.at(&["create", "index"]) || reader.at(&["create", "unique", "index"]);
-            creates_index && self.follows_deferred_work()
+            // Views do not count, because dumps list them before the indexes of their tables.
+            creates_index(statement)
+                && self.deferred.iter().any(|deferred| deferred.view_name.is_none())
         };
-        is_order_dependent && parse(&self.translate(statement), Dialect::Postgres).is_ok()
+        is_order_dependent && self.parses(statement)
     }
 
-    /// The test of `must_keep_order` for an ALTER TABLE. `action` is the part after the name.
-    fn is_order_dependent_alter(
-        &self,
+    /// The test of `must_keep_order` for an ALTER TABLE. `rest` is the part after the name.
+    fn must_defer_alter(
+        &mut self,
         statement: &[Token],
-        table: &str,
-        action: TokenReader<'_>,
+        table: &QualifiedName,
+        rest: TokenReader<'_>,
+        line: u32,
     ) -> bool {
-        // An import does not drop or rename anything in a draft, and leaves that to the engine.
-        let is_drafted = self.drafts.iter().any(|draft| draft.name == table && !draft.is_partition);
-        if is_drafted && is_migration(action) {
+        let Some(draft) = self.draft_index(table).map(|index| &self.drafts[index]) else {
+            // RENAME TO or CREATE TABLE AS may have made a table that has no draft.
+            return self.follows(Effect::Barrier) && self.parses(statement);
+        };
+        if draft.is_partition {
+            return false;
+        }
+        // Once one ALTER TABLE is deferred, the draft is out of date. Nothing more can be folded
+        // into it, whether or not the statement parses.
+        if self.is_stale(draft) {
             return true;
         }
-        // The native actions change what an earlier query or INSERT would see. An action with a
-        // foreign type or option is not native, because only folding can translate it.
-        let native_actions = [["add", "column"], ["drop", "column"], ["shard", "by"]];
-        let is_native = native_actions.iter().any(|words| action.at(words))
-            && !detect::has_foreign_element(
-                TokenReader::new(statement),
-                /* is_declared */ &|_| false,
-            );
-        is_native && self.follows_deferred_work()
+        // An import does not drop or rename anything in a draft, and leaves that to the engine.
+        let actions: Vec<_> = split_commas(rest.tokens).into_iter().map(TokenReader::new).collect();
+        if actions.iter().copied().any(is_migration) && self.parses(statement) {
+            return true;
+        }
+        // Folding would move the statement before all that run after the table is created.
+        let mut overtaken =
+            self.deferred.iter().filter(|deferred| draft.is_created_before(deferred.number));
+        let has_conflict = overtaken
+            .any(|earlier| actions.iter().any(|action| conflicts(*action, &table.name, earlier)));
+        if !has_conflict {
+            return false;
+        }
+        let is_native = self.is_native(statement);
+        if !is_native {
+            self.warn(line, &table.name, REORDERED_REASON);
+        }
+        is_native
     }
 
-    /// Whether a statement other than a view has been deferred, typically a query or DML. Views do
-    /// not count, because dumps list them before the indexes of their tables.
-    fn follows_deferred_work(&self) -> bool {
-        self.deferred.iter().any(|deferred| deferred.view_name.is_none())
-    }
-
-    fn has_deferred_alter(&self, table: &str) -> bool {
+    /// Whether a deferred ALTER TABLE changes the table, so that `draft` no longer describes it.
+    fn is_stale(&self, draft: &TableDraft) -> bool {
         self.deferred.iter().any(|deferred| {
-            let altered = read_altered_table(&mut TokenReader::new(&deferred.tokens));
-            altered.as_deref() == Some(table)
+            draft.is_created_before(deferred.number)
+                && read_altered_table(&mut TokenReader::new(&deferred.tokens))
+                    .is_some_and(|altered| altered.name == draft.source_name.name)
         })
+    }
+
+    /// Whether the column list at `reader` has a LIKE of a table whose current columns only the
+    /// engine knows, because a deferred statement has created or changed it.
+    fn copies_stale_draft(&self, mut reader: TokenReader<'_>) -> bool {
+        let elements = split_commas(reader.bracketed().unwrap_or_default());
+        let mut templates = elements.into_iter().map(TokenReader::new).filter_map(|mut element| {
+            element.eat_any(&["like"])?;
+            element.qualified_name()
+        });
+        templates.any(|template| match self.draft_index(&template) {
+            Some(index) => self.drafts[index].has_lost_name || self.is_stale(&self.drafts[index]),
+            None => self.may_exist("table", &template),
+        })
+    }
+
+    /// Whether DDL can run as written. Only folding can translate a foreign type or option.
+    fn is_native(&self, statement: &[Token]) -> bool {
+        let is_declared = |name: &str| self.user_types.iter().any(|(path, _)| path.name == name);
+        self.parses(statement)
+            && !detect::has_foreign_element(TokenReader::new(statement), &is_declared)
+    }
+
+    fn parses(&self, statement: &[Token]) -> bool {
+        parse(&self.translate(statement), Dialect::Postgres).is_ok()
     }
 }

@@ -29,6 +29,20 @@ pub struct TableDraft {
     /// Whether this table is a partition of another, in which case the import creates no table for
     /// it.
     pub is_partition: bool,
+    /// The database that MySQL's USE had selected when the table was created.
+    pub database: Option<String>,
+    /// The number of the CREATE TABLE statement, if it must keep its place among the deferred
+    /// statements. Other tables are created before all of those.
+    pub deferred_number: Option<usize>,
+    /// Whether a deferred statement drops or renames the table, so that another may take its name.
+    pub has_lost_name: bool,
+}
+
+impl TableDraft {
+    /// Whether the output creates the table before the deferred statement with this number.
+    pub(crate) fn is_created_before(&self, number: usize) -> bool {
+        self.deferred_number.is_none_or(|created| created < number)
+    }
 }
 
 /// A column of a draft. Its keys and checks are recorded in the [`TableDraft`].
@@ -91,6 +105,8 @@ pub struct ForeignKeyDraft {
     pub referenced_columns: Vec<String>,
     /// SQL for MATCH, ON DELETE, ON UPDATE and DEFERRABLE, each with a leading space.
     pub options: Vec<String>,
+    /// The position in the input of the statement that declares the key.
+    pub statement_number: usize,
     pub line: u32,
 }
 

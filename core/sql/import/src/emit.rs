@@ -12,6 +12,7 @@
 use crate::draft::{PartitionBound, TableDistribution, TableDraft};
 use crate::emit_table::Clause;
 use crate::expression::identifier_list;
+use crate::foreign_keys::LateKey;
 use crate::script::Script;
 use crate::{DeferredStatement, ImportedSchema, SchemaImporter, SequenceOwner};
 use alloc::format;
@@ -24,10 +25,30 @@ use shardlab_sql_value::{Row, SqlResult, Value};
 /// A warning about a deferred statement quotes at most this much of it.
 const MAX_OBJECT_CHARS: usize = 60;
 
-/// A foreign key that the engine rejected when `table` was created.
+/// A foreign key of `table` that the engine has rejected so far.
 struct PostponedKey {
     table: String,
     clause: Clause,
+}
+
+/// A part of the output.
+enum Step {
+    /// Creates the table of the draft at this index.
+    Table(usize),
+    Statement(DeferredStatement),
+    SequenceOwner(SequenceOwner),
+    ForeignKey(LateKey),
+}
+
+impl Step {
+    fn starts_with(&self, keywords: &[&str]) -> bool {
+        let Self::Statement(statement) = self else { return false };
+        statement.tokens.first().is_some_and(|token| token.is_word(keywords))
+    }
+
+    fn is_ddl(&self) -> bool {
+        !matches!(self, Self::Statement(_)) || self.starts_with(&["create", "alter", "drop"])
+    }
 }
 
 fn add_constraint(script: &mut Script, table: &str, constraint: &Clause) -> SqlResult<()> {
@@ -60,33 +81,31 @@ impl SchemaImporter {
         let mut script = self.prerequisites.clone();
         let mut imported = ImportedSchema::default();
         let mut foreign_keys = Vec::new();
-        for position in self.creation_order() {
-            let Some(postponed) = self.emit_table(self.drafts[position].clone(), &mut script)
-            else {
-                continue;
-            };
-            let draft = &self.drafts[position];
-            for clause in postponed {
-                foreign_keys.push(PostponedKey { table: draft.name.clone(), clause });
+        let mut steps = self.take_steps().into_iter().peekable();
+        while let Some(step) = steps.next() {
+            match step {
+                Step::Table(position) => {
+                    foreign_keys.extend(self.emit_draft(position, &mut script, &mut imported));
+                    // After a run of tables, add the postponed keys. Keep those that still fail.
+                    if !matches!(steps.peek(), Some(Step::Table(_))) {
+                        foreign_keys.retain(|key| {
+                            add_constraint(&mut script, &key.table, &key.clause).is_err()
+                        });
+                    }
+                }
+                Step::Statement(statement) => self.emit_deferred(&statement, &mut script),
+                Step::ForeignKey(LateKey { table, key, .. }) => {
+                    let clause = self.foreign_key_clause(&key);
+                    if add_constraint(&mut script, &table, &clause).is_err() {
+                        foreign_keys.push(PostponedKey { table, clause });
+                    }
+                }
+                Step::SequenceOwner(SequenceOwner { sql, line, .. }) => {
+                    if let Err(error) = script.push(&sql) {
+                        self.warn(line, &sql, &error.message);
+                    }
+                }
             }
-            imported.table_count += 1;
-            imported.max_partitions = imported.max_partitions.max(draft.partitions.len());
-            if draft.name != draft.source_name.name {
-                let reason =
-                    format!("renamed to {}: another schema has the same table", draft.name);
-                let (line, object) = (draft.line, draft.source_name.name.clone());
-                self.warn(line, &object, &reason);
-            }
-        }
-        // Now that all tables exist, add the postponed keys, and keep those that still fail.
-        foreign_keys.retain(|key| add_constraint(&mut script, &key.table, &key.clause).is_err());
-        for SequenceOwner { sql, line } in core::mem::take(&mut self.sequence_owners) {
-            if let Err(error) = script.push(&sql) {
-                self.warn(line, &sql, &error.message);
-            }
-        }
-        for statement in core::mem::take(&mut self.deferred) {
-            self.emit_deferred(&statement, &mut script);
         }
         // A deferred statement may have created the referenced key, so try a last time.
         for PostponedKey { table, clause } in foreign_keys {
@@ -94,6 +113,73 @@ impl SchemaImporter {
         }
         self.warnings.sort_by_key(|warning| warning.line);
         ImportedSchema { sql: script.sql, warnings: self.warnings, ..imported }
+    }
+
+    /// The steps that move to the front, followed by the deferred ones in input order.
+    fn take_steps(&mut self) -> Vec<Step> {
+        let mut steps: Vec<Step> = self.creation_order().into_iter().map(Step::Table).collect();
+        let late_keys = self.take_late_keys();
+        steps.extend(self.deferred.drain(..).map(Step::Statement));
+        steps.extend(late_keys.into_iter().map(Step::ForeignKey));
+        steps.extend(self.sequence_owners.drain(..).map(Step::SequenceOwner));
+        // The sort is stable, and puts `None` first.
+        steps.sort_by_key(|step| match step {
+            Step::Table(position) => self.drafts[*position].deferred_number,
+            Step::Statement(statement) => Some(statement.number),
+            Step::SequenceOwner(owner) => owner.deferred_number,
+            Step::ForeignKey(key) => Some(key.after),
+        });
+        self.unwrap_ddl_blocks(steps)
+    }
+
+    /// The engine rejects DDL in a transaction block. A script has only one session, so a block
+    /// that commits can do without its BEGIN and COMMIT. A block with a ROLLBACK cannot.
+    fn unwrap_ddl_blocks(&mut self, steps: Vec<Step>) -> Vec<Step> {
+        let mut kept: Vec<Step> = Vec::new();
+        let mut block_start = None;
+        for step in steps {
+            if step.starts_with(&["begin", "start"]) {
+                block_start.get_or_insert(kept.len());
+            } else if step.starts_with(&["rollback", "abort", "prepare"]) {
+                block_start = None;
+            } else if step.starts_with(&["commit", "end"])
+                && let Some(start) = block_start.take()
+                && kept[start..].iter().any(Step::is_ddl)
+            {
+                if let Step::Statement(begin) = kept.remove(start) {
+                    let reason = "a transaction with DDL is imported as separate statements";
+                    self.warn(begin.line, "BEGIN", reason);
+                }
+                continue;
+            }
+            kept.push(step);
+        }
+        kept
+    }
+
+    /// Emits and counts the table at `position` in `drafts`. Returns its rejected foreign keys.
+    fn emit_draft(
+        &mut self,
+        position: usize,
+        script: &mut Script,
+        imported: &mut ImportedSchema,
+    ) -> Vec<PostponedKey> {
+        let draft = self.drafts[position].clone();
+        if draft.deferred_number.is_some() {
+            // Defaults and bounds are tried on the types and sequences as they are by now.
+            self.prerequisites.cluster = script.cluster.clone();
+        }
+        let Some(postponed) = self.emit_table(draft.clone(), script) else { return Vec::new() };
+        imported.table_count += 1;
+        imported.max_partitions = imported.max_partitions.max(draft.partitions.len());
+        if draft.name != draft.source_name.name {
+            let reason = format!("renamed to {}: another schema has the same table", draft.name);
+            self.warn(draft.line, &draft.source_name.name, &reason);
+        }
+        postponed
+            .into_iter()
+            .map(|clause| PostponedKey { table: draft.name.clone(), clause })
+            .collect()
     }
 
     /// Sorts tables topologically by foreign key, breaking each cycle at one of its tables.

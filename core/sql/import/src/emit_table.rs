@@ -271,7 +271,7 @@ impl SchemaImporter {
 
     /// A foreign key as a clause. Its weaker form has no name, and keeps only the options CASCADE
     /// and SET NULL.
-    fn foreign_key_clause(&self, key: &ForeignKeyDraft) -> Clause {
+    pub(crate) fn foreign_key_clause(&self, key: &ForeignKeyDraft) -> Clause {
         let table = self
             .draft_index(&key.referenced_table)
             .map_or(&key.referenced_table.name, |position| &self.drafts[position].name);

@@ -24,8 +24,8 @@
 //! - The *distribution* of a draft says how the table is to be sharded. A *reference table* is
 //!   copied to every shard.
 //! - The *prerequisites* are the types and sequences, which are created before all tables.
-//! - A *deferred* statement, such as a view or a query, is kept as it is and runs after all tables
-//!   exist.
+//! - A *deferred* statement, such as a view or a query, is kept as it is and runs after the tables
+//!   exist. DDL is deferred too if moving it to the front could change a result.
 //! - The *scratch cluster* is an instance of the engine that exists only to check the output.
 //! - To *translate* is to turn tokens of the input into text in this engine's SQL.
 //! - *Native* syntax is this engine's own, such as SHARD BY. It may be mixed with a dump.
@@ -48,6 +48,7 @@ mod dump;
 mod emit;
 mod emit_table;
 mod expression;
+mod foreign_keys;
 pub mod lexer;
 mod migration;
 mod partitioning;
@@ -62,12 +63,12 @@ mod vschema;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use deferred::is_passthrough;
+use deferred::{Effect, is_passthrough};
 pub use definitions::{Definitions, SequenceDefinition};
 pub use detect::needs_import;
 use draft::TableDraft;
 use dump::Entry;
-use lexer::{Token, TokenKind};
+use lexer::{Token, tokenize};
 use reader::{QualifiedName, TokenReader};
 use script::Script;
 use shardlab_sql_syntax::quote_identifier;
@@ -108,12 +109,17 @@ impl ImportWarning {
     }
 }
 
-/// A statement to run after all tables have been created.
+/// A statement that runs in input order, after the tables that precede it have been created.
 #[derive(Clone, Debug)]
 struct DeferredStatement {
     /// Set for CREATE VIEW.
     view_name: Option<QualifiedName>,
     line: u32,
+    /// The position of the statement in the input.
+    number: usize,
+    effect: Effect,
+    /// Whether MySQL's FOREIGN_KEY_CHECKS is off for this statement.
+    ignores_foreign_keys: bool,
     tokens: Vec<Token>,
 }
 
@@ -122,6 +128,8 @@ struct DeferredStatement {
 struct SequenceOwner {
     sql: String,
     line: u32,
+    /// The number of the statement, if it must keep its place among the deferred ones.
+    deferred_number: Option<usize>,
 }
 
 /// Everything that the first pass has collected. The modules add the methods that read statements.
@@ -131,6 +139,14 @@ struct SchemaImporter {
     is_mysql: bool,
     /// Whether the drafts are the result, as in `Definitions`, so that nothing can be deferred.
     is_drafting_only: bool,
+    /// Whether the input has a ROLLBACK, which DDL would escape by moving before a BEGIN.
+    has_rollback: bool,
+    /// Whether MySQL's FOREIGN_KEY_CHECKS is off at this point of the input.
+    ignores_foreign_keys: bool,
+    /// The position in the input of the statement that is being read.
+    statement_number: usize,
+    /// The database that the last USE has selected.
+    database: Option<String>,
     /// The sequences, if `is_drafting_only`. Otherwise they are among the prerequisites.
     sequences: Vec<SequenceDefinition>,
     drafts: Vec<TableDraft>,
@@ -152,10 +168,8 @@ const SCHEMA_REASON: &str = "schemas are not imported; their objects are created
 const MISSING_NAME_REASON: &str = "statement skipped: expected a name";
 
 /// First tokens of statements that do not affect the schema.
-const IGNORED_KEYWORDS: [&str; 11] = [
-    "set", "select", "comment", "grant", "revoke", "lock", "unlock", "use", "drop", "security",
-    "analyze",
-];
+const IGNORED_KEYWORDS: [&str; 9] =
+    ["set", "select", "comment", "grant", "revoke", "lock", "unlock", "security", "analyze"];
 
 /// Imports one file.
 #[must_use]
@@ -174,7 +188,10 @@ pub fn import_files(files: &[&str]) -> ImportedSchema {
     }
     let mut importer =
         SchemaImporter { is_mysql: detect::is_mysql(&entries), ..SchemaImporter::default() };
-    for entry in &entries {
+    let mut keywords = entries.iter().filter_map(|entry| entry.statement()?.first());
+    importer.has_rollback = keywords.any(|keyword| keyword.is_word(&["rollback", "abort"]));
+    for (number, entry) in entries.iter().enumerate() {
+        importer.statement_number = number;
         importer.check_entry(entry);
         match entry {
             Entry::Statement(statement) => importer.read_statement(statement),
@@ -202,6 +219,14 @@ impl SchemaImporter {
 
     /// Returns false, with a warning, if the engine rejects the statement.
     fn add_prerequisite(&mut self, sql: &str, object: &str, line: u32) -> bool {
+        // A deferred statement may drop or rename an earlier object of the same name.
+        let may_free_name = |deferred: &DeferredStatement| {
+            deferred.effect == Effect::Barrier && deferred.mentions(object)
+        };
+        if self.deferred.iter().any(may_free_name) {
+            self.defer(&tokenize(sql), line);
+            return true;
+        }
         let result = self.prerequisites.push(sql.trim_end());
         if let Err(error) = &result {
             self.warn(line, object, &error.message);
@@ -219,7 +244,8 @@ impl SchemaImporter {
             let [sequence, table, column] =
                 [sequence, table.as_str(), column.as_str()].map(quote_identifier);
             let sql = format!("alter sequence {sequence} owned by {table}.{column}");
-            self.sequence_owners.push(SequenceOwner { sql, line });
+            let deferred_number = self.follows(Effect::Barrier).then_some(self.statement_number);
+            self.sequence_owners.push(SequenceOwner { sql, line, deferred_number });
         }
     }
 
@@ -247,7 +273,8 @@ impl SchemaImporter {
     fn read_statement(&mut self, statement: &[Token]) {
         let mut reader = TokenReader::new(statement);
         let line = statement.first().map_or(1, |token| token.line);
-        if self.must_keep_order(statement) {
+        self.track_foreign_key_checks(reader);
+        if self.must_keep_order(statement, line) {
             self.defer(statement, line);
         } else if reader.eat(&["create"]) {
             self.read_create(reader, line);
@@ -255,12 +282,11 @@ impl SchemaImporter {
             self.read_alter(reader, line);
         } else if reader.at(&["select"]) && self.read_citus_call(reader, line) {
             // `read_citus_call` has handled the statement.
-        } else if reader.at(&["drop"])
-            && is_passthrough(statement)
-            && !self.drop_target_exists(reader)
-        {
-            // Deferred, this DROP would remove an object that the input creates only later.
-            self.warn(line, "DROP", "skipped: object does not exist yet");
+        } else if reader.at(&["drop"]) {
+            self.defer_drop(statement, line);
+        } else if reader.eat(&["use"]) {
+            self.database = reader.name();
+            self.warn(line, "USE", IGNORED_REASON);
         } else if is_passthrough(statement) {
             self.defer(statement, line);
         } else if reader.at(&["copy"]) {
@@ -328,8 +354,6 @@ impl SchemaImporter {
 
     /// Defers a view, without the modifiers that stood between CREATE and VIEW.
     fn create_view(&mut self, reader: TokenReader<'_>, line: u32) {
-        let word = |text: &str| Token { kind: TokenKind::Word, text: text.into(), line };
-        let mut tokens = alloc::vec![word("create"), word("view")];
         let mut rest = reader;
         let Some(view_name) = rest.qualified_name() else {
             return self.warn(line, "CREATE VIEW", MISSING_NAME_REASON);
@@ -338,12 +362,19 @@ impl SchemaImporter {
         while rest.skip_to(&["with"]) && !rest.at(&["with", "no"]) && !rest.at(&["with", "check"]) {
             rest.next();
         }
+        let may_replace =
+            !self.remove_placeholder(&view_name) && self.may_exist("view", &view_name);
+        let mut tokens =
+            tokenize(if may_replace { "create or replace view" } else { "create view" });
         tokens.extend_from_slice(rest.consumed_since(reader.tokens));
-        // `mysqldump` first defines each view as a placeholder view or table, which this definition
-        // replaces.
-        self.drafts.retain(|draft| draft.source_name != view_name);
-        self.deferred.retain(|deferred| deferred.view_name.as_ref() != Some(&view_name));
-        self.deferred.push(DeferredStatement { view_name: Some(view_name), line, tokens });
+        self.deferred.push(DeferredStatement {
+            view_name: Some(view_name),
+            line,
+            number: self.statement_number,
+            effect: Effect::Neutral,
+            ignores_foreign_keys: self.ignores_foreign_keys,
+            tokens,
+        });
     }
 
     fn find_draft_mut(&mut self, table_name: &QualifiedName) -> Option<&mut TableDraft> {
@@ -352,13 +383,15 @@ impl SchemaImporter {
     }
 
     /// The position of a table in `drafts`. A table in the named schema is preferred, but failing
-    /// that, any with the same name will do.
+    /// that, any with the same name will do. A dropped or renamed table yields to its successor.
     fn draft_index(&self, table_name: &QualifiedName) -> Option<usize> {
-        let has_name = |draft: &TableDraft| draft.source_name.name == table_name.name;
-        let exact = self.drafts.iter().position(|draft| {
-            has_name(draft)
-                && (table_name.schema.is_none() || draft.source_name.schema == table_name.schema)
+        let drafts = self.drafts.iter().enumerate();
+        let namesakes = drafts.filter(|(_, draft)| draft.source_name.name == table_name.name);
+        let best = namesakes.min_by_key(|(_, draft)| {
+            let is_in_other_schema =
+                table_name.schema.is_some() && draft.source_name.schema != table_name.schema;
+            (is_in_other_schema, draft.has_lost_name)
         });
-        exact.or_else(|| self.drafts.iter().position(has_name))
+        best.map(|(index, _)| index)
     }
 }

@@ -6,6 +6,7 @@
 //! terms.
 
 use crate::constraints::read_nulls;
+use crate::deferred::Effect;
 use crate::draft::{ColumnDraft, GeneratedClause, Generation, IndexDraft, TableDraft};
 use crate::expression::{identifier_list, strip_parens};
 use crate::lexer::{Token, TokenKind};
@@ -117,6 +118,8 @@ impl SchemaImporter {
             name: self.unique_table_name(&source_name),
             source_name,
             line,
+            database: self.database.clone(),
+            deferred_number: self.follows(Effect::Barrier).then_some(self.statement_number),
             ..TableDraft::default()
         };
         if reader.eat(&["partition", "of"]) {

@@ -186,3 +186,118 @@ fn a_vschema_is_read_as_json() {
     assert!(sql.contains(r#"shard by hash ("k\")"#), "{sql}");
     assert!(warnings.starts_with("line 4: missing"), "{warnings}");
 }
+
+#[test]
+fn a_script_keeps_its_results() {
+    let setup = "create extension x; create table a (id int primary key, v int default 1);";
+    for (script, expected) in [
+        (
+            "begin; delete from a; create table b (i int); insert into b values (4); commit;
+             begin; delete from b; rollback; select i from b",
+            "4",
+        ),
+        (
+            "insert into a (id) values (1); alter table a alter v set default 7; select v from a",
+            "1",
+        ),
+        (
+            "insert into a values (1, 2); alter table a add x int default 5; select v + x from a",
+            "7",
+        ),
+        (
+            "drop table a; create table a (ip inet); alter table a add j int default 3;
+             insert into a (ip) values (null); select j from a",
+            "3",
+        ),
+        (
+            "insert into a values (1, 1); drop table if exists z, a; create table a (i int);
+             select count(*) from a",
+            "0",
+        ),
+        (
+            "alter table a rename to b; create table a (i int); alter table b add x int;
+             select count(i + x) from a, b",
+            "0",
+        ),
+        (
+            "insert into a values (1, 1), (2, 1); delete from a where id = 1;
+             alter table a add unique (v); select id from a",
+            "2",
+        ),
+        (
+            "create view w as select 1 as i; insert into a select i, i from w;
+             create or replace view w as select 2 as i; select v + i from a, w",
+            "3",
+        ),
+        (
+            "create sequence s; insert into a values (1, nextval('s'));
+             alter sequence s restart with 50; select v from a",
+            "1",
+        ),
+        (
+            "create type e as enum ('x'); drop type e; create type e as enum ('y');
+             create table b (i int, c e default 'y'); insert into b values (1); select c from b",
+            "y",
+        ),
+    ] {
+        let imported = import_schema(&format!("{setup} {script}"));
+        let (statements, query) = imported.sql.trim_end().rsplit_once('\n').unwrap();
+        assert_eq!(rows(&mut cluster(2, statements), query), [expected], "{imported:?}");
+    }
+}
+
+#[test]
+fn keys_overtake_rows_silently_but_a_foreign_column_has_a_warning() {
+    let data = "create table a (v int, id int); insert into a (id) values (1);";
+    let (sql, warnings) = import(&format!("{data} alter table only a add primary key (id)"), 1);
+    assert!(sql.contains("id integer primary key") && warnings.is_empty(), "{sql}{warnings}");
+    let (_, warnings) = import(&format!("{data} alter table a add ip inet"), 1);
+    assert!(warnings.contains("earlier statements see its effect"), "{warnings}");
+}
+
+#[test]
+fn the_cleanup_of_a_dump_drops_no_table_of_another_database() {
+    let table = "drop table if exists a; create table a (id int);";
+    assert!(!import(&format!("use one; {table} use two; {table}"), 1).0.contains("drop"));
+}
+
+#[test]
+fn a_dump_may_fill_a_child_before_its_parent() {
+    let postgres = "create table public.c (id int, p int); create table public.p (id int);
+        insert into public.c values (1, 1), (2, 2); insert into public.p values (1), (2);
+        alter table only public.p add primary key (id);
+        alter table only public.c add foreign key (p) references public.p (id) on delete cascade;";
+    let mysql = "-- MySQL dump
+        /*!40014 SET @OLD_FOREIGN_KEY_CHECKS=@@FOREIGN_KEY_CHECKS, FOREIGN_KEY_CHECKS=0 */;
+        create table `c` (id int, p int, foreign key (p) references p (id) on delete cascade);
+        insert into `c` values (1, 1), (2, 2);
+        create table `p` (id int primary key); insert into `p` values (1), (2);
+        /*!40014 SET FOREIGN_KEY_CHECKS=@OLD_FOREIGN_KEY_CHECKS */;";
+    for dump in [postgres, mysql] {
+        // The key must be in force for the statements that follow the dump.
+        let (sql, _) = import(&format!("{dump} delete from p where id = 1;"), 2);
+        let mut cluster = cluster(2, &sql);
+        assert_eq!(rows(&mut cluster, "select id from c"), ["2"], "{sql}");
+        assert!(cluster.run("insert into c values (3, 3)").is_err(), "{sql}");
+    }
+}
+
+#[test]
+fn like_sees_deferred_changes_of_its_template() {
+    for setup in [
+        "create table t (i int); insert into t values (1); alter table t add j int;",
+        "create table t (i int, old int); alter table t rename column old to j;",
+        "create table s (i int, j int); alter table s rename to t;",
+    ] {
+        let imported = import_schema(&format!("{setup} create table u (like public.t);"));
+        let insert = "insert into u values (1, 2) returning j";
+        assert_eq!(rows(&mut cluster(2, &imported.sql), insert), ["2"], "{imported:?}");
+    }
+}
+
+#[test]
+fn like_warns_if_it_cannot_wait_for_a_change() {
+    let dump = "create table t (i int, j int); alter table t drop j;
+        create table u (like t, ip inet);";
+    assert!(import(dump, 2).1.contains("LIKE may miss"));
+}

@@ -3,6 +3,7 @@
 mod change_feeds;
 mod commit;
 mod data;
+mod equal_values;
 mod fuzz;
 mod hashing;
 mod import;

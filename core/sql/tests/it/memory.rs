@@ -172,3 +172,47 @@ fn many_shards_do_not_multiply_the_budget_or_refuse_skewed_data() {
     assert_eq!(error.state, SqlState::OutOfMemory);
     assert!(!error.message.contains("4 MB"), "{}", error.message);
 }
+
+#[test]
+fn a_short_statement_with_a_huge_plan_fails() {
+    // `t` is empty, so only the plan can exceed the limit.
+    let mut cluster = small_cluster(2);
+    reply(&mut cluster, "delete from t");
+    let large = format!("a in ({})", repeated("a + #", 500));
+    let wide = format!("(select {} from t) q", repeated("a as c#", 500));
+    let row = format!("({})", repeated("a", 500));
+    let keys = repeated("a + #", 7);
+    let references = repeated("exists (select 1 from v)", 100);
+    let ranks = repeated("lag(a, #) over w", 200);
+    reply(&mut cluster, &format!("create view v as select {large} from t"));
+    // One copy of each part fits.
+    reply(&mut cluster, &format!("select *, q from v, {wide}"));
+    for sql in [
+        format!("select {} from {wide}", repeated("*", 500)),
+        format!("select coalesce({}) from {wide}", repeated("q", 500)),
+        format!("select {large} from t group by {}", repeated("1", 500)),
+        format!("select bool_or({large}) from t group by cube ({keys})"),
+        format!("select {references}"),
+        format!("with v as (select {large} from t) select {references}"),
+        format!("select {ranks} from t window w as (order by {large})"),
+        format!("select {row} < {row} from t"),
+        format!("select ({large}, 1) in ({}) from t", repeated("(true, #)", 500)),
+    ] {
+        let state = cluster.run(&sql).err().map(|error| error.state);
+        assert_eq!(state, Some(SqlState::OutOfMemory), "{sql:.150}");
+    }
+}
+
+#[test]
+fn a_filter_that_is_too_large_to_copy_stays_above_a_union() {
+    let mut cluster = small_cluster(2);
+    let union = ["select a from t"; 200].join(" union all ");
+    let mut filter_count = |list_length| {
+        let list = repeated("# - a", list_length);
+        let plan =
+            rows(&mut cluster, &format!("explain select a from ({union}) q where a in ({list})"));
+        plan.iter().filter(|line| line.contains("Filter")).count()
+    };
+    assert_eq!(filter_count(2), 200);
+    assert_eq!(filter_count(2_000), 1);
+}

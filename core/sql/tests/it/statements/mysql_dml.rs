@@ -39,6 +39,13 @@ fn limits() {
 }
 
 #[test]
+fn a_limit_ignores_a_declared_column_named_rowid() {
+    let setup = "create table t (id int, rowid int); insert into t values (1, 7), (2, 7);
+        delete from t where rowid = 7 order by id limit 1";
+    assert_on_all_layouts(setup, "select id, rowid from t", &["2 7"]);
+}
+
+#[test]
 fn replace_cascades_to_the_children_of_a_displaced_row() {
     let setup = format!(
         "{SETUP}; create table c (up int references t on delete cascade);
