@@ -99,11 +99,22 @@ fn for_each_file(
 
 /// Reads the DDL of all files. DDL found in logs is used only if there is no other.
 fn read_definitions(files: &mut [Contents]) -> Catalog {
+    // The literals of a definition reach the exports, which those of a log must not.
+    if files.iter().any(|file| !file.is_query_log && creates(&file.ddl, &["table"])) {
+        for log in files.iter_mut().filter(|file| file.is_query_log && !file.ddl.is_empty()) {
+            log.ddl.clear();
+            log.warn(
+                "The file is read as a query log, so its CREATE, ALTER and DROP statements are \
+                ignored. If they belong to the schema, move them to a file without queries.",
+            );
+        }
+    }
     let mut catalog = Catalog::default();
     let mut scripts: Vec<_> = files.iter_mut().filter(|file| !file.ddl.is_empty()).collect();
     // Migrations must keep their order, but a file that only adds indexes or constraints cannot be
     // read before the tables exist. Any such files at the start therefore move to the end.
-    let first_with_tables = scripts.iter().position(|file| creates_table_or_type(&file.ddl));
+    let first_with_tables =
+        scripts.iter().position(|file| creates(&file.ddl, &["table", "type", "domain"]));
     scripts.rotate_left(first_with_tables.unwrap_or(0));
     for file in scripts {
         catalog.read(&take(&mut file.ddl), file);
@@ -117,10 +128,10 @@ fn read_definitions(files: &mut [Contents]) -> Catalog {
     catalog
 }
 
-fn creates_table_or_type(ddl: &str) -> bool {
+/// Whether `ddl` creates an object of one of these `kinds`.
+fn creates(ddl: &str, kinds: &[&str]) -> bool {
     let mut adjacent_tokens = scan(ddl).zip(scan(ddl).skip(1));
-    adjacent_tokens
-        .any(|(verb, object)| verb.is("create") && object.is_any(&["table", "type", "domain"]))
+    adjacent_tokens.any(|(first, kind)| first.is_any(&["create", "unlogged"]) && kind.is_any(kinds))
 }
 
 /// Infers tables from CSV rows, for an input that has no schema.

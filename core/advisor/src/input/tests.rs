@@ -13,7 +13,7 @@ use super::statistics::{column_stats, infer_type, quantiles};
 use super::template::{Slot, bindings_of_example, fingerprint, parameterize};
 use crate::model::{Column, Kind, Table};
 use alloc::string::String;
-use alloc::{vec, vec::Vec};
+use alloc::{format, vec, vec::Vec};
 
 const READ: &str = "select * from orders where id = 7";
 const WRITE: &str = "delete from orders where id = 8";
@@ -263,4 +263,23 @@ fn logs_of_different_days_add_up_and_counters_overlay_them() {
     // At the logs' rate of 5 calls in 30 seconds, 50 calls take 300 seconds.
     assert_eq!(workload.seconds, Some(300.0));
     assert_eq!(workload.sample.len(), 5);
+}
+
+#[test]
+fn a_migration_extends_the_schema_but_a_plain_log_does_not() {
+    let keeps_literal = |script: &str| {
+        let schema = "create table orders (id int primary key, email text);";
+        let files = [("schema.sql", schema.as_bytes()), ("other.sql", script.as_bytes())];
+        format!("{:?}", super::read_all(&files).unwrap().schema).contains("secret")
+    };
+    let view = "create view v as select * from orders where email = 'secret';";
+    let index = "create index on orders (id) where email = 'secret';";
+    let column = "alter table orders add note text default 'secret';";
+    for ddl in [view, index, column] {
+        assert!(keeps_literal(ddl), "{ddl}");
+        assert!(!keeps_literal(&format!("{READ}; {ddl}")), "{ddl}");
+        assert!(!keeps_literal(&format!("{ddl} {}", format!("{READ};").repeat(100))), "{ddl}");
+    }
+    assert!(!keeps_literal(&format!("{view} {index} {READ};")));
+    assert!(keeps_literal(&format!("{column} {WRITE};")));
 }

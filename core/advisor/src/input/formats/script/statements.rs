@@ -50,6 +50,8 @@ pub(super) struct Statements {
     is_in_routine: bool,
     /// Whether a query of the application has been seen. Until then, INSERTs are ambiguous.
     has_query: bool,
+    /// Whether a table is defined before the first query, as in a schema or a migration.
+    opens_with_table: bool,
     /// The number of INSERTs before the first query.
     inserts: u64,
     /// The number of rows in those INSERTs.
@@ -164,6 +166,7 @@ impl Statements {
         if tokens().take(2).any(|token| token.is_any(&["temp", "temporary"])) {
             return Ok(());
         }
+        self.opens_with_table |= !self.has_query && object.is("table");
         self.keep_ddl(sql, line, contents)
     }
 
@@ -208,6 +211,7 @@ impl Statements {
         let recording = &mut contents.recorder.recording;
         let min_calls = MIN_CALLS_PER_TRACED_TEMPLATE * recording.templates.len() as u64;
         recording.is_traced = recording.calls() >= min_calls.max(MIN_GENERATED_ITEMS);
+        contents.is_query_log = recording.is_traced || (self.has_query && !self.opens_with_table);
         Ok(())
     }
 }
