@@ -10,7 +10,7 @@
 use super::controller::{Controller, ControllerConfig, ControllerState};
 use super::message::{Batch, Message, Reply, Request, RingEvent, Timer, Write};
 use super::router::{ClientConfig, RingRouter};
-use super::storage::{Storage, StorageConfig};
+use super::storage::{RecentWrites, Storage, StorageConfig};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -42,6 +42,7 @@ pub enum Config {
 #[derive(Clone, Debug, Default)]
 pub struct Disk {
     pub items: CowMap<Item>,
+    pub(crate) recent_writes: RecentWrites,
     /// Chosen at random on formatting; 0 if unformatted, `INITIAL_DISK_ID` for an initial member.
     pub id: u64,
     /// Whether a node has booted from this disk.
@@ -110,8 +111,14 @@ impl Machine for Process {
                 durable.disk.id = id;
                 (durable.disk.has_booted, durable.disk.corrupted) = (true, false);
             }
-            Write::Item(item) => durable.disk.put_if_newer(&item),
-            Write::Batch(batch) => {
+            Write::Item { item, record } => {
+                durable.disk.recent_writes.insert(record);
+                durable.disk.put_if_newer(&item);
+            }
+            Write::Batch { batch, records } => {
+                for record in records {
+                    durable.disk.recent_writes.insert(record);
+                }
                 for item in &batch.items {
                     durable.disk.put_if_newer(item);
                 }
@@ -142,17 +149,20 @@ impl Machine for Process {
     /// The part of `write` that reaches the disk if the node crashes in the middle of it.
     fn tear_write(write: Write, rng: &mut Rng) -> Option<Write> {
         match write {
-            // A torn batch keeps a prefix. Single items are checksummed and therefore atomic.
-            Write::Batch(batch) => {
+            // A torn batch keeps its records, which are written first, and a prefix of its items.
+            // Single items are checksummed and therefore atomic.
+            Write::Batch { batch, .. } if batch.items.is_empty() => None,
+            Write::Batch { batch, records } => {
                 let prefix_len = rng.below(batch.items.len() as u64) as usize;
                 let items = batch.items[..prefix_len].to_vec();
-                (prefix_len > 0).then(|| Write::Batch(Rc::new(Batch::new(batch.from, items))))
+                let batch = Rc::new(Batch::new(batch.from, items));
+                (prefix_len > 0).then_some(Write::Batch { batch, records })
             }
             Write::DeleteKeys(keys) => {
                 let prefix_len = rng.below(keys.len() as u64) as usize;
                 Some(Write::DeleteKeys(Rc::new(keys[..prefix_len].to_vec())))
             }
-            Write::Format(_) | Write::Item(_) | Write::ControllerState(_) => None,
+            Write::Format(_) | Write::Item { .. } | Write::ControllerState(_) => None,
         }
     }
 

@@ -46,6 +46,17 @@ pub struct WriteId {
     pub op: u32,
 }
 
+/// The version that a client's write was given. A node that has it recognizes the write's retries.
+#[derive(Clone, Copy, Debug, Hash)]
+pub struct WriteRecord {
+    pub id: WriteId,
+    pub version: Version,
+    /// The hash of the written key, by which the record follows the key to its next owners.
+    pub key_position: u64,
+    /// When the client gives up on the write, by its monotonic clock.
+    pub expires_at: Time,
+}
+
 /// Everything that clients, storage nodes and the controller send to each other.
 #[derive(Clone, Debug)]
 pub enum Message {
@@ -89,6 +100,8 @@ pub enum Message {
         request_id: u32,
         epoch: u32,
         batch: Rc<Batch>,
+        /// The recent writes to these keys. Like a `WriteId`, they add nothing to the simulated size.
+        records: Rc<Vec<WriteRecord>>,
     },
     /// The batch is durable.
     BatchAck {
@@ -178,7 +191,7 @@ tagged!(Message {
     3 Rejected { op, cluster_map },
     4 Replicate { request_id, epoch, id, item },
     5 ReplicateAck { request_id },
-    6 Batch { request_id, epoch, batch },
+    6 Batch { request_id, epoch, batch, records },
     7 BatchAck { request_id, epoch, received_at },
     8 Hello(payload),
     9 RequestTask { task, epoch },
@@ -432,8 +445,14 @@ tagged!(RingEvent {
 pub enum Write {
     /// Initializes an empty disk with this `disk_id`.
     Format(u64),
-    Item(Rc<Item>),
-    Batch(Rc<Batch>),
+    Item {
+        item: Rc<Item>,
+        record: WriteRecord,
+    },
+    Batch {
+        batch: Rc<Batch>,
+        records: Vec<WriteRecord>,
+    },
     DeleteKeys(Rc<Vec<Key>>),
     ControllerState(Rc<super::controller::ControllerState>),
 }
@@ -444,8 +463,8 @@ impl Write {
     pub fn bytes(&self) -> u64 {
         match self {
             Self::Format(_) => DISK_ID_BYTES,
-            Self::Item(item) => item.bytes(),
-            Self::Batch(batch) => batch.bytes(),
+            Self::Item { item, .. } => item.bytes(),
+            Self::Batch { batch, .. } => batch.bytes(),
             Self::DeleteKeys(keys) => KEY_DELETION_BYTES * keys.len() as u64,
             Self::ControllerState(state) => state.cluster_map.bytes(),
         }

@@ -6,6 +6,7 @@
 //! [crate documentation](crate) defines the terms.
 
 mod cleanup;
+mod held_reads;
 mod migration;
 mod reads;
 mod recent_writes;
@@ -19,7 +20,9 @@ use super::machine::{Disk, INITIAL_DISK_ID, Process, ProcessContext};
 use super::map::{
     ClusterMap, Member, MigrationPhase, RingMemberStatus, SharedClusterMap, TableEdit, TopologyTask,
 };
-use super::message::{Batch, Hello, Message, Reply, Request, RingEvent, Timer, Write, WriteId};
+use super::message::{
+    Batch, Hello, Message, Reply, Request, RingEvent, Timer, Write, WriteId, WriteRecord,
+};
 use crate::bugs::Bug;
 use crate::incarnation;
 use crate::version_clock::VersionClock;
@@ -28,8 +31,9 @@ use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use cleanup::CleanupState;
+use held_reads::HeldRead;
 use reads::{ClientRequest, ClientWrite, PendingRequest, Query};
-use recent_writes::RecentWrites;
+pub(crate) use recent_writes::RecentWrites;
 use requested_tasks::RequestedTasks;
 use shardlab_base::machine::Input;
 use shardlab_base::{Duration, NodeId, Time};
@@ -93,7 +97,7 @@ pub struct StreamProgress {
     pub started_at: Time,
 }
 
-/// The memory of a running storage node. `items` mirrors its disk.
+/// The memory of a running storage node. `items` and `recent_writes` mirror its disk.
 #[derive(Clone, Debug)]
 pub struct Storage {
     config: Rc<StorageConfig>,
@@ -116,6 +120,7 @@ pub struct Storage {
     highest_peer_epoch: u32,
     /// Requests that wait for confirmations of the epoch, by request ID.
     pending_requests: BTreeMap<u32, PendingRequest>,
+    held_reads: Vec<HeldRead>,
     recent_writes: RecentWrites,
     /// The latest epoch at which this node entered service or another member left it. A write that
     /// was sent under an older map may have completed since, without an entry in `recent_writes`
@@ -175,7 +180,8 @@ impl Storage {
             lease_expires_at: Time::ZERO + config.lease_duration(),
             highest_peer_epoch: 0,
             pending_requests: BTreeMap::new(),
-            recent_writes: RecentWrites::new(config.client_deadline),
+            held_reads: Vec::new(),
+            recent_writes: disk.recent_writes.clone(),
             min_put_epoch: 0,
             requested_tasks: RequestedTasks::default(),
             pending_writes: BTreeMap::new(),
@@ -293,7 +299,8 @@ impl Storage {
             Message::EpochConfirmed { request_id } => {
                 self.on_epoch_confirmed(from, request_id, ctx);
             }
-            Message::Put { id, .. } if self.recent_writes.is_expired(id) => {}
+            Message::Put { id, .. }
+                if self.recent_writes.is_expired(id, self.config.client_deadline) => {}
             Message::Put { id, epoch, item } => {
                 let timestamp = self.version_clock.read(ctx.now);
                 let query = Query::Put(ClientWrite { id, epoch, item, timestamp });
@@ -308,14 +315,15 @@ impl Storage {
                 if let Some(write) = self.pending_writes.get_mut(&request_id) {
                     write.awaiting_acks.retain(|node| *node != from);
                     self.reply_if_replicated(request_id, ctx);
+                    self.release_held_reads(ctx);
                 }
             }
             Message::Rejected { cluster_map, .. } | Message::ClusterMap(cluster_map) => {
                 self.adopt_cluster_map(me, cluster_map, ctx);
             }
-            Message::Batch { request_id, epoch, batch } => {
+            Message::Batch { request_id, epoch, batch, records } => {
                 self.observe_epoch(epoch);
-                self.store_batch(batch, ctx);
+                self.store_batch(batch, &records, ctx);
                 ctx.send(from, Message::BatchAck { request_id, epoch, received_at: ctx.now });
             }
             Message::BatchAck { request_id, epoch, received_at } => {
@@ -349,12 +357,19 @@ impl Storage {
         }
     }
 
-    /// Stores the items of `batch` that are newer than this node's. Whatever the step sends next
+    /// Stores the items and records that are new to this node. Whatever the step sends next
     /// waits until all of the batch's keys are durable.
-    fn store_batch(&mut self, batch: Rc<Batch>, ctx: &mut ProcessContext<'_>) {
+    fn store_batch(
+        &mut self,
+        batch: Rc<Batch>,
+        records: &[WriteRecord],
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        let new_records: Vec<WriteRecord> =
+            records.iter().copied().filter(|record| self.recent_writes.insert(*record)).collect();
         let newer_items: Vec<Item> =
             batch.items.iter().filter(|item| self.put_if_newer(item)).cloned().collect();
-        if newer_items.is_empty() {
+        if newer_items.is_empty() && new_records.is_empty() {
             return ctx.fence();
         }
         let stored = if newer_items.len() == batch.items.len() {
@@ -362,8 +377,10 @@ impl Storage {
         } else {
             Rc::new(Batch::new(batch.from, newer_items))
         };
-        self.persist(Write::Batch(stored.clone()), ctx);
-        ctx.trace(RingEvent::BatchStored(stored));
+        self.persist(Write::Batch { batch: stored.clone(), records: new_records }, ctx);
+        if !stored.items.is_empty() {
+            ctx.trace(RingEvent::BatchStored(stored));
+        }
     }
 
     fn acknowledge_heartbeat(&self, controller: NodeId, epoch: u32, ctx: &mut ProcessContext<'_>) {
@@ -582,7 +599,11 @@ impl Storage {
                     in_flight.sent_at = ctx.now;
                     in_flight.timeout = in_flight.timeout + in_flight.timeout;
                     let batch = in_flight.batch.clone();
-                    ctx.send(*to, Message::Batch { request_id: *request_id, epoch, batch });
+                    let records = self.recent_writes.records_for(&batch);
+                    ctx.send(
+                        *to,
+                        Message::Batch { request_id: *request_id, epoch, batch, records },
+                    );
                 }
             }
         }

@@ -248,7 +248,8 @@ impl Storage {
             return;
         }
         let (epoch, batch) = (self.cluster_map.epoch, Rc::new(Batch::new(ctx.id, items)));
-        ctx.send(from, Message::Batch { request_id, epoch, batch });
+        let records = self.recent_writes.records_for(&batch);
+        ctx.send(from, Message::Batch { request_id, epoch, batch, records });
     }
 
     /// Repeats the offer once the owner has stored the missing items.

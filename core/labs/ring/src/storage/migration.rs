@@ -62,6 +62,7 @@ impl Storage {
         let request_ids: Vec<u32> = self.pending_writes.keys().copied().collect();
         // The writes that get a new version must be stored again, which one batch does for all.
         let mut reversioned = Vec::new();
+        let mut records = Vec::new();
         let mut local_request_ids = Vec::new();
         for mut request_id in request_ids {
             let Some(mut write) = self.pending_writes.remove(&request_id) else { continue };
@@ -79,7 +80,9 @@ impl Storage {
                 let timestamp = self.version_clock.read(ctx.now);
                 write.item = self.assign_version(me, &write.item, timestamp);
                 self.put_if_newer(&write.item);
-                self.recent_writes.record(write.id, write.item.version);
+                let record = self.write_record(write.id, &write.item);
+                self.recent_writes.insert(record);
+                records.push(record);
                 reversioned.push((*write.item).clone());
                 request_id = self.next_request_id();
                 awaits_local_write = true;
@@ -97,7 +100,8 @@ impl Storage {
         }
         if !reversioned.is_empty() {
             let stored: Vec<Rc<Item>> = reversioned.iter().cloned().map(Rc::new).collect();
-            self.persist(Write::Batch(Rc::new(Batch::new(me, reversioned))), ctx);
+            let batch = Rc::new(Batch::new(me, reversioned));
+            self.persist(Write::Batch { batch, records }, ctx);
             for item in stored {
                 ctx.trace(RingEvent::Stored(item));
             }
@@ -175,7 +179,8 @@ impl Storage {
             let in_flight =
                 InFlightBatch { batch: batch.clone(), sent_at: ctx.now, timeout: BATCH_TIMEOUT };
             stream.in_flight.insert(request_id, in_flight);
-            ctx.send(to, Message::Batch { request_id, epoch, batch });
+            let records = self.recent_writes.records_for(&batch);
+            ctx.send(to, Message::Batch { request_id, epoch, batch, records });
             // Any batch may be lost, so keep the retransmission timer set.
             ctx.set_timer(Timer::Retransmit, RETRANSMIT_INTERVAL);
         }

@@ -162,14 +162,14 @@ impl Storage {
                 if self.unsynced.contains(key.position()) {
                     ctx.fence();
                 }
-                ctx.send(request.client, Message::Response { op, found });
+                self.respond_to_read(request, Message::Response { op, found }, ctx);
             }
             Query::Put(write) => self.coordinate_write(ctx.id, write, ctx),
             Query::Scan { epoch, from, count } => {
                 let map = &self.cluster_map.ownership;
                 let rows = scan_local(map, ctx.id, &mut self.items, from, *count);
                 ctx.fence();
-                ctx.send(request.client, Message::ScanReply { op, epoch: *epoch, rows });
+                self.respond_to_read(request, Message::ScanReply { op, epoch: *epoch, rows }, ctx);
             }
         }
     }
@@ -214,10 +214,15 @@ impl Storage {
         }
     }
 
-    /// Starts the pending requests again under a new map.
+    /// Starts the unanswered requests again under a new map. Held responses are discarded, because
+    /// the writes that they reveal may have been abandoned.
     pub(super) fn restart_pending_requests(&mut self, ctx: &mut ProcessContext<'_>) {
+        let held_reads = core::mem::take(&mut self.held_reads);
         for pending in core::mem::take(&mut self.pending_requests).into_values() {
             self.on_request(pending.request, ctx);
+        }
+        for read in held_reads {
+            self.on_request(read.request, ctx);
         }
     }
 
@@ -226,5 +231,6 @@ impl Storage {
         let deadline = self.config.client_deadline;
         self.pending_requests
             .retain(|_, pending| now.since(pending.request.received_at) <= deadline);
+        self.held_reads.retain(|read| now.since(read.request.received_at) <= deadline);
     }
 }

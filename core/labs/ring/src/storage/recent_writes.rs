@@ -1,54 +1,73 @@
-//! Recognizes duplicates of a client's write.
+//! Recognizes duplicates of a client's write, in the manner of RIFL (Lee et al., 2015).
 //!
 //! The coordinating owner gives each write a version above the stored one. If it did the same for a
-//! duplicate, an old value could overwrite a newer one: `put x 1` and `put x 2` are acknowledged,
-//! then a delayed copy of the first message arrives, and `x` is 1 again. Every owner therefore
-//! remembers the version of each recent write, and a duplicate keeps that version.
+//! duplicate, an old value could overwrite a newer one: `put x 1` is stored but its response is
+//! lost, another client writes `x = 2`, the first client retries, and `x` is 1 again. Every owner
+//! therefore keeps a *record* of each recent write's version, and a duplicate keeps that version.
+//! A delete is the write of a tombstone, so it is covered too.
+//!
+//! A retry may arrive after the owner has restarted, or after the key has moved, so the records
+//! must survive whatever the data survives.
+//!
+//! Invariant: a record reaches the disk in the same write as its item, and every batch that copies
+//! a key to another node carries the key's records.
 //!
 //! The table stays small because a client gives up on a write at its deadline. Once a client has
 //! started a write, its writes from more than a deadline earlier can be ignored, and so forgotten.
-//! The table lives in memory. `Storage::min_put_epoch` covers the writes that a node never saw or
-//! forgot in a restart.
 
-use crate::message::WriteId;
-use alloc::collections::BTreeMap;
+use crate::message::{Batch, WriteId, WriteRecord};
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::rc::Rc;
+use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId};
 use shardlab_storage::Version;
 
-/// The versions of the recent writes that this node has coordinated or replicated.
-#[derive(Clone, Debug)]
-pub(super) struct RecentWrites {
-    client_deadline: Duration,
+/// The records of the recent writes that a node knows of.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct RecentWrites {
     /// Each client's writes are ordered by their start time.
-    versions_by_client: BTreeMap<NodeId, BTreeMap<WriteId, Version>>,
+    records_by_client: BTreeMap<NodeId, BTreeMap<WriteId, WriteRecord>>,
 }
 
 impl RecentWrites {
-    pub(super) fn new(client_deadline: Duration) -> Self {
-        Self { client_deadline, versions_by_client: BTreeMap::new() }
-    }
-
     pub(super) fn version_of(&self, write: WriteId) -> Option<Version> {
-        self.versions_by_client.get(&write.client)?.get(&write).copied()
+        Some(self.records_by_client.get(&write.client)?.get(&write)?.version)
     }
 
     /// Whether the write's client is known to have stopped waiting for it.
-    pub(super) fn is_expired(&self, write: WriteId) -> bool {
-        let versions = self.versions_by_client.get(&write.client);
-        let latest = versions.and_then(|versions| versions.keys().next_back());
-        latest
-            .is_some_and(|latest| latest.started_at.since(write.started_at) > self.client_deadline)
+    pub(super) fn is_expired(&self, write: WriteId, client_deadline: Duration) -> bool {
+        let records = self.records_by_client.get(&write.client);
+        let latest = records.and_then(|records| records.keys().next_back());
+        latest.is_some_and(|latest| latest.started_at.since(write.started_at) > client_deadline)
     }
 
-    /// Remembers the highest version of `write`, and forgets the client's writes that have expired.
-    pub(super) fn record(&mut self, write: WriteId, version: Version) {
-        let versions = self.versions_by_client.entry(write.client).or_default();
-        let known_version = versions.entry(write).or_insert(version);
-        *known_version = version.max(*known_version);
-        while let Some(oldest) = versions.first_entry()
-            && write.started_at.since(oldest.key().started_at) > self.client_deadline
+    /// Remembers the highest version of a write, and forgets the client's writes that have expired.
+    /// Returns whether the table changed.
+    pub(crate) fn insert(&mut self, record: WriteRecord) -> bool {
+        if self.version_of(record.id).is_some_and(|known| known >= record.version) {
+            return false;
+        }
+        let records = self.records_by_client.entry(record.id.client).or_default();
+        records.insert(record.id, record);
+        while let Some(oldest) = records.first_entry()
+            && oldest.get().expires_at < record.id.started_at
         {
             oldest.remove();
         }
+        true
+    }
+
+    /// The records that must accompany `batch`. Besides those of its keys, they include each
+    /// client's latest, which shows the receiver that the forgotten writes have expired.
+    pub(super) fn records_for(&self, batch: &Batch) -> Rc<Vec<WriteRecord>> {
+        let positions: BTreeSet<u64> = batch.items.iter().map(|item| item.key.position()).collect();
+        let mut selected = Vec::new();
+        for records in self.records_by_client.values() {
+            let mut records = records.values().copied();
+            let latest = records.next_back();
+            selected.extend(records.filter(|record| positions.contains(&record.key_position)));
+            selected.extend(latest);
+        }
+        Rc::new(selected)
     }
 }

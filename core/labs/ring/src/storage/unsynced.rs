@@ -56,8 +56,10 @@ impl UnsyncedWrites {
             self.queue.push_back(PendingKey { seq, position });
         };
         match write {
-            Write::Item(item) => track(item.key.position()),
-            Write::Batch(batch) => batch.items.iter().for_each(|item| track(item.key.position())),
+            Write::Item { item, .. } => track(item.key.position()),
+            Write::Batch { batch, .. } => {
+                batch.items.iter().for_each(|item| track(item.key.position()))
+            }
             Write::DeleteKeys(keys) => keys.iter().for_each(|key| track(key.position())),
             Write::Format(_) | Write::ControllerState(_) => {}
         }

@@ -18,7 +18,7 @@ use super::reads::ClientWrite;
 use super::{PendingWrite, RETRANSMIT_INTERVAL, Storage};
 use crate::bugs::Bug;
 use crate::machine::ProcessContext;
-use crate::message::{Message, RingEvent, Timer, Write, WriteId};
+use crate::message::{Message, RingEvent, Timer, Write, WriteId, WriteRecord};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{NodeId, Time};
@@ -34,7 +34,7 @@ impl Storage {
     ) {
         let (id, item) = (write.id, &*write.item);
         let WriteId { client, op, .. } = id;
-        if self.awaits_map(me) || self.recent_writes.is_expired(id) {
+        if self.awaits_map(me) || self.recent_writes.is_expired(id, self.config.client_deadline) {
             return;
         }
         if write.epoch < self.min_put_epoch || !self.serves(&item.key, me) {
@@ -50,7 +50,8 @@ impl Storage {
             }
             Some(_) | None => self.assign_version(me, item, write.timestamp),
         };
-        self.recent_writes.record(id, item.version);
+        let record = self.write_record(id, &item);
+        self.recent_writes.insert(record);
         self.put_if_newer(&item);
         let request_id = self.next_request_id();
         if is_new_key {
@@ -74,7 +75,7 @@ impl Storage {
             PendingWrite { id, item: item.clone(), awaiting_acks, replied: early_ack, sent_at };
         self.pending_writes.insert(request_id, write);
         ctx.set_timer(Timer::Retransmit, RETRANSMIT_INTERVAL);
-        self.persist(Write::Item(item.clone()), ctx);
+        self.persist(Write::Item { item: item.clone(), record }, ctx);
         ctx.trace(RingEvent::Stored(item.clone()));
         if has_peers {
             // Acknowledge to self, so that the local disk write counts like any other replica's.
@@ -114,10 +115,17 @@ impl Storage {
         if self.pending_writes.values().any(has_higher_version) {
             return;
         }
-        self.recent_writes.record(id, item.version);
+        // Conversely, a retry with a higher version supersedes this node's own attempt. The sender
+        // answers the client, which thus learns the version under which its write took effect.
+        self.pending_writes.retain(|_, write| write.id != id || write.item.version == item.version);
+        let record = self.write_record(id, &item);
+        let is_new_record = self.recent_writes.insert(record);
         if self.put_if_newer(&item) {
-            self.persist(Write::Item(item.clone()), ctx);
+            self.persist(Write::Item { item: item.clone(), record }, ctx);
             ctx.trace(RingEvent::Stored(item));
+        } else if is_new_record {
+            // The disk keeps the newer item, but a retry must still find this write's record.
+            self.persist(Write::Item { item, record }, ctx);
         } else {
             // The stored version, which the acknowledgement relies on, may not be durable.
             ctx.fence();
@@ -133,6 +141,11 @@ impl Storage {
             let response = Message::Response { op: write.id.op, found: Some(write.item) };
             ctx.send(write.id.client, response);
         }
+    }
+
+    pub(super) fn write_record(&self, id: WriteId, item: &Item) -> WriteRecord {
+        let expires_at = id.started_at + self.config.client_deadline;
+        WriteRecord { id, version: item.version, key_position: item.key.position(), expires_at }
     }
 
     /// Assigns a version (timestamp and node ID) above the stored one. The map's `version_floor` is
