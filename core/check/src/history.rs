@@ -3,6 +3,7 @@
 //! `HistoryRecorder` builds them. The crate's documentation defines the terms.
 
 use super::symbol::{Symbol, SymbolTable};
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
 /// The request that a client makes of a key.
@@ -29,6 +30,13 @@ pub enum Input {
         offset: u32,
         len: u32,
     },
+}
+
+impl Input {
+    /// Whether the request modifies its key and learns nothing about the previous value.
+    fn is_blind_write(self) -> bool {
+        matches!(self, Self::Put(_) | Self::Append(_) | Self::Delete)
+    }
 }
 
 /// A single-key access within an operation.
@@ -124,7 +132,35 @@ impl History {
         let executed = self.operations.iter().filter(|operation| operation.was_executed());
         executed
             .flat_map(|operation| self.accesses_of(operation))
-            .any(|access| !matches!(access.input, Input::Put(_) | Input::Append(_) | Input::Delete))
+            .any(|access| !access.input.is_blind_write())
+    }
+
+    /// Whether no client even asked for a stored value.
+    #[must_use]
+    pub fn is_write_only(&self) -> bool {
+        let mut accesses = self.operations.iter().flat_map(|operation| self.accesses_of(operation));
+        accesses.all(|access| access.input.is_blind_write())
+    }
+
+    /// Whether any response depends on a key in which a client had tried to store a value. Only
+    /// such a response can show that a write was lost, reordered or applied despite its failure.
+    #[must_use]
+    pub fn has_read_of_written_key(&self) -> bool {
+        let mut first_write_calls = BTreeMap::new();
+        for operation in &self.operations {
+            for write in self
+                .accesses_of(operation)
+                .filter(|access| !matches!(access.input, Input::Get | Input::Delete))
+            {
+                first_write_calls.entry(write.key).or_insert(operation.call_time);
+            }
+        }
+        self.operations.iter().filter(|operation| operation.was_executed()).any(|operation| {
+            self.accesses_of(operation)
+                .filter(|access| !access.input.is_blind_write())
+                .filter_map(|read| first_write_calls.get(&read.key))
+                .any(|write_call| *write_call < operation.return_time)
+        })
     }
 
     /// Whether the operation may modify a key.

@@ -60,8 +60,10 @@ impl ClockRegressionPolicy {
 pub enum GenerateError {
     /// The clock moved back by this many milliseconds.
     ClockRegression(u64),
-    /// Retry at this time, in Unix milliseconds.
-    WaitUntil(u64),
+    /// This millisecond's sequence numbers are used up. Retry at this time, in Unix milliseconds.
+    WaitForSequence(u64),
+    /// The clock moved back. Retry when it has reached this time, in Unix milliseconds.
+    WaitForClock(u64),
     /// The counter, or this millisecond's random component, is exhausted.
     Exhausted,
     /// The time is out of range for the scheme.
@@ -73,10 +75,11 @@ pub enum GenerateError {
 // Implements `Hash` with fixed variant tags, which keeps trace hashes stable.
 tagged!(GenerateError {
     0 ClockRegression(millis),
-    1 WaitUntil(unix_millis),
+    1 WaitForSequence(unix_millis),
     2 Exhausted,
     3 TimeOutOfRange,
     4 NodeOutOfRange,
+    5 WaitForClock(unix_millis),
 });
 
 /// The state that one node needs to issue IDs of one scheme.
@@ -218,7 +221,9 @@ impl IdGenerator {
                 ClockRegressionPolicy::Refuse => {
                     return Err(GenerateError::ClockRegression(last - time));
                 }
-                ClockRegressionPolicy::Wait => return Err(GenerateError::WaitUntil(epoch + last)),
+                ClockRegressionPolicy::Wait => {
+                    return Err(GenerateError::WaitForClock(epoch + last));
+                }
                 // The earlier millisecond is treated as a new one.
                 ClockRegressionPolicy::Trust => {}
             }
@@ -227,7 +232,7 @@ impl IdGenerator {
         if self.last_time == Some(time) {
             let ids_this_millisecond = next.wrapping_sub(self.first_sequence);
             if ids_this_millisecond >= 1 << bits {
-                return Err(GenerateError::WaitUntil(epoch + time + 1));
+                return Err(GenerateError::WaitForSequence(epoch + time + 1));
             }
             self.sequence = next;
         } else {
@@ -262,7 +267,7 @@ mod tests {
             (0..4_096).map_while(|_| generator.generate(NOW, &mut rng).ok()).collect();
         assert_eq!(ids.len(), 4_096);
         assert!(ids.windows(2).all(|pair| pair[1] == pair[0] + 1));
-        assert_eq!(generator.generate(NOW, &mut rng), Err(GenerateError::WaitUntil(NOW + 1)));
+        assert_eq!(generator.generate(NOW, &mut rng), Err(GenerateError::WaitForSequence(NOW + 1)));
         let next = generator.generate(NOW + 1, &mut rng).unwrap();
         assert_eq!(IdScheme::Snowflake.components(next).sequence, 0);
         assert_eq!(IdScheme::Snowflake.node_id(next), Some(5));
@@ -277,7 +282,7 @@ mod tests {
         generator.generate(NOW - 1, &mut rng).unwrap();
         let mut ids: Vec<u128> =
             (0..1_024).map_while(|_| generator.generate(NOW, &mut rng).ok()).collect();
-        assert_eq!(generator.generate(NOW, &mut rng), Err(GenerateError::WaitUntil(NOW + 1)));
+        assert_eq!(generator.generate(NOW, &mut rng), Err(GenerateError::WaitForSequence(NOW + 1)));
         ids.sort_unstable();
         ids.dedup();
         assert_eq!(ids.len(), 1_024);
@@ -297,7 +302,10 @@ mod tests {
             generate(ClockRegressionPolicy::Refuse).1,
             Err(GenerateError::ClockRegression(7))
         );
-        assert_eq!(generate(ClockRegressionPolicy::Wait).1, Err(GenerateError::WaitUntil(NOW + 7)));
+        assert_eq!(
+            generate(ClockRegressionPolicy::Wait).1,
+            Err(GenerateError::WaitForClock(NOW + 7))
+        );
         let (first, after_regression) = generate(ClockRegressionPolicy::Trust);
         assert_eq!(
             first, after_regression,

@@ -143,6 +143,8 @@ pub enum TrafficEvent {
     },
     /// A statement returned a result that no correct database could.
     WrongResult {
+        /// `None` if the statement belongs to an audit.
+        txn: Unhashed<Option<u64>>,
         description: Rc<str>,
     },
 }
@@ -160,7 +162,7 @@ tagged!(TrafficEvent {
     9 AuditStarted { is_final },
     10 AuditFinished { totals },
     11 AuditFailed { error },
-    12 WrongResult { description },
+    12 WrongResult { txn, description },
 });
 
 impl TrafficEvent {
@@ -194,7 +196,7 @@ impl TrafficEvent {
                 format!("audit found {}", totals.join(", "))
             }
             Self::AuditFailed { error } => format!("audit could not finish: {error}"),
-            Self::WrongResult { description } => format!("wrong result: {description}"),
+            Self::WrongResult { description, .. } => format!("wrong result: {description}"),
         }
     }
 }

@@ -173,6 +173,12 @@ impl TrafficMetrics {
         self.window.is_some()
     }
 
+    /// Whether a workload is running, or has stopped but is still finishing its last requests.
+    #[must_use]
+    pub fn has_traffic(&self) -> bool {
+        self.is_running() || !self.in_progress.is_empty()
+    }
+
     /// The total time for which workloads have been running.
     #[must_use]
     pub fn active_time(&self, now: Time) -> Duration {
@@ -212,13 +218,13 @@ impl TrafficMetrics {
         !self.by_kind.contains_key(kind) && self.unfinished(Some(kind)).next().is_some()
     }
 
-    /// Whether some requests of one type, or of all, have ended, and all of these have failed.
+    /// Whether some requests of one type, or of all, have ended, and none is known to have succeeded.
     #[must_use]
     pub fn has_only_failures(&self, kind: Option<&str>) -> bool {
         let stats = kind.map_or(Some(&self.totals), |kind| self.by_kind.get(kind));
         stats.is_some_and(|stats| {
             let TxnCounts { committed, rolled_back, unknown, failed, .. } = stats.counts;
-            failed > 0 && committed + rolled_back + unknown == 0
+            failed + unknown > 0 && committed + rolled_back == 0
         })
     }
 

@@ -55,7 +55,8 @@ proptest! {
                         prop_assert_eq!(bits, candidate.bits);
                     }
                 }
-                Err(GenerateError::WaitUntil(until)) => prop_assert!(until > now, "retry time should be in the future"),
+                Err(GenerateError::WaitForSequence(until)) => prop_assert_eq!(until, now + 1),
+                Err(GenerateError::WaitForClock(until)) => prop_assert!(until > now, "retry time should be in the future"),
                 Err(GenerateError::NodeOutOfRange) => prop_assert!(node >= scheme.max_nodes()),
                 Err(GenerateError::ClockRegression(_) | GenerateError::Exhausted | GenerateError::TimeOutOfRange) => {}
             }

@@ -321,6 +321,7 @@ impl MetricHooks for Spec {
                 Fault::Started => metrics.requests.workload_end = Some(config.workload_end),
                 Fault::Crashed | Fault::Halted => {
                     metrics.requests.latency.abandon_all(cluster.now());
+                    metrics.audit_latency.abandon_all(cluster.now());
                 }
                 _ => {}
             }

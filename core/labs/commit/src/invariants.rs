@@ -124,6 +124,10 @@ impl Invariant<Process> for BankInvariant {
         matches!(self, Self::TotalConserved | Self::LocksReleased | Self::Serializable)
     }
 
+    fn can_recover(self) -> bool {
+        matches!(self, Self::TotalConserved | Self::LocksReleased)
+    }
+
     fn holds(self, input: BankCheckInput<'_>) -> bool {
         self.violation(input).is_none()
     }

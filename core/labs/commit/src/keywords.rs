@@ -121,7 +121,8 @@ pub const METRICS: &[MetricDoc] = &[
         "in-doubt-time",
         "maximum time from vote to decision on a shard that had to query the outcome",
         "the longest wait for a commit decision was {value}",
-    ),
+    )
+    .with_latency_per_mille(1_000),
     MetricDoc::time(
         "inconsistent-time",
         "time during which readers would have seen a wrong total balance",
@@ -144,7 +145,8 @@ pub const METRICS: &[MetricDoc] = &[
         "{subject} needed {count} log write[s] per transfer",
     ),
     MetricDoc::count("audits", "completed audits", "{subject} completed {count} audit[s]"),
-    MetricDoc::time("audit-time", "mean audit latency", "the average audit took {value}"),
+    MetricDoc::time("audit-time", "mean audit latency", "the average audit took {value}")
+        .with_latency_per_mille(990),
     MetricDoc::count(
         "audit-restarts",
         "audits restarted by a commit in their uncertainty interval",

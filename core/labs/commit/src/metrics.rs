@@ -20,7 +20,7 @@ use alloc::vec::Vec;
 use shardlab_base::number::{Number, fraction_millionths};
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_runtime::lab::{AttemptOutcome, ClusterView, EventMeta, MetricsCollector};
-use shardlab_runtime::metric::{Backlog, CommonMetrics, Histogram};
+use shardlab_runtime::metric::{Backlog, CommonMetrics, Histogram, RequestLatency};
 
 /// The number of recent attempts whose events are kept for the UI.
 const MAX_TIMELINES: usize = 12;
@@ -181,7 +181,7 @@ pub struct BankMetrics {
     /// The first event in which a shard had to ask for an outcome.
     first_in_doubt_seq: Option<u32>,
     pub last_audit: Option<Rc<AuditResult>>,
-    audit_latency: Histogram,
+    pub(super) audit_latency: RequestLatency,
     audits_begun: u64,
     failed_audits: u64,
     audit_restarts: u64,
@@ -416,10 +416,13 @@ impl MetricsCollector for BankMetrics {
             BankEventKind::Compensated { delta, .. } => {
                 self.imbalance.update(txn, at, |partial| partial.net_delta += delta);
             }
-            BankEventKind::AuditStarted => self.audits_begun += 1,
+            BankEventKind::AuditStarted => {
+                self.audits_begun += 1;
+                self.audit_latency.begin(txn.client, at);
+            }
             BankEventKind::AuditRestarted => self.audit_restarts += 1,
             BankEventKind::AuditCompleted(audit) => {
-                self.audit_latency.add(audit.latency);
+                self.audit_latency.succeed(txn.client, audit.latency, at);
                 self.last_audit = Some(audit.clone());
             }
             BankEventKind::ShareChanged(summary) => {
@@ -432,7 +435,10 @@ impl MetricsCollector for BankMetrics {
                 });
             }
             BankEventKind::BecameLeader(takeover) => self.record_takeover(takeover, at, seq),
-            BankEventKind::AuditFailed => self.failed_audits += 1,
+            BankEventKind::AuditFailed => {
+                self.failed_audits += 1;
+                self.audit_latency.abandon(txn.client, at);
+            }
             BankEventKind::LockWait(_) | BankEventKind::Sequenced(_) => {}
             BankEventKind::Requested(_)
             | BankEventKind::Completed(..)
@@ -463,11 +469,11 @@ impl MetricsCollector for BankMetrics {
         };
         match metric {
             "audits" => {
-                count_if(|bank| bank.audits_begun > 0, |bank| bank.audit_latency.sample_count())
+                count_if(|bank| bank.audits_begun > 0, |bank| bank.audit_latency.succeeded())
             }
             "audit-restarts" => count_if(|bank| bank.audits_begun > 0, |bank| bank.audit_restarts),
-            "audit-time" => (sum(|bank| bank.audit_latency.sample_count()) > 0)
-                .then(|| max_of(&|bank| bank.audit_latency.mean())),
+            "audit-time" => (sum(|bank| bank.audit_latency.succeeded()) > 0)
+                .then(|| max_of(&|bank| bank.audit_latency.histogram(now).mean())),
             "deadlocks" => count_if(
                 |bank| bank.waits_for.deadlock_count.is_some(),
                 |bank| bank.waits_for.deadlock_count.unwrap_or(0),
@@ -519,17 +525,24 @@ impl MetricsCollector for BankMetrics {
     }
 
     fn backlog(&self, metric: &str, _: Option<&str>, now: Time) -> Backlog {
-        if metric == "lock-time" {
+        let age = |lock: &HeldLock| now.since(lock.since);
+        match metric {
             // The mean covers only the locks that were released.
-            let lock_ages = self.locks.values().map(|lock| now.since(lock.since));
-            return Backlog::new(&self.lock_time, lock_ages);
+            "lock-time" => Backlog::new(&self.lock_time, self.locks.values().map(age)),
+            // A lock's whole age counts once its shard asks for the outcome, which a shard that is
+            // down or has not timed out may still do.
+            "in-doubt-time" => {
+                let uncounted = self.locks.values().filter(|lock| lock.in_doubt_since.is_none());
+                Backlog::new(&self.lock_time, uncounted.map(age))
+            }
+            "audit-time" => self.audit_latency.backlog(now),
+            _ => self.requests.latency.backlog(now),
         }
-        self.requests.latency.backlog(now)
     }
 
     fn unknown_value_reason(&self, metric: &str, _: Option<&str>, _: Time) -> Option<&'static str> {
-        (metric == "audit-time" && self.failed_audits > self.audit_latency.sample_count())
-            .then_some("most audits failed, and the mean leaves them out")
+        (metric == "audit-time" && self.failed_audits > self.audit_latency.succeeded())
+            .then_some("most audits failed, so their latency is unknown")
     }
 
     fn vacuous_reason(&self, metric: &str) -> Option<&'static str> {
@@ -537,7 +550,7 @@ impl MetricsCollector for BankMetrics {
         let is_lock_time = matches!(metric, "lock-time" | "longest-lock" | "in-doubt-time");
         let requests = &self.requests;
         let ended = self.committed() + requests.failed() + requests.refused;
-        let is_idle = ended + requests.latency.unfinished() + self.audits_begun == 0;
+        let is_idle = ended + requests.latency.unfinished() == 0;
         let counts_problems = matches!(
             metric,
             "failed"
@@ -545,6 +558,9 @@ impl MetricsCollector for BankMetrics {
                 | "refused-transfers"
                 | "starved-transfers"
                 | "unfinished-transfers"
+                | "deadlocks"
+                | "oversold"
+                | "stock-drift"
         );
         if is_idle && (is_duration || is_lock_time || counts_problems) {
             return Some("no transfer was requested");
@@ -559,9 +575,12 @@ impl MetricsCollector for BankMetrics {
             | "transfer-messages"
             | "replication-messages"
             | "transfer-writes" => (self.committed() == 0).then_some("no transfer committed"),
-            "audit-time" => {
-                (self.audit_latency.sample_count() == 0).then_some("no audit completed")
+            "conflicts" | "refused-transfers" => {
+                (ended + requests.conflicts == 0).then_some("no attempt at a transfer has ended")
             }
+            "audit-restarts" => (self.audit_latency.succeeded() + self.audit_restarts == 0)
+                .then_some("no audit completed"),
+            "audit-time" => (self.audit_latency.succeeded() == 0).then_some("no audit completed"),
             _ => None,
         }
     }

@@ -79,13 +79,10 @@ pub enum StallReason {
 }
 
 impl StallReason {
-    /// `now_millis` is the clock reading at which the generator failed.
-    fn from_error(error: GenerateError, now_millis: u64) -> Self {
+    fn from_error(error: GenerateError) -> Self {
         match error {
-            // The error does not say why to wait. An exhausted sequence waits for the next
-            // millisecond, and a clock that is just one millisecond behind looks the same.
-            GenerateError::WaitUntil(until) if until <= now_millis + 1 => Self::SequenceExhausted,
-            GenerateError::WaitUntil(_) => Self::WaitingForClock,
+            GenerateError::WaitForSequence(_) => Self::SequenceExhausted,
+            GenerateError::WaitForClock(_) => Self::WaitingForClock,
             GenerateError::ClockRegression(_) => Self::ClockRegressed,
             GenerateError::Exhausted
             | GenerateError::TimeOutOfRange
@@ -182,7 +179,7 @@ impl GeneratorNode {
         for _ in 0..count {
             match self.generator.generate(now_millis, ctx.rng) {
                 Ok(id) => batch.ids.push(id),
-                Err(error) => return Some(StallReason::from_error(error, now_millis)),
+                Err(error) => return Some(StallReason::from_error(error)),
             }
         }
         None

@@ -100,7 +100,7 @@ impl MetricsCollector for IdMetrics {
             "leaves-touched" => {
                 (self.generated < WINDOW_INSERTS).then_some("fewer than 1,000 IDs were generated")
             }
-            "traceable" | "time-error" | "fill" | "rightmost-inserts" => {
+            "traceable" | "time-error" | "splits" | "fill" | "rightmost-inserts" => {
                 (self.generated == 0).then_some("no ID was generated")
             }
             _ => None,

@@ -96,7 +96,6 @@ pub struct QuorumChecker {
     keys: CowMap<KeyState>,
     pending: BTreeMap<OpId, PendingOp>,
     coverage: InvariantCoverage,
-    divergent_count: u64,
     /// The divergent keys, ordered by the time at which they diverged.
     divergences: BTreeSet<(Time, Key)>,
     violations: Vec<Violation>,
@@ -128,13 +127,15 @@ impl QuorumChecker {
     /// Number of keys whose replicas currently disagree.
     #[must_use]
     pub fn divergent_count(&self) -> u64 {
-        self.divergent_count
+        self.divergences.len() as u64
     }
 
-    /// Whether some keys are divergent, but none for longer than ordinary replication takes.
-    fn has_only_recent_divergences(&self, now: Time) -> bool {
-        let oldest = self.divergences.first();
-        oldest.is_some_and(|(since, _)| now.since(*since) < MAX_REPLICATION_LAG)
+    /// The keys that have been divergent for at least `MAX_REPLICATION_LAG`, oldest first.
+    fn lasting_divergences(&self, now: Time) -> impl Iterator<Item = &KeyState> {
+        self.divergences
+            .iter()
+            .take_while(move |(since, _)| now.since(*since) >= MAX_REPLICATION_LAG)
+            .filter_map(|(_, key)| self.keys.get(key))
     }
 
     /// Event sequence number of the first `ReadsLatestWrite` violation.
@@ -154,7 +155,7 @@ impl QuorumChecker {
     #[must_use]
     pub fn holds(&self, invariant: QuorumInvariant) -> bool {
         match invariant {
-            QuorumInvariant::Converged => self.divergent_count == 0,
+            QuorumInvariant::Converged => self.divergences.is_empty(),
             QuorumInvariant::MembershipConverged => self.membership.wrong_views() == 0,
             invariant => !self.violations.iter().any(|violation| violation.invariant == invariant),
         }
@@ -246,7 +247,7 @@ impl QuorumChecker {
                 format!("{} lost; all acknowledged writes survived", pluralize(lost_copies, "copy"))
             }
             QuorumInvariant::Converged => {
-                let divergent_count = pluralize(self.divergent_count, "key");
+                let divergent_count = pluralize(self.divergent_count(), "key");
                 let repaired = pluralize(reconverged, "divergence");
                 format!("{divergent_count} with divergent replicas, {repaired} repaired")
             }

@@ -146,16 +146,6 @@ impl KeyValueHooks<Process> for Hooks {
         monitor.is_replicating(cluster, ledger.under_replicated_keys(replicas))
     }
 
-    fn ended_while_replicating(
-        &self,
-        monitor: &QuorumMonitor,
-        cluster: ClusterView<'_, Process>,
-        ledger: &ReplicaLedger,
-        replicas: usize,
-    ) -> bool {
-        monitor.ended_while_replicating(cluster, ledger.under_replicated_keys(replicas))
-    }
-
     fn outage(
         &self,
         _: &QuorumMonitor,

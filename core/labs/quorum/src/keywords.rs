@@ -82,7 +82,8 @@ pub const METRICS: &[MetricDoc] = &[
         "hints",
         "hints stored for unreachable replicas",
         "{subject} stored {count} hint[s] for unreachable replicas",
-    ),
+    )
+    .requiring_operations(),
     MetricDoc::count(
         "hints-delivered",
         "hints delivered to their replicas",
@@ -92,7 +93,8 @@ pub const METRICS: &[MetricDoc] = &[
         "expired-hints",
         "hints that expired before delivery",
         "{count} hint[s] expired before delivery",
-    ),
+    )
+    .requiring_operations(),
     MetricDoc::count(
         "merkle-comparisons",
         "Merkle tree comparisons",
@@ -112,7 +114,8 @@ pub const METRICS: &[MetricDoc] = &[
         "quorum-failures",
         "attempts in which a coordinator failed to reach a quorum",
         "{count} attempt[s] failed to reach a quorum",
-    ),
+    )
+    .requiring_operations(),
     MetricDoc::time(
         "convergence-time",
         "longest time until gossip told every node of a crash or restart",

@@ -159,6 +159,9 @@ impl MetricsCollector for QuorumMetrics {
             "siblings" => {
                 (!self.has_completed_read && self.max_siblings == 0).then_some("no read completed")
             }
+            "read-repairs" => {
+                (!self.has_completed_read && self.read_repairs == 0).then_some("no read completed")
+            }
             "divergent-keys" => {
                 (!self.has_records && self.divergent_keys == 0).then_some("no key was stored")
             }

@@ -47,7 +47,6 @@ pub struct RaftMonitor {
     checker: Box<check::RaftChecker>,
     /// Tells a member that is slightly behind at the end of the run from one that is stuck.
     pub(crate) recent_commits: RecentCommits,
-    pub(crate) has_ended: bool,
 }
 
 impl RaftMonitor {
@@ -305,10 +304,6 @@ impl Monitor<Process> for RaftMonitor {
             ledger_changed |= report_overwritten_keys(cluster, common);
         }
         MonitorResult { violated, metrics_changed: ledger_changed }
-    }
-
-    fn finish(&mut self, _: &ClusterView<'_, Process>, _: &mut CommonMetrics) {
-        self.has_ended = true;
     }
 }
 

@@ -93,16 +93,6 @@ impl KeyValueHooks<Process> for Hooks {
         replication::lacks_only_recent_writes(cluster, ledger, &monitor.recent_commits)
     }
 
-    fn ended_while_replicating(
-        &self,
-        monitor: &RaftMonitor,
-        cluster: ClusterView<'_, Process>,
-        ledger: &ReplicaLedger,
-        replicas: usize,
-    ) -> bool {
-        monitor.has_ended && self.is_replicating(monitor, cluster, ledger, replicas)
-    }
-
     /// The store is available if some running replica could win an election, which requires a
     /// majority of the voters to be within its reach.
     fn outage(

@@ -91,6 +91,11 @@ impl MetricsCollector for RaftMetrics {
         }
     }
 
+    fn vacuous_reason(&self, name: &str) -> Option<&'static str> {
+        (matches!(name, "log" | "truncated") && self.peak_log_len == 0)
+            .then_some("no log entry was appended")
+    }
+
     fn aggregate<'m>(
         name: &str,
         clusters: &(impl Iterator<Item = &'m Self> + Clone),

@@ -225,6 +225,10 @@ impl Invariant<Process> for ShardInvariant {
         self == Self::Settled
     }
 
+    fn can_recover(self) -> bool {
+        self == Self::Settled
+    }
+
     fn holds(self, input: CheckerInput<'_>) -> bool {
         match self {
             Self::OneOwner => input.monitor.dual_ownership.is_none(),

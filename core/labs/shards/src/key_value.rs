@@ -100,16 +100,6 @@ impl KeyValueHooks<Process> for Hooks {
         monitor.is_replicating(cluster, ledger)
     }
 
-    fn ended_while_replicating(
-        &self,
-        monitor: &super::invariants::ShardCheckers,
-        cluster: ClusterView<'_, Process>,
-        ledger: &ReplicaLedger,
-        _: usize,
-    ) -> bool {
-        monitor.ended_while_replicating(cluster, ledger)
-    }
-
     fn outage(
         &self,
         monitor: &super::invariants::ShardCheckers,

@@ -124,7 +124,8 @@ pub const METRICS: &[MetricDoc] = &[
         "forwarded",
         "requests forwarded to another group during a migration",
         "{subject} forwarded {count} request[s] to another group",
-    ),
+    )
+    .requiring_operations(),
     sharding::COLLECTED_VERSIONS,
     MetricDoc::count(
         "snapshot-too-old",
@@ -172,7 +173,8 @@ pub const METRICS: &[MetricDoc] = &[
         "peak time between the oldest entry missing on a replica and its group's newest entry, \
          sampled once per second; alerts above 30s",
         "replica lag peaked at {value}",
-    ),
+    )
+    .requiring_operations(),
     MetricDoc::fraction(
         "scatter-ratio",
         "peak fraction of operations sent to all groups in one second; alerts above 5%",

@@ -176,6 +176,7 @@ pub struct ShardMetrics {
     collected_versions: u64,
     /// Reads refused because GC had passed their snapshot timestamp.
     too_old_reads: u64,
+    has_snapshot_read: bool,
     /// CPU time not attributable to a key.
     pub unattributed_cpu_time: Duration,
     longest_downtime: Option<Downtime>,
@@ -280,6 +281,7 @@ impl ShardMetrics {
                 self.record_operation(group, *shard, outcome, at, common);
             }
             ApplyResult::Service(KvOutput::SnapshotRead(read)) => {
+                self.has_snapshot_read = true;
                 self.too_old_reads += u64::from(read.outcome == Outcome::Refused);
                 self.record_operation(group, read.shard, &read.outcome, at, common);
             }

@@ -6,10 +6,10 @@
 //! A *request* is a scripted statement, or a workload transaction with its retries. Each log entry
 //! counts once, when the first replica applies it. Values are `Number`s, which count in millionths.
 
+pub(crate) mod early_audits;
 mod errors;
 mod feeds;
 mod hedges;
-mod index_audits;
 mod migration;
 mod samples;
 mod shard_load;
@@ -38,7 +38,7 @@ use shardlab_sharding::app::ApplyResult;
 use shardlab_sharding::applied::AppliedIndexes;
 use shardlab_sharding::message::ShardingEvent;
 use shardlab_sim::Fault;
-use shardlab_workload::{Outcome, TrafficEvent, TrafficMetrics};
+use shardlab_workload::{Outcome, TrafficEvent, TrafficMetrics, TxnCounts};
 
 /// The number of completed statements that the page can list.
 const MAX_HISTORY: usize = 64;
@@ -62,6 +62,8 @@ pub struct SqlMetrics {
     /// The observers of the deployed parts, which keep their own metrics.
     pub parts: Observers,
     statements: statements::StatementMetrics,
+    /// The node of the scripted clients, once one has started a statement.
+    client_node: Option<NodeId>,
     /// Scripted statements that succeeded while a workload was running.
     statements_during_workload: u64,
     pub(crate) transfer: transfer::TransferMetrics,
@@ -71,7 +73,7 @@ pub struct SqlMetrics {
     migration: migration::MigrationMetrics,
     feeds: feeds::FeedLag,
     hedges: hedges::HedgeCounts,
-    pub(crate) index_audits: index_audits::IndexAudits,
+    pub(crate) early_audits: early_audits::EarlyAudits,
     pub(crate) shard_load: shard_load::ShardLoad,
     errors: errors::ErrorLog,
     elections: u64,
@@ -109,6 +111,39 @@ impl SqlMetrics {
                 .or_else(|| self.migration.get(keyword, now))
                 .or_else(|| self.feeds.get(keyword, now))
                 .or_else(|| self.parts.metric(keyword, None, now)),
+        }
+    }
+
+    fn is_zero(&self, keyword: &str, now: Time) -> bool {
+        self.get(keyword, now).is_some_and(|value| value.millionths == 0)
+    }
+
+    /// Explains which unfinished or failed work is missing from a metric, if that makes it
+    /// misleading.
+    fn omitted_work_reason(
+        &self,
+        keyword: &str,
+        name: Option<&str>,
+        now: Time,
+    ) -> Option<&'static str> {
+        match keyword {
+            "rows-migrated" | "migrated-share" => {
+                self.migration.is_unfinished().then_some("a move or a resharding is unfinished")
+            }
+            "statement-timeouts" | "incomplete" if name.is_none() && self.is_zero(keyword, now) => {
+                let TxnCounts { failed, unknown, .. } = self.workload.totals();
+                (failed + unknown > 0)
+                    .then_some("workload requests failed, but only scripted statements are counted")
+            }
+            // A request that fails early costs little, which says nothing about one that succeeds.
+            _ if keyword.ends_with("-per-request") && self.workload.has_only_failures(name) => {
+                Some("no request succeeded")
+            }
+            _ if keyword.ends_with("-per-request") => {
+                let Backlog { answered, stalled } = self.workload.backlog(name, now);
+                (stalled > answered).then_some("most requests are stalled")
+            }
+            _ => None,
         }
     }
 
@@ -267,7 +302,10 @@ impl MetricsCollector for SqlMetrics {
         }
         match event {
             SqlEvent::Sharding(event) => self.on_sharding(event, meta, common),
-            SqlEvent::Started { client, text } => self.statements.start(client, text, at),
+            SqlEvent::Started { client, text } => {
+                self.client_node = Some(node);
+                self.statements.start(client, text, at);
+            }
             SqlEvent::Completed(outcome) => {
                 self.on_completed(CompletedStatement { at, seq, outcome: Rc::clone(outcome) });
             }
@@ -275,7 +313,7 @@ impl MetricsCollector for SqlMetrics {
                 if matches!(event, TrafficEvent::Started { .. }) {
                     self.shard_load.on_traffic_started();
                 }
-                self.index_audits.on_event(seq, event);
+                self.early_audits.on_event(seq, event);
                 self.workload.observe(at, event);
             }
             SqlEvent::Deadlock(_) => self.transactions.deadlocks += 1,
@@ -350,35 +388,60 @@ impl MetricsCollector for SqlMetrics {
     fn vacuous_reason(&self, keyword: &str) -> Option<&'static str> {
         let now = self.last_event_at;
         let has_no_samples = || self.latencies(now).sample_count() == 0;
+        // A nonzero count proves that there was a sample, such as a deadlock between two parts.
+        let if_zero = |reason| self.is_zero(keyword, now).then_some(reason);
+        let has_workload_outcome = self.workload.totals() != TxnCounts::default();
         match keyword {
             "latency" | "p50" | "p99" => has_no_samples().then_some("no request succeeded"),
             "failed" => (self.first_failure_seq.is_none() && has_no_samples())
                 .then_some("no request was sent"),
-            "longest-commit-gap" | "abort-rate"
+            "longest-commit-gap" | "abort-rate" | "shed-operations"
                 if self.workload.active_time(now) == Duration::ZERO =>
             {
                 Some("no workload ran")
             }
-            "abort-rate" => {
-                let counts = self.workload.totals();
-                let aborted = counts.retries + counts.failed;
-                (aborted + counts.committed + counts.rolled_back + counts.unknown == 0)
-                    .then_some("no request has ended")
+            "abort-rate" => (!has_workload_outcome).then_some("no request has ended"),
+            "rollbacks" => (!has_workload_outcome).then_some("no request of a workload has ended"),
+            "deadlocks"
+            | "unknown-commits"
+            | "resolved-transactions"
+            | "two-phase-commits"
+            | "hedges"
+                if !has_workload_outcome && !self.statements.has_outcome() =>
+            {
+                if_zero("no request has ended")
+            }
+            "statement-timeouts" | "incomplete" | "scatters" | "shard-reads"
+                if !self.statements.has_outcome() =>
+            {
+                if_zero("no scripted statement has ended")
+            }
+            "feed-lag" | "feed-lag-now" if !self.feeds.has_samples => {
+                if_zero("no commit reached a change feed")
             }
             "unfinished-requests" | "starved-clients"
                 if self.workload.has_started()
                     && self.workload.active_time(now) == Duration::ZERO =>
             {
                 // The workload is still in its set-up. A nonzero count comes from a script.
-                let count = self.get(keyword, now)?;
-                (count.millionths == 0).then_some("the workload never began")
+                if_zero("the workload never began")
+            }
+            "unfinished-requests" | "starved-clients"
+                if !self.statements.has_started() && has_no_samples() =>
+            {
+                Some("no request was sent")
             }
             _ => samples::missing_reason(keyword, &|other| self.get(other, now)),
         }
     }
 
-    fn backlog(&self, _: &str, name: Option<&str>, now: Time) -> Backlog {
-        self.workload.backlog(name, now).merge(self.statements.backlog(name, now))
+    fn backlog(&self, keyword: &str, name: Option<&str>, now: Time) -> Backlog {
+        let scripted = self.statements.backlog(name, now);
+        match keyword {
+            // These metrics do not count the requests of a workload, however they end.
+            "statement-timeouts" | "incomplete" => scripted,
+            _ => self.workload.backlog(name, now).merge(scripted),
+        }
     }
 
     fn query_result(&self, client: Option<&str>) -> Option<QueryResult> {
@@ -394,9 +457,8 @@ impl MetricsCollector for SqlMetrics {
         if name.is_some_and(|template| self.workload.awaits_first_attempt(template)) {
             return Some("no request has ended");
         }
-        // A request that fails early costs little, which says nothing about one that succeeds.
-        if keyword.ends_with("-per-request") && self.workload.has_only_failures(name) {
-            return Some("no request succeeded");
+        if let Some(reason) = self.omitted_work_reason(keyword, name, now) {
+            return Some(reason);
         }
         if let Some(reason) = self.parts.unknown_value_reason(keyword, name, now) {
             return Some(reason);
@@ -435,8 +497,18 @@ impl MetricHooks for Spec {
         cluster: &ClusterView<'_, crate::Process>,
     ) {
         metrics.transfer.locate_nodes(cluster);
+        // A statement has no trace event until it leaves its client's queue.
+        if let Some(node) = metrics.client_node
+            && let Some(crate::Process::Clients(clients)) = cluster.machine(node)
+        {
+            metrics.statements.set_queued(|client| clients.queued_statements_of(client));
+        }
         metrics.parts.reload_rows(&checkers.tables(cluster.now()));
+        metrics
+            .early_audits
+            .sample_backlog(|| checkers.has_audit_backlog(&metrics.parts, cluster.now()));
         for observer in metrics.parts.iter_mut() {
+            observer.inspect_pool_queues(&mut observation::queued_tasks(cluster), cluster.now());
             observer.inspect(
                 cluster.node_table(),
                 &ServerDisks { cluster },
@@ -455,7 +527,7 @@ impl MetricHooks for Spec {
         } else if let Message::ShardReply(reply) = message {
             metrics.shard_load.on_reply(reply);
         }
-        let in_workload = metrics.workload.is_running();
+        let in_workload = metrics.workload.has_traffic();
         if let Some(charge) = metrics.transfer.on_sent(message, transmission, in_workload) {
             for observer in metrics.parts.iter_mut() {
                 observer.on_charge(charge, &metrics.transfer.geography);
@@ -466,7 +538,7 @@ impl MetricHooks for Spec {
         }
         if let Message::Result { connection, seq, outcome } = message {
             metrics.heat.record(*connection, *seq, outcome, transmission.sent.at);
-            metrics.index_audits.on_result(outcome);
+            metrics.early_audits.on_result(outcome);
             // The hedges of a scripted statement are counted when it completes.
             if !metrics.statements.is_scripted(&outcome.client) {
                 metrics.hedges.on_result(*connection, *seq, outcome);

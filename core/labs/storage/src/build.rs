@@ -134,14 +134,17 @@ impl MetricHooks for Spec {
     fn record_fault(
         metrics: &mut EngineMetrics,
         cluster: &ClusterView<'_, Process>,
-        _: NodeId,
+        node: NodeId,
         fault: Fault,
     ) {
         match fault {
             Fault::Crashed | Fault::Halted => metrics.on_crash(cluster.now()),
             Fault::Wiped => metrics.on_wipe(),
-            Fault::Paused => metrics.paused_since = Some(cluster.now()),
-            Fault::Resumed => metrics.paused_since = None,
+            Fault::Started => {
+                if let Some(config) = cluster.config(node) {
+                    metrics.on_start(config.workload.workers, cluster.now());
+                }
+            }
             _ => {}
         }
     }

@@ -6,12 +6,13 @@
 //! amplification of 5.
 //!
 //! A latency is known only once its operation completes, so a hung disk would leave the percentiles
-//! looking good. The collector therefore also tracks how long the workers have been waiting.
+//! looking good. The collector therefore also tracks how long each worker has been waiting.
 //!
 //! The crate's root defines the terms. `seq` is the sequence number of a trace event.
 
 use super::message::{CompletedStorageOp, EngineEvent};
 use super::reference_model::{ReadCheck, ReferenceModel};
+use alloc::vec::Vec;
 use shardlab_base::number::{Number, fraction_millionths};
 use shardlab_base::text::contains_keyword;
 use shardlab_base::{Duration, NodeId, Time};
@@ -69,13 +70,12 @@ pub struct EngineMetrics {
     pub past_stall_time: Duration,
     /// Start of the current write stall.
     pub stalled_since: Option<Time>,
-    /// Start of the current pause of the engine's node.
-    pub(super) paused_since: Option<Time>,
-    /// The time by which some worker begins an operation that has not completed. `None` while the
-    /// engine is down. Recovery counts as part of the first operation's wait.
-    next_op_at: Option<Time>,
-    /// The longest time for which the workers had been blocked when a crash ended their operations.
-    longest_abandoned_wait: Duration,
+    /// For each worker, the start of its first operation that has not completed. Empty while the
+    /// engine is down. Recovery counts as part of the first operation's wait. The snapshot reader
+    /// is left out, because it is idle outside its window.
+    next_op_at: Vec<Time>,
+    /// How long each blocked worker had waited when a crash ended its operation.
+    abandoned_waits: Vec<Duration>,
     /// Bytes by which the LSM tree's levels exceed their target sizes.
     pub compaction_debt: u64,
     /// Acknowledged writes that were missing after a recovery.
@@ -113,7 +113,9 @@ impl EngineMetrics {
         common: &mut CommonMetrics,
     ) {
         self.latency.add(completed.latency);
-        self.next_op_at = Some(now + completed.context.think_time);
+        if let Some(start) = self.next_op_at.get_mut(completed.worker as usize) {
+            *start = now + completed.context.think_time;
+        }
         self.disk_bytes_written += completed.bytes_written;
         self.disk_bytes_read += completed.bytes_read;
         self.file_bytes = completed.file_bytes;
@@ -154,23 +156,24 @@ impl EngineMetrics {
         bucket.latency_max = bucket.latency_max.max(completed.latency.0);
     }
 
+    pub(super) fn on_start(&mut self, worker_count: u32, now: Time) {
+        self.next_op_at = alloc::vec![now; worker_count as usize];
+    }
+
     /// A crash ends a write stall, since the stalled writes are gone.
     pub(super) fn on_crash(&mut self, now: Time) {
-        if let Some(start) = self.blocked_since(now) {
-            self.longest_abandoned_wait = self.longest_abandoned_wait.max(now.since(start));
-        }
+        self.abandoned_waits.extend(self.blocked_waits(now));
         self.is_down = true;
-        self.paused_since = None;
-        self.next_op_at = None;
+        self.next_op_at.clear();
         self.end_stall(now);
     }
 
-    /// The time since which the engine has been paused or has completed no operation.
-    fn blocked_since(&self, now: Time) -> Option<Time> {
+    /// The wait of each worker whose operation is taking far longer than any completed one.
+    fn blocked_waits(&self, now: Time) -> Vec<Duration> {
         // The waiting operation may be a read or a write, so it is compared with both kinds.
         let threshold = Backlog::stall_threshold(&self.latency);
-        let hanging_since = self.next_op_at.filter(|start| now > *start + threshold);
-        Time::earlier(self.paused_since, hanging_since)
+        let blocked = self.next_op_at.iter().filter(|start| now > **start + threshold);
+        blocked.map(|start| now.since(*start)).collect()
     }
 
     /// The loss of the disk is certain even if the engine never restarts to reveal it.
@@ -289,7 +292,6 @@ impl MetricsCollector for EngineMetrics {
             EngineEvent::Opened(recovery) => {
                 self.start_count += 1;
                 self.is_down = false;
-                self.next_op_at = Some(now);
                 self.check_recovery(&recovery.entries, seq);
             }
             EngineEvent::Completed(completed) => self.record_op(now, seq, completed, common),
@@ -325,23 +327,32 @@ impl MetricsCollector for EngineMetrics {
         values.reduce(Number::combine)
     }
 
-    /// At least one worker is waiting while writes are stalled, while the engine is paused, and
-    /// while no operation completes, as when the disk hangs. A crash does not excuse such a wait.
+    /// Workers are blocked while writes are stalled, the engine is paused or its disk hangs. A crash
+    /// does not excuse such a wait.
     fn backlog(&self, name: &str, _: Option<&str>, now: Time) -> Backlog {
         let (answered, stalled_since) = match name {
             "read-p99" => (&self.read_latency, None),
             "write-p99" | "slowest-write" => (&self.write_latency, self.stalled_since),
             _ => (&self.latency, self.stalled_since),
         };
-        let waiting_since = Time::earlier(stalled_since, self.blocked_since(now));
-        let current_wait = waiting_since.map(|start| now.since(start));
-        Backlog::new(answered, current_wait.into_iter().chain([self.longest_abandoned_wait]))
+        let mut waits = self.blocked_waits(now);
+        if waits.is_empty() {
+            // A stall shows that a write is waiting, even if some read has taken longer.
+            waits.extend(stalled_since.map(|start| now.since(start)));
+        }
+        Backlog::new(answered, waits.iter().chain(&self.abandoned_waits).copied())
     }
 
     fn vacuous_reason(&self, name: &str) -> Option<&'static str> {
         match name {
             "lost-writes" => self.durability_untested_reason(),
             "wrong-reads" => self.reads_untested_reason(),
+            "stalls" | "stalled-time" | "compaction-debt" => {
+                let has_evidence = self.write_latency.sample_count() > 0
+                    || self.stalls > 0
+                    || self.compaction_debt > 0;
+                (!has_evidence).then_some("no write completed")
+            }
             // The time matters only for a value, and not for whether there is one.
             _ if self.metric(name, Time::ZERO).is_some() => None,
             "write-amplification" | "write-p99" | "slowest-write" => Some("no write completed"),

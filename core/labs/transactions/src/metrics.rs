@@ -384,8 +384,15 @@ impl MetricsCollector for DatabaseMetrics {
         if needs_attempt && self.workload.attempts() == 0 {
             return Some("no request has ended");
         }
+        if keyword == "total" && self.history.epoch_count == 0 {
+            return Some("the database never opened");
+        }
         if keyword == "lock-waits" && self.has_workload {
             return Some("waits are counted only for scripted sessions, not for workload clients");
+        }
+        let is_idle = self.history.steps.is_empty() && !self.workload.has_recorded_work();
+        if is_idle && matches!(keyword, "aborts" | "forced-aborts" | "lock-waits") {
+            return Some("no statement was executed");
         }
         let lacks_samples = match keyword {
             // A latency is measured only for a commit that was acknowledged.
@@ -440,6 +447,12 @@ impl MetricsCollector for DatabaseMetrics {
                 self.history.versions[last].value.map(signed_count)
             }
             "last-read" => self.last_read(name).map(signed_count),
+            // A session that has executed nothing must not pass for one that met no conflict.
+            "aborts" | "forced-aborts" | "lock-waits"
+                if self.history.steps.iter().all(|step| *step.outcome.session != *name) =>
+            {
+                None
+            }
             _ => self.count(keyword, Some(name)).map(Number::count),
         }
     }

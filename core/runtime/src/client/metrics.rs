@@ -152,6 +152,8 @@ pub struct ClientMetrics {
     pending: BTreeMap<OpId, PendingOp>,
     /// For each operation that was pending when its client crashed, how long it had waited.
     abandoned_waits: Vec<Duration>,
+    /// The same for reads alone, without their time in the client's queue.
+    abandoned_read_waits: Vec<Duration>,
 }
 
 impl ClientMetrics {
@@ -228,6 +230,9 @@ impl ClientMetrics {
     pub fn remove_client(&mut self, client: NodeId, now: Time) {
         for (_, pending) in self.pending.extract_if(OpId::all_of(client), |_, _| true) {
             self.abandoned_waits.push(pending.latency(now));
+            if pending.kind.is_read() {
+                self.abandoned_read_waits.push(now.since(pending.started_at));
+            }
             if pending.is_delete {
                 self.pending_deletes.end(&pending.key, /* indeterminate */ true);
             }
@@ -426,7 +431,14 @@ impl ClientMetrics {
     #[must_use]
     pub fn read_backlog(&self, now: Time) -> Backlog {
         let reads = self.pending.values().filter(|pending| pending.kind.is_read());
-        Backlog::new(&self.read_latency, reads.map(|read| now.since(read.started_at)))
+        let waits = reads.map(|read| now.since(read.started_at));
+        Backlog::new(&self.read_latency, waits.chain(self.abandoned_read_waits.iter().copied()))
+    }
+
+    /// Whether any client has started or rejected an operation.
+    #[must_use]
+    pub fn has_requests(&self) -> bool {
+        self.started_at.is_some() || self.rejected > 0
     }
 
     /// Whether a client crashed with an operation pending, which might never have been answered.

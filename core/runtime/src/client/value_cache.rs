@@ -36,7 +36,8 @@ const MAX_READABLE_BYTES: u32 = 100;
 
 /// Pads `unique_id` to `bytes`. Never truncates, because IDs must stay unique.
 fn padded(unique_id: &str, bytes: usize) -> String {
-    format!("{unique_id:.<bytes$}")
+    // A format width would panic above 65,535, and an append can be longer.
+    String::from(unique_id) + &".".repeat(bytes.saturating_sub(unique_id.len()))
 }
 
 /// A value of exactly the workload's size: the padded ID if that is possible, and otherwise filler.
@@ -179,6 +180,11 @@ mod tests {
         let sizes = |kind| values(kind, Some(2)).map(|value| value.bytes());
         assert_eq!(sizes(OpKind::Put), [2; 3]);
         assert_eq!(sizes(OpKind::Append), [4, 5, 5]);
+    }
+
+    #[test]
+    fn an_append_can_be_longer_than_a_format_width() {
+        assert_eq!(values(OpKind::Append, Some(70_000)).map(|value| value.bytes()), [70_000; 3]);
     }
 
     #[test]

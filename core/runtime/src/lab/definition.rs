@@ -119,11 +119,16 @@ pub trait Invariant<L: Lab>: Copy + Debug {
     fn is_final_audit(self) -> bool {
         false
     }
+    /// Whether the invariant describes the present state, as `converged` does, and so can hold
+    /// again after a violation. Most invariants instead say that something has never happened.
+    fn can_recover(self) -> bool {
+        false
+    }
     /// Whether the invariant holds so far.
     fn holds(self, cluster: Observed<'_, L>) -> bool;
     /// Whether the invariant is false only because ordinary work, such as the replication of a new
     /// write, has yet to finish. Such a state violates neither `always` nor a deadline.
-    fn awaits_work_in_flight(self, _cluster: Observed<'_, L>) -> bool {
+    fn awaits_work_in_flight(self, _cluster: Observed<'_, L>, _view: ClusterView<'_, L>) -> bool {
         false
     }
     /// The reason why the run has not exercised the invariant, if it has not.

@@ -274,7 +274,7 @@ pub trait MetricHooks: Setup {
     }
 
     /// Copies the findings of `monitor`, the invariant checker, into `metrics`. Called after each
-    /// trace event of the lab or its clients, and after each fault.
+    /// trace event of the lab or its clients, each request to the lab, and each fault.
     fn sync_metrics(
         _metrics: &mut <Self::Process as Lab>::Metrics,
         _monitor: &<Self::Process as Lab>::Monitor,

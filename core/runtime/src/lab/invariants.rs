@@ -86,7 +86,12 @@ pub struct ErasedCheckInput<'p> {
     pub now: Time,
 }
 
-impl ErasedCheckInput<'_> {
+impl<'p> ErasedCheckInput<'p> {
+    /// The cluster's nodes and network, in the types of lab `L`.
+    pub(super) fn view<L: Lab>(&self) -> ClusterView<'p, L> {
+        ClusterView::new(self.world, self.nodes, self.cluster_index)
+    }
+
     /// The number of keys that lack an up-to-date replica.
     pub(crate) fn under_replicated(&self) -> u64 {
         let from_ledger = || self.metrics.common.ledger.under_replicated(self.replicas);
@@ -102,7 +107,7 @@ impl ErasedCheckInput<'_> {
 
     /// Whether keys are under-replicated only because the end of the run interrupted replication.
     pub(crate) fn ended_while_replicating(&self) -> bool {
-        self.metrics.common.ledger.lost() == 0 && self.monitor.ended_while_replicating(self)
+        self.metrics.has_ended && self.is_replicating()
     }
 
     /// The lab's reason why some live key cannot be served now.

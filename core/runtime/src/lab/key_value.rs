@@ -112,20 +112,9 @@ pub trait KeyValueHooks<L: Lab>: ReadAttribution<L> {
     }
 
     /// Whether some replicas are missing, and all of them are on their way. Such a state violates
-    /// neither `always replicated` nor the deadline of `eventually replicated`.
+    /// neither `always replicated` nor the deadline of `eventually replicated`. If the run ends in
+    /// it, `replicated` is untested.
     fn is_replicating(
-        &self,
-        _monitor: &L::Monitor,
-        _cluster: ClusterView<'_, L>,
-        _ledger: &ReplicaLedger,
-        _replicas: usize,
-    ) -> bool {
-        false
-    }
-
-    /// Whether the run has ended and all missing replicas were still on their way. The `replicated`
-    /// invariant is then untested instead of violated.
-    fn ended_while_replicating(
         &self,
         _monitor: &L::Monitor,
         _cluster: ClusterView<'_, L>,

@@ -144,6 +144,8 @@ pub struct ClusterMetrics {
     pub lost_messages: u64,
     /// How many table partitions the query of the last `explain` statement reads.
     pub scanned_partitions: Option<u32>,
+    /// Whether the run has reached its end, and the monitor has examined the final state.
+    pub has_ended: bool,
 }
 
 /// The metrics of all clusters of a run.
@@ -168,6 +170,7 @@ impl RunMetrics {
             sent_bytes: 0,
             lost_messages: 0,
             scanned_partitions: None,
+            has_ended: false,
         };
         Self {
             clusters: clusters.map(new_cluster).collect(),
@@ -212,6 +215,7 @@ impl RunMetrics {
         cluster: usize,
     ) {
         let Some(metrics) = self.clusters.get_mut(cluster) else { return };
+        metrics.has_ended = true;
         let lost_before = metrics.common.ledger.lost();
         monitor.finish(world, nodes, cluster, &mut metrics.common);
         self.revision += u64::from(metrics.common.ledger.lost() != lost_before);

@@ -22,7 +22,8 @@ pub struct RequestLatency {
     samples: Histogram,
     /// Start of the first attempt of each client's open request.
     open: BTreeMap<u32, Time>,
-    succeeded: u64,
+    /// The latencies of the successful requests alone.
+    successes: Histogram,
     abandoned: u64,
     /// Starved requests that are no longer open.
     starved: u64,
@@ -37,7 +38,7 @@ impl RequestLatency {
     /// Closes a successful request with the latency that its client measured.
     pub fn succeed(&mut self, client: u32, latency: Duration, now: Time) {
         self.close(client, now);
-        self.succeeded += 1;
+        self.successes.add(latency);
         self.samples.add(latency);
     }
 
@@ -74,7 +75,7 @@ impl RequestLatency {
 
     #[must_use]
     pub fn succeeded(&self) -> u64 {
-        self.succeeded
+        self.successes.sample_count()
     }
 
     /// Requests that are open or were abandoned.
@@ -92,7 +93,10 @@ impl RequestLatency {
 
     #[must_use]
     pub fn backlog(&self, now: Time) -> Backlog {
-        Backlog::new(&self.samples, self.open_waits(now))
+        // Only successes show what an ordinary wait is. If a timeout counted as one, no later
+        // request could wait long enough to be stalled.
+        let stalled = Backlog::new(&self.successes, self.open_waits(now)).stalled;
+        Backlog { answered: self.samples.sample_count(), stalled }
     }
 
     /// The samples so far, together with the waits of the open requests that exceed their mean.

@@ -455,6 +455,28 @@ pub fn requires_operations(labs: Registry, assertion: &Assertion) -> bool {
     }
 }
 
+/// Explains why `eventually` is untested on an invariant that judges the run as a whole. Such an
+/// invariant neither forgets a violation nor knows whether it was exercised after a deadline.
+pub(super) fn untracked_recovery(
+    expectation: &Expectation,
+    has_held: bool,
+) -> Option<&'static str> {
+    let scenario::TemporalQuantifier::Eventually(within) = expectation.quantifier else {
+        return None;
+    };
+    if has_held {
+        within.map(|_| {
+            "The invariant judges the run as a whole, so it cannot confirm a deadline. Expect it \
+             without `eventually`"
+        })
+    } else {
+        Some(
+            "The invariant was violated, and since it judges the run as a whole, it cannot show \
+             whether the violations stopped. Expect it without `eventually`",
+        )
+    }
+}
+
 /// Explains the lack of a verdict in a truncated run.
 #[must_use]
 pub fn undecided_reason(truncated: &Truncation, so_far: &str) -> String {

@@ -13,10 +13,10 @@
 //! is a request of several transactions, which the end may have cut in half. While such a request
 //! is open, a `final-audit` that fails on the final state proves nothing.
 //!
-//! A write buffer, a consumer, a standby, a saga or a column migration may still be finishing the
-//! workload's writes after the traffic has stopped. A `final-audit` that fails at that moment may
-//! merely be too early, so with such a part it is repeated on the final state. The same goes for
-//! row expiry and partition retention, which delete the workload's rows later.
+//! Background work, such as that of a write buffer or an asynchronous index, may still change what
+//! an audit reads after the traffic has stopped. A pass, or the failure of a `final-audit`, may then
+//! merely be too early, so the audit of such tables is repeated on the final state. Only the caller
+//! can tell whether work was actually pending during the last audit.
 //!
 //! An audit can neither pass nor fail once a part has sent the workload's writes to a place that
 //! the audit does not read, such as a promoted standby (see `diversion`).
@@ -58,7 +58,7 @@ pub(super) struct Audits {
     /// The number of audits that an SQL error, such as a timeout, cut short.
     failed: u64,
     has_read_final_state: bool,
-    /// A part may finish the workload's writes after their requests have ended.
+    /// The tables that the latest audit reads are subject to background work.
     pub(super) has_background_work: bool,
     /// The only violation is that of a `final-audit` on the final state.
     pub(super) fails_only_final_audit: bool,
@@ -104,11 +104,18 @@ impl Audits {
                 self.is_audit_conclusive = is_final.0;
             }
             TrafficEvent::AuditFinished { totals } => {
-                let coverage =
-                    if self.is_audit_conclusive { Coverage::Audited } else { Coverage::Unaudited };
+                let coverage = if !self.is_audit_conclusive {
+                    Coverage::Unaudited
+                } else if self.has_background_work {
+                    Coverage::Provisional
+                } else {
+                    Coverage::Audited
+                };
+                let audit_seq = self.audit_start_seq;
                 self.passed += 1;
                 self.update_current(|subject| {
                     subject.coverage = coverage;
+                    subject.audit_seq = Some(audit_seq);
                     subject.failure = None;
                 });
                 if let Err(problem) = self.ledger.check(totals) {
@@ -123,12 +130,12 @@ impl Audits {
             }
             // A part may yet finish the writes that satisfy this `final-audit`. Leaving the subject
             // unaudited makes the audit run again on the final state.
-            TrafficEvent::WrongResult { description }
+            TrafficEvent::WrongResult { description, .. }
                 if self.has_background_work && is_final_audit_failure(description) =>
             {
                 self.is_audit_conclusive = false;
             }
-            TrafficEvent::WrongResult { description } => {
+            TrafficEvent::WrongResult { description, .. } => {
                 self.report_current(time, description, vec![seq], foreign);
             }
             _ => {}
@@ -156,6 +163,7 @@ impl Audits {
     /// Makes `workload` the current subject. It inherits the evidence of an earlier run on the same
     /// tables.
     fn start(&mut self, workload: &Rc<Workload>) {
+        self.update_current(Subject::close);
         let earlier = self.subjects.iter().position(|subject| subject.is_continued_by(workload));
         let subject = match earlier {
             Some(position) => self.subjects.remove(position).continue_with(workload),
@@ -289,8 +297,25 @@ impl Audits {
     pub(super) fn pending_user_queries(&self) -> Vec<String> {
         let is_pending =
             |subject: &&Subject| subject.needs_audit() && !subject.workload.is_built_in();
-        let Some(subject) = self.subjects.last().filter(is_pending) else { return Vec::new() };
-        subject.workload.audit(AuditRound::Final).iter().map(|query| query.sql().into()).collect()
+        self.subjects.last().filter(is_pending).map(Subject::queries).unwrap_or_default()
+    }
+
+    pub(super) fn current_queries(&self) -> Vec<String> {
+        self.subjects.last().map(Subject::queries).unwrap_or_default()
+    }
+
+    pub(super) fn has_open_final_audit(&self) -> bool {
+        self.subjects.last().is_some_and(|Subject { workload, coverage, .. }| {
+            *coverage != Coverage::Closed
+                && !workload.is_built_in()
+                && workload.audit(AuditRound::Final) != workload.audit(AuditRound::Periodic(0))
+        })
+    }
+
+    pub(super) fn closing_audits(&self) -> Vec<u32> {
+        let closed =
+            self.auditable_subjects().filter(|subject| subject.coverage == Coverage::Closed);
+        closed.filter_map(|subject| subject.audit_seq).collect()
     }
 
     pub(super) fn mentions(&self, name: &str) -> bool {
@@ -321,12 +346,6 @@ impl Audits {
             return self.auditable_subjects().find_map(Subject::failed_template_gap);
         };
         Some(EvidenceGap::new(reason))
-    }
-
-    /// Whether templates were meant to write, but no row changed while an audited workload ran.
-    pub(super) fn has_only_ineffective_writes(&self) -> bool {
-        self.auditable_subjects().any(|subject| subject.workload.has_writing_template())
-            && !self.auditable_subjects().any(|subject| subject.has_changed_rows)
     }
 
     /// Describes the audits that passed, for a verdict without a violation.

@@ -11,17 +11,20 @@
 //! among serializable ones.
 //!
 //! A cache answers a query for one row with a value that may be as old as its TTL. That is no fault
-//! of the database, so such a query is exempt from real-time order, as a follower read is. A
-//! history that must be serializable gets no exemption.
+//! of the database, so such a hit is exempt from real-time order, as a follower read is. A miss is
+//! answered by a shard and gets no exemption, and neither does a history that must be serializable.
+//!
+//! An aggregate, such as the sum of a large bank, does not reveal which versions it has read. Its
+//! client can still tell that no committed state has that sum, so that it came from no snapshot.
 
 use super::foreign_writes::ForeignWrites;
 use super::projection::Projection;
 use super::{EvidenceGap, Violation};
 use crate::script::join;
-use crate::{Access, Effects, Isolation, Outcome, TrafficEvent};
+use crate::{Access, Effects, Isolation, Outcome, RequestCost, TrafficEvent, Unhashed};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::{String, ToString};
-use alloc::{format, rc::Rc, vec::Vec};
+use alloc::{format, rc::Rc, vec, vec::Vec};
 use core::cell::OnceCell;
 use shardlab_base::{cow_log::CowLog, number::pluralize};
 use shardlab_check::isolation::{
@@ -50,6 +53,15 @@ struct Attempt {
     end_seq: Option<u32>,
     outcome: TxnOutcome,
     effects: Rc<Effects>,
+    /// Describes a result that fits no committed state, if the client has seen one.
+    wrong_result: Option<Rc<str>>,
+}
+
+/// A committed transaction without recorded accesses, whose result fits no snapshot.
+#[derive(Clone, Debug)]
+struct WrongAggregate {
+    seq: u32,
+    description: Rc<str>,
 }
 
 /// The result of checking all histories.
@@ -59,6 +71,22 @@ pub(super) struct Verdict {
     /// Describes each history that was tested and has no violation, and what was left unchecked.
     pub(super) passed: Vec<String>,
     pub(super) gap: Option<EvidenceGap>,
+}
+
+impl Verdict {
+    /// Records a violation. One that follows a foreign write need not be the database's fault, and
+    /// only leaves a gap.
+    fn report(&mut self, violation: Violation, dataset: &str, foreign: &ForeignWrites) {
+        // Without evidence, the time is unknown, and any foreign write may have come earlier.
+        let last_seq = violation.evidence.last().copied();
+        let earlier_write =
+            foreign.first(dataset).filter(|write| last_seq.is_none_or(|seq| write.seq < seq));
+        if let Some(write) = earlier_write {
+            self.gap.get_or_insert_with(|| write.excuse(&violation.description));
+        } else {
+            self.violation.get_or_insert(violation);
+        }
+    }
 }
 
 /// The recorded attempts of all workloads of a run.
@@ -76,6 +104,10 @@ pub(super) struct Histories {
     /// Commits that recorded no access, like those of TPC-C and of templates.
     commits_without_accesses: u64,
     commits_beyond_limit: u64,
+    /// The first wrong aggregate of each phase, by its position in `phases`.
+    wrong_aggregates: BTreeMap<usize, WrongAggregate>,
+    /// The reads that are exempt from real-time order because a cache answered them.
+    cache_hits: u64,
     /// A cache, because checking is expensive. Any relevant event clears it.
     verdict: OnceCell<Verdict>,
 }
@@ -106,6 +138,7 @@ impl Histories {
                     end_seq: None,
                     outcome: TxnOutcome::Unknown,
                     effects: Rc::default(),
+                    wrong_result: None,
                 };
                 self.open.insert(txn, attempt);
             }
@@ -113,8 +146,13 @@ impl Histories {
             TrafficEvent::Committing { txn, effects } => {
                 self.open.entry(*txn).and_modify(|attempt| attempt.effects = effects.clone());
             }
-            TrafficEvent::Ended { txn, outcome, effects, .. } => {
-                self.end(seq, *txn, outcome, effects);
+            TrafficEvent::WrongResult { txn: Unhashed(Some(txn)), description } => {
+                if let Some(attempt) = self.open.get_mut(txn) {
+                    attempt.wrong_result = Some(Rc::clone(description));
+                }
+            }
+            TrafficEvent::Ended { txn, outcome, effects, cost, .. } => {
+                self.end(seq, *txn, outcome, effects, cost);
             }
             _ => return,
         }
@@ -126,11 +164,21 @@ impl Histories {
     }
 
     /// Moves an attempt to `ended`, unless it has no accesses.
-    fn end(&mut self, seq: u32, txn: u64, outcome: &Outcome, effects: &Rc<Effects>) {
-        let Some(attempt) = self.open.remove(&txn).filter(|_| !effects.accesses.is_empty()) else {
-            self.commits_without_accesses += u64::from(*outcome == Outcome::Committed);
+    fn end(
+        &mut self,
+        seq: u32,
+        txn: u64,
+        outcome: &Outcome,
+        effects: &Rc<Effects>,
+        cost: &RequestCost,
+    ) {
+        let Some(attempt) = self.open.remove(&txn) else { return };
+        if effects.accesses.is_empty() {
+            if *outcome == Outcome::Committed {
+                self.on_commit_without_accesses(seq, attempt);
+            }
             return;
-        };
+        }
         let outcome = match outcome {
             Outcome::Committed => TxnOutcome::Committed,
             Outcome::Unknown(_) => TxnOutcome::Unknown,
@@ -138,10 +186,21 @@ impl Histories {
         };
         self.access_count += effects.accesses.len();
         let mut effects = Rc::clone(effects);
-        if self.may_be_cache_hit(attempt.phase, &effects) {
+        // A miss has contacted a shard, so its answer must be as fresh as any other.
+        if cost.shards.is_empty() && self.may_be_cache_hit(attempt.phase, &effects) {
+            self.cache_hits += 1;
             Rc::make_mut(&mut effects).may_be_stale = true;
         }
         self.ended.push(Attempt { end_seq: Some(seq), outcome, effects, ..attempt });
+    }
+
+    fn on_commit_without_accesses(&mut self, seq: u32, attempt: Attempt) {
+        self.commits_without_accesses += 1;
+        if let Some(description) = attempt.wrong_result {
+            self.wrong_aggregates
+                .entry(attempt.phase)
+                .or_insert(WrongAggregate { seq, description });
+        }
     }
 
     fn may_be_cache_hit(&self, phase: usize, effects: &Effects) -> bool {
@@ -169,13 +228,31 @@ impl Histories {
                     let attempts = self.project_phase(position);
                     check(*phase, attempts.iter().collect(), foreign, &mut verdict);
                 }
+                if let Some(violation) = self.aggregate_violation(position) {
+                    verdict.report(violation, phase.dataset, foreign);
+                }
             }
             verdict.gap = verdict.gap.take().or_else(|| self.coverage_gap(&verdict));
             if self.commits_without_accesses > 0 {
                 let count = pluralize(self.commits_without_accesses, "commit");
                 verdict.passed.push(format!("not checked: {count} without a recorded history"));
             }
+            if self.cache_hits > 0 {
+                let count = pluralize(self.cache_hits, "cache hit");
+                verdict.passed.push(format!("not checked: the freshness of {count}"));
+            }
             verdict
+        })
+    }
+
+    /// The wrong aggregate of the phase at `position`, if its level promises a snapshot.
+    fn aggregate_violation(&self, position: usize) -> Option<Violation> {
+        let WrongAggregate { seq, description } = self.wrong_aggregates.get(&position)?;
+        let isolation = self.phases[position].level;
+        let level = checker_level(isolation);
+        (isolation > Isolation::ReadCommitted).then(|| Violation {
+            description: format!("a read that fits no snapshot violates {level}: {description}"),
+            evidence: vec![*seq],
         })
     }
 
@@ -238,16 +315,10 @@ fn check(
         verdict.gap.get_or_insert(EvidenceGap::new(reason));
     }
     for anomaly in report.anomalies.iter().filter(|anomaly| violates(anomaly, level)) {
-        let violation = explain(anomaly, level, &attempts);
-        // An anomaly that follows a foreign write need not be the database's fault.
-        // Without evidence, its time is unknown, and any foreign write may have preceded it.
-        let last_seq = violation.evidence.last().copied().unwrap_or(u32::MAX);
-        let earlier_write = foreign.first(dataset).filter(|write| write.seq < last_seq);
-        let Some(write) = earlier_write else {
-            verdict.violation.get_or_insert(violation);
+        verdict.report(explain(anomaly, level, &attempts), dataset, foreign);
+        if verdict.violation.is_some() {
             return;
-        };
-        verdict.gap.get_or_insert_with(|| write.excuse(&violation.description));
+        }
     }
     // Every level allows a lone transaction, and any number of readers of unchanging rows.
     if report.committed_count > 1 && attempts.iter().any(|attempt| attempt.committed_a_write()) {

@@ -148,9 +148,28 @@ impl TrafficChecker {
         self.histories.cached_datasets.extend(Workload::dataset_of_table(table));
     }
 
-    /// Reports a part that finishes the workload's writes after their requests have ended.
-    pub fn on_background_work(&mut self) {
-        self.audits.has_background_work = true;
+    /// Reports, as an audit starts, whether the tables that it reads are subject to background work.
+    pub fn set_background_work(&mut self, has_background_work: bool) {
+        self.audits.has_background_work = has_background_work;
+    }
+
+    /// The queries of the current workload's final audit.
+    #[must_use]
+    pub fn audit_queries(&self) -> Vec<String> {
+        self.audits.current_queries()
+    }
+
+    /// Whether a user's `final-audit` applies to the final state.
+    #[must_use]
+    pub fn has_open_final_audit(&self) -> bool {
+        self.audits.has_open_final_audit()
+    }
+
+    /// The events that began the last audits of the workloads that others have since replaced.
+    /// These audits cannot be repeated on the final state.
+    #[must_use]
+    pub fn closing_audits(&self) -> Vec<u32> {
+        self.audits.closing_audits()
     }
 
     /// Whether the only violation is that of a `final-audit` on the final state, which work that
@@ -158,13 +177,6 @@ impl TrafficChecker {
     #[must_use]
     pub fn fails_only_final_audit(&self) -> bool {
         self.audits.fails_only_final_audit && self.audits.violation.is_some()
-    }
-
-    /// Whether templates were meant to write but no row changed, as when no UPDATE matches a row.
-    /// The audits have then only seen the rows of the set-up.
-    #[must_use]
-    pub fn has_only_ineffective_writes(&self) -> bool {
-        self.audits.has_only_ineffective_writes()
     }
 
     /// Whether the driver's own audits have left the final state of some tables unchecked.

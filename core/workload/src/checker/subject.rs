@@ -8,7 +8,7 @@
 use super::{Diversion, EvidenceGap};
 use crate::Workload;
 use crate::workloads::AuditRound;
-use alloc::{collections::BTreeSet, rc::Rc};
+use alloc::{collections::BTreeSet, rc::Rc, string::String, vec::Vec};
 
 /// Whether an audit speaks for a subject's tables.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -17,6 +17,9 @@ pub(super) enum Coverage {
     Unaudited,
     /// A complete audit has passed, and nothing has changed since it began.
     Audited,
+    /// Like `Audited`, but the tables are subject to background work. The audit may have read
+    /// outdated rows, so it is repeated on the final state.
+    Provisional,
     /// This workload of templates was audited when the next workload began its set-up. That one may
     /// use the same tables differently, so later changes do not outdate the audit.
     Closed,
@@ -30,6 +33,8 @@ pub(super) struct Subject {
     /// False for templates without an `audit` or a `final-audit`.
     pub(super) has_audit: bool,
     pub(super) coverage: Coverage,
+    /// The event at which the latest complete audit began.
+    pub(super) audit_seq: Option<u32>,
     pub(super) commits: u64,
     /// Whether anything but a set-up has changed a row since the workload began.
     pub(super) has_changed_rows: bool,
@@ -53,6 +58,7 @@ impl Subject {
             workload: Rc::clone(workload),
             has_audit: has_audit(workload),
             coverage: Coverage::Unaudited,
+            audit_seq: None,
             commits: 0,
             has_changed_rows: false,
             committed_kinds: BTreeSet::new(),
@@ -83,21 +89,30 @@ impl Subject {
         }
     }
 
+    /// The SQL of a final audit.
+    pub(super) fn queries(&self) -> Vec<String> {
+        self.workload.audit(AuditRound::Final).iter().map(|query| query.sql().into()).collect()
+    }
+
     pub(super) fn needs_audit(&self) -> bool {
-        self.coverage == Coverage::Unaudited
+        matches!(self.coverage, Coverage::Unaudited | Coverage::Provisional)
+    }
+
+    fn has_current_audit(&self) -> bool {
+        matches!(self.coverage, Coverage::Audited | Coverage::Provisional)
     }
 
     /// Notes that the next workload has begun its set-up. A built-in dataset never closes, because
     /// its conditions apply for the whole run.
     pub(super) fn close(&mut self) {
-        if self.coverage == Coverage::Audited && !self.workload.is_built_in() {
+        if self.has_current_audit() && !self.workload.is_built_in() {
             self.coverage = Coverage::Closed;
         }
     }
 
     /// Notes that the tables may have changed since the last audit began.
     pub(super) fn invalidate(&mut self) {
-        if self.coverage == Coverage::Audited {
+        if self.has_current_audit() {
             self.coverage = Coverage::Unaudited;
         }
     }

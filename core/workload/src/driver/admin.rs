@@ -210,7 +210,10 @@ impl Audit {
                 if let AuditStep::Query(query) = &self.step
                     && let Err(problem) = query.read(&reply.rows, &mut self.totals)
                 {
-                    cx.emit(TrafficEvent::WrongResult { description: problem.into() });
+                    cx.emit(TrafficEvent::WrongResult {
+                        txn: Unhashed(None),
+                        description: problem.into(),
+                    });
                 }
                 self.step = self.next_step(cx);
             }

@@ -11,7 +11,7 @@
 
 use super::{Context, error_text, timed_out};
 use crate::script::{Interrupt, Request, Row, Script, StatementRole};
-use crate::{Effects, Origin, Outcome, RequestCost, TrafficEvent};
+use crate::{Effects, Origin, Outcome, RequestCost, TrafficEvent, Unhashed};
 use alloc::{format, rc::Rc, string::String, vec::Vec};
 use shardlab_base::{Duration, Time};
 use shardlab_runtime::client::Backoff;
@@ -159,7 +159,7 @@ impl Client {
             Err(Interrupt::WrongResult(problem)) => {
                 let description =
                     format!("T{} ({}): {problem}", self.txn, self.request.kind).into();
-                cx.emit(TrafficEvent::WrongResult { description });
+                cx.emit(TrafficEvent::WrongResult { txn: Unhashed(Some(self.txn)), description });
                 // Outside a block, the statement with the wrong result has already committed.
                 if self.in_block { Outcome::Failed(problem.into()) } else { Outcome::Committed }
             }

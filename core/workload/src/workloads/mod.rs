@@ -159,7 +159,8 @@ impl Workload {
     }
 
     /// Whether this is a workload of templates, at least one of which is meant to change rows.
-    pub(crate) fn has_writing_template(&self) -> bool {
+    #[must_use]
+    pub fn has_writing_template(&self) -> bool {
         matches!(self, Self::Templates(templates) if templates.has_write())
     }
 

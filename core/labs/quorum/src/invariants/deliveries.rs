@@ -1,7 +1,7 @@
-//! Decides whether a replica lacks a write only because the end of the run cut its delivery short.
+//! Decides whether a replica lacks a write only because its delivery has not finished.
 //!
 //! Replicas always differ for a while, and how long depends on the links and disks. No fixed time
-//! limit is therefore fair. Instead, the checker looks for the missing write in the final state of
+//! limit is therefore fair. Instead, the checker looks for the missing write in the state of
 //! the cluster. A write is *on its way* to a running replica if it is in that replica's memory, in
 //! a message to it, or in a hint that a connected node will hand over. That includes the hint that
 //! a coordinator will store once it gives up waiting for the replica. A write is also on its way if
@@ -13,6 +13,7 @@
 //! the write from a future read or round of anti-entropy, they fail.
 
 use super::state::{KeyState, MAX_REPLICATION_LAG, WriteRef};
+use crate::message::ReplicationReason;
 use crate::node::Node;
 use crate::record::{Cells, Record};
 use crate::{Message, Process};
@@ -22,21 +23,34 @@ use shardlab_base::NodeId;
 use shardlab_runtime::lab::ClusterView;
 use shardlab_storage::Key;
 
-/// The replication work that was unfinished when the run ended.
+/// The replication work that is unfinished at one moment.
 pub(super) struct Deliveries<'w> {
     cluster: ClusterView<'w, Process>,
     /// The contents of messages and deliverable hints, by recipient and key.
     incoming: BTreeMap<(NodeId, Key), Vec<&'w Cells>>,
+    scope: DeliveryScope,
+}
+
+/// The kinds of delivery that excuse a missing write.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum DeliveryScope {
+    /// Only the coordinator's own replication of a client's write.
+    Writes,
+    /// Also hints, rebuilds and the messages of read repair and anti-entropy.
+    WritesAndRepairs,
 }
 
 impl<'w> Deliveries<'w> {
-    pub(super) fn new(cluster: ClusterView<'w, Process>) -> Self {
-        let mut deliveries = Self { cluster, incoming: BTreeMap::new() };
+    pub(super) fn new(cluster: ClusterView<'w, Process>, scope: DeliveryScope) -> Self {
+        let mut deliveries = Self { cluster, incoming: BTreeMap::new(), scope };
         for id in cluster.nodes() {
             let Some(node) = deliveries.running_node(id) else { continue };
             let messages = cluster.in_flight_to(id).filter_map(|message| message.get::<Process>());
-            for record in messages.flat_map(carried_records) {
+            for record in messages.flat_map(|message| carried_records(message, scope)) {
                 deliveries.add(id, record);
+            }
+            if scope == DeliveryScope::Writes {
+                continue;
             }
             let hints = node.hints().iter().map(|hint| (hint.target, &hint.payload));
             for (target, record) in hints.chain(node.future_hints()) {
@@ -116,7 +130,8 @@ impl<'w> Deliveries<'w> {
                 && self.cluster.now().since(known.applied_at) < MAX_REPLICATION_LAG
         });
         let will_send = |holder: NodeId| {
-            let is_awaited_by_rebuild = !node.has_rebuilt_from(&[holder]);
+            let is_awaited_by_rebuild =
+                self.scope == DeliveryScope::WritesAndRepairs && !node.has_rebuilt_from(&[holder]);
             (is_recent || is_awaited_by_rebuild)
                 && self.running_node(holder).is_some()
                 && !self.cluster.are_disconnected(holder, replica)
@@ -126,7 +141,11 @@ impl<'w> Deliveries<'w> {
     }
 }
 
-fn carried_records(message: &Message) -> &[Record] {
+fn carried_records(message: &Message, scope: DeliveryScope) -> &[Record] {
+    let is_write = matches!(message, Message::Replicate { reason: ReplicationReason::Write, .. });
+    if scope == DeliveryScope::Writes && !is_write {
+        return &[];
+    }
     match message {
         Message::Replicate { record, .. } => core::slice::from_ref(&**record),
         Message::MissingRecords { records } => records,

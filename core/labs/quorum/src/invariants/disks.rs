@@ -283,10 +283,8 @@ impl QuorumChecker {
         let is_divergent = !state.is_converged();
         if is_divergent && state.divergent_since.is_none() {
             state.divergent_since = Some(at);
-            self.divergent_count += 1;
             self.divergences.insert((at, key.clone()));
         } else if !is_divergent && let Some(since) = state.divergent_since.take() {
-            self.divergent_count -= 1;
             self.divergences.remove(&(since, key.clone()));
         }
     }

@@ -9,7 +9,7 @@
 //!
 //! The [crate documentation](crate) defines the terms.
 
-use super::deliveries::Deliveries;
+use super::deliveries::{Deliveries, DeliveryScope};
 use super::disks::DiskContents;
 use super::membership::FinalNetwork;
 use super::reads::PendingScan;
@@ -21,6 +21,7 @@ use crate::record::Record;
 use crate::{Config, Process};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
+use core::cell::LazyCell;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_runtime::client::{ClientEvent, OpKind, Outcome};
 use shardlab_runtime::lab::{ClusterView, EventMeta, Monitor, MonitorResult, Observation};
@@ -39,7 +40,7 @@ pub struct QuorumMonitor {
     pub(super) checker: QuorumChecker,
     /// Scans have no trace events of their own, so they are followed by their clients' events.
     scans: BTreeMap<OpId, PendingScan>,
-    pub(super) has_ended: bool,
+    has_ended: bool,
     /// The run ended with divergent replicas, but only because writes were still on their way.
     ended_while_converging: bool,
     /// Set once a run with gossip has ended.
@@ -82,8 +83,8 @@ impl Monitor<Process> for QuorumMonitor {
 
     fn finish(&mut self, cluster: &ClusterView<'_, Process>, _: &mut CommonMetrics) {
         self.has_ended = true;
-        if self.checker.divergent_count > 0 {
-            let deliveries = Deliveries::new(*cluster);
+        if self.checker.divergent_count() > 0 {
+            let deliveries = Deliveries::new(*cluster, DeliveryScope::WritesAndRepairs);
             let mut divergent =
                 self.checker.keys.iter().filter(|state| state.divergent_since.is_some());
             self.ended_while_converging =
@@ -96,13 +97,16 @@ impl Monitor<Process> for QuorumMonitor {
 }
 
 impl QuorumMonitor {
-    /// Whether the run has ended with `under_replicated` keys whose copies were all on their way.
-    pub(crate) fn ended_while_replicating<'k>(
-        &self,
-        cluster: ClusterView<'_, Process>,
-        under_replicated: impl Iterator<Item = &'k Key>,
-    ) -> bool {
-        self.has_ended && self.is_replicating(cluster, under_replicated)
+    /// Whether replicas differ in mid-run, but only because of ordinary replication. A brief
+    /// difference is always taken for that. A longer one must be due to a slow link or disk, and
+    /// not to a write that awaits repair, because a deadline for convergence measures the repair.
+    pub(super) fn is_converging(&self, cluster: ClusterView<'_, Process>, now: Time) -> bool {
+        // At the end of the run, `finish` has already excused the writes that are on their way.
+        if self.has_ended || self.checker.divergent_count() == 0 {
+            return false;
+        }
+        let deliveries = LazyCell::new(|| Deliveries::new(cluster, DeliveryScope::Writes));
+        self.checker.lasting_divergences(now).all(|state| deliveries.explain_divergence(state))
     }
 
     /// Whether there are `under_replicated` keys, and all their missing copies are on their way.
@@ -115,7 +119,7 @@ impl QuorumMonitor {
         if keys.peek().is_none() {
             return false;
         }
-        let deliveries = Deliveries::new(cluster);
+        let deliveries = Deliveries::new(cluster, DeliveryScope::WritesAndRepairs);
         keys.all(|key| {
             let state = self.checker.keys.get(key);
             state.is_some_and(|state| deliveries.explain_under_replication(state))

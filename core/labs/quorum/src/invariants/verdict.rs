@@ -9,7 +9,7 @@ use crate::metrics::QuorumMetrics;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::NodeTable;
-use shardlab_runtime::lab::{CheckInput, Invariant};
+use shardlab_runtime::lab::{CheckInput, ClusterView, Invariant};
 
 impl QuorumInvariant {
     /// Whether this is the durability invariant, and it holds only because the checker has not yet
@@ -45,15 +45,20 @@ impl Invariant<Process> for QuorumInvariant {
         }
     }
 
+    fn can_recover(self) -> bool {
+        matches!(self, Self::MembershipConverged | Self::Converged)
+    }
+
     fn holds(self, input: CheckInput<'_, QuorumMonitor, QuorumMetrics>) -> bool {
         input.monitor.checker.holds(self) || input.monitor.interruption(self, input.now).is_some()
     }
 
-    /// At the end of the run, `holds` has already excused the writes that are really on their way.
-    fn awaits_work_in_flight(self, input: CheckInput<'_, QuorumMonitor, QuorumMetrics>) -> bool {
-        self == Self::Converged
-            && !input.monitor.has_ended
-            && input.monitor.checker.has_only_recent_divergences(input.now)
+    fn awaits_work_in_flight(
+        self,
+        input: CheckInput<'_, QuorumMonitor, QuorumMetrics>,
+        cluster: ClusterView<'_, Process>,
+    ) -> bool {
+        self == Self::Converged && input.monitor.is_converging(cluster, input.now)
     }
 
     fn vacuous_reason(

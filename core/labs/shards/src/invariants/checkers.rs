@@ -15,7 +15,7 @@ use super::misplaced_writes::MisplacedWrites;
 use super::snapshots::{SnapshotChecker, SnapshotViolation};
 use super::stuck_groups::has_stuck_key;
 use super::unreachable_keys::{
-    PassSchedule, has_write, newest_store, replaces_lost_write, up_to_date_stores,
+    PendingChecks, has_write, newest_store, replaces_lost_write, up_to_date_stores,
     update_unreachable_keys,
 };
 use crate::app::{ApplyResult, KvOutput};
@@ -79,7 +79,7 @@ pub struct ShardCheckers {
     pub(super) has_skipped_configuration: bool,
     /// Keys whose owner lacks their acknowledged write and is not waiting for it.
     unreachable_keys: BTreeSet<Key>,
-    owner_passes: PassSchedule,
+    pending_checks: PendingChecks,
     /// Some key depends on a group that awaits a shard which nobody will send.
     pub(crate) has_stuck_key: bool,
     /// The ledger was last told of some misplaced or unreachable write that is lost.
@@ -117,13 +117,14 @@ fn is_majority_up(machines: &[NodeId], cluster: &ClusterView<'_, Process>) -> bo
 
 /// Whether a group may have gained, completed or lost a shard. Client requests never cause that.
 fn changes_shards(result: &ApplyResult) -> bool {
-    !matches!(
-        result,
+    match result {
         ApplyResult::NoOp
-            | ApplyResult::Rejected(..)
-            | ApplyResult::Bootstrapped(_)
-            | ApplyResult::Service(_)
-    )
+        | ApplyResult::Rejected(..)
+        | ApplyResult::Bootstrapped(_)
+        | ApplyResult::Service(_) => false,
+        ApplyResult::Copied(chunk) => chunk.is_final,
+        _ => true,
+    }
 }
 
 impl ShardCheckers {
@@ -133,15 +134,6 @@ impl ShardCheckers {
 
     pub(super) fn snapshot_read_count(&self) -> usize {
         self.snapshot_checker.as_ref().map_or(0, |checker| checker.reads.len())
-    }
-
-    /// Whether some keys lack copies, but only because the end of the run interrupted replication.
-    pub(crate) fn ended_while_replicating(
-        &self,
-        cluster: ClusterView<'_, Process>,
-        ledger: &ReplicaLedger,
-    ) -> bool {
-        self.has_ended && self.is_replicating(cluster, ledger)
     }
 
     /// Whether some keys lack copies, but only of recent writes that are still being replicated.
@@ -340,18 +332,30 @@ impl ShardCheckers {
             ledger.replace_lost_write(item, cluster.now());
         }
         self.unreachable_keys.remove(key);
+        self.pending_checks.record_write(key, &latest, &stores);
         let keys = core::iter::once(key);
         update_unreachable_keys(&mut self.unreachable_keys, keys, &latest, &stores, ledger);
+    }
+
+    /// Checks the keys that the changes of shards so far may have put out of reach, or back in it.
+    fn check_changed_owners(&mut self, cluster: &ClusterView<'_, Process>, ledger: &ReplicaLedger) {
+        // If a group has skipped a configuration or lost entries, its shards may differ from what
+        // the observed entries imply, so any key may be affected.
+        if self.has_skipped_configuration || !self.truncated_groups.is_empty() {
+            return self.check_all_owners(cluster, ledger);
+        }
+        let Some(latest) = self.trusted_config() else { return };
+        let stores = up_to_date_stores(self.group_nodes.keys().copied(), &self.applied, *cluster);
+        let keys = self.pending_checks.take_ready(&latest, &stores, ledger);
+        update_unreachable_keys(&mut self.unreachable_keys, keys.iter(), &latest, &stores, ledger);
     }
 
     /// Checks that the owner of each key has its acknowledged write, or can still receive it.
     fn check_all_owners(&mut self, cluster: &ClusterView<'_, Process>, ledger: &ReplicaLedger) {
         let Some(latest) = self.trusted_config() else { return };
         let stores = up_to_date_stores(self.group_nodes.keys().copied(), &self.applied, *cluster);
-        let mut key_count = 0;
-        let keys = ledger.acked_versions().map(|(key, _)| key).inspect(|_| key_count += 1);
+        let keys = ledger.acked_versions().map(|(key, _)| key);
         update_unreachable_keys(&mut self.unreachable_keys, keys, &latest, &stores, ledger);
-        self.owner_passes.record_pass(key_count);
         let live_keys = ledger.live_versions().map(|(key, _)| key);
         self.has_stuck_key =
             self.has_skipped_configuration && has_stuck_key(live_keys, &latest, &stores);
@@ -403,6 +407,9 @@ impl ShardCheckers {
             [checkers.dual_ownership.is_some(), checkers.snapshot_violation().is_some()]
         };
         let before = violations(self);
+        if let Some(latest) = &self.latest_config {
+            self.pending_checks.record_entry(group, result, latest);
+        }
         self.on_applied(group, result, meta);
         let mut metrics_changed = false;
         if let ApplyResult::Adopted(transition) = result {
@@ -411,10 +418,7 @@ impl ShardCheckers {
                 self.drop_unmerged_regions(group, config, cluster, &mut common.ledger);
         }
         if changes_shards(result) {
-            self.owner_passes.record_change();
-        }
-        if self.owner_passes.is_due(meta.seq) {
-            self.check_all_owners(cluster, &common.ledger);
+            self.check_changed_owners(cluster, &common.ledger);
         }
         metrics_changed |= self.report_misplaced_writes(common);
         MonitorResult { violated: before != violations(self), metrics_changed }

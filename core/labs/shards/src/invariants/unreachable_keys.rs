@@ -15,47 +15,126 @@
 //! acknowledged, it replaces the lost one despite its lower version. The same happens in a group
 //! whose disks have all lost their latest entries, because its version counter is lost with them.
 //!
-//! A key is examined when its write is acknowledged. All keys are examined after a group has gained
-//! or lost a shard, as often as the [`PassSchedule`] allows, and once more at the end of the run.
+//! A key is examined when its write is acknowledged. It is examined again whenever its shard has
+//! changed (see [`PendingChecks`]), and once more at the end of the run.
 //!
 //! The [crate documentation](crate) defines the ledger, owners and versions.
 
 use crate::Process;
-use crate::configuration::Configuration;
+use crate::app::ApplyResult;
+use crate::configuration::{Configuration, ShardId};
 use crate::store::{GroupStore, ShardPhase};
 use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::vec::Vec;
 use shardlab_raft::host::GroupId;
 use shardlab_runtime::lab::ClusterView;
 use shardlab_runtime::metric::ledger::{LatestAck, ReplicaLedger};
 use shardlab_sharding::applied::AppliedIndexes;
 use shardlab_storage::{Item, Key, Value};
 
-/// Decides when to make a pass over all keys.
+/// The shards and keys that must be examined as soon as their owner can be judged.
 ///
-/// A pass for each step of each migration would dominate a run with many keys. The passes therefore
-/// examine at most one key per trace event on average. A small run is still checked at every step,
-/// whereas a large one may notice a loss late, or miss one that is soon undone.
-#[derive(Clone, Copy, Debug, Default)]
-pub(super) struct PassSchedule {
-    /// Some group's shards have changed since the last pass.
-    has_unchecked_change: bool,
-    examined_keys: u64,
+/// Examining every key at each step of each migration would dominate a large run. However, a key
+/// stays within reach as long as nothing happens to its shard. For example, a move of s0 makes only
+/// s0 pending, and its keys are examined once, when the new owner has received all of them.
+#[derive(Clone, Debug, Default)]
+pub(super) struct PendingChecks {
+    shards: BTreeSet<ShardId>,
+    /// Keys whose owner could not be judged when their write was acknowledged.
+    keys: BTreeSet<Key>,
 }
 
-impl PassSchedule {
-    pub(super) fn record_change(&mut self) {
-        self.has_unchecked_change = true;
+impl PendingChecks {
+    /// Notes the shards that an entry of `group` affects. `latest` is the configuration before it.
+    pub(super) fn record_entry(
+        &mut self,
+        group: GroupId,
+        result: &ApplyResult,
+        latest: &Configuration,
+    ) {
+        // A change in another group matters only once a configuration makes that group the owner.
+        let mut add_if_owned = |shard: ShardId| {
+            if latest.owner(shard) == Some(group) {
+                self.shards.insert(shard);
+            }
+        };
+        match result {
+            ApplyResult::Configured(next) => {
+                self.shards.retain(|shard| next.owner(*shard).is_some());
+                self.shards
+                    .extend(next.shards().filter(|shard| is_reassigned(*shard, latest, next)));
+            }
+            ApplyResult::Adopted(transition) => {
+                transition
+                    .started
+                    .iter()
+                    .chain(&transition.stopped)
+                    .copied()
+                    .for_each(add_if_owned);
+            }
+            ApplyResult::Installed(installed) => add_if_owned(installed.chunk.shard),
+            ApplyResult::Copied(chunk) | ApplyResult::ChecksumMismatch(chunk) => {
+                add_if_owned(chunk.shard)
+            }
+            ApplyResult::Released { outgoing, .. } => add_if_owned(outgoing.shard),
+            ApplyResult::IncomingAborted { shard, .. }
+            | ApplyResult::OutgoingAborted { shard, .. } => add_if_owned(*shard),
+            ApplyResult::NoOp
+            | ApplyResult::Rejected(..)
+            | ApplyResult::Bootstrapped(_)
+            | ApplyResult::Service(_) => {}
+        }
     }
 
-    /// Whether a pass is needed and affordable at the trace event `seq`.
-    pub(super) fn is_due(self, seq: u32) -> bool {
-        self.has_unchecked_change && self.examined_keys <= u64::from(seq)
+    /// Notes the key of an acknowledged write, unless its owner can be judged at once.
+    pub(super) fn record_write(
+        &mut self,
+        key: &Key,
+        latest: &Configuration,
+        stores: &BTreeMap<GroupId, &GroupStore>,
+    ) {
+        if !can_judge(latest.shard(key), latest, stores) {
+            self.keys.insert(key.clone());
+        }
     }
 
-    pub(super) fn record_pass(&mut self, key_count: usize) {
-        self.has_unchecked_change = false;
-        self.examined_keys += key_count as u64;
+    /// Removes the checks whose owner can now be judged, and returns the keys that they cover.
+    pub(super) fn take_ready(
+        &mut self,
+        latest: &Configuration,
+        stores: &BTreeMap<GroupId, &GroupStore>,
+        ledger: &ReplicaLedger,
+    ) -> Vec<Key> {
+        let is_ready = |shard: ShardId| can_judge(shard, latest, stores);
+        let mut keys: Vec<Key> =
+            self.keys.extract_if(.., |key| is_ready(latest.shard(key))).collect();
+        let shards: BTreeSet<ShardId> =
+            self.shards.extract_if(.., |shard| is_ready(*shard)).collect();
+        if !shards.is_empty() {
+            let all_keys = ledger.acked_versions().map(|(key, _)| key);
+            keys.extend(all_keys.filter(|key| shards.contains(&latest.shard(key))).cloned());
+        }
+        keys
     }
+}
+
+/// Whether `next` gives the shard another owner or another range of keys.
+fn is_reassigned(shard: ShardId, previous: &Configuration, next: &Configuration) -> bool {
+    let tables = previous.regions.as_ref().zip(next.regions.as_ref());
+    previous.owner(shard) != next.owner(shard)
+        || tables.is_some_and(|(before, after)| before.bounds(shard) != after.bounds(shard))
+}
+
+/// Whether the shard's owner has adopted the `latest` configuration and expects no more data for it.
+fn can_judge(
+    shard: ShardId,
+    latest: &Configuration,
+    stores: &BTreeMap<GroupId, &GroupStore>,
+) -> bool {
+    latest.owner(shard).and_then(|owner| stores.get(&owner)).is_some_and(|store| {
+        store.epoch() == latest.epoch
+            && store.shard(shard).is_none_or(|local| local.phase == ShardPhase::Serving)
+    })
 }
 
 /// Adds to `unreachable` those of the `keys` whose acknowledged write is out of reach under the

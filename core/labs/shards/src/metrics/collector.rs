@@ -148,6 +148,13 @@ impl MetricsCollector for ShardMetrics {
         if name == "keys-affected" {
             return (!self.outages.has_keys()).then_some("no preloaded key was ever served");
         }
+        if name == "snapshot-too-old" && self.features.version_retention.is_some() {
+            return (!self.has_snapshot_read).then_some("no snapshot read was executed");
+        }
+        if name == "migration-rate" {
+            let has_copied = self.migrations.iter().any(|record| record.copied_bytes > 0);
+            return (!has_copied).then_some("no migration copied any data");
+        }
         if name == "unserved" {
             return self.latest_config().is_none().then_some("no configuration was committed");
         }

@@ -52,11 +52,12 @@ impl ShardMetrics {
     }
 
     /// The longest wait still in progress, among migrations whose final chunk has not arrived.
+    /// A source that deletes its copy too early ends the migration, but not the wait.
     pub(super) fn longest_open_wait(&self, now: Time) -> Duration {
         let is_copying = |migration: MigrationId| {
             self.migrations.iter().any(|record| {
                 record.id() == migration
-                    && record.ended_at.is_none()
+                    && record.cancelled_at.is_none()
                     && !record.progress.has_final_chunk
             })
         };

@@ -34,8 +34,9 @@ impl ShardMetrics {
         if role == Role::Leader {
             if current_leader.is_none_or(|leader| leader.term < term) {
                 self.leaders.insert(group, Leader { term, node });
+                // The outage ends only if the check that follows finds the new leader reachable.
+                self.groups_with_unreachable_leader.push(group);
                 self.needs_partition_check = true;
-                self.outages.end(group, at);
                 // Count a leader move if a requested leadership transfer had this node as target.
                 self.leader_moves += u64::from(self.pending_transfers.remove(&group) == Some(node));
             }
@@ -59,15 +60,13 @@ impl ShardMetrics {
         self.outages.begin(group, serves_key, at);
     }
 
-    /// A leader partitioned from its quorum, or from all clients (if any), counts as absent.
+    /// A leader counts as absent if it reaches no running quorum, or none of the clients (if any).
     #[cold]
     pub fn update_partitioned_leaders(&mut self, cluster: &ClusterView<'_, Process>) {
         let mut partitioned = Vec::new();
-        if cluster.has_partitions() {
-            for (group, leader) in &self.leaders {
-                if self.is_cut_off(*group, leader.node, cluster) {
-                    partitioned.push(*group);
-                }
+        for (group, leader) in &self.leaders {
+            if Self::is_cut_off(*group, leader.node, cluster) {
+                partitioned.push(*group);
             }
         }
         for group in &partitioned {
@@ -80,22 +79,19 @@ impl ShardMetrics {
         }
     }
 
-    fn is_cut_off(
-        &self,
-        group: GroupId,
-        leader: NodeId,
-        cluster: &ClusterView<'_, Process>,
-    ) -> bool {
+    fn is_cut_off(group: GroupId, leader: NodeId, cluster: &ClusterView<'_, Process>) -> bool {
         let is_unreachable =
-            |node: &NodeId| *node != leader && cluster.are_partitioned(leader, *node);
-        // A group that was removed from the configuration serves until its shards have
-        // migrated, so take its members from the newest configuration that lists it.
-        let mut newest_first = self.configurations.iter().rev();
-        let replica_group = newest_first.find_map(|published| published.config.group(group));
-        let lacks_quorum = replica_group.is_some_and(|replica_group| {
-            let members = &replica_group.machines;
-            2 * members.iter().copied().filter(is_unreachable).count() >= members.len()
-        });
+            |node: &NodeId| *node != leader && cluster.are_disconnected(leader, *node);
+        let Some(Process::Server(server)) = cluster.machine(leader) else { return true };
+        let Some(replica) = server.replica(group) else { return false };
+        let can_vote =
+            |node: &&NodeId| cluster.running_machine(**node).is_some() && !is_unreachable(node);
+        let lacks_majority =
+            |voters: &[NodeId]| 2 * voters.iter().filter(can_vote).count() <= voters.len();
+        // During a replica move, Raft's voters differ from the machines in the configuration.
+        let members = replica.node().members();
+        let lacks_quorum = lacks_majority(&members.voters)
+            || (members.is_joint() && lacks_majority(&members.outgoing));
         let is_client = |node: &NodeId| matches!(cluster.config(*node), Some(Config::Client(_)));
         let mut clients = cluster.nodes().filter(is_client).peekable();
         lacks_quorum || (clients.peek().is_some() && clients.all(|client| is_unreachable(&client)))
@@ -123,6 +119,7 @@ impl ShardMetrics {
         }
         for group in led_groups {
             match fault {
+                Fault::Resumed if !self.has_reachable_leader(group) => {}
                 Fault::Resumed => self.outages.end(group, at),
                 Fault::Paused => self.begin_outage(group, at),
                 _ => {

@@ -425,7 +425,7 @@ fn classifies_historical_and_rejected_reads() {
          expect failed = 2\nexpect available = 50%\n"
     ));
     let session = run_checked(&format!(
-        "{base_scenario}at 3s c2: get a by snapshot 2s ago\nexpect linearizable\n"
+        "{base_scenario}at 3s c2: get a by snapshot 2s ago\nat 4s c2: get a\nexpect linearizable\n"
     ));
     assert!(session.verdicts()[0].reason.contains("excludes 1 read at past timestamps"));
     // A current-time snapshot on a slow clock does miss a write.
@@ -542,7 +542,7 @@ fn restores_rack_diversity_and_avoids_drained_nodes() {
 fn a_reader_whose_clock_is_far_ahead_does_not_hide_later_writes() {
     run_checked(
         "shards 3 machines, 1 region, balance off, versions 3s\nskew c2 60s\nat 1s c1: put x old\nat 2s c2: get x by snapshot\n\
-         at 3s c1: put x new\nat 4s c1: get x by snapshot\nend 5s\nexpect stable-snapshots\nexpect linearizable",
+         at 3s c1: put x new\nat 4s c1: get x by snapshot\nat 4500ms c1: get x\nend 5s\nexpect stable-snapshots\nexpect linearizable",
     );
     let diagnostics =
         Session::open(LABS, "shards 3 machines\nat 1s c1: get x by snapshot\n").diagnostics();

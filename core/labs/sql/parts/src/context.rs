@@ -205,6 +205,12 @@ impl PartContext<'_> {
         self.process.perform(PartEffect::Alert(message.into()));
     }
 
+    /// Whether `rowid` names a declared column of `table`. Unlike the row ID, such a column may be
+    /// NULL or the same in many rows.
+    pub(crate) fn is_row_id_hidden(&self, table: &str) -> bool {
+        self.catalog.table(table).is_some_and(|table| table.column_position("rowid").is_some())
+    }
+
     /// Looks up a region by its name, and raises an alert if there is none.
     pub fn find_region(&mut self, name: &str) -> Option<RegionId> {
         let region = self.config.geography.find(name);

@@ -140,6 +140,9 @@ use shardlab_sql::shard::ValueVisitor;
 pub const KINDS: &[PartKind] = &[
     // Workflows.
     saga::KIND,
+    // Expiry deletes rows as the application would. Its statements must follow a promoted standby,
+    // invalidate the cache, and remove a row's sub-keys and copies.
+    lifecycle::EXPIRY,
     // Change feed consumers.
     feeds::consumer::KIND,
     feeds::standby::KIND,
@@ -149,8 +152,7 @@ pub const KINDS: &[PartKind] = &[
     // Caching and buffering. A flush passes through the cache, and so invalidates it.
     buffer::KIND,
     cache::KIND,
-    // Data lifecycle. An expired row must lose its sub-keys and copies too.
-    lifecycle::EXPIRY,
+    // Time partitions.
     lifecycle::RETENTION,
     // Hot keys.
     hot::DETECT,
@@ -201,7 +203,18 @@ pub trait PartSpec: Debug {
         None
     }
 
-    /// The scenario's SQL that the part runs on a worker. It may have parameters such as `:id`.
+    /// The table that the background work of the part called `name` changes, apart from the tables
+    /// in its `user_statements`.
+    fn written_table<'a>(&'a self, name: &'a str) -> Option<&'a str> {
+        Some(name)
+    }
+
+    /// The table whose changes give background work to the part called `name`.
+    fn source_table<'a>(&'a self, name: &'a str) -> &'a str {
+        name
+    }
+
+    /// The SQL that a worker runs on the scenario's columns. It may have parameters such as `:id`.
     fn user_statements(&self) -> Vec<&String> {
         Vec::new()
     }

@@ -9,6 +9,7 @@
 
 use crate::egress::Charge;
 use crate::geography::Geography;
+use crate::limits::pool::QueuedTask;
 use crate::{AppliedRequest, Disks, Payload, SentMessage, Tables};
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -102,6 +103,10 @@ pub trait Observer: DynClone + Debug {
 
     /// Sees the nodes and their disks after each event and fault.
     fn inspect(&mut self, _nodes: &NodeTable, _disks: &dyn Disks, _geography: &Rc<Geography>) {}
+
+    /// Sees the tasks that wait for a pooled connection, after each event and fault. The trace
+    /// shows a wait only when it ends.
+    fn inspect_pool_queues(&mut self, _queued: &mut dyn Iterator<Item = QueuedTask>, _now: Time) {}
 
     /// A shard's share of a commit on one of the part's own sessions. It precedes the
     /// `Observation::Committed` of the same share. Changes to a reference table are reported for

@@ -222,9 +222,13 @@ impl Observers {
         (!has_finding).then_some(reason)
     }
 
-    /// Whether any part has yet to finish some writes.
-    pub fn has_backlog(&self, tables: Tables<'_>) -> bool {
-        self.parts.iter().any(|part| {
+    /// Whether any of the selected parts has yet to finish some writes.
+    pub fn has_backlog(
+        &self,
+        tables: Tables<'_>,
+        is_selected: impl Fn(&Deployment) -> bool,
+    ) -> bool {
+        self.parts.iter().filter(|part| is_selected(&part.deployment)).any(|part| {
             part.has_pending_writes(tables)
                 || part.observer.is_backfilling()
                 || part.observer.has_rows_to_expire(tables)

@@ -48,6 +48,11 @@ impl Clients {
         self.scripts.values().map(|script| script.queue.len()).sum()
     }
 
+    /// Like `queued_statements`, for one scripted client.
+    pub(crate) fn queued_statements_of(&self, client: &str) -> usize {
+        self.scripts.get(client).map_or(0, |script| script.queue.len())
+    }
+
     /// Splits a `run` command into statements, and queues them for its client.
     pub(super) fn run(&mut self, command: &SqlCommand, ctx: &mut ProcessContext<'_>) {
         let script = self.scripts.entry(Rc::clone(&command.client)).or_default();

@@ -109,6 +109,10 @@ impl Gateway {
         }
     }
 
+    pub(crate) fn pools(&self) -> Option<&Pools> {
+        self.admission.pools.as_ref()
+    }
+
     /// Takes back the connections of finished transactions, and gives them to waiting statements.
     pub(super) fn serve_pool_queue(&mut self, ctx: &mut ProcessContext<'_>) {
         while let Some(pools) = &mut self.admission.pools {

@@ -5,6 +5,7 @@
 //! message.
 
 use crate::event::StatementResult;
+use crate::parts::limits::pool::QueuedTask;
 use crate::parts::{
     AppliedRequest, DiskVisitor, Disks, LogPositions, Observation, Observers, SentMessage,
 };
@@ -89,6 +90,15 @@ pub(crate) fn sent_message(message: &Message) -> SentMessage<'_> {
         }
         _ => SentMessage::Other,
     }
+}
+
+/// The tasks that wait for a pooled connection on any gateway.
+pub(crate) fn queued_tasks(cluster: &ClusterView<'_, Process>) -> impl Iterator<Item = QueuedTask> {
+    let queues = cluster.nodes().filter_map(|node| {
+        let Process::Gateway(gateway) = cluster.machine(node)? else { return None };
+        Some(gateway.pools()?.queued_tasks(node))
+    });
+    queues.flatten()
 }
 
 /// The Raft logs and snapshots of a cluster's servers.

@@ -14,7 +14,7 @@
 //! - `cleanup` decides whether the work that is `unfinished` in that state is stuck.
 //! - `shardlab_workload` checks the workload's histories and audits as a black box, and
 //!   `workload_audit` gives it the final state. `audit_scope` decides whether its audits read any
-//!   row.
+//!   row that matters, and `audit_inputs` finds the background work that concerns them.
 //! - `verdicts` turns the findings into verdicts, and decides whether the evidence suffices.
 //!
 //! # Terms
@@ -31,6 +31,7 @@
 //!   *gap*.
 
 mod audit;
+mod audit_inputs;
 mod audit_scope;
 mod cleanup;
 mod client_state;
@@ -60,7 +61,7 @@ pub use verdicts::SqlInvariant;
 
 use crate::event::StatementOutcome;
 use crate::message::{ShardCall, StatementRequest};
-use crate::parts::{ClientId, diversion};
+use crate::parts::{ClientId, Deployment, Observers, diversion};
 use crate::service::{AppliedCall, LogOutput};
 use crate::{Process, SqlEvent};
 use alloc::collections::BTreeMap;
@@ -69,6 +70,7 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
+use audit_inputs::AuditInputs;
 use audit_scope::AuditScopes;
 use cleanup::{Cleanup, CleanupChecker};
 use commits::CommitChecker;
@@ -89,7 +91,6 @@ use shardlab_sim::Fault;
 use shardlab_sql::Dialect;
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::parse::parse;
-use shardlab_sql::parse::statement::IndexScope;
 use shardlab_sql::parse::statement::{Statement, TransactionControl};
 use shardlab_sql::shard::ShardRequest;
 use shardlab_sql::txn::TxnId;
@@ -146,6 +147,8 @@ pub struct Checkers {
     results: ResultChecker,
     workload: TrafficChecker,
     audit_scopes: AuditScopes,
+    /// The deployed parts that may change tables after the traffic has stopped.
+    background_parts: Vec<Rc<Deployment>>,
     progress: CleanupChecker,
     /// Empty until the run ends.
     cleanup: Cleanup,
@@ -186,6 +189,17 @@ impl Checkers {
     /// The committed rows, for the observers of parts.
     pub(crate) fn tables(&self, now: Time) -> CheckedTables<'_> {
         CheckedTables { commits: &self.commits, now }
+    }
+
+    fn audit_inputs(&self) -> AuditInputs<'_> {
+        let catalog = &self.commits.history.current.catalog;
+        AuditInputs::new(&self.workload.audit_queries(), &self.background_parts, catalog)
+    }
+
+    /// Whether a part has unfinished work that may change what the current workload's audit reads.
+    pub(crate) fn has_audit_backlog(&self, parts: &Observers, now: Time) -> bool {
+        let inputs = self.audit_inputs();
+        parts.has_backlog(&self.tables(now), |part| inputs.may_be_changed_by(part))
     }
 
     /// Whether each invariant that is checked during the run has been violated so far.
@@ -230,7 +244,7 @@ impl Checkers {
             SqlEvent::RolledBack(txn) => self.commits.on_rolled_back(*txn)?,
             SqlEvent::Workload(event) => self.on_workload_event(meta, event),
             SqlEvent::Deployed(deployment) if deployment.has_background_work() => {
-                self.workload.on_background_work();
+                self.background_parts.push(Rc::clone(deployment));
             }
             SqlEvent::Deployed(deployment) if deployment.kind().command.keyword == "cache" => {
                 self.workload.on_cache(&deployment.name);
@@ -279,8 +293,15 @@ impl Checkers {
             TrafficEvent::Started { workload, .. } => {
                 self.audit_scopes.on_started(&workload.0, epoch);
             }
+            TrafficEvent::AuditStarted { is_final } if is_final.0 => {
+                let inputs = self.audit_inputs();
+                let has_background_work = inputs.has_async_index()
+                    || self.background_parts.iter().any(|part| inputs.may_be_changed_by(part));
+                self.workload.set_background_work(has_background_work);
+            }
             TrafficEvent::AuditFinished { .. } => {
-                self.audit_scopes.on_audit(self.workload.pending_user_queries(), epoch);
+                let queries = self.workload.pending_user_queries();
+                self.audit_scopes.on_audit(&queries, epoch, self.results.budget, meta.at);
             }
             _ => {}
         }
@@ -334,6 +355,7 @@ impl Checkers {
             self.workload.on_write(meta.seq, meta.at, &change.table, writer);
             if *txn.client != *ClientId::workload_name(ADMIN_CLIENT) {
                 self.workload.on_write_after_setup();
+                self.audit_scopes.on_write_after_setup(change, &self.commits.history.current);
             }
             self.audit_scopes.on_write(change, &self.commits.history.current);
             self.divert(diversion::shown_by(change, &self.commits.history.current.catalog));
@@ -377,11 +399,6 @@ impl Checkers {
         for view in catalog.views.keys() {
             self.workload.on_view(view);
         }
-        // A final audit may read an asynchronous index before it has caught up with the traffic.
-        let mut indexes = catalog.tables.values().flat_map(|table| table.indexes.iter());
-        if indexes.any(|index| index.scope == IndexScope::GlobalAsync) {
-            self.workload.on_background_work();
-        }
         for table in &epoch.overwritten {
             self.workload.on_write(meta.seq, meta.at, table, Writer::Other(author));
         }
@@ -414,7 +431,7 @@ impl Monitor<Process> for Checkers {
         }
         let Observation::Lab(event) = observation else { return MonitorResult::default() };
         let flags = self.violation_flags();
-        if let SqlEvent::Started { .. } = event
+        if let SqlEvent::Started { .. } | SqlEvent::Workload(TrafficEvent::Started { .. }) = event
             && let Some(config) = cluster.config(meta.node)
         {
             self.results.configure(config);

@@ -7,7 +7,9 @@
 //! so it is reported as untested, with the gap "no transaction committed a change to a row".
 
 use super::Checkers;
+use super::audit_scope::Scope;
 use super::cleanup::Cleanup;
+use crate::metrics::early_audits::PendingWork;
 use crate::parts::Verdict;
 use crate::{Process, keywords};
 use alloc::collections::BTreeSet;
@@ -43,18 +45,39 @@ fn part_verdict(keyword: &str, cluster: Observed<'_, Process>) -> Option<Verdict
     )
 }
 
-/// Whether the only violation is a `final-audit` on the final state, while some part still had work
-/// to do. That work might have repaired the violation, so the invariant is untested.
-fn is_audit_premature(cluster: Observed<'_, Process>) -> bool {
-    cluster.monitor.workload.fails_only_final_audit()
-        && cluster.metrics.parts.has_backlog(&cluster.monitor.tables(cluster.now))
+/// The background work that was pending during an audit on which the verdict rests. Such an audit
+/// is not the last word, whether it passed or failed.
+///
+/// An `audit` must hold in every state, unlike a `final-audit`. The backlog of a part therefore
+/// neither excuses its failure, nor devalues its pass on the last state that the run reached.
+fn pending_work(cluster: Observed<'_, Process>) -> Option<PendingWork> {
+    let (workload, invariant) = (&cluster.monitor.workload, TrafficInvariant::ConsistentTables);
+    let during_audit = |seq| cluster.metrics.early_audits.pending_at(seq);
+    let at_end = || {
+        let is_pending = workload.has_open_final_audit()
+            && cluster.monitor.has_audit_backlog(&cluster.metrics.parts, cluster.now);
+        is_pending.then_some(PendingWork::Part)
+    };
+    if workload.holds(invariant) {
+        workload.closing_audits().into_iter().find_map(during_audit).or_else(at_end)
+    } else if workload.fails_only_final_audit() {
+        at_end()
+    } else {
+        let failure_seq = workload.evidence(invariant).pop()?;
+        during_audit(failure_seq).filter(|work| *work == PendingWork::Index)
+    }
 }
 
-/// Whether the first violation was found by an audit that read an asynchronous index. The index may
-/// merely have lagged, so the invariant is untested.
-fn may_audit_lag(cluster: Observed<'_, Process>) -> bool {
-    let evidence = cluster.monitor.workload.evidence(TrafficInvariant::ConsistentTables);
-    evidence.iter().any(|seq| cluster.metrics.index_audits.may_explain(*seq))
+fn early_audit_gap(cluster: Observed<'_, Process>) -> Option<EvidenceGap> {
+    let reason = match pending_work(cluster)? {
+        PendingWork::Index => "the deciding audit read an asynchronous index, which may lag",
+        PendingWork::Part => {
+            "a write buffer, consumer, standby, saga, migration, row expiry or retention policy \
+             had unfinished work on the audited tables during a workload's last audit"
+        }
+    };
+    let finding = cluster.monitor.workload.describe(TrafficInvariant::ConsistentTables);
+    Some(EvidenceGap::with_detail(reason, finding))
 }
 
 /// Sums the metric `keyword` over the write buffers whose tables an audit may read. An audit that
@@ -81,11 +104,18 @@ fn buffer_gap(cluster: Observed<'_, Process>) -> Option<EvidenceGap> {
         .then(|| EvidenceGap::new("no buffered increment reached the audited tables"))
 }
 
-/// Writes that change no row cannot violate an audit's condition. The other gaps take precedence,
-/// because they may explain why nothing changed.
+/// An audit passes trivially on empty tables.
+fn empty_tables_gap(cluster: Observed<'_, Process>) -> Option<EvidenceGap> {
+    let reason = "the audited tables never had a row while the workload ran";
+    cluster.monitor.audit_scopes.contains(Scope::OnlyEmptyTables).then(|| EvidenceGap::new(reason))
+}
+
+/// Writes that change no audited table cannot violate an audit's condition. The other gaps take
+/// precedence, because they may explain why nothing changed.
 fn ineffective_writes_gap(cluster: Observed<'_, Process>) -> Option<EvidenceGap> {
-    let reason = "the templates write, but no row changed after the set-up";
-    cluster.monitor.workload.has_only_ineffective_writes().then(|| EvidenceGap::new(reason))
+    let reason = "the templates write, but no row changed in the audited tables after the set-up";
+    let scopes = &cluster.monitor.audit_scopes;
+    scopes.contains(Scope::OnlyUnchangedTables).then(|| EvidenceGap::new(reason))
 }
 
 impl Checkers {
@@ -165,21 +195,14 @@ impl SqlInvariant {
                 .then(|| EvidenceGap::new("no transaction committed a change to a row")),
             Self::CleanedUp => cluster.monitor.cleanup_gap().map(EvidenceGap::new),
             Self::Workload(invariant @ TrafficInvariant::ConsistentTables) => {
-                if is_audit_premature(cluster) {
-                    let reason = "the `final-audit` fails, but a write buffer, consumer, standby, \
-                                  saga, migration, row expiry or retention policy had unfinished \
-                                  work at the end";
-                    return Some(EvidenceGap::with_detail(reason, workload.describe(invariant)));
-                }
-                if may_audit_lag(cluster) {
-                    let reason =
-                        "an audit failed, but it read an asynchronous index, which may lag";
-                    return Some(EvidenceGap::with_detail(reason, workload.describe(invariant)));
+                if !workload.holds(invariant) {
+                    return early_audit_gap(cluster);
                 }
                 let gap = workload.evidence_gap(invariant).or_else(|| workload_gap.clone());
-                gap.or_else(|| buffer_gap(cluster))
+                gap.or_else(|| empty_tables_gap(cluster))
+                    .or_else(|| buffer_gap(cluster))
                     .or_else(|| ineffective_writes_gap(cluster))
-                    .filter(|_| workload.holds(invariant))
+                    .or_else(|| early_audit_gap(cluster))
             }
             Self::Workload(invariant) => workload.evidence_gap(invariant),
             Self::Part(keyword) => match part_verdict(keyword, cluster) {
@@ -246,6 +269,10 @@ impl Invariant<Process> for SqlInvariant {
         }
     }
 
+    fn can_recover(self) -> bool {
+        matches!(self, Self::CleanedUp)
+    }
+
     fn is_final_audit(self) -> bool {
         matches!(self, Self::CleanedUp)
     }
@@ -257,7 +284,7 @@ impl Invariant<Process> for SqlInvariant {
             Self::AtomicCommits => commits.violations.count == 0,
             Self::CleanedUp => cleanup.leftovers.count == 0,
             Self::Workload(invariant @ TrafficInvariant::ConsistentTables) => {
-                workload.holds(invariant) || is_audit_premature(cluster) || may_audit_lag(cluster)
+                workload.holds(invariant) || pending_work(cluster).is_some()
             }
             Self::Workload(invariant) => workload.holds(invariant),
             Self::Part(keyword) => {

@@ -44,7 +44,12 @@ impl FinalTables<'_> {
     ) -> Option<EvidenceGap> {
         let needs_final_state = workload.needs_final_state();
         if needs_final_state {
-            scopes.on_audit(workload.pending_user_queries(), &self.history.current);
+            scopes.on_audit(
+                &workload.pending_user_queries(),
+                &self.history.current,
+                self.budget,
+                self.now,
+            );
             let mut database = self.load();
             workload.audit_final_state(&mut |sql| {
                 run_read_only(database.as_mut().map_err(|error| error.clone())?, sql)
@@ -54,12 +59,8 @@ impl FinalTables<'_> {
             // A user's conditions, such as "no balance is negative", may well survive a loss of rows.
             return Some(EvidenceGap::with_detail("a table has lost committed data", table));
         }
-        if needs_final_state && self.audit.unavailable_shards > 0 {
-            return Some(EvidenceGap::new("a shard was unavailable for the final audit"));
-        }
-        scopes
-            .has_vacuous_audit(self.budget, self.now)
-            .then(|| EvidenceGap::new("the audited tables never had a row while the workload ran"))
+        (needs_final_state && self.audit.unavailable_shards > 0)
+            .then(|| EvidenceGap::new("a shard was unavailable for the final audit"))
     }
 
     fn catalog(&self) -> &Catalog {

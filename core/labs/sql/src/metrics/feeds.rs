@@ -20,6 +20,8 @@ pub(super) struct FeedLag {
     feeds: BTreeMap<String, Backlog>,
     /// The peak up to the last change of a cursor; `None` until a feed exists.
     peak: Option<Duration>,
+    /// Whether any feed has ever had a commit to consume. Until then, a lag of zero proves nothing.
+    pub(super) has_samples: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -47,6 +49,7 @@ impl FeedLag {
                 .find(|change| *change.table == **table && change.images().next().is_some());
             if let Some(change) = change.filter(|change| change.timestamp > newest) {
                 commits.push_back(Commit { timestamp: change.timestamp, applied_at: at });
+                self.has_samples = true;
             }
         }
     }

@@ -7,7 +7,7 @@
 //! it.
 
 use crate::service::{AppliedCall, LogOutput, SqlService};
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use shardlab_base::number::{Number, fraction_millionths};
 use shardlab_base::{Duration, Time};
@@ -31,6 +31,10 @@ pub(super) struct MigrationMetrics {
     /// The rows that the latest resharding has reported as copied.
     reported_rows: u64,
     is_changing_schema: bool,
+    /// Whether the running schema change has reported the progress of a resharding.
+    is_resharding: bool,
+    /// The shards that a group is waiting to install.
+    moving_shards: BTreeSet<ShardId>,
     downtime: Pauses<ShardId>,
     /// Only one schema change runs at a time, so cut-overs need no key.
     cut_overs: Pauses<()>,
@@ -78,13 +82,18 @@ impl MigrationMetrics {
                 self.shard_count.get_or_insert(bootstrap.initial_config.owners.len());
             }
             ApplyResult::Adopted(transition) => {
+                self.moving_shards.extend(transition.awaited.iter().map(|(shard, _)| *shard));
                 transition.stopped.iter().for_each(|shard| self.downtime.begin(*shard, at));
                 transition.started.iter().for_each(|shard| self.downtime.end(shard, at));
             }
             ApplyResult::Installed(installed) => {
                 self.moves += 1;
+                self.moving_shards.remove(&installed.chunk.shard);
                 self.downtime.end(&installed.chunk.shard, at);
                 self.add_migrated(installed.data.row_count());
+            }
+            ApplyResult::IncomingAborted { shard, .. } => {
+                self.moving_shards.remove(shard);
             }
             ApplyResult::OutgoingAborted { shard, resumes_serving: true, .. } => {
                 self.downtime.end(shard, at);
@@ -108,6 +117,7 @@ impl MigrationMetrics {
             .retain(|name, _| catalog.stored_tables().any(|table| *table.name == **name));
         self.is_changing_schema = metadata.is_changing_schema();
         if !self.is_changing_schema {
+            self.is_resharding = false;
             self.cut_overs.end(&(), at);
         }
     }
@@ -116,10 +126,16 @@ impl MigrationMetrics {
         // Each resharding reports zero rows first.
         self.add_migrated(progress.copied_rows.saturating_sub(self.reported_rows));
         self.reported_rows = progress.copied_rows;
+        self.is_resharding = self.is_changing_schema;
         // A gateway may report a cut-over that has been cancelled, whose pause would never end.
         if progress.phase == ReshardPhase::CutOver && self.is_changing_schema {
             self.cut_overs.begin((), at);
         }
+    }
+
+    /// Whether a move or a resharding may still add to the migrated rows.
+    pub(super) fn is_unfinished(&self) -> bool {
+        self.is_resharding || !self.moving_shards.is_empty()
     }
 
     fn add_migrated(&mut self, rows: u64) {

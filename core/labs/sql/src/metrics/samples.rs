@@ -23,23 +23,30 @@ pub(super) fn missing_reason(
         }
         "hottest-shard-share" => if_absent("no shard received a request"),
         "shard-downtime" => if_absent("no shard was migrated"),
+        "migrated-share" if value_of("cut-over-pause").is_none() => {
+            if_zero(&[keyword, "shard-moves"], "no move or resharding has finished")
+        }
         "cut-over-pause" => if_absent("no cut-over began"),
         "backup-time" => if_absent("no backup was completed"),
         "restore-discrepancy" => if_absent("no restored backup was compared"),
         "standby-recovery-time" => if_absent("no standby took over"),
         "standby-lost-writes" => if_zero(&[keyword, "standby-promotions"], "no standby took over"),
-        "schema-change-time" | "missing-column-errors" => {
+        "schema-change-time" | "schema-change-retries" | "missing-column-errors" => {
             if_zero(&[keyword, "schema-change-time"], "no column migration began")
         }
         "switch-time" => if_absent("no hot key was switched"),
         "expiry-lag" => if_absent("no row has expired"),
         "retry-amplification" => if_absent("no statement ran under a retry policy"),
+        "denied-retries" if value_of("retry-amplification").is_none() => {
+            if_zero(&[keyword], "no statement ran under a retry policy")
+        }
         "memory-hit-rate" => if_absent("no shard with a `memory` limit was scanned"),
         "transfer-cost" => if_absent("no workload request committed in a cluster with regions"),
-        "saga-time" => {
+        "saga-time" | "sagas-open" | "sagas-compensated" => {
             if_zero(&["sagas-completed", "sagas-compensated", "sagas-open"], "no saga began")
         }
-        "cache-hit-rate" => if_zero(&[keyword, "cache-fetches"], "no read reached the cache"),
+        "cache-hit-rate" | "cache-fetches" | "peak-fetch-rate" | "cache-evictions"
+        | "stale-sets" => if_zero(&[keyword, "cache-fetches"], "no read reached the cache"),
         "stale-hits" | "cache-staleness" => {
             // Either there was no hit, or there is a cache whose hits could not be checked.
             let has_cache = value_of("cache-hit-rate").is_some();
@@ -47,9 +54,11 @@ pub(super) fn missing_reason(
             if_zero(&[keyword, "cache-hit-rate"], "no read hit the cache")
                 .or(unchecked.filter(|_| has_cache))
         }
-        "writes-per-flush" | "flush-delay" => if_zero(&[keyword], "no flush has ended"),
-        "lost-increments" => if_zero(&["buffered-writes"], "no increment was buffered"),
-        "pool-wait" | "connections-per-shard" => {
+        "writes-per-flush" | "flush-delay" => if_zero(&["writes-per-flush"], "no flush has ended"),
+        "lost-increments" | "unflushed-writes" => {
+            if_zero(&["buffered-writes"], "no increment was buffered")
+        }
+        "pool-wait" | "pooled-connections" | "connections-per-shard" => {
             if_zero(&["pooled-connections"], "no connection was opened")
         }
         // The backlog leaves out the backfill, so it is zero even if that never commits.

@@ -19,6 +19,9 @@ use shardlab_sql::{Dialect, Value};
 const LAST_STATEMENT_METRICS: [&str; 6] =
     ["shards-touched", "rows-moved", "bytes-moved", "rows-read", "query-time", "result"];
 
+/// The metrics of a single statement that grow for as long as the shards work on it.
+const WORK_METRICS: [&str; 3] = ["rows-moved", "bytes-moved", "rows-read"];
+
 /// The statistics of each scripted client, and of all of them together.
 #[derive(Clone, Debug, Default)]
 pub(super) struct StatementMetrics {
@@ -56,6 +59,24 @@ impl StatementMetrics {
         update(&mut self.total, *number);
     }
 
+    /// Updates the number of statements that wait behind each client's running one.
+    pub(super) fn set_queued(&mut self, queued_by: impl Fn(&str) -> usize) {
+        self.total.queued = 0;
+        for (name, client) in &mut self.clients {
+            client.stats.queued = queued_by(name) as u64;
+            self.total.queued += client.stats.queued;
+        }
+    }
+
+    pub(super) fn has_started(&self) -> bool {
+        !self.clients.is_empty()
+    }
+
+    /// Whether any statement has ended, successfully or not.
+    pub(super) fn has_outcome(&self) -> bool {
+        self.total.last.is_some()
+    }
+
     pub(super) fn is_scripted(&self, client: &str) -> bool {
         self.clients.contains_key(client)
     }
@@ -78,7 +99,14 @@ impl StatementMetrics {
 
     /// The stalled statements of one client, or of all.
     pub(super) fn backlog(&self, client: Option<&str>, now: Time) -> Backlog {
-        self.stats(client).map(|stats| stats.requests.backlog(now)).unwrap_or_default()
+        let Some(stats) = self.stats(client) else { return Backlog::default() };
+        let mut backlog = stats.requests.backlog(now);
+        // The statements that wait behind a stalled one may time out too. Across all clients, this
+        // errs on the high side, because it includes the queues that still advance.
+        if backlog.stalled > 0 {
+            backlog.stalled += stats.queued;
+        }
+        backlog
     }
 
     pub(super) fn unknown_value_reason(
@@ -89,8 +117,11 @@ impl StatementMetrics {
     ) -> Option<&'static str> {
         let stats = self.stats(client)?;
         let lacks_value = client.is_some() && stats.get(keyword, now).is_none();
+        let has_timed_out = stats.last.as_ref().is_some_and(|last| last.is_timed_out());
         if LAST_STATEMENT_METRICS.contains(&keyword) && stats.awaits_last_statement(now) {
             Some("the last statement has not been answered")
+        } else if WORK_METRICS.contains(&keyword) && has_timed_out {
+            Some("the last statement timed out before it had done all its work")
         } else if lacks_value && matches!(keyword, "latency" | "p50" | "p99") {
             Some("no request succeeded")
         } else {
@@ -141,6 +172,8 @@ struct Stats {
     last: Option<Rc<StatementOutcome>>,
     running: Option<RunningStatement>,
     requests: RequestLatency,
+    /// The statements that have been submitted, but wait for an earlier one of their client.
+    queued: u64,
     errors: u64,
     timeouts: u64,
     /// Committed transactions that wrote or locked something.
@@ -190,7 +223,9 @@ impl Stats {
         Some(Number::count(match keyword {
             "failed" => self.errors + self.timeouts,
             "statement-timeouts" => self.timeouts,
-            "unfinished-requests" => self.requests.unfinished().saturating_sub(self.timeouts),
+            "unfinished-requests" => {
+                self.requests.unfinished().saturating_sub(self.timeouts) + self.queued
+            }
             "commits" => self.commits,
             "unknown-commits" => self.unknown_commits,
             "incomplete" => self.partial_results,

@@ -1,6 +1,6 @@
 //! The bytes sent between regions, and their price.
 //!
-//! Every message between two regions adds its size to that route. While a workload runs, the
+//! Every message between two regions adds its size to that route. During a workload, the
 //! message is also charged at the route's price, which an `egress` part can set. Dividing by the
 //! committed requests gives `transfer-cost`: 1,000 bytes per request at $0.02 per gigabyte are $20
 //! per billion requests.

@@ -250,6 +250,8 @@ fn a_statement_that_a_migration_would_misread_fails() {
     for (statement, reason) in [
         ("insert into t values (2, 7, 0)", "needs a column list"),
         ("update t set c = (select a from other)", "from that of another relation"),
+        ("select s.a from t, (select o.a from other o) s", "from that of another relation"),
+        ("select id from t natural join other", "from that of another relation"),
         ("update t1 set a = a + 1", "on a partition"),
     ] {
         let session = check(&format!(

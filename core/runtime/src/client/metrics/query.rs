@@ -26,6 +26,9 @@ pub fn vacuous_reason<'m>(
             sum(|metrics| metrics.answered_count() + metrics.failed + metrics.rejected),
             "no operation completed",
         ),
+        "shed-operations" => {
+            (sum(|metrics| u64::from(metrics.has_requests())), "no operation was requested")
+        }
         "stale-reads" => (sum(|metrics| metrics.staleness_checked_reads), NO_CHECKED_READS),
         // Reads of keys that were never written are always fresh, and so prove nothing. If there
         // was no read at all, the next arm gives the more basic reason.

@@ -80,9 +80,6 @@ pub trait DynMonitor: Any + Debug + DynClone {
     /// See [`crate::lab::KeyValueHooks::is_replicating`].
     fn is_replicating(&self, cluster: &ErasedCheckInput<'_>) -> bool;
 
-    /// See [`crate::lab::KeyValueHooks::ended_while_replicating`].
-    fn ended_while_replicating(&self, cluster: &ErasedCheckInput<'_>) -> bool;
-
     /// See [`crate::lab::KeyValueHooks::outage`].
     fn outage(&self, cluster: &ErasedCheckInput<'_>) -> Option<&'static str>;
 }
@@ -99,16 +96,17 @@ impl<L: Lab> DynMonitor for Typed<L, L::Monitor> {
         common: &mut CommonMetrics,
         lab_metrics: &mut LabMetrics,
     ) -> MonitorResult {
+        let Some(metrics) = lab_metrics.get_mut::<L>() else { return MonitorResult::default() };
+        let view = ClusterView::<L>::new(world, nodes, cluster);
         if let SimEventKind::Requested { request, .. } = &event.kind
             && let Some(request) = request.get::<L>()
         {
             self.0.observe_request(request);
+            // A request that only joins a queue causes no trace event, but the metrics may count it.
+            L::Spec::sync_metrics(metrics, &self.0, &view);
+            return MonitorResult { violated: false, metrics_changed: true };
         }
-        let (Some(observed), Some(metrics)) = (observation::<L>(event), lab_metrics.get_mut::<L>())
-        else {
-            return MonitorResult::default();
-        };
-        let view = ClusterView::<L>::new(world, nodes, cluster);
+        let Some(observed) = observation::<L>(event) else { return MonitorResult::default() };
         if let Observation::Fault(fault) = observed {
             L::Spec::record_fault(metrics, &view, event.node, fault);
         }
@@ -138,27 +136,19 @@ impl<L: Lab> DynMonitor for Typed<L, L::Monitor> {
     }
 
     fn under_replicated(&self, cluster: &ErasedCheckInput<'_>) -> Option<u64> {
-        let view = ClusterView::<L>::new(cluster.world, cluster.nodes, cluster.cluster_index);
+        let view = cluster.view::<L>();
         L::KEY_VALUE?.under_replicated(view, &cluster.metrics.common.ledger)
     }
 
     fn is_replicating(&self, cluster: &ErasedCheckInput<'_>) -> bool {
-        let view = ClusterView::<L>::new(cluster.world, cluster.nodes, cluster.cluster_index);
+        let view = cluster.view::<L>();
         let ledger = &cluster.metrics.common.ledger;
         L::KEY_VALUE
             .is_some_and(|store| store.is_replicating(&self.0, view, ledger, cluster.replicas))
     }
 
-    fn ended_while_replicating(&self, cluster: &ErasedCheckInput<'_>) -> bool {
-        let view = ClusterView::<L>::new(cluster.world, cluster.nodes, cluster.cluster_index);
-        let ledger = &cluster.metrics.common.ledger;
-        L::KEY_VALUE.is_some_and(|store| {
-            store.ended_while_replicating(&self.0, view, ledger, cluster.replicas)
-        })
-    }
-
     fn outage(&self, cluster: &ErasedCheckInput<'_>) -> Option<&'static str> {
-        let view = ClusterView::<L>::new(cluster.world, cluster.nodes, cluster.cluster_index);
+        let view = cluster.view::<L>();
         L::KEY_VALUE?.outage(&self.0, view, &cluster.metrics.common.ledger)
     }
 }
@@ -195,6 +185,8 @@ pub trait DynInvariant: Any + Debug {
     fn is_final_audit(&self) -> bool {
         false
     }
+    /// See [`Invariant::can_recover`].
+    fn can_recover(&self) -> bool;
     /// Whether the invariant is vacuous without client operations.
     fn requires_operations(&self) -> bool;
     /// Whether the invariant holds so far. Always true for a cluster of another lab.
@@ -240,6 +232,10 @@ impl<L: Lab> DynInvariant for Typed<L, L::Invariant> {
         self.0.is_final_audit()
     }
 
+    fn can_recover(&self) -> bool {
+        self.0.can_recover()
+    }
+
     fn requires_operations(&self) -> bool {
         false
     }
@@ -249,7 +245,8 @@ impl<L: Lab> DynInvariant for Typed<L, L::Invariant> {
     }
 
     fn awaits_work_in_flight(&self, cluster: &ErasedCheckInput<'_>) -> bool {
-        downcast_input::<L>(cluster).is_some_and(|cluster| self.0.awaits_work_in_flight(cluster))
+        downcast_input::<L>(cluster)
+            .is_some_and(|observed| self.0.awaits_work_in_flight(observed, cluster.view()))
     }
 
     fn vacuous_reason(&self, cluster: &ErasedCheckInput<'_>) -> Option<&'static str> {
@@ -284,6 +281,10 @@ fn downcast_input<'a, L: Lab>(cluster: &ErasedCheckInput<'a>) -> Option<Observed
 impl DynInvariant for ClientInvariant {
     fn is_checked_at_end(&self) -> bool {
         Self::is_checked_at_end(*self)
+    }
+
+    fn can_recover(&self) -> bool {
+        *self != Self::Linearizable
     }
 
     fn requires_operations(&self) -> bool {

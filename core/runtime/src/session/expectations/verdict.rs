@@ -157,6 +157,11 @@ impl VerdictInput<'_> {
         if self.lacks_first_latency(reading) {
             return Some(String::from("The metric has no samples: no request succeeded"));
         }
+        if self.resolved.is_some_and(|resolved| !resolved.invariant.can_recover())
+            && let Some(problem) = super::untracked_recovery(self.expectation, decision.holds)
+        {
+            return Some(String::from(problem));
+        }
         let gap = match self.monitor.operator() {
             // The monitor of `sometimes` is only shown states that exercised the assertion.
             TemporalOperator::Sometimes if self.monitor.has_samples() => None,

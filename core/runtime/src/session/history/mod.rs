@@ -11,8 +11,8 @@
 //! visits, is bounded. An exhausted budget gives an unknown result, which does not count as a pass.
 //!
 //! Every prefix of a linearizable history is linearizable, and no later operation can repair a
-//! violation. `always` and `eventually` therefore have the verdict of the whole history. Only
-//! `sometimes` differs: after a violation it depends on the prefixes, which are not checked.
+//! violation. `always` therefore has the verdict of the whole history. After a violation,
+//! `sometimes` and `eventually` would depend on parts of the history, which are not checked.
 //!
 //! The [crate root](crate) and the [`session`](crate::session) module define *expectation*,
 //! *verdict* and *truncated*.
@@ -22,7 +22,7 @@ pub mod file_check;
 pub mod view_model;
 mod violation;
 
-use super::expectations::undecided_reason;
+use super::expectations::{undecided_reason, untracked_recovery};
 use super::run::Run;
 use super::view_model::{Verdict, VerdictBasis};
 use crate::lab::Process;
@@ -53,6 +53,55 @@ pub struct CheckedHistory {
     has_scans: bool,
     /// Number of reads at past timestamps, which are excluded from the history.
     historical_reads: u64,
+    missing_evidence: Option<MissingEvidence>,
+}
+
+/// The reason why even a broken store would have produced a linearizable history.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum MissingEvidence {
+    Operations,
+    Responses,
+    ReadOfWrittenKey,
+}
+
+impl MissingEvidence {
+    /// `may_omit_reads` says whether the clients requested reads that a history need not contain:
+    /// those at past timestamps, and scans, which appear only once they are answered.
+    fn find(history: &History, may_omit_reads: bool) -> Option<Self> {
+        let is_answered =
+            |operation: &Operation| !is_initial_write(operation) && operation.was_executed();
+        // A scenario that only writes passes, with the remark "no reads". If it does read, the user
+        // takes a pass for a statement about those reads, so one of them must have been checked.
+        let has_requested_read = may_omit_reads || !history.is_write_only();
+        if history.operations.is_empty() {
+            Some(Self::Operations)
+        } else if !history.operations.iter().any(is_answered) {
+            Some(Self::Responses)
+        } else if has_requested_read && !history.has_read_of_written_key() {
+            Some(Self::ReadOfWrittenKey)
+        } else {
+            None
+        }
+    }
+
+    fn reason(self) -> &'static str {
+        match self {
+            Self::Operations => "No client issued an operation, so there is no history to check.",
+            Self::Responses => "No client received a response, so there is no history to check.",
+            Self::ReadOfWrittenKey => {
+                "No read of a written key was answered, so a stale or lost value could not show."
+            }
+        }
+    }
+}
+
+/// The result of checking one history. The variants are ordered from worst to best.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Finding {
+    Violated,
+    BudgetExhausted,
+    Untested(MissingEvidence),
+    Linearizable,
 }
 
 /// Work units charged for reading one trace event, or for loading one operation into a checker.
@@ -97,8 +146,18 @@ impl HistoryChecker {
                     LinearizabilityChecker::new(history.into(), ModelKind::Store, BUDGET)
             {
                 let has_scans = self.extractor.has_scans();
-                self.checked
-                    .insert(0, CheckedHistory { cluster, checker, has_scans, historical_reads });
+                let missing_evidence =
+                    MissingEvidence::find(checker.history(), has_scans || historical_reads > 0);
+                self.checked.insert(
+                    0,
+                    CheckedHistory {
+                        cluster,
+                        checker,
+                        has_scans,
+                        historical_reads,
+                        missing_evidence,
+                    },
+                );
             }
             if work == 0 {
                 return None;
@@ -137,18 +196,12 @@ impl CheckedHistory {
         &self.checker
     }
 
-    /// Whether any client got a response other than a failure. Otherwise the history is vacuously
-    /// linearizable.
-    fn has_responses(&self) -> bool {
-        let mut operations = self.history().operations.iter();
-        operations.any(|operation| !is_initial_write(operation) && operation.was_executed())
-    }
-
-    /// Whether the history is linearizable; `None` if the budget ran out. A history without
-    /// responses yields `false`, so that a run that tested nothing cannot pass.
-    fn holds(&self) -> Option<bool> {
-        let holds = view_model::is_linearizable(self.checker.verdict());
-        holds.map(|holds| holds && self.has_responses())
+    fn finding(&self) -> Finding {
+        match view_model::is_linearizable(self.checker.verdict()) {
+            Some(true) => self.missing_evidence.map_or(Finding::Linearizable, Finding::Untested),
+            Some(false) => Finding::Violated,
+            None => Finding::BudgetExhausted,
+        }
     }
 
     /// The drawing of the operations on `key`, in simulated time. See [`view_model::history_view`].
@@ -183,20 +236,17 @@ impl CheckedHistory {
     }
 
     fn base_reason(&self, trace: &Trace<Process>) -> String {
-        match (self.holds(), self.checker.violation()) {
-            (_, Some(violation)) => violation::describe_violation(self.history(), violation, trace),
-            (Some(true), None) if self.has_scans => format!(
+        match self.finding() {
+            Finding::Violated => self.checker.violation().map_or_else(String::new, |violation| {
+                violation::describe_violation(self.history(), violation, trace)
+            }),
+            Finding::Linearizable if self.has_scans => format!(
                 "{} Scans are checked as independent single-key reads, not as snapshots.",
                 view_model::linearizable_reason(self.history())
             ),
-            (Some(true), None) => view_model::linearizable_reason(self.history()).into(),
-            (Some(false), None) if self.history().operations.is_empty() => {
-                String::from("No client issued an operation, so there is no history to check.")
-            }
-            (Some(false), None) => {
-                String::from("No client received a response, so there is no history to check.")
-            }
-            (None, None) => {
+            Finding::Linearizable => view_model::linearizable_reason(self.history()).into(),
+            Finding::Untested(missing) => missing.reason().into(),
+            Finding::BudgetExhausted => {
                 let work = self.checker.search_cost().work;
                 format!("The checker exhausted its budget after {work} steps without a result.")
             }
@@ -228,14 +278,24 @@ impl CheckedHistory {
     /// The short form of the result that a verdict shows as its measurement.
     fn summary(&self) -> String {
         let count = shardlab_base::number::pluralize(self.operation_count(), "operation");
-        match self.holds() {
-            _ if self.history().operations.is_empty() => String::from("no operations"),
-            Some(false) if !self.has_responses() => format!("{count}, none answered"),
-            Some(true) if !self.history().has_reads() => format!("{count}, no reads, linearizable"),
-            Some(true) => format!("{count}, linearizable"),
-            Some(false) => format!("{count}, not linearizable"),
-            None => format!("{count}, result unknown"),
+        let result = match self.finding() {
+            Finding::Untested(MissingEvidence::Operations) => String::from("no operations"),
+            Finding::Untested(MissingEvidence::Responses) => format!("{count}, none answered"),
+            Finding::Untested(MissingEvidence::ReadOfWrittenKey) => {
+                format!("{count}, no write read back")
+            }
+            Finding::Linearizable if !self.history().has_reads() => {
+                format!("{count}, no reads, linearizable")
+            }
+            Finding::Linearizable => format!("{count}, linearizable"),
+            Finding::Violated => format!("{count}, not linearizable"),
+            Finding::BudgetExhausted => format!("{count}, result unknown"),
+        };
+        if self.historical_reads == 0 {
+            return result;
         }
+        let reads = shardlab_base::number::pluralize(self.historical_reads, "read");
+        format!("{result}; not checked: {reads} at past timestamps")
     }
 }
 
@@ -284,8 +344,7 @@ pub fn verdict(
         }
         verdict.holds = Some(false);
         verdict.measured = String::from("no operations");
-        verdict.reason =
-            String::from("No client issued an operation, so there is no history to check.");
+        verdict.reason = MissingEvidence::Operations.reason().into();
         return verdict;
     };
     verdict_of_history(verdict, expectation, reported, trace, run)
@@ -300,15 +359,14 @@ fn verdict_of_history(
     run: &Run,
 ) -> Verdict {
     verdict.measured = reported.summary();
-    // An unknown result or a history without responses satisfies neither the expectation nor its
-    // negation.
-    let holds = reported.holds().is_some_and(|holds| holds != expectation.negated);
-    verdict.holds = Some(reported.has_responses() && holds);
+    // An unknown result or an untested history satisfies neither the expectation nor its negation.
+    let expected = if expectation.negated { Finding::Violated } else { Finding::Linearizable };
+    verdict.holds = Some(reported.finding() == expected);
     verdict.reason = reported.reason(trace);
-    verdict.basis = match reported.holds() {
-        _ if !reported.has_responses() => VerdictBasis::Vacuous,
-        Some(_) => VerdictBasis::Measured,
-        None => VerdictBasis::BudgetExhausted,
+    verdict.basis = match reported.finding() {
+        Finding::Linearizable | Finding::Violated => VerdictBasis::Measured,
+        Finding::Untested(_) => VerdictBasis::Vacuous,
+        Finding::BudgetExhausted => VerdictBasis::BudgetExhausted,
     };
     if let Some(truncated) = run.truncation.filter(|_| reported.checker.violation().is_none()) {
         // A linearizable prefix says nothing about the rest of the run.
@@ -330,11 +388,19 @@ fn verdict_of_history(
             );
         }
     }
+    if verdict.basis == VerdictBasis::Measured
+        && let Some(problem) =
+            untracked_recovery(expectation, reported.finding() == Finding::Linearizable)
+    {
+        verdict.holds = Some(false);
+        verdict.basis = VerdictBasis::Vacuous;
+        verdict.reason = format!("{problem}. {}", verdict.reason);
+    }
     verdict
 }
 
-/// The history that decides a verdict: the first with a violation, else one with an unknown result,
-/// else one without responses, else any. Without a `target_cluster`, idle clusters are ignored.
+/// The history that decides a verdict: the first with the worst finding. Without a
+/// `target_cluster`, idle clusters are ignored.
 fn worst_history<'c>(
     checked: &'c [CheckedHistory],
     scenario: &Scenario,
@@ -342,16 +408,9 @@ fn worst_history<'c>(
 ) -> Option<&'c CheckedHistory> {
     let is_candidate = |history: &&CheckedHistory| match target_cluster {
         Some(name) => scenario.cluster(history.cluster).is_some_and(|spec| spec.name == name),
-        None => !history.history().operations.is_empty(),
+        None => !history.history().operations.is_empty() || history.historical_reads > 0,
     };
-    let candidates: Vec<&CheckedHistory> = checked.iter().filter(is_candidate).collect();
-    let find = |has_problem: fn(&CheckedHistory) -> bool| {
-        candidates.iter().copied().find(|history| has_problem(history))
-    };
-    find(|history| history.checker.violation().is_some())
-        .or_else(|| find(|history| history.holds().is_none()))
-        .or_else(|| find(|history| !history.has_responses()))
-        .or(candidates.first().copied())
+    checked.iter().filter(is_candidate).min_by_key(|history| history.finding())
 }
 
 /// Sequence numbers of the counterexample's trace events, which `call_ref` and `return_ref` hold:

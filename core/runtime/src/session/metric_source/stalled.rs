@@ -28,11 +28,12 @@ impl MetricSource<'_> {
     pub(in crate::session) fn worst_case(&self, name: &MetricName) -> Option<i64> {
         let value = self.evaluate(name)?.millionths;
         match name.keyword.as_str() {
-            // Each stalled request may fail, or may be slow enough to raise a latency alert.
-            "failed" | "unknown-commits" | "alerts" => {
+            // Each stalled request may fail, time out, return a partial result, or be slow enough
+            // to raise a latency alert.
+            "failed" | "unknown-commits" | "statement-timeouts" | "incomplete" | "alerts" => {
                 return Some(value.saturating_add(to_millionths(self.stalled_count(name))));
             }
-            "abort-rate" | "affected-directly" | "affected-indirectly" => {
+            "abort-rate" | "wasted" | "affected-directly" | "affected-indirectly" => {
                 return Some(self.highest_share(name, value));
             }
             "available" => return Some(self.lowest_availability(name).unwrap_or(value)),
@@ -102,11 +103,17 @@ impl MetricSource<'_> {
         self.backlogs(name).iter().map(|backlog| backlog.stalled).sum()
     }
 
-    /// The reason why a lab cannot tell the metric's present value, if there is one.
+    /// The reason why the metric's present value is unknown, if there is one.
     pub(in crate::session) fn unknown_value_reason(
         &self,
         name: &MetricName,
     ) -> Option<&'static str> {
+        // The fullest node has at least the mean load, so a ratio of zero means that there is no load.
+        if matches!(name.keyword.as_str(), "balance" | "load-cv")
+            && self.value_for_subject("balance", name) == Some(0)
+        {
+            return Some("no node holds a key");
+        }
         let Scope { clusters, object } = self.scope(name);
         clusters.into_iter().find_map(|cluster| {
             let metrics = self.metrics.clusters().get(cluster)?;

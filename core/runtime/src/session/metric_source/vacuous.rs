@@ -11,6 +11,7 @@ use super::{DisplayUnit, MetricSource};
 use crate::client;
 use crate::lab::metrics::ClusterMetrics;
 use crate::scenario::MetricName;
+use crate::scenario::keywords::find_metric;
 use alloc::vec::Vec;
 use shardlab_base::number::to_millionths;
 use shardlab_base::{NodeId, Time};
@@ -21,12 +22,14 @@ const START_UP: Time = Time(100_000);
 const NO_KEYS: &str = "no key was loaded or written";
 
 /// The metrics that are vacuous in a cluster without keys.
-const KEY_METRICS: [&str; 9] = [
+const KEY_METRICS: [&str; 11] = [
     "lost",
     "balance",
     "load-cv",
     "moved",
     "moved-keys",
+    "moved-bytes",
+    "copied",
     "unavailable",
     "unavailable-now",
     "unavailable-time",
@@ -89,7 +92,21 @@ impl MetricSource<'_> {
                 && !indexes.iter().any(|index| self.has_held_keys(*index, keyword));
             lacks_keys.then_some(NO_KEYS)
         };
-        client_reason().or_else(lab_reason).or_else(key_reason)
+        let operation_reason = || {
+            let is_idle = !per_cluster.iter().any(|metrics| metrics.client.has_requests());
+            (is_idle && self.is_raised_only_by_operations(name))
+                .then_some("no operation was requested")
+        };
+        client_reason().or_else(lab_reason).or_else(key_reason).or_else(operation_reason)
+    }
+
+    /// Whether the metric is zero, and would need a client operation to rise.
+    fn is_raised_only_by_operations(&self, name: &MetricName) -> bool {
+        // A new leader commits an entry of its own, so `committed` also rises without clients.
+        name.keyword != "committed"
+            && find_metric(self.scenario.labs, &name.keyword)
+                .is_some_and(|metric| metric.requires_operations)
+            && self.evaluate(name).is_some_and(|value| value.millionths == 0)
     }
 
     /// The indexes of the clusters that the metric's subject selects and that report the metric.

@@ -10,6 +10,7 @@ use crate::bugs::PartBug;
 use crate::padding::stored_rows;
 use crate::{Part, PartContext, PartResult, is_transient};
 use alloc::rc::Rc;
+use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
 use shardlab_sql::{SqlError, SqlState};
@@ -41,12 +42,15 @@ pub(super) struct Dumper {
     phase: Phase,
     /// The shard that is being read.
     shard: usize,
+    /// The query with which a table was last read.
+    last_query: Option<String>,
     dump: Dump,
 }
 
 impl Dumper {
     pub(super) fn start(spec: Rc<Backup>, cx: &mut PartContext<'_>) -> Self {
-        let mut dumper = Self { spec, phase: Phase::Begin, shard: 0, dump: Dump::new() };
+        let mut dumper =
+            Self { spec, phase: Phase::Begin, shard: 0, last_query: None, dump: Dump::new() };
         dumper.enter(Phase::Begin, cx);
         dumper
     }
@@ -63,7 +67,8 @@ impl Dumper {
             Phase::Begin if cx.config.has_bug(PartBug::BackupReadCommitted) => "begin".into(),
             Phase::Begin => "begin isolation level repeatable read, read only".into(),
             Phase::Read(table) => {
-                let query = select_all(&self.spec.tables[table], cx.catalog);
+                let query =
+                    self.last_query.insert(select_all(&self.spec.tables[table], cx.catalog));
                 format!("on shard s{} {query}", self.shard)
             }
             Phase::Rollback { .. } | Phase::Finish => "rollback".into(),
@@ -76,7 +81,7 @@ impl Dumper {
         if table + 1 < self.spec.tables.len() {
             return self.enter(Phase::Read(table + 1), cx);
         }
-        cx.trace(Event::Copied { shard: self.shard, keeps_snapshot: !self.spec.per_shard });
+        cx.trace(Event::Copied { shard: self.shard });
         self.shard += 1;
         if self.spec.per_shard {
             return self.enter(Phase::Rollback { has_failed: false }, cx);
@@ -112,6 +117,12 @@ impl Part for Dumper {
             }
             (_, Err(error)) => self.on_error(&error, cx),
             (Phase::Begin, Ok(_)) => self.enter(Phase::Read(0), cx),
+            // The reply has brought a newer catalog, so `rowid` may have named a declared column.
+            (Phase::Read(table), Ok(_))
+                if self.last_query != Some(select_all(&self.spec.tables[table], cx.catalog)) =>
+            {
+                self.enter(Phase::Read(table), cx);
+            }
             (Phase::Read(table), Ok(reply)) => {
                 self.dump[table].extend(stored_rows(&reply));
                 self.finish_table(table, cx);

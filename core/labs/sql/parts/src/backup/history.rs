@@ -112,6 +112,13 @@ impl History {
         }
     }
 
+    /// Whether a shard applied a change to the tables during `period`.
+    pub(super) fn has_write_during(&self, period: &Period) -> bool {
+        self.changes
+            .iter_from(0)
+            .any(|change| (period.start.seq..period.end.seq).contains(&change.seq))
+    }
+
     /// Whether the tables had the checksum `wanted` at some time in `period`.
     pub(super) fn had_state(
         &self,

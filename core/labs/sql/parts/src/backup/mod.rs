@@ -58,7 +58,7 @@ pub(super) const KIND: PartKind = PartKind {
     metrics: &[
         MetricDoc::time(
             "backup-time",
-            "duration of the longest completed backup",
+            "duration of the longest backup, including its failed attempts",
             "the backup took {value}",
         ),
         MetricDoc::count(
@@ -154,7 +154,7 @@ impl PartSpec for Backup {
 type Dump = Vec<Vec<Row>>;
 
 /// The query that reads the rows of `table` with their row IDs. A column of the table that is
-/// itself called `rowid` would make that name ambiguous, so the columns up to that one get aliases.
+/// itself called `rowid` would hide the row ID, so the columns up to that one get aliases.
 fn select_all(table: &str, catalog: &Catalog) -> String {
     let query = format!("select *, rowid from {}", super::shape::identifier(table));
     let namesake = catalog.table(table).and_then(|definition| definition.column_position("rowid"));
@@ -167,11 +167,9 @@ fn select_all(table: &str, catalog: &Catalog) -> String {
 #[derive(Debug)]
 enum Event {
     Started,
-    /// All tables have been read from `shard`. `keeps_snapshot` is true if the transaction stays
-    /// open for the next shard.
+    /// All tables have been read from `shard`.
     Copied {
         shard: usize,
-        keeps_snapshot: bool,
     },
     /// An error has ended this attempt, whose rows are discarded.
     Abandoned,
@@ -188,7 +186,7 @@ impl Payload for Event {
     fn describe(&self) -> String {
         match self {
             Self::Started => "begins a backup".into(),
-            Self::Copied { shard, .. } => format!("has backed up s{shard}"),
+            Self::Copied { shard } => format!("has backed up s{shard}"),
             Self::Abandoned => "abandons the backup after an error".into(),
             Self::Completed(dump, _) => {
                 format!("completes a backup of {}", pluralize(dump.iter().flatten().count(), "row"))

@@ -49,13 +49,13 @@ pub(super) struct BackupObserver {
     restorer: Restorer,
     /// The highest commit timestamp so far, on any table.
     last_commit: Timestamp,
-    /// When the current backup began.
-    started_at: Time,
-    /// The same point, relative to the commits.
+    /// When the first attempt of the unfinished backup began, if there is one.
+    unfinished_since: Option<Time>,
+    /// When the current attempt began, relative to the commits.
     start: Moment,
     copied_shards: usize,
-    /// The number of row versions that have been overwritten while the worker holds its snapshot
-    /// between shards, and that cannot be collected. `None` while it holds no such snapshot.
+    /// The number of row versions that have been overwritten while the worker holds one snapshot
+    /// for all shards, and that cannot be collected. `None` while it holds no such snapshot.
     pinned: Option<u64>,
     /// The highest value of `pinned`, whether or not its backup completed.
     peak_pinned: u64,
@@ -98,23 +98,22 @@ impl BackupObserver {
         self.worker = Some(meta.node);
         match event {
             Event::Started | Event::Abandoned => {
-                self.started_at = meta.at;
+                self.unfinished_since.get_or_insert(meta.at);
                 self.start = Moment { last_commit: self.last_commit, seq: meta.seq };
                 self.copied_shards = 0;
-                self.pinned = None;
+                let takes_snapshot = matches!(event, Event::Started) && !self.spec.per_shard;
+                self.pinned = takes_snapshot.then_some(0);
                 self.dump_catalogs = vec![Rc::clone(&self.catalog)];
             }
-            Event::Copied { shard, keeps_snapshot } => {
-                self.copied_shards = shard + 1;
-                self.pinned = if *keeps_snapshot { Some(self.pinned.unwrap_or(0)) } else { None };
-            }
+            Event::Copied { shard } => self.copied_shards = shard + 1,
             Event::Completed(dump, budget) => self.on_completed(meta, dump, *budget),
         }
     }
 
     fn on_completed(&mut self, meta: EventMeta, dump: &Dump, budget: BudgetRef) {
         self.pinned = None;
-        self.longest = self.longest.max(meta.at.since(self.started_at));
+        self.longest = self.longest_duration(meta.at);
+        self.unfinished_since = None;
         let catalogs = core::mem::take(&mut self.dump_catalogs);
         let restore = self.restorer.restore(dump, &catalogs, budget, meta.at);
         let period = Period {
@@ -124,6 +123,13 @@ impl BackupObserver {
         };
         let reads_abandoned_source = self.failover_seq.is_some_and(|seq| seq <= self.start.seq);
         self.completed.push(CompletedBackup { restore, period, reads_abandoned_source });
+    }
+
+    /// The duration of the longest backup with all its attempts. An unfinished one counts with its
+    /// age.
+    fn longest_duration(&self, now: Time) -> Duration {
+        let age = self.unfinished_since.map_or(Duration::ZERO, |start| now.since(start));
+        self.longest.max(age)
     }
 
     fn on_redirected(&mut self, seq: u32, redirected: &Redirected) {
@@ -166,6 +172,10 @@ impl BackupObserver {
             return Verdict::Untested("the backup was empty");
         }
         let mut text = format!("{} restored from one snapshot", pluralize(restore.rows, "row"));
+        // Any way of copying idle tables yields a snapshot, so the pass then says less.
+        if !self.history.has_write_during(period) {
+            text += "; no write overlapped the backup";
+        }
         if let Some(error) = &restore.discrepancy_error {
             text += &format!("; the `discrepancy` query failed: {}", error.message);
         }
@@ -201,12 +211,35 @@ impl Observer for BackupObserver {
         }
     }
 
-    fn metric(&self, keyword: &str, _: Time) -> Option<Number> {
+    fn metric(&self, keyword: &str, now: Time) -> Option<Number> {
         match keyword {
-            "backup-time" => (!self.completed.is_empty()).then(|| Number::time(self.longest.0)),
+            "backup-time" => {
+                (!self.completed.is_empty()).then(|| Number::time(self.longest_duration(now).0))
+            }
             "restored-rows" => Some(Number::count(self.restorer.restored_rows)),
             "restore-discrepancy" => self.restorer.discrepancy(),
             "pinned-versions" => Some(Number::count(self.peak_pinned)),
+            _ => None,
+        }
+    }
+
+    fn unknown_value_reason(&self, keyword: &str) -> Option<&'static str> {
+        let is_unfinished = self.completed.is_empty() || self.unfinished_since.is_some();
+        let has_failed = |backup: &CompletedBackup| {
+            backup.restore.checksum.is_err() || backup.restore.discrepancy_error.is_some()
+        };
+        match keyword {
+            "restore-discrepancy" if self.spec.discrepancy.is_none() => None,
+            "restore-discrepancy" if self.completed.iter().any(has_failed) => {
+                Some("a restore or its `discrepancy` query failed")
+            }
+            "restore-discrepancy" if self.restorer.discrepancy().is_none() => {
+                Some("a backup was never compared")
+            }
+            "backup-time" if is_unfinished => Some("a backup has not completed"),
+            "pinned-versions" if self.completed.is_empty() && self.copied_shards == 0 => {
+                Some("a backup has not read a shard")
+            }
             _ => None,
         }
     }

@@ -5,6 +5,9 @@
 //! the total balance less its initial value returns 10 if the backup has caught only the credit of
 //! a transfer of 10.
 //!
+//! That database has only the tables of the backup. A query of any other table fails, because an
+//! empty table in its place would yield a meaningless number.
+//!
 //! The crate root defines *row ID* and *reference table*.
 
 use super::history::{Checksum, checksum};
@@ -57,7 +60,9 @@ impl Restorer {
         let mut checksum = Ok(Wrapping(0));
         let mut discrepancy_error = None;
         for catalog in catalogs.iter().rev() {
-            let mut database = Cluster::unsharded(catalog);
+            let mut restored_catalog = Catalog::clone(catalog);
+            restored_catalog.tables.retain(|name, _| self.spec.tables.contains(name));
+            let mut database = Cluster::unsharded(&restored_catalog);
             database.set_budget(budget);
             database.set_wall_clock(now);
             checksum = self.load(dump, catalog, &mut database);

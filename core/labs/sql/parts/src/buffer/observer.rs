@@ -246,13 +246,9 @@ impl BufferObserver {
     }
 
     /// The longest delay of a batch. An unfinished batch counts with its age, so that a stuck
-    /// buffer does not seem fast. The delay is zero until a flush has succeeded.
+    /// buffer does not seem fast.
     fn flush_delay(&self, now: Time) -> Duration {
-        if self.flushes == 0 {
-            Duration::ZERO
-        } else {
-            self.longest_delay.max(self.oldest_batch_age(now))
-        }
+        self.longest_delay.max(self.oldest_batch_age(now))
     }
 
     /// Whether a batch has waited, or has been in flight, for far longer than the flush interval.

@@ -24,7 +24,7 @@ use crate::keyed::Key;
 use crate::observer::{MetricLine, status_of_metrics};
 use crate::shape::Equalities;
 use crate::{AppliedRequest, Observation, Observer, Status, Tables, Verdict};
-use alloc::collections::VecDeque;
+use alloc::collections::{BTreeMap, VecDeque};
 use alloc::format;
 use alloc::rc::Rc;
 use core::ops::Range;
@@ -111,11 +111,11 @@ pub(super) struct CacheObserver {
     recent_fetches: VecDeque<Time>,
     invalidations: CowLog<Invalidation>,
     totals: Totals,
-    /// The time of the earliest write that a checked hit could have lacked, because it changed the
-    /// hit's row in the cached columns.
-    first_write_at: Option<Time>,
-    /// The time of the latest hit or miss.
-    last_read_at: Time,
+    /// For each key, the time of the earliest write that a checked hit could have lacked, because it
+    /// changed the hit's row in the cached columns.
+    first_writes: Rc<BTreeMap<Key, Time>>,
+    /// Whether some key was read more than one TTL after its entry in `first_writes`.
+    has_late_read: bool,
     /// Whether a value was staler than the invariant allows, but may have come from a lagging
     /// index.
     has_doubtful_value: bool,
@@ -132,8 +132,8 @@ impl CacheObserver {
             recent_fetches: VecDeque::new(),
             invalidations: CowLog::default(),
             totals: Totals::default(),
-            first_write_at: None,
-            last_read_at: Time::ZERO,
+            first_writes: Rc::default(),
+            has_late_read: false,
             has_doubtful_value: false,
             violation: None,
         }
@@ -143,14 +143,19 @@ impl CacheObserver {
         self.totals.hits > 0 && self.totals.unchecked_hits == self.totals.hits
     }
 
-    /// Whether the reads ended before any hit could have violated the invariant. A hit is too stale
-    /// only if it lacks a write that is older than the TTL. A late miss counts as evidence, because
-    /// an entry that never expired would have made it a hit.
-    fn have_reads_ended_early(&self) -> bool {
-        let is_within_ttl = |write: Time| self.last_read_at <= write + self.spec.ttl;
-        // Leases forbid a stale set at once, but a set can be stale only after an invalidation.
-        let are_leases_tested = self.spec.has_leases && !self.invalidations.is_empty();
-        !are_leases_tested && self.first_write_at.is_some_and(is_within_ttl)
+    /// A hit is too stale only if it lacks a write to its own key that is older than the TTL. A late
+    /// miss is evidence too, because an entry that never expired would have made it a hit.
+    fn on_read(&mut self, at: Time, key: &Key) {
+        self.has_late_read |=
+            self.first_writes.get(key).is_some_and(|write| at > *write + self.spec.ttl);
+    }
+
+    /// Leases forbid a stale set at once, but a set can be stale only after an invalidation of its key.
+    fn are_leases_tested(&self) -> bool {
+        self.spec.has_leases
+            && self.invalidations.iter_from(0).any(|invalidation| {
+                self.first_writes.keys().any(|key| invalidation.written.affects(key))
+            })
     }
 
     /// The number of cacheable reads, however they were answered.
@@ -159,21 +164,25 @@ impl CacheObserver {
     }
 
     fn on_event(&mut self, meta: EventMeta, event: &Event) {
-        if matches!(event, Event::Hit(_) | Event::Fetching { .. } | Event::Coalesced(_)) {
-            self.last_read_at = meta.at;
-        }
         match event {
             Event::Fetching { read, equalities, replica_lag } => {
+                self.on_read(meta.at, &Key::new(equalities));
                 self.on_fetching(meta.at, *read, equalities, *replica_lag);
             }
             Event::Fetched(fill) => self.update_fetch(fill, |fetch| fetch.fetched_at = meta.at),
             Event::Stored(fill) => self.on_stored(meta, fill),
-            Event::Hit(fill) => self.on_hit(meta, fill),
+            Event::Hit(fill) => {
+                self.on_hit(meta, fill);
+                self.on_read(meta.at, &fill.key);
+            }
             Event::Invalidated(written) => {
                 self.invalidations.push(Invalidation { event: meta, written: written.clone() });
             }
             Event::Served(_) => self.totals.served += 1,
-            Event::Coalesced(_) => self.totals.coalesced += 1,
+            Event::Coalesced(key) => {
+                self.totals.coalesced += 1;
+                self.on_read(meta.at, key);
+            }
             Event::Evicted(_) => self.totals.evictions += 1,
             Event::Refused(_) => {}
         }
@@ -294,8 +303,12 @@ impl CacheObserver {
             self.totals.unchecked_hits += 1;
             return;
         }
-        let written_at = self.history.last_relevant_write(&fetch.key, fill).map(|write| write.at);
-        self.first_write_at = [self.first_write_at, written_at].into_iter().flatten().min();
+        if !self.has_late_read
+            && !self.first_writes.contains_key(&fill.key)
+            && let Some(write) = self.history.last_relevant_write(&fetch.key, fill)
+        {
+            Rc::make_mut(&mut self.first_writes).insert(fill.key.clone(), write.at);
+        }
         let Some(since) = since else { return };
 
         // The hit is stale. If the entry itself is young enough, an index may be at fault instead.
@@ -370,14 +383,14 @@ impl Observer for CacheObserver {
                 Verdict::Untested("an outdated value may come from an asynchronous index")
             }
             None if hits == 0 => Verdict::Untested("no read hit the cache"),
-            None if self.first_write_at.is_none() && unchecked_hits > 0 => Verdict::Untested(
+            None if self.first_writes.is_empty() && unchecked_hits > 0 => Verdict::Untested(
                 "a view, partition, schema change or whole-row value left the hits unchecked",
             ),
-            None if self.first_write_at.is_none() => {
+            None if self.first_writes.is_empty() => {
                 Verdict::Untested("no hit followed a change to its row in the cached columns")
             }
-            None if self.have_reads_ended_early() => Verdict::Untested(
-                "the reads ended within one TTL of the first change to a cached row",
+            None if !self.has_late_read && !self.are_leases_tested() => Verdict::Untested(
+                "the reads of each changed row ended within one TTL of its first change",
             ),
             None => {
                 let checked = pluralize(hits - unchecked_hits, "hit");

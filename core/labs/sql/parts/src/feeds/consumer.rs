@@ -170,6 +170,14 @@ impl Sink for Consumer {
 }
 
 impl PartSpec for Consumer {
+    fn written_table(&self, _: &str) -> Option<&str> {
+        None
+    }
+
+    fn source_table(&self, _: &str) -> &str {
+        &self.subscription.source
+    }
+
     fn misconfiguration(&self, cluster: &ClusterOptions) -> Option<String> {
         self.subscription.misconfiguration(cluster)
     }

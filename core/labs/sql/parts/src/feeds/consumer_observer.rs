@@ -231,6 +231,16 @@ impl Observer for ConsumerObserver {
         self.progress.metric(keyword, now)
     }
 
+    fn unknown_value_reason(&self, keyword: &str) -> Option<&'static str> {
+        match keyword {
+            "consumer-lag" | "consumer-backlog" if self.standby_changes > 0 => {
+                Some("a consumer's feed lacks the changes to the promoted standby")
+            }
+            "consumer-lag" | "consumer-backlog" => self.progress.uncounted_work_reason(),
+            _ => None,
+        }
+    }
+
     fn is_backfilling(&self) -> bool {
         !self.progress.cursor.is_backfilled()
     }

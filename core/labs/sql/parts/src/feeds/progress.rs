@@ -243,6 +243,17 @@ impl Progress {
         })
     }
 
+    /// The reason why the lag and the backlog may omit some of the remaining work, if there is one.
+    pub(super) fn uncounted_work_reason(&self) -> Option<&'static str> {
+        if !self.cursor.is_backfilled() {
+            Some("a backfill has not completed, and its rows are not counted")
+        } else if !self.cursor.is_promoted && !self.catalog.tables.contains_key(&self.source) {
+            Some("the source table was renamed or dropped")
+        } else {
+            None
+        }
+    }
+
     pub(super) fn status(&self, now: Time) -> Status {
         vec![
             ("Source", self.source.clone()),

@@ -117,6 +117,14 @@ fn parse_standby(name: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<d
 }
 
 impl PartSpec for Standby {
+    fn written_table(&self, _: &str) -> Option<&str> {
+        Some(&self.copy)
+    }
+
+    fn source_table(&self, _: &str) -> &str {
+        &self.subscription.source
+    }
+
     fn misconfiguration(&self, cluster: &ClusterOptions) -> Option<String> {
         if cluster.groups == 1 {
             return Some("a standby would fail together with its source; use `2 groups`".into());

@@ -229,8 +229,13 @@ impl Observer for StandbyObserver {
 
     fn unknown_value_reason(&self, keyword: &str) -> Option<&'static str> {
         let awaits_write = self.source_seen_at.is_some() && self.recovered_at.is_none();
-        (keyword == "standby-recovery-time" && awaits_write)
-            .then_some("the promoted standby has not received a write")
+        match keyword {
+            "standby-recovery-time" if awaits_write => {
+                Some("the promoted standby has not received a write")
+            }
+            "consumer-lag" | "consumer-backlog" => self.progress.uncounted_work_reason(),
+            _ => None,
+        }
     }
 
     /// Surviving the loss of the source is the purpose of a standby.

@@ -118,6 +118,8 @@ pub(super) struct HotObserver {
 /// The counts behind the metrics and the status.
 #[derive(Clone, Debug, Default)]
 struct Stats {
+    /// Whether a window has closed since the detector counted its first request.
+    has_closed_window: bool,
     /// The hottest key of the latest window.
     hottest: Option<HotKey>,
     /// Every key that has ever been reported as hot.
@@ -162,11 +164,15 @@ impl HotObserver {
             HotEvent::Unchecked => self.counters.on_unchecked_statement(),
             HotEvent::WindowClosed(hot) => {
                 self.detection.close_window(hot, self.spec.threshold, meta.seq);
+                stats.has_closed_window |= self.detector.is_some();
                 stats.hottest = hot.first().cloned();
             }
             HotEvent::Detected(hot) => _ = stats.detected.insert(hot.key.clone()),
             HotEvent::Switching(key) => {
-                stats.switches.insert(key.clone(), Switch::Running { since: meta.at });
+                // A switch that begins again after a crash keeps its original start.
+                if !matches!(stats.switches.get(key), Some(Switch::Running { .. })) {
+                    stats.switches.insert(key.clone(), Switch::Running { since: meta.at });
+                }
             }
             HotEvent::Switched(key) => {
                 let switch = stats.switches.insert(key.clone(), Switch::Finished);
@@ -280,6 +286,11 @@ impl Observer for HotObserver {
             }
             _ => return None,
         })
+    }
+
+    fn unknown_value_reason(&self, keyword: &str) -> Option<&'static str> {
+        (keyword == "hot-keys" && self.spec.detects_keys() && !self.stats.has_closed_window)
+            .then_some("a detector has closed no window with requests")
     }
 
     fn verdict(&self, keyword: &str, tables: Tables<'_>) -> Option<Verdict> {

@@ -16,10 +16,10 @@ use crate::kind::{BackgroundWork, option_help};
 use crate::shape::{identifier, literal};
 use crate::{ClusterOptions, Observer, Part, PartContext, PartKind, PartResult, PartSpec};
 use alloc::boxed::Box;
-use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
+use alloc::{format, vec};
 use shardlab_base::text::{InvariantDoc, MetricDoc, ParseResult, Reader};
 use shardlab_base::{Duration, command_doc};
 use shardlab_sql::value::Row;
@@ -77,6 +77,8 @@ pub(super) struct ExpirySpec {
     pub(super) table: Rc<str>,
     /// The time column from which a row's age counts.
     pub(super) column: String,
+    /// The query for the ID and the time of each row, to which a poll adds its cutoff.
+    query: String,
     pub(super) ttl: Duration,
     /// The most rows that one DELETE removes.
     batch: usize,
@@ -97,12 +99,17 @@ fn parse(table: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<dyn Part
         }
     }
     let Some(ttl) = ttl else { return reader.expected_next("a lifetime, as in `, ttl 1s`") };
-    Ok(Rc::new(ExpirySpec { table, column: column.into(), ttl, batch, poll }))
+    let query = format!("select rowid, {} from {}", identifier(column), identifier(&table));
+    Ok(Rc::new(ExpirySpec { table, column: column.into(), query, ttl, batch, poll }))
 }
 
 impl PartSpec for ExpirySpec {
     fn misconfiguration(&self, cluster: &ClusterOptions) -> Option<String> {
         (cluster.workers == 0).then(|| "row expiry runs on a worker; add `1 worker`".into())
+    }
+
+    fn user_statements(&self) -> Vec<&String> {
+        vec![&self.query]
     }
 
     fn start(self: Rc<Self>, cx: &mut PartContext<'_>) -> Option<Box<dyn Part>> {
@@ -131,10 +138,9 @@ impl Expiry {
         if !cx.is_on_duty() {
             return cx.set_timer(SELECT, self.spec.poll);
         }
-        let (table, column) = (identifier(&self.spec.table), identifier(&self.spec.column));
+        let (query, column) = (&self.spec.query, identifier(&self.spec.column));
         let (cutoff, batch) = (self.cutoff.literal(self.spec.ttl, cx.now()), self.spec.batch);
-        let sql =
-            format!("select rowid, {column} from {table} where {column} < {cutoff} limit {batch}");
+        let sql = format!("{query} where {column} < {cutoff} limit {batch}");
         cx.execute(SESSION, sql, SELECT);
     }
 
@@ -163,6 +169,11 @@ impl Part for Expiry {
     fn on_result(&mut self, token: u64, result: PartResult, cx: &mut PartContext<'_>) {
         self.cutoff.has_found_table |= result.is_ok();
         match (token, result) {
+            // The check follows the SELECT, because its reply brings the catalog up to date.
+            (SELECT, Ok(_)) if cx.is_row_id_hidden(&self.spec.table) => cx.report_error(format!(
+                "expire {}: the column `rowid` hides the row IDs that expiry needs",
+                self.spec.table
+            )),
             (SELECT, Ok(reply)) if !reply.rows.is_empty() => return self.delete(&reply.rows, cx),
             (DELETE_FULL_BATCH, Ok(_)) => return self.select(cx),
             (_, Ok(_)) => {}

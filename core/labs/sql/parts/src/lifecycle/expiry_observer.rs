@@ -10,12 +10,15 @@
 //! `expiry-lag` includes the rows that are still waiting for their deletion. It would otherwise
 //! stay low for as long as the worker is down.
 //!
-//! The crate root defines *observer* and *untested*.
+//! Once a standby has replaced the table, the lag is that of the standby's rows. Deletions are
+//! checked in both tables, because the worker learns of the promotion a little later.
+//!
+//! The crate root defines *observer*, *standby* and *untested*.
 
 use super::expiry::ExpirySpec;
 use super::{age_of, is_unreadable_time};
 use crate::tables::is_repeated_report;
-use crate::{Observation, Observer, Status, Tables, Verdict};
+use crate::{Observation, Observer, Redirected, Status, Tables, Verdict};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -57,24 +60,44 @@ fn has_cascading_parent(table: &Table, row: &Row, parents: &BTreeSet<String>) ->
     })
 }
 
+/// A table or partition from which rows expire.
+#[derive(Clone, Debug)]
+struct Target {
+    /// The table that stores the rows, which for a partition is its root.
+    table: Rc<Table>,
+    /// The position of the time column.
+    column: usize,
+}
+
+impl Target {
+    /// The time from which the age of a stored row counts, or `None` if the row never expires.
+    fn time_of<'r>(&self, row: &'r Row) -> Option<&'r Value> {
+        if let Some(partition) = &self.table.target_partition
+            && !self.table.partitions.is_within(self.table.leaf_partition(row)?, partition)
+        {
+            return None;
+        }
+        row.get(self.column).filter(|time| !time.is_null() && !is_unreadable_time(time))
+    }
+}
+
 /// Checks `safe-expiry`, and measures how many rows expired and how late.
 #[derive(Clone, Debug)]
 pub(super) struct ExpiryObserver {
     spec: Rc<ExpirySpec>,
-    /// The table that stores the rows, which differs if the part names one of its partitions.
-    table: Option<Rc<Table>>,
-    /// The tables from which the expiry of a row can delete rows, including `table` itself.
-    cascade_targets: Rc<BTreeSet<String>>,
-    /// The position of the time column in the current schema.
-    column: Option<usize>,
+    catalog: Rc<Catalog>,
+    /// The name of the promoted standby that has replaced the table.
+    standby: Option<Rc<str>>,
+    /// The table whose rows expire now. `None` if it or its time column is missing.
+    target: Option<Target>,
     /// The number of stored rows with each time that can expire.
     rows_by_time: Rc<BTreeMap<Value, i64>>,
-    /// Whether the table or its time column lost its name while some rows had yet to expire.
+    /// Whether the table or its time column has lost its name, so that rows may wait unseen.
     has_lost_track: bool,
     deleted: u64,
     /// The deleted rows whose age is unknown, or that a cascade may have deleted.
     unchecked: u64,
-    /// The age of the oldest row among the checked deletions.
+    /// The highest age that a row had reached when the stored rows last changed.
     max_age: Duration,
     violation: Option<Verdict>,
 }
@@ -83,9 +106,9 @@ impl ExpiryObserver {
     pub(super) fn new(spec: Rc<ExpirySpec>) -> Self {
         Self {
             spec,
-            table: None,
-            cascade_targets: Rc::default(),
-            column: None,
+            catalog: Rc::default(),
+            standby: None,
+            target: None,
             rows_by_time: Rc::default(),
             has_lost_track: false,
             deleted: 0,
@@ -95,18 +118,14 @@ impl ExpiryObserver {
         }
     }
 
-    /// The table whose stored rows are counted. There is none if the part names a partition,
-    /// because the rows of the other partitions never expire.
-    fn counted_table(&self) -> Option<Rc<Table>> {
-        self.table.clone().filter(|table| table.target_partition.is_none())
+    fn find_target(&self) -> Option<Target> {
+        let table = self.catalog.table(self.standby.as_ref().unwrap_or(&self.spec.table))?;
+        Some(Target { column: table.column_position(&self.spec.column)?, table })
     }
 
     /// Adds a row to `rows_by_time` if `sign` is 1, or removes it if `sign` is -1.
     fn count_row(&mut self, row: Option<&Row>, sign: i64) {
-        let time = row.zip(self.column).and_then(|(row, column)| row.get(column));
-        let Some(time) = time.filter(|time| !time.is_null() && !is_unreadable_time(time)) else {
-            return;
-        };
+        let Some(time) = row.and_then(|row| self.target.as_ref()?.time_of(row)) else { return };
         let rows_by_time = Rc::make_mut(&mut self.rows_by_time);
         let count = rows_by_time.entry(time.clone()).or_default();
         *count += sign;
@@ -115,47 +134,33 @@ impl ExpiryObserver {
         }
     }
 
-    fn on_committed(&mut self, shard: usize, changes: &[Rc<Change>]) {
-        let table = self.counted_table().filter(|table| !is_repeated_report(table, shard));
-        let Some(table) = table else { return };
+    fn on_committed(&mut self, now: Time, shard: usize, changes: &[Rc<Change>]) {
+        let target = self.target.clone().filter(|target| !is_repeated_report(&target.table, shard));
+        let Some(Target { table, .. }) = target else { return };
+        // An overdue row counts even if the application deletes or refreshes it before the worker.
+        self.max_age = self.peak_age(now);
         for change in changes.iter().filter(|change| *change.table == *table.name) {
             self.count_row(change.before.as_ref(), -1);
             self.count_row(change.after.row(), 1);
         }
     }
 
-    /// The longest time for which a row has outlived its TTL, whether or not it was deleted since.
-    fn lag(&self, now: Time) -> Option<Number> {
+    /// The highest age that any row has reached, whether or not it was deleted since.
+    fn peak_age(&self, now: Time) -> Duration {
         let oldest_stored = self.rows_by_time.keys().next();
-        let stored_age = oldest_stored.map_or(Duration::ZERO, |time| age_of(time, now));
-        let lag = self.max_age.max(stored_age).0.saturating_sub(self.spec.ttl.0);
+        self.max_age.max(oldest_stored.map_or(Duration::ZERO, |time| age_of(time, now)))
+    }
+
+    /// The longest time for which a row has outlived its TTL.
+    fn lag(&self, now: Time) -> Option<Number> {
+        let lag = self.peak_age(now).0.saturating_sub(self.spec.ttl.0);
         (self.deleted > 0 || lag > 0).then(|| Number::time(lag))
     }
-}
 
-impl Observer for ExpiryObserver {
-    fn observe(&mut self, _: EventMeta, observation: Observation<'_>) {
-        if let Observation::Catalog(catalog) = observation {
-            let table = catalog.table(&self.spec.table);
-            self.column = table.as_ref().and_then(|table| table.column_position(&self.spec.column));
-            let targets = table.as_deref().map(|table| cascade_targets(catalog, table));
-            self.cascade_targets = Rc::new(targets.unwrap_or_default());
-            self.table = table;
-        } else if let Observation::Committed { shard, changes, .. } = observation {
-            self.on_committed(shard, changes);
-        }
-    }
-
-    fn reload_rows(&mut self, tables: Tables<'_>) {
-        self.has_lost_track |= self.column.is_none() && !self.rows_by_time.is_empty();
-        self.rows_by_time = Rc::default();
-        if let Some(table) = self.counted_table() {
-            tables.rows(&table.name).for_each(|stored| self.count_row(Some(stored.row), 1));
-        }
-    }
-
-    fn on_own_commit(&mut self, meta: EventMeta, _: TxnId, changes: &[Rc<Change>]) {
-        let (Some(table), Some(column)) = (&self.table, self.column) else { return };
+    /// Checks the age of each row that the worker's `changes` delete from `table`.
+    fn check_deletions(&mut self, meta: EventMeta, table: &Table, changes: &[Rc<Change>]) {
+        let Some(column) = table.column_position(&self.spec.column) else { return };
+        let cascade_targets = cascade_targets(&self.catalog, table);
         let deletions = changes
             .iter()
             .filter(|change| *change.table == *table.name && change.after == RowWrite::Delete);
@@ -164,7 +169,7 @@ impl Observer for ExpiryObserver {
             self.deleted += 1;
             let age = age_of(time, meta.at);
             let is_young = age < self.spec.ttl;
-            let may_have_cascaded = has_cascading_parent(table, row, &self.cascade_targets);
+            let may_have_cascaded = has_cascading_parent(table, row, &cascade_targets);
             if is_unreadable_time(time) || (is_young && may_have_cascaded) {
                 self.unchecked += 1;
                 continue;
@@ -173,11 +178,49 @@ impl Observer for ExpiryObserver {
             if is_young && self.violation.is_none() {
                 let text = format!(
                     "a row of {} was only {} old",
-                    self.spec.table,
+                    table.relation_name(),
                     Number::time(age.0).format()
                 );
                 self.violation = Some(Verdict::Violated(text, Some(meta.seq)));
             }
+        }
+    }
+}
+
+impl Observer for ExpiryObserver {
+    fn observe(&mut self, meta: EventMeta, observation: Observation<'_>) {
+        match observation {
+            Observation::Catalog(catalog) => self.catalog = Rc::clone(catalog),
+            Observation::Committed { shard, changes, .. } => {
+                self.on_committed(meta.at, shard, changes);
+            }
+            Observation::OtherPart(event) => {
+                if let Some(redirected) = event.get::<Redirected>()
+                    && redirected.from == self.spec.table
+                {
+                    self.standby = Some(Rc::clone(&redirected.to));
+                }
+            }
+            _ => {}
+        }
+    }
+
+    fn reload_rows(&mut self, tables: Tables<'_>) {
+        self.max_age = self.peak_age(tables.now());
+        let had_target = self.target.is_some();
+        self.target = self.find_target();
+        self.has_lost_track |= had_target && self.target.is_none();
+        self.rows_by_time = Rc::default();
+        if let Some(Target { table, .. }) = self.target.clone() {
+            tables.rows(&table.name).for_each(|stored| self.count_row(Some(stored.row), 1));
+        }
+    }
+
+    fn on_own_commit(&mut self, meta: EventMeta, _: TxnId, changes: &[Rc<Change>]) {
+        let source = self.catalog.table(&self.spec.table);
+        let standby = self.standby.as_ref().and_then(|name| self.catalog.table(name));
+        for table in source.into_iter().chain(standby) {
+            self.check_deletions(meta, &table, changes);
         }
     }
 
@@ -190,10 +233,8 @@ impl Observer for ExpiryObserver {
     }
 
     fn has_rows_to_expire(&self, tables: Tables<'_>) -> bool {
-        // `rows_by_time` lacks the rows of a partition, and those of a commit that is still being
-        // applied.
-        let is_partition = self.table.is_some() && self.counted_table().is_none();
-        !self.rows_by_time.is_empty() || is_partition || !tables.is_settled()
+        // `rows_by_time` lacks the rows of a commit that is still being applied.
+        !self.rows_by_time.is_empty() || !tables.is_settled()
     }
 
     fn unknown_value_reason(&self, keyword: &str) -> Option<&'static str> {

@@ -16,6 +16,7 @@
 
 mod application;
 mod event;
+mod mentions;
 mod observer;
 mod refusal;
 mod rewrite;
@@ -195,6 +196,8 @@ struct Migration {
     batch: u64,
 }
 
+const ROW_IDS_HIDDEN: &str = "the column `rowid` hides the row IDs that the backfill needs";
+
 impl Migration {
     /// The statement of `Step::Reserve`.
     fn reserve_statement(&self) -> String {
@@ -206,8 +209,8 @@ impl Migration {
     fn obstacle(&self, catalog: &Catalog) -> Option<String> {
         let Self { old, new, .. } = self;
         let table = catalog.tables.get(&self.table)?;
-        if table.column_position("rowid").is_some() {
-            return Some("the column `rowid` hides the row IDs that the backfill needs".into());
+        if table.column_position("rowid").is_some() || new == "rowid" {
+            return Some(ROW_IDS_HIDDEN.into());
         }
         if table.column_position(new).is_some() {
             return Some(format!("the column `{new}` already exists"));
@@ -315,7 +318,7 @@ impl PartSpec for Migration {
         // Any value will do for the parameters, since only the names in a statement matter here.
         let needs_rewrite = |template: &String| {
             let sql = substitute(template, |_| "1".into());
-            rewrite::rewrite(&sql, self, /* table */ None, Release::ReadNew) != Ok(None)
+            rewrite::rewrite(&sql.into(), self, /* table */ None, Release::ReadNew) != Ok(None)
         };
         if other.spec.user_statements().into_iter().any(needs_rewrite) {
             return Some("a migration does not rewrite a worker's statements on its old column");

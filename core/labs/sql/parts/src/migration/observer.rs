@@ -34,6 +34,7 @@ use shardlab_sql::executor::PhysicalExpr;
 use shardlab_sql::shard::{Change, ShardRequest};
 use shardlab_sql::txn::Timestamp;
 use shardlab_sql::value::{Row, Value, cast};
+use shardlab_workload::TrafficEvent;
 
 /// A release that relies on the new column.
 #[derive(Clone, Debug)]
@@ -69,6 +70,8 @@ pub(super) struct MigrationObserver {
     /// The shards that have dropped the old column.
     contracted: BTreeSet<usize>,
     backfilled_rows: u64,
+    /// Whether the workload has sent a request since the migration began.
+    has_requests: bool,
     missing_column_errors: u64,
     retries: u64,
     /// The highest timestamp of any commit or schema change so far.
@@ -200,6 +203,9 @@ impl Observer for MigrationObserver {
                 self.shard_count = catalog.layout.shard_count();
                 self.last_commit = self.last_commit.max(catalog.version);
             }
+            Observation::Workload(TrafficEvent::Began { .. }) => {
+                self.has_requests |= self.started_at.is_some();
+            }
             Observation::Applied(applied) => self.on_applied(applied),
             _ => {}
         }
@@ -217,6 +223,18 @@ impl Observer for MigrationObserver {
             "schema-change-retries" => Number::count(self.retries),
             _ => return None,
         })
+    }
+
+    fn unknown_value_reason(&self, keyword: &str) -> Option<&'static str> {
+        match keyword {
+            "schema-change-time" if self.started_at.is_none() => {
+                Some("a column migration never began")
+            }
+            "missing-column-errors" if !self.has_requests => {
+                Some("no request of a workload followed the start of a column migration")
+            }
+            _ => None,
+        }
     }
 
     fn is_backfilling(&self) -> bool {

@@ -1,16 +1,18 @@
 //! Finds the statements whose meaning `rewrite` would not preserve.
 //!
 //! The rewrite matches the table and its column by their names. It therefore misses a use of the
-//! column without those names, and it mistakes another table's column of the same name for the
-//! migrated one. For example, `insert into posts values (1, 5)` would go on filling the old column,
-//! and the 5 would be dropped with it. Such a statement fails instead.
+//! column without those names, and `mentions` cannot always tell the column from another table's.
+//! For example, `insert into posts values (1, 5)` would go on filling the old column, and the 5
+//! would be dropped with it. Such a statement fails instead.
 //!
 //! The parent module defines *release*.
 
+use super::mentions::{Referent, referents};
 use super::{Migration, Release};
 use crate::Sql;
 use crate::usage::{Relations, Usage};
 use shardlab_sql::catalog::{Catalog, View};
+use shardlab_sql::parse::ast::JoinConstraint;
 use shardlab_sql::parse::statement::Statement;
 use shardlab_sql::parse::{Node, find_identifier, walk};
 
@@ -30,11 +32,9 @@ pub(super) fn refusal(
     }
     let mentions = find_identifier(sql, &spec.old);
     let relations = Relations::of(statement).used;
-    // A qualified name that is renamed by mistake fails by itself, whereas an unqualified one can
-    // silently resolve to the migrated table.
-    let renames_bare_name = release >= Release::ReadNew
-        && relations.contains(spec.table.as_str())
-        && mentions.iter().any(|mention| !sql[..mention.start].trim_end().ends_with('.'));
+    let is_renaming = release >= Release::ReadNew && relations.contains(spec.table.as_str());
+    let has_unresolved_use =
+        || referents(sql, spec).contains(&Referent::Unresolved) || has_natural_join(statement);
     for name in relations.into_iter().filter(|name| *name != spec.table) {
         let (table, view) = (catalog.table(name), catalog.views.get(name));
         if view.is_some_and(|view| uses_old_column(view, spec, catalog)) {
@@ -46,7 +46,7 @@ pub(super) fn refusal(
         // The catalog does not list the columns of a view.
         let may_have_namesake =
             view.is_some() || table.is_some_and(|table| table.column_position(&spec.old).is_some());
-        if renames_bare_name && may_have_namesake {
+        if is_renaming && may_have_namesake && has_unresolved_use() {
             return Some("a migration cannot tell its old column from that of another relation");
         }
     }
@@ -72,6 +72,15 @@ fn inserts_by_position(statement: &Statement, spec: &Migration, catalog: &Catalo
         if let Node::Statement(Statement::Insert(insert)) = node {
             is_found |= insert.columns.is_empty() && is_migrated(&insert.table.text, spec, catalog);
         }
+    });
+    is_found
+}
+
+/// A natural join compares the columns that share a name, without mentioning them.
+fn has_natural_join(statement: &Statement) -> bool {
+    let mut is_found = false;
+    walk(Node::Statement(statement), &mut |node| {
+        is_found |= matches!(node, Node::Join(join) if join.on == JoinConstraint::Natural);
     });
     is_found
 }

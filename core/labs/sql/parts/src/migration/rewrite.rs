@@ -13,7 +13,10 @@
 //!
 //! The parent module defines *release* and *backfill*.
 
+use super::mentions::{Referent, referents};
 use super::{Migration, Release};
+use crate::Sql;
+use crate::usage::Relations;
 use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
@@ -104,7 +107,7 @@ fn copy_types(spec: &Migration, table: &Table, release: Release) -> Option<Vec<S
 /// Returns the statement as `release` would send it, or `None` if it needs no change. `table` is
 /// the migrated table, if known.
 pub(super) fn rewrite(
-    sql: &str,
+    sql: &Sql,
     spec: &Migration,
     table: Option<&Table>,
     release: Release,
@@ -118,16 +121,28 @@ pub(super) fn rewrite(
         }
     }
     let names_table = tokens.iter().any(|token| token.eq_ignore_ascii_case(&spec.table));
-    if release == Release::Original || !names_table {
+    // The table's name may also be that of a column or an alias.
+    let uses_only_other_tables = |statement| {
+        let used = Relations::of(statement).used;
+        !used.is_empty() && !used.contains(spec.table.as_str())
+    };
+    if release == Release::Original
+        || !names_table
+        || sql.statement().is_some_and(uses_only_other_tables)
+    {
         return Ok(None);
     }
-    let rename = |token: &&str| {
-        let is_renamed = release >= Release::ReadNew && token.eq_ignore_ascii_case(&spec.old);
-        if is_renamed { spec.new.clone() } else { String::from(*token) }
-    };
+    let mut output: Vec<String> = tokens.iter().copied().map(String::from).collect();
+    if release >= Release::ReadNew {
+        let mentions = output.iter_mut().filter(|token| token.eq_ignore_ascii_case(&spec.old));
+        for (mention, referent) in mentions.zip(referents(sql, spec)) {
+            if referent != Referent::Other {
+                mention.clone_from(&spec.new);
+            }
+        }
+    }
     let copy_types = table.and_then(|table| copy_types(spec, table, release)).unwrap_or_default();
-    let mut editor =
-        Editor { output: tokens.iter().map(rename).collect(), tokens, spec, copy_types };
+    let mut editor = Editor { output, tokens, spec, copy_types };
     if release < Release::StopOld {
         let other = if release == Release::DualWrite { &spec.new } else { &spec.old };
         editor.write_both(other)?;

@@ -315,6 +315,14 @@ impl Part for Runner {
     fn on_result(&mut self, token: u64, result: PartResult, cx: &mut PartContext<'_>) {
         let Some(task) = self.tasks.remove(&token) else { return };
         match result {
+            // The table has gained such a column since the migration began.
+            Ok(_)
+                if matches!(task.purpose, Purpose::SelectBatch)
+                    && cx.is_row_id_hidden(&self.spec.table) =>
+            {
+                let error = SqlError::new(SqlState::FeatureNotSupported, super::ROW_IDS_HIDDEN);
+                self.on_error(token, task, &error, cx);
+            }
             Ok(reply) => self.on_reply(token, task.purpose, &reply, cx),
             Err(error) => self.on_error(token, task, &error, cx),
         }

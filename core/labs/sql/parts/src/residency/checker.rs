@@ -188,7 +188,8 @@ impl Checker {
             return;
         }
         let seq = self.last_seq;
-        let sighting = Sighting { seq, node, region, medium, table: table.map(Rc::from) };
+        let sighting =
+            Sighting { seq, node, region, medium, table: table.map(Rc::from), within: None };
         for value in values {
             visit_value(value, &mut |text| self.sightings.record(text, &sighting));
         }
@@ -308,13 +309,13 @@ impl Observer for Checker {
             "stored-abroad" => self.sightings.stored_abroad_count(),
             _ => return None,
         };
-        let is_known = self.untested_reason().is_none() || self.sightings.leaked_count() > 0;
+        let is_known = self.untested_reason().is_none() || count > 0;
         is_known.then(|| Number::count(count as u64))
     }
 
     fn unknown_value_reason(&self, keyword: &str) -> Option<&'static str> {
         let is_own_metric = matches!(keyword, "residency-violations" | "stored-abroad");
-        self.untested_reason().filter(|_| is_own_metric && self.sightings.leaked_count() == 0)
+        self.untested_reason().filter(|_| is_own_metric)
     }
 
     fn verdict(&self, keyword: &str, _: Tables<'_>) -> Option<Verdict> {
@@ -335,6 +336,9 @@ impl Observer for Checker {
                 let homeless = self.homeless.iter().filter(|value| !sightings.is_personal(value));
                 if let count @ 1.. = homeless.count() {
                     checked += &format!("; {} without a region unchecked", values(count));
+                }
+                if let count @ 1.. = sightings.short_count() {
+                    checked += &format!("; {} too short to find inside other text", values(count));
                 }
                 Verdict::holds_except(checked, self.unchecked_statements, "statement")
             }

@@ -8,8 +8,12 @@
 //! new row therefore excuses the literals that were seen in its region. It excuses no query result
 //! and no stored row, and a row that merely moves excuses nothing.
 //!
+//! A sighting of a text that is not personal also counts for each value that the text mentions.
+//! Such a leak is withdrawn if the mention turns out to be a part of another person's longer value.
+//!
 //! The parent module defines a value's *home* and *abroad*.
 
+use super::mentions::{self, TextIndex};
 use crate::geography::RegionId;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
@@ -38,6 +42,8 @@ pub(super) struct Sighting {
     pub medium: Medium,
     /// The table or index, if the text was in one of its rows.
     pub table: Option<Rc<str>>,
+    /// The longer text that mentioned this one, if it did not appear on its own.
+    pub within: Option<Rc<str>>,
 }
 
 impl Sighting {
@@ -51,6 +57,7 @@ impl Sighting {
         self.region == other.region
             && self.medium == other.medium
             && self.is_literal() == other.is_literal()
+            && self.within == other.within
     }
 }
 
@@ -81,8 +88,12 @@ impl Owners {
 pub(super) struct Sightings {
     /// The texts that are known to be personal.
     owners: Rc<BTreeMap<Rc<str>, Owners>>,
+    /// The byte lengths of those texts.
+    lengths: BTreeSet<usize>,
     /// The sightings of the texts that are not personal so far.
     unjudged: Rc<BTreeMap<Rc<str>, Vec<Sighting>>>,
+    /// Every text that has been in `unjudged`.
+    index: Rc<TextIndex>,
     /// The sightings of personal values abroad. No list is empty.
     leaks: Rc<BTreeMap<Rc<str>, Vec<Sighting>>>,
 }
@@ -94,16 +105,60 @@ impl Sightings {
         let lists = match self.owners.get(text) {
             Some(owners) if owners.is_abroad(sighting) => &mut self.leaks,
             Some(_) => return,
-            None => &mut self.unjudged,
+            None => {
+                if !self.unjudged.contains_key(text) {
+                    Rc::make_mut(&mut self.index).insert(&text.into());
+                }
+                &mut self.unjudged
+            }
         };
-        if !lists.get(text).is_some_and(|seen| seen.iter().any(|old| old.is_like(sighting))) {
-            Rc::make_mut(lists).entry(text.into()).or_default().push(sighting.clone());
+        if lists.get(text).is_some_and(|seen| seen.iter().any(|old| old.is_like(sighting))) {
+            return;
+        }
+        Rc::make_mut(lists).entry(text.into()).or_default().push(sighting.clone());
+        if !self.is_personal(text) {
+            for value in self.mentions_in(text) {
+                self.record(value, &Sighting { within: Some(text.into()), ..sighting.clone() });
+            }
+        }
+    }
+
+    fn mentions_in<'t>(&self, text: &'t str) -> Vec<&'t str> {
+        mentions::find(text, &self.lengths, |candidate| self.is_personal(candidate))
+    }
+
+    /// Judges the earlier sightings of the texts that mention a newly learned value.
+    fn judge_earlier_mentions(&mut self, value: &str) {
+        let unjudged = Rc::clone(&self.unjudged);
+        for text in Rc::clone(&self.index).candidates(value) {
+            if text.contains(value)
+                && let Some(sightings) = unjudged.get(text)
+                && self.mentions_in(text).contains(&value)
+            {
+                for sighting in sightings {
+                    let within = Some(Rc::clone(text));
+                    self.record(value, &Sighting { within, ..sighting.clone() });
+                }
+            }
+        }
+    }
+
+    /// Withdraws the leaks of shorter values that were only parts of a newly learned value.
+    fn withdraw_mentions_inside(&mut self, new_value: &str) {
+        for part in mentions::substrings(new_value, &self.lengths) {
+            let Some(mut sightings) = Rc::make_mut(&mut self.leaks).remove(part) else { continue };
+            let is_mentioned = |text: &str| self.mentions_in(text).contains(&part);
+            sightings.retain(|sighting| sighting.within.as_deref().is_none_or(is_mentioned));
+            if !sightings.is_empty() {
+                Rc::make_mut(&mut self.leaks).insert(part.into(), sightings);
+            }
         }
     }
 
     /// Records that a row of the region `home` has the value. Some messages omit the row's ID.
     pub(super) fn add_home(&mut self, value: &Rc<str>, home: RegionId, row_id: Option<&Value>) {
         let known = self.owners.get(value);
+        let is_new_value = known.is_none();
         let is_new_row = row_id.is_some_and(|id| known.is_none_or(|old| !old.row_ids.contains(id)));
         let is_known_home = known.is_some_and(|old| old.homes.contains(&home));
         if !is_new_row && is_known_home {
@@ -122,6 +177,11 @@ impl Sightings {
         if !leaks.is_empty() {
             Rc::make_mut(&mut self.leaks).insert(Rc::clone(value), leaks);
         }
+        if is_new_value {
+            self.lengths.insert(value.len());
+            self.withdraw_mentions_inside(value);
+            self.judge_earlier_mentions(value);
+        }
     }
 
     pub(super) fn is_personal(&self, text: &str) -> bool {
@@ -130,6 +190,11 @@ impl Sightings {
 
     pub(super) fn personal_count(&self) -> usize {
         self.owners.len()
+    }
+
+    /// The number of personal values that are recognized only where they appear on their own.
+    pub(super) fn short_count(&self) -> usize {
+        self.owners.keys().filter(|value| mentions::is_too_short(value)).count()
     }
 
     pub(super) fn leaked_count(&self) -> usize {
@@ -143,7 +208,9 @@ impl Sightings {
 
     /// The leak with the earliest trace event.
     pub(super) fn first_leak(&self) -> Option<Leak<'_>> {
-        let firsts = self.leaks.iter().map(|(value, leaks)| Leak { value, sighting: &leaks[0] });
-        firsts.min_by_key(|leak| leak.sighting.seq)
+        let leaks = self.leaks.iter().flat_map(|(value, sightings)| {
+            sightings.iter().map(move |sighting| Leak { value, sighting })
+        });
+        leaks.min_by_key(|leak| leak.sighting.seq)
     }
 }

@@ -1,8 +1,7 @@
 //! Finds the pieces of text in a value, a statement or an error message.
 //!
-//! The checker compares whole pieces with the personal values. Searching for substrings instead
-//! would raise false alarms: `bob@example.eu` is part of `jimbob@example.eu`, who may live
-//! anywhere. So each container is taken apart by its own rules. For example,
+//! Quoting and escapes can hide a value from a search, and a short value is recognized only if it
+//! is a whole piece. Each container is therefore taken apart by its own rules. For example,
 //! `E'bob\x40example.eu'`, `'bob' || '@example.eu'` and `'{"to": "bob@example.eu"}'` all yield the
 //! same address.
 //!

@@ -10,7 +10,7 @@
 mod observer;
 mod pools;
 
-pub use pools::Pools;
+pub use pools::{Pools, QueuedTask};
 
 use super::{Limits, next_option};
 use crate::kind::{BackgroundWork, option_help};
@@ -52,7 +52,7 @@ pub(crate) const KIND: PartKind = PartKind {
         ),
         MetricDoc::time(
             "pool-wait",
-            "longest completed wait for a pooled connection",
+            "longest wait for a pooled connection, including unfinished ones",
             "the longest wait for a connection was {value}",
         ),
     ],

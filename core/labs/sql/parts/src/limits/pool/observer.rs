@@ -6,7 +6,7 @@
 //! For example, rounds from 0 to 5 ms and from 6 to 9 ms fit on one connection, and a third from 4
 //! to 7 ms needs another. The module `limits` defines *round*.
 
-use super::INVARIANT;
+use super::{INVARIANT, QueuedTask};
 use crate::limits::LimitEvent;
 use crate::{Observation, Observer, Status, Tables, Verdict};
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -28,6 +28,8 @@ pub(super) struct PoolObserver {
     schedules: BTreeMap<(NodeId, u16), Vec<Time>>,
     served: u64,
     waits: u64,
+    /// When each task that is still waiting was first seen in its queue.
+    queued_since: BTreeMap<QueuedTask, Time>,
     longest_wait: Duration,
     violation: Option<Verdict>,
 }
@@ -55,6 +57,13 @@ impl PoolObserver {
             );
             self.violation = Some(Verdict::Violated(text, Some(meta.seq)));
         }
+    }
+
+    /// The longest wait. An unfinished one counts with its age, so that a stuck pool does not seem
+    /// fast.
+    fn peak_wait(&self, now: Time) -> Duration {
+        let ages = self.queued_since.values().map(|start| now.since(*start));
+        ages.fold(self.longest_wait, Duration::max)
     }
 
     fn connections_by_shard(&self) -> impl Iterator<Item = u64> {
@@ -86,11 +95,18 @@ impl Observer for PoolObserver {
         }
     }
 
-    fn metric(&self, keyword: &str, _: Time) -> Option<Number> {
+    fn inspect_pool_queues(&mut self, queued: &mut dyn Iterator<Item = QueuedTask>, now: Time) {
+        // A crash of the gateway ends its waits without an event.
+        self.longest_wait = self.peak_wait(now);
+        let start_of = |task| self.queued_since.get(&task).copied().unwrap_or(now);
+        self.queued_since = queued.map(|task| (task, start_of(task))).collect();
+    }
+
+    fn metric(&self, keyword: &str, now: Time) -> Option<Number> {
         Some(match keyword {
             "pooled-connections" => Number::count(self.connections_by_shard().sum()),
             "connections-per-shard" => Number::count(self.connections_by_shard().max()?),
-            "pool-wait" => Number::time(self.longest_wait.0),
+            "pool-wait" => Number::time(self.peak_wait(now).0),
             _ => return None,
         })
     }
@@ -112,11 +128,11 @@ impl Observer for PoolObserver {
         })
     }
 
-    fn status(&self, _: Time) -> Status {
+    fn status(&self, now: Time) -> Status {
         vec![
             ("Connections", self.connections_by_shard().sum::<u64>().to_string()),
             ("Waits", self.waits.to_string()),
-            ("Longest wait", Number::time(self.longest_wait.0).format()),
+            ("Longest wait", Number::time(self.peak_wait(now).0).format()),
         ]
     }
 }

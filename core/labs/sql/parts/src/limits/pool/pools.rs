@@ -13,7 +13,7 @@ use crate::limits::LimitEvent;
 use crate::{Node, PartId};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
-use shardlab_base::Time;
+use shardlab_base::{NodeId, Time};
 
 /// The connections to one shard.
 #[derive(Clone, Debug, Default)]
@@ -31,6 +31,13 @@ struct Waiter {
     session: u32,
     missing_shards: Vec<u16>,
     since: Time,
+}
+
+/// Identifies a task that waits for a connection, among those of all gateways.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct QueuedTask {
+    gateway: NodeId,
+    task: u64,
 }
 
 /// The pools of one gateway, and the tasks that wait for their connections.
@@ -62,6 +69,11 @@ impl Pools {
             self.queue.push(waiter);
         }
         is_ready
+    }
+
+    /// The tasks that wait for these pools, which belong to `gateway`.
+    pub fn queued_tasks(&self, gateway: NodeId) -> impl Iterator<Item = QueuedTask> {
+        self.queue.iter().map(move |waiter| QueuedTask { gateway, task: waiter.task })
     }
 
     /// Gives the waiter each missing connection that is free, and returns whether it now has all.

@@ -124,6 +124,11 @@ impl Observer for ThrottleObserver {
         (keyword == "throttled").then(|| Number::count(self.throttled.values().sum()))
     }
 
+    fn unknown_value_reason(&self, keyword: &str) -> Option<&'static str> {
+        (keyword == "throttled" && self.served.is_empty())
+            .then_some("no request passed through the throttle")
+    }
+
     fn relies_on_rows(&self, _: &str) -> bool {
         false
     }
