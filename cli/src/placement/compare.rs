@@ -26,6 +26,7 @@ use shardlab::labs::placement::views::{AnalysisView, ComparisonRow, STRATEGIES};
 use shardlab::session::csv::column_of;
 use shardlab::session::key_source::{Files, MAX_FILE_KEYS};
 use shardlab::session::{Diagnostic, Session};
+use shardlab_cli_support::terminal::MAX_COLUMN_WIDTH;
 
 use crate::fs;
 use crate::scenario::diagnostic::SourceDiagnostic;
@@ -285,6 +286,7 @@ fn align_columns(rows: &[Vec<String>]) -> String {
     let column_count = rows.first().map_or(0, Vec::len);
     let widths: Vec<usize> = (0..column_count)
         .map(|index| rows.iter().map(|row| row[index].chars().count()).max().unwrap_or(0))
+        .map(|width| width.min(MAX_COLUMN_WIDTH))
         .collect();
     let mut text = String::new();
     for row in rows {

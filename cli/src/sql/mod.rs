@@ -21,6 +21,7 @@ use shardlab::sql::parse::scanner::scan;
 use shardlab::sql::{Cluster, Dialect, Reply, Value, csv};
 use shardlab::sql_import::{ImportWarning, import_files, needs_import};
 use shardlab_cli_support::sql::{DialectArg, Placement, ShardCountError, settings};
+use shardlab_cli_support::terminal::MAX_COLUMN_WIDTH;
 use shardlab_conformance::tpch;
 
 use crate::fs;
@@ -269,7 +270,8 @@ fn render_reply(reply: &Reply, dialect: Dialect) -> String {
             let cells = rows.iter().map(|row| row[index].chars().count());
             cells.chain([reply.columns[index].chars().count()]).max().unwrap_or(0)
         };
-        let widths: Vec<usize> = (0..reply.columns.len()).map(width).collect();
+        let widths: Vec<usize> =
+            (0..reply.columns.len()).map(|index| width(index).min(MAX_COLUMN_WIDTH)).collect();
         let line = |cells: &[String]| {
             let cells = cells.iter().zip(&widths).map(|(cell, width)| format!("{cell:width$}"));
             format!("{}\n", cells.collect::<Vec<_>>().join(" | ").trim_end())
@@ -280,4 +282,18 @@ fn render_reply(reply: &Reply, dialect: Dialect) -> String {
         text.extend(rows.iter().map(|row| line(row)));
     }
     text + &format!("{} ({})\n", reply.command_tag, reply.traffic.summary())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_very_wide_cell_is_printed_whole_without_widening_the_other_rows() {
+        let mut cluster = Cluster::new(shardlab::sql::Settings::default());
+        let replies = cluster.run("values (repeat('x', 70000), 1), ('y', 2)").expect("valid SQL");
+        let text = render_reply(&replies[0], Dialect::Postgres);
+        assert!(text.contains(&"x".repeat(70_000)));
+        assert!(text.len() < 80_000);
+    }
 }

@@ -5,6 +5,10 @@ use std::time::Duration;
 
 use indicatif::{ProgressBar, ProgressStyle};
 
+/// A longer cell overflows its column. Padding every row to match it would multiply the output, and
+/// `format!` panics on a width above 65,535.
+pub const MAX_COLUMN_WIDTH: usize = 1_000;
+
 /// A spinner with a label; silent where standard error is not a terminal.
 #[must_use]
 pub fn spinner(label: &str) -> ProgressBar {
@@ -45,7 +49,7 @@ pub fn format_table(lines: &[Vec<String>]) -> String {
     let columns = lines.iter().map(Vec::len).max().unwrap_or_default();
     let width = |index: usize| {
         let cells = lines.iter().filter_map(|line| line.get(index));
-        cells.map(|cell| cell.chars().count()).max().unwrap_or_default()
+        cells.map(|cell| cell.chars().count()).max().unwrap_or_default().min(MAX_COLUMN_WIDTH)
     };
     let widths: Vec<usize> = (0..columns).map(width).collect();
     let mut text = String::new();

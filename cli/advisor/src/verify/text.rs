@@ -6,6 +6,9 @@ use shardlab_advisor::export::quote;
 use std::fmt::{Display, Formatter, Result};
 
 const SQL_WIDTH: usize = 76;
+/// A longer cell overflows its column. Padding every row to match it would multiply the output, and
+/// `format!` panics on a width above 65,535.
+const MAX_COLUMN_WIDTH: usize = 1_000;
 
 impl Display for Verification {
     fn fmt(&self, out: &mut Formatter<'_>) -> Result {
@@ -150,7 +153,7 @@ fn write_table<const N: usize>(
 ) -> Result {
     let rows: Vec<_> = std::iter::once(header.map(String::from)).chain(rows).collect();
     let widths: [usize; N] = std::array::from_fn(|column| {
-        rows.iter().map(|row| row[column].chars().count()).max().unwrap_or(0)
+        rows.iter().map(|row| row[column].chars().count()).max().unwrap_or(0).min(MAX_COLUMN_WIDTH)
     });
     rows.iter().try_for_each(|row| {
         let cells = row.iter().zip(widths).map(|(cell, width)| format!("  {cell:width$}"));

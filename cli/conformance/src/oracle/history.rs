@@ -76,6 +76,8 @@ pub(super) fn check_history(
         report["note"] = json!("no operation succeeded");
     } else if !history.has_reads() {
         report["note"] = json!("no read succeeded, so any order of the writes is legal");
+    } else if !history.has_read_of_written_key() {
+        report["note"] = json!("no read followed a write to its key");
     }
     if verdict == Verdict::Unknown {
         // Partitions are groups of keys checked independently. Count those with no linearization.
