@@ -92,8 +92,7 @@ impl Storage {
             write.awaiting_acks = self.write_targets(&write.item.key).as_slice().to_vec();
             write.awaiting_acks.retain(|node| *node != me || awaits_local_write);
             for &node in write.awaiting_acks.iter().filter(|node| **node != me) {
-                let (epoch, item) = (self.cluster_map.epoch, write.item.clone());
-                ctx.send(node, Message::Replicate { request_id, epoch, id: write.id, item });
+                ctx.send(node, write.replicate_message(request_id, self.cluster_map.epoch));
             }
             self.pending_writes.insert(request_id, write);
             self.reply_if_replicated(request_id, ctx);

@@ -43,6 +43,7 @@ pub(super) struct ClientWrite {
     /// The timestamp for the write's version. It precedes the witnesses' confirmations, and so also
     /// precedes any write that bypasses this node.
     pub(super) timestamp: Time,
+    pub(super) is_retry: bool,
 }
 
 /// The operation that a client asks for.
@@ -91,8 +92,13 @@ impl Storage {
         let request_id = self.next_request_id();
         let epoch = self.cluster_map.epoch;
         let version_time = self.version_clock.read(ctx.now);
+        let write = match &request.query {
+            Query::Put(write) => Some(write.id),
+            Query::Get(_) | Query::Scan { .. } => None,
+        };
         for &witness in &witnesses {
-            ctx.send(witness, Message::ConfirmEpoch { request_id, epoch, version_time });
+            let write = write.map(Box::new);
+            ctx.send(witness, Message::ConfirmEpoch { request_id, epoch, version_time, write });
         }
         self.pending_requests
             .insert(request_id, PendingRequest { request, unconfirmed_witnesses: witnesses });
@@ -111,10 +117,14 @@ impl Storage {
         }
     }
 
-    /// The nodes that must confirm the epoch before `query` is answered; none under a lease.
+    /// The nodes that must confirm the epoch before `query` is answered. A lease makes them
+    /// unnecessary, except for a retry whose record only they may have (see `recent_writes`).
     fn required_witnesses(&self, query: &Query, me: NodeId, now: Time) -> Vec<NodeId> {
         let has_lease = now < self.lease_expires_at && !self.may_have_handed_over(query, me);
-        if has_lease || self.config.bugs.contains(&Bug::NoLease) {
+        let trusts_map = has_lease || self.config.bugs.contains(&Bug::NoLease);
+        let is_unknown_retry = matches!(query, Query::Put(write)
+            if write.is_retry && self.recent_writes.record_of(write.id).is_none());
+        if trusts_map && !is_unknown_retry {
             return Vec::new();
         }
         let serving_owners = |map: &OwnershipMap| -> Vec<NodeId> {
@@ -190,12 +200,14 @@ impl Storage {
         from: NodeId,
         request_id: u32,
         epoch: u32,
+        write: Option<&WriteId>,
         ctx: &mut ProcessContext<'_>,
     ) {
         if epoch < self.cluster_map.epoch {
             self.reject(from, request_id, ctx);
         } else if self.highest_peer_epoch <= epoch && self.is_incarnation_in_map(ctx.id) {
-            ctx.send(from, Message::EpochConfirmed { request_id });
+            let record = write.and_then(|id| self.recent_writes.record_of(*id)).map(Box::new);
+            ctx.send(from, Message::EpochConfirmed { request_id, record });
         }
     }
 

@@ -12,6 +12,11 @@
 //! Invariant: a record reaches the disk in the same write as its item, and every batch that copies
 //! a key to another node carries the key's records.
 //!
+//! A retry may also arrive at an owner that the first attempt never reached. An owner that has no
+//! record of a retry therefore asks the other serving owners for theirs before it picks a version.
+//! The first coordinator may have failed by then, so each write also carries the records of the
+//! pending writes that it overwrites at its coordinator.
+//!
 //! The table stays small because a client gives up on a write at its deadline. Once a client has
 //! started a write, its writes from more than a deadline earlier can be ignored, and so forgotten.
 
@@ -31,7 +36,11 @@ pub(crate) struct RecentWrites {
 
 impl RecentWrites {
     pub(super) fn version_of(&self, write: WriteId) -> Option<Version> {
-        Some(self.records_by_client.get(&write.client)?.get(&write)?.version)
+        Some(self.record_of(write)?.version)
+    }
+
+    pub(super) fn record_of(&self, write: WriteId) -> Option<WriteRecord> {
+        self.records_by_client.get(&write.client)?.get(&write).copied()
     }
 
     /// Whether the write's client is known to have stopped waiting for it.
