@@ -10,7 +10,7 @@ use shardlab_base::{Duration, tagged};
 
 /// A field that only the checker reads. The rest of the trace determines its value, so it is left
 /// out of the trace hash.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Unhashed<T>(pub T);
 
 impl<T> Hash for Unhashed<T> {
@@ -39,6 +39,9 @@ pub struct Effects {
     pub deltas: Vec<(&'static str, i64)>,
     /// Whether the attempt is exempt from real-time and session order.
     pub may_be_stale: bool,
+    /// Whether the attempt found all its rows, but with a wrong sum. Unlike a missing row, that can
+    /// result from an anomaly that the isolation level allows.
+    pub has_wrong_total: Unhashed<bool>,
 }
 
 /// The work that shards did for a statement or request.

@@ -154,7 +154,7 @@ impl Audits {
         kinds.insert(Rc::clone(kind));
     }
 
-    pub(super) fn on_write_after_setup(&mut self) {
+    pub(super) fn on_traffic_write(&mut self) {
         self.update_current(|subject| {
             subject.has_changed_rows |= subject.coverage != Coverage::Closed;
         });
@@ -361,9 +361,13 @@ impl Audits {
         if self.failed > 0 {
             text += &format!("; {} could not finish", pluralize(self.failed, "earlier audit"));
         }
+        text += "; not checked: the states between audits";
         if all_commits > commits {
             let unaudited = pluralize(all_commits - commits, "commit");
-            text += &format!("; not checked: {unaudited} of workloads without an audit");
+            text += &format!(", {unaudited} of workloads without an audit");
+        }
+        for kind in self.auditable_subjects().flat_map(Subject::always_failed_kinds) {
+            text += &format!("; every `{kind}` request failed");
         }
         text
     }

@@ -16,6 +16,8 @@
 //!
 //! An aggregate, such as the sum of a large bank, does not reveal which versions it has read. Its
 //! client can still tell that no committed state has that sum, so that it came from no snapshot.
+//! Likewise, only the client notices that a row of the set-up is missing, because the history gives
+//! version 0 both to such a row and to an absent one.
 
 use super::foreign_writes::ForeignWrites;
 use super::projection::Projection;
@@ -57,9 +59,9 @@ struct Attempt {
     wrong_result: Option<Rc<str>>,
 }
 
-/// A committed transaction without recorded accesses, whose result fits no snapshot.
+/// A result that fits no snapshot, although the recorded accesses may not show that.
 #[derive(Clone, Debug)]
-struct WrongAggregate {
+struct WrongRead {
     seq: u32,
     description: Rc<str>,
 }
@@ -104,8 +106,8 @@ pub(super) struct Histories {
     /// Commits that recorded no access, like those of TPC-C and of templates.
     commits_without_accesses: u64,
     commits_beyond_limit: u64,
-    /// The first wrong aggregate of each phase, by its position in `phases`.
-    wrong_aggregates: BTreeMap<usize, WrongAggregate>,
+    /// The first wrong read of each phase, by its position in `phases`.
+    wrong_reads: BTreeMap<usize, WrongRead>,
     /// The reads that are exempt from real-time order because a cache answered them.
     cache_hits: u64,
     /// A cache, because checking is expensive. Any relevant event clears it.
@@ -173,9 +175,10 @@ impl Histories {
         cost: &RequestCost,
     ) {
         let Some(attempt) = self.open.remove(&txn) else { return };
+        self.note_wrong_read(seq, &attempt, effects);
         if effects.accesses.is_empty() {
             if *outcome == Outcome::Committed {
-                self.on_commit_without_accesses(seq, attempt);
+                self.commits_without_accesses += 1;
             }
             return;
         }
@@ -194,12 +197,20 @@ impl Histories {
         self.ended.push(Attempt { end_seq: Some(seq), outcome, effects, ..attempt });
     }
 
-    fn on_commit_without_accesses(&mut self, seq: u32, attempt: Attempt) {
-        self.commits_without_accesses += 1;
-        if let Some(description) = attempt.wrong_result {
-            self.wrong_aggregates
-                .entry(attempt.phase)
-                .or_insert(WrongAggregate { seq, description });
+    /// Keeps the attempt's wrong result, if it has one that its isolation level forbids.
+    fn note_wrong_read(&mut self, seq: u32, attempt: &Attempt, effects: &Effects) {
+        let Some(description) = attempt.wrong_result.clone() else { return };
+        let is_forbidden = if effects.accesses.is_empty() {
+            self.phases
+                .get(attempt.phase)
+                .is_some_and(|phase| phase.level > Isolation::ReadCommitted)
+        } else {
+            // The recorded versions decide whether a wrong total is allowed. No level allows a
+            // missing row, because the workloads that record accesses delete none.
+            !effects.has_wrong_total.0
+        };
+        if is_forbidden {
+            self.wrong_reads.entry(attempt.phase).or_insert(WrongRead { seq, description });
         }
     }
 
@@ -228,7 +239,7 @@ impl Histories {
                     let attempts = self.project_phase(position);
                     check(*phase, attempts.iter().collect(), foreign, &mut verdict);
                 }
-                if let Some(violation) = self.aggregate_violation(position) {
+                if let Some(violation) = self.wrong_read_violation(position) {
                     verdict.report(violation, phase.dataset, foreign);
                 }
             }
@@ -245,12 +256,11 @@ impl Histories {
         })
     }
 
-    /// The wrong aggregate of the phase at `position`, if its level promises a snapshot.
-    fn aggregate_violation(&self, position: usize) -> Option<Violation> {
-        let WrongAggregate { seq, description } = self.wrong_aggregates.get(&position)?;
-        let isolation = self.phases[position].level;
-        let level = checker_level(isolation);
-        (isolation > Isolation::ReadCommitted).then(|| Violation {
+    /// The wrong read of the phase at `position`, if it has one.
+    fn wrong_read_violation(&self, position: usize) -> Option<Violation> {
+        let WrongRead { seq, description } = self.wrong_reads.get(&position)?;
+        let level = checker_level(self.phases[position].level);
+        Some(Violation {
             description: format!("a read that fits no snapshot violates {level}: {description}"),
             evidence: vec![*seq],
         })

@@ -108,10 +108,10 @@ impl TrafficChecker {
         self.audits.invalidate();
     }
 
-    /// Reports that the latest write did not come from a set-up. Its time cannot tell that, because
-    /// a shard may apply the set-up's last commit after the traffic has begun.
-    pub fn on_write_after_setup(&mut self) {
-        self.audits.on_write_after_setup();
+    /// Reports that the latest write came from neither a set-up nor a script. Its time cannot tell
+    /// that, because a shard may apply the set-up's last commit after the traffic has begun.
+    pub fn on_traffic_write(&mut self) {
+        self.audits.on_traffic_write();
     }
 
     /// Reports an event that may have changed any table without a commit, such as the loss of a

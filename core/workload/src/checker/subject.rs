@@ -36,7 +36,7 @@ pub(super) struct Subject {
     /// The event at which the latest complete audit began.
     pub(super) audit_seq: Option<u32>,
     pub(super) commits: u64,
-    /// Whether anything but a set-up has changed a row since the workload began.
+    /// Whether a request or a part has changed a row since the workload began.
     pub(super) has_changed_rows: bool,
     /// The kinds of request of which at least one has committed.
     pub(super) committed_kinds: BTreeSet<Rc<str>>,
@@ -138,14 +138,19 @@ impl Subject {
             .then(|| EvidenceGap::new("no complete audit followed the last commit"))
     }
 
+    /// The kinds of request that have failed and never committed.
+    pub(super) fn always_failed_kinds(&self) -> impl Iterator<Item = &Rc<str>> {
+        self.failed_kinds.difference(&self.committed_kinds)
+    }
+
     /// If a template that writes always fails, for example because of a typo, the other templates
     /// still commit their reads. The audits have then only seen the rows of the set-up.
     pub(super) fn failed_template_gap(&self) -> Option<EvidenceGap> {
         if self.has_changed_rows || self.workload.is_built_in() {
             return None;
         }
-        let always_failed = self.failed_kinds.difference(&self.committed_kinds).next()?;
-        let reason = "no row changed, and every request of a template failed";
+        let always_failed = self.always_failed_kinds().next()?;
+        let reason = "the traffic changed no row, and every request of a template failed";
         Some(EvidenceGap::with_detail(reason, &**always_failed))
     }
 }

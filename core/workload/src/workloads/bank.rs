@@ -5,8 +5,8 @@
 //! returns the version that it replaced, which gives the isolation checker the order of writes.
 
 use super::{AuditQuery, VERSION_COLUMNS, count_missing, create_and_load, other_than, set_version};
-use crate::Access;
 use crate::script::{Interrupt, Script, Step, first_row, integer, wrong};
+use crate::{Access, Unhashed};
 use alloc::{format, string::String, vec::Vec};
 
 /// The kinds of request and their weights.
@@ -37,7 +37,10 @@ pub(super) fn run(txn: &mut Script<'_>, accounts: u64) -> Step {
     }
     match read_drift(txn, accounts)? {
         0 => Ok(()),
-        drift => wrong(format!("the bank total is off by {drift}")),
+        drift => {
+            txn.effects.has_wrong_total = Unhashed(true);
+            wrong(format!("the bank total is off by {drift}"))
+        }
     }
 }
 

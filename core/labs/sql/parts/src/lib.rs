@@ -219,6 +219,11 @@ pub trait PartSpec: Debug {
         Vec::new()
     }
 
+    /// The column that the part salts, if its command names one.
+    fn salted_column(&self) -> Option<&str> {
+        None
+    }
+
     /// The table of which the part keeps a copy that may replace it.
     fn copied_table(&self) -> Option<&str> {
         None

@@ -30,9 +30,19 @@ impl ClientId {
     }
 
     /// Whether the session called `name` belongs to the workload, or is shared by the parts that
-    /// act on its behalf. A scripted client's name has no spaces.
+    /// act on its behalf.
     pub fn serves_workload(name: &str) -> bool {
-        name.starts_with("client ") || Self::is_shared(name)
+        Self::is_workload(name) || Self::is_shared(name)
+    }
+
+    /// Whether the session called `name` belongs to a client of the workload.
+    pub fn is_workload(name: &str) -> bool {
+        name.starts_with("client ")
+    }
+
+    /// Whether the session called `name` belongs to a script. Only such names have no spaces.
+    pub fn is_scripted(name: &str) -> bool {
+        !name.contains(' ')
     }
 
     /// Whether the session called `name` is one of those that the parts share.

@@ -9,8 +9,8 @@
 //! partitions and aliases to the SQL engine, whereas they would mislead a search of the query's text.
 //! Whatever happens to the tables after a workload's last audit does not affect its copy.
 //!
-//! If the workload is meant to write, the same test is applied to the tables that have changed since
-//! the set-up. For example, an audit of `accounts` says nothing about a workload that only inserts into
+//! If the workload is meant to write, the same test is applied to the tables that its traffic has
+//! changed. For example, an audit of `accounts` says nothing about a workload that only inserts into
 //! `log`, however many rows `accounts` has.
 //!
 //! A partition has no entry of its own in the catalog. A filled table with partitions is therefore
@@ -85,7 +85,7 @@ pub(super) struct AuditScopes {
     workload: Option<Rc<Workload>>,
     /// The tables that have had a row since `workload` started.
     filled: TableSet,
-    /// The tables that anything but a set-up has changed since `workload` started.
+    /// The tables that requests or parts have changed since `workload` started.
     changed: TableSet,
     current: Option<Scope>,
     earlier: Vec<Scope>,
@@ -107,7 +107,7 @@ impl AuditScopes {
         self.filled.add_change(change, epoch);
     }
 
-    pub(super) fn on_write_after_setup(&mut self, change: &Change, epoch: &Epoch) {
+    pub(super) fn on_traffic_write(&mut self, change: &Change, epoch: &Epoch) {
         self.changed.add_change(change, epoch);
     }
 

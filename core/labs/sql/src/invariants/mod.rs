@@ -353,9 +353,12 @@ impl Checkers {
             effects.changes.iter().filter(|change| change.before.as_ref() != change.after.row())
         {
             self.workload.on_write(meta.seq, meta.at, &change.table, writer);
-            if *txn.client != *ClientId::workload_name(ADMIN_CLIENT) {
-                self.workload.on_write_after_setup();
-                self.audit_scopes.on_write_after_setup(change, &self.commits.history.current);
+            // A part may write on behalf of a request, but a script or a set-up never does.
+            if !ClientId::is_scripted(&txn.client)
+                && *txn.client != *ClientId::workload_name(ADMIN_CLIENT)
+            {
+                self.workload.on_traffic_write();
+                self.audit_scopes.on_traffic_write(change, &self.commits.history.current);
             }
             self.audit_scopes.on_write(change, &self.commits.history.current);
             self.divert(diversion::shown_by(change, &self.commits.history.current.catalog));

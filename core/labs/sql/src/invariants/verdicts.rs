@@ -21,6 +21,10 @@ use shardlab_base::number::pluralize;
 use shardlab_runtime::lab::{Invariant, Observed};
 use shardlab_workload::{EvidenceGap, TrafficInvariant};
 
+/// The invariants of parts that compare whole tables only at certain moments, such as the end of
+/// the run. A difference that is overwritten before then may go unseen.
+const SAMPLED_PART_INVARIANTS: [&str; 2] = ["exactly-once-effects", "consistent-standby"];
+
 /// An invariant of the SQL lab, as `keywords::INVARIANTS` describes it.
 #[derive(Clone, Copy, Debug)]
 pub enum SqlInvariant {
@@ -113,7 +117,7 @@ fn empty_tables_gap(cluster: Observed<'_, Process>) -> Option<EvidenceGap> {
 /// Writes that change no audited table cannot violate an audit's condition. The other gaps take
 /// precedence, because they may explain why nothing changed.
 fn ineffective_writes_gap(cluster: Observed<'_, Process>) -> Option<EvidenceGap> {
-    let reason = "the templates write, but no row changed in the audited tables after the set-up";
+    let reason = "the templates write, but no row changed in the audited tables as a result";
     let scopes = &cluster.monitor.audit_scopes;
     scopes.contains(Scope::OnlyUnchangedTables).then(|| EvidenceGap::new(reason))
 }
@@ -266,6 +270,14 @@ impl Invariant<Process> for SqlInvariant {
             Self::CorrectResults | Self::AtomicCommits => false,
             Self::CleanedUp | Self::Part(_) => true,
             Self::Workload(invariant) => invariant.is_checked_at_end(),
+        }
+    }
+
+    fn is_sampled(self) -> bool {
+        match self {
+            Self::CorrectResults | Self::AtomicCommits | Self::CleanedUp => false,
+            Self::Workload(invariant) => invariant == TrafficInvariant::ConsistentTables,
+            Self::Part(keyword) => SAMPLED_PART_INVARIANTS.contains(&keyword),
         }
     }
 

@@ -121,11 +121,11 @@ impl FollowSpec {
             .then_some(UserStatement { user: user.clone(), filter_start: shape.filter_start? })
     }
 
-    /// Whether a statement selects one user's row, with or without a condition on its home.
+    /// Whether a statement selects one user's row, with no other condition than one on its home.
     fn names_user(&self, sql: &Sql) -> bool {
         sql.shape_on(&self.table).is_some_and(|shape| {
-            let has_user = shape.equalities.contains_key(&self.user_column);
-            has_user && shape.is_point && shape.operation != Operation::Query
+            let columns = shape.equalities.keys().filter(|column| **column != self.home_column);
+            columns.eq([&self.user_column]) && shape.is_point && shape.operation != Operation::Query
         })
     }
 

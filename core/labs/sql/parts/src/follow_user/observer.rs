@@ -3,10 +3,11 @@
 //! The observer knows since when each row has belonged to its user. A move keeps the row's ID and
 //! does not interrupt that time. A statement that finds nothing violates the invariant if the row
 //! existed from its start to its end. The statements that did find their row are the evidence for a
-//! pass.
+//! pass, provided that one of them had to search beyond the cached home.
 //!
 //! A statement is left unchecked if the observer cannot see its rows, as in a view, or if its user
-//! has several rows. A statement that finds one of those at home may still miss the others.
+//! has several rows. A statement that finds one of those at home may still miss the others. A
+//! statement that the part does not route, such as one with a second condition, is unchecked too.
 //!
 //! An asynchronous index on the user column may lack a recent row, however well the part routes. A
 //! miss then leaves the invariant untested.
@@ -16,9 +17,10 @@
 
 use super::{FollowSpec, matched_no_row};
 use crate::keyed::{compared_value, has_async_index};
+use crate::session::ClientId;
 use crate::shape::literal;
-use crate::{Observation, Observer, Payload, SentMessage, Status, StoredRow, Tables, Verdict};
-use alloc::collections::{BTreeMap, BTreeSet};
+use crate::{Observation, Observer, Payload, SentMessage, Sql, Status, StoredRow, Tables, Verdict};
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -28,9 +30,11 @@ use shardlab_base::layered_map::LayeredMap;
 use shardlab_base::number::{Number, pluralize};
 use shardlab_runtime::lab::EventMeta;
 use shardlab_runtime::lab::hooks::Transmission;
-use shardlab_sql::Value;
+use shardlab_sql::parse::{find_identifier, scanner::starts_with_keyword};
 use shardlab_sql::shard::{Change, RowWrite};
 use shardlab_sql::value::{Row, Type};
+use shardlab_sql::{Reply, Value};
+use shardlab_workload::ADMIN_CLIENT;
 
 /// The trace event of a statement that was sent to its user's cached home.
 #[derive(Debug)]
@@ -96,10 +100,14 @@ pub(super) struct HomeObserver {
     started_at: LayeredMap<Time>,
     requests: u64,
     requests_abroad: u64,
-    /// The sessions whose routed statement has yet to find its row.
-    searching: BTreeSet<String>,
+    /// The sessions whose routed statement has yet to find its row, and whether it is checked.
+    searching: BTreeMap<String, bool>,
     /// The number of checked statements that found their row.
     found: u64,
+    /// Whether a checked statement found its row after it had missed it at the cached home.
+    has_found_elsewhere: bool,
+    /// The number of answered statements on the table that the part did not route.
+    unrouted: u64,
     /// The number of routed statements whose user has several rows, or rows that are unknown.
     unchecked: u64,
     /// The number of times that a row has changed shards.
@@ -121,8 +129,10 @@ impl HomeObserver {
             started_at: LayeredMap::default(),
             requests: 0,
             requests_abroad: 0,
-            searching: BTreeSet::new(),
+            searching: BTreeMap::new(),
             found: 0,
+            has_found_elsewhere: false,
+            unrouted: 0,
             unchecked: 0,
             moves: 0,
             has_doubtful_miss: false,
@@ -172,16 +182,34 @@ impl HomeObserver {
         let Routed { request, user, is_abroad, session } = routed;
         self.started_at.insert(*request, meta.at);
         let is_checkable = self.existing_since(user).is_some_and(|rows| rows.len() <= 1);
-        if is_checkable {
-            self.searching.extend(session.clone());
-        } else {
-            if let Some(session) = session {
-                self.searching.remove(session);
-            }
-            self.unchecked += 1;
+        if let Some(session) = session {
+            self.searching.insert(session.clone(), is_checkable);
         }
+        self.unchecked += u64::from(!is_checkable);
         self.requests += 1;
         self.requests_abroad += u64::from(*is_abroad);
+    }
+
+    /// Counts the answer to a request's statement that looks for rows of the table.
+    fn on_answer(&mut self, session: &str, sql: &Sql, reply: &Reply) {
+        // A session stays in `searching` after a failed statement, and its next one may be about
+        // something else. The text of the answered statement is therefore checked too.
+        if !self.searching.contains_key(session) || !self.spec.names_user(sql) {
+            self.unrouted += 1;
+            return;
+        }
+        // Only the second attempt lacks the condition on the home.
+        let has_searched_everywhere = self.spec.recognize(sql).is_some();
+        if matched_no_row(reply) {
+            if has_searched_everywhere {
+                self.searching.remove(session);
+            }
+        } else if let Some(is_checked) = self.searching.remove(session)
+            && is_checked
+        {
+            self.found += 1;
+            self.has_found_elsewhere |= has_searched_everywhere;
+        }
     }
 
     /// Records a violation if the user has had a row since before the request began.
@@ -222,15 +250,13 @@ impl Observer for HomeObserver {
     }
 
     fn on_sent(&mut self, message: &SentMessage<'_>, _: Transmission) {
-        // A session stays in `searching` after a failed statement, and its next one may be about
-        // something else. The text of the answered statement is therefore checked too.
-        if let SentMessage::Result { client, text, reply, .. } = *message
-            && self.searching.contains(client)
-            && reply.is_some_and(|reply| !matched_no_row(reply))
-            && self.spec.names_user(&Rc::clone(text).into())
+        if let SentMessage::Result { client, text, reply: Some(reply), .. } = *message
+            && ClientId::is_workload(client)
+            && client != ClientId::workload_name(ADMIN_CLIENT)
+            && !starts_with_keyword(text, &["insert"])
+            && !find_identifier(text, &self.spec.table).is_empty()
         {
-            self.searching.remove(client);
-            self.found += 1;
+            self.on_answer(client, &Rc::clone(text).into(), reply);
         }
     }
 
@@ -270,9 +296,12 @@ impl Observer for HomeObserver {
             None if self.found == 0 => {
                 Verdict::Untested("no statement of `users` about an existing user was answered")
             }
+            None if !self.has_found_elsewhere => {
+                Verdict::Untested("no statement had to find its row away from the cached home")
+            }
             None => {
                 let text = format!("no row was missed in {}", pluralize(self.found, "statement"));
-                Verdict::holds_except(text, self.unchecked, "statement")
+                Verdict::holds_except(text, self.unchecked + self.unrouted, "statement")
             }
         })
     }

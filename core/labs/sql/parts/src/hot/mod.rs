@@ -185,6 +185,10 @@ impl PartSpec for HotSpec {
         None
     }
 
+    fn salted_column(&self) -> Option<&str> {
+        self.counter.as_deref()
+    }
+
     fn start(self: Rc<Self>, cx: &mut PartContext<'_>) -> Option<Box<dyn Part>> {
         // Only `clients` detects keys, but every node must allow for sub-keys and copies.
         let has_role = cx.is_client() || self.mode != Mode::Detect;

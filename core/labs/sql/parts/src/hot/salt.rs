@@ -114,6 +114,13 @@ pub(super) fn route(
         if !access.can_read_from_cte() {
             return refusal();
         }
+        // The merged table is a CTE, which has only the declared columns.
+        let names_row_id = usage.uses("rowid") && !find_identifier(access.sql, "rowid").is_empty();
+        if names_row_id && tables.base.column_position("rowid").is_none() {
+            return Route::Refuse(format!(
+                "{base}.{column} is salted, so it cannot be read with `rowid` or used for expiry"
+            ));
+        }
         let merged = merged_table(tables, access.key.as_ref(), ways);
         return Route::Merge(prepend_ctes(&merged, access.sql));
     }

@@ -14,7 +14,9 @@ use super::{Cutoff, SESSION, parse_age};
 use crate::bugs::PartBug;
 use crate::kind::{BackgroundWork, option_help};
 use crate::shape::{identifier, literal};
-use crate::{ClusterOptions, Observer, Part, PartContext, PartKind, PartResult, PartSpec};
+use crate::{
+    ClusterOptions, Deployment, Observer, Part, PartContext, PartKind, PartResult, PartSpec,
+};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -106,6 +108,12 @@ fn parse(table: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<dyn Part
 impl PartSpec for ExpirySpec {
     fn misconfiguration(&self, cluster: &ClusterOptions) -> Option<String> {
         (cluster.workers == 0).then(|| "row expiry runs on a worker; add `1 worker`".into())
+    }
+
+    fn conflict(&self, other: &Deployment) -> Option<&'static str> {
+        let is_salted =
+            other.is("salt", &self.table) && other.spec.salted_column() == Some(&self.column);
+        is_salted.then_some("rows cannot expire by a column that is spread over sub-keys")
     }
 
     fn user_statements(&self) -> Vec<&String> {
