@@ -3,8 +3,8 @@
 //!
 //! The checker in `core/check` finds *anomalies*, such as a cycle of transactions that each depend
 //! on the next. Each anomaly rules out some isolation levels. This module words the result, for
-//! `shardlab check` and `shardlab maelstrom`. A history without a committed read cannot reveal
-//! anything, so its verdict is unknown rather than a pass.
+//! `shardlab check` and `shardlab maelstrom`. A history without a committed read of a written key
+//! tests nothing, so its verdict is unknown rather than a pass.
 
 use std::fmt::Write as _;
 
@@ -42,7 +42,8 @@ impl ElleFormat {
 pub(crate) struct ElleReport {
     name: String,
     transaction_count: usize,
-    has_reads: bool,
+    /// Whether a committed transaction read a written key. A pass needs that; a violation does not.
+    has_evidence: bool,
     analysis: IsolationReport,
 }
 
@@ -62,7 +63,7 @@ pub(crate) fn check_history(
     Ok(ElleReport {
         name,
         transaction_count: history.transactions.len(),
-        has_reads: history.has_reads(),
+        has_evidence: history.has_read_of_written_key(),
         analysis: check(&history),
     })
 }
@@ -71,15 +72,12 @@ impl ElleReport {
     /// Whether the history satisfies `level`; `None` if that is unknown.
     pub(crate) fn allows(&self, level: &str) -> Option<bool> {
         let level = LEVELS.iter().find(|known| **known == level)?;
-        self.analysis.verdict(level).filter(|_| self.has_reads)
+        self.analysis.verdict(level).filter(|holds| !holds || self.has_evidence)
     }
 
     /// The verdict in a few words.
     fn headline(&self) -> String {
         let analysis = &self.analysis;
-        if analysis.hit_work_limit {
-            return "unknown (search budget exhausted)".into();
-        }
         let weakest_violated = analysis.violated_levels().weakest;
         if weakest_violated.is_empty() {
             return self.headline_without_violations().into();
@@ -97,10 +95,12 @@ impl ElleReport {
 
     /// Finding no anomaly is a pass only if the history could have revealed one.
     fn headline_without_violations(&self) -> &'static str {
-        if self.analysis.committed_count == 0 {
+        if self.analysis.hit_work_limit {
+            "unknown (search budget exhausted)"
+        } else if self.analysis.committed_count == 0 {
             "unknown (no transaction committed)"
-        } else if !self.has_reads {
-            "unknown (no committed transaction read anything)"
+        } else if !self.has_evidence {
+            "unknown (no committed transaction read a written key)"
         } else if !self.analysis.undecided.is_empty() {
             "unknown (the order of some writes could not be determined)"
         } else {
@@ -160,7 +160,7 @@ impl ElleReport {
             "file": self.name,
             "transactions": self.transaction_count,
             "committed": self.analysis.committed_count,
-            "has_reads": self.has_reads,
+            "has_reads": self.has_evidence,
             "not": not, "also-not": also_not,
             "unknown": self.analysis.undecided, "anomalies": anomalies.collect::<Vec<_>>(),
             "hit_work_limit": self.analysis.hit_work_limit,

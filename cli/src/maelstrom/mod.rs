@@ -22,7 +22,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value as Json, json};
 use shardlab::check::isolation::LEVELS;
-use shardlab::check::{Budget, LinearizabilityChecker, ModelKind, Verdict};
+use shardlab::check::{Budget, LinearizabilityChecker, MissingEvidence, ModelKind, Verdict};
 
 use self::client::{Clients, LoadConfig, Workload};
 use self::network::Network;
@@ -308,6 +308,12 @@ fn check_linearizability(clients: Clients, network: &Network) -> Result<bool, Ma
     let verdict = checker.decide();
     println!("{count} operations: {counts}");
     println!("{}", network.summary());
+    if verdict == Verdict::Linearizable
+        && let Some(missing) = MissingEvidence::in_imported(checker.history())
+    {
+        println!("{}: {}", Verdict::Unknown, missing.reason());
+        return Ok(false);
+    }
     println!("{verdict}");
     Ok(verdict == Verdict::Linearizable)
 }

@@ -49,6 +49,7 @@
 extern crate alloc;
 
 pub mod display;
+pub mod evidence;
 pub mod history;
 pub mod isolation;
 pub mod linear;
@@ -58,6 +59,7 @@ pub mod reader;
 pub mod record;
 pub mod symbol;
 
+pub use evidence::MissingEvidence;
 pub use history::{Access, History, Input, OPEN, Operation, Output};
 pub use linear::{Budget, LinearizabilityChecker, ModelKind, Verdict, Violation};
 pub use monitor::{Decision, PropertyMonitor, TemporalOperator, TracePosition};

@@ -141,7 +141,8 @@ pub(super) fn checks_imported_history(ctx: &mut TestContext<'_>) -> Result<(), S
     lab.ctx.window.run("document.querySelector('[data-role=history-import]').open = true", &[])?;
     lab.ctx.window.run("document.querySelector('[data-role=history-pasted]').focus()", &[])?;
     lab.ctx.window.type_text(
-        "{:process 0 :type :invoke :f :read :value nil} {:process 0 :type :ok :f :read :value nil}",
+        "{:process 0 :type :invoke :f :write :value 1} {:process 0 :type :ok :f :write :value 1} \
+         {:process 0 :type :invoke :f :read :value nil} {:process 0 :type :ok :f :read :value 1}",
     )?;
     lab.ctx.window.run("document.querySelector('[data-role=history-check]').click()", &[])?;
     wait_for_text(&lab, "history-verdict", "✓ linearizable")

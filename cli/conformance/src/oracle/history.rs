@@ -6,7 +6,7 @@
 use serde_json::{Value, json};
 use shardlab::check::linear::SearchCost;
 use shardlab::check::reader::{Format, HistoryParseError};
-use shardlab::check::{Budget, History, Input, LinearizabilityChecker, Operation, Verdict};
+use shardlab::check::{Budget, History, Input, LinearizabilityChecker, MissingEvidence, Verdict};
 use std::rc::Rc;
 
 /// Names of the supported history formats.
@@ -71,13 +71,13 @@ pub(super) fn check_history(
         "steps": work,
         "states": states,
     });
-    if !history.operations.iter().any(Operation::was_executed) {
-        report["verdict"] = json!(Verdict::Unknown.to_string());
-        report["note"] = json!("no operation succeeded");
-    } else if !history.has_reads() {
-        report["note"] = json!("no read succeeded, so any order of the writes is legal");
-    } else if !history.has_read_of_written_key() {
-        report["note"] = json!("no read followed a write to its key");
+    if verdict == Verdict::Linearizable {
+        if let Some(missing) = MissingEvidence::in_imported(&history) {
+            report["verdict"] = json!(Verdict::Unknown.to_string());
+            report["note"] = json!(missing.reason());
+        } else if !history.has_reads() {
+            report["note"] = json!("no read succeeded, so any order of the writes is legal");
+        }
     }
     if verdict == Verdict::Unknown {
         // Partitions are groups of keys checked independently. Count those with no linearization.

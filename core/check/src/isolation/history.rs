@@ -3,6 +3,7 @@
 //! `reader::parse_transactions` reads them from files, and the labs build them from their traces.
 
 use crate::symbol::{Symbol, SymbolTable};
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -99,11 +100,24 @@ pub struct TxnHistory {
 }
 
 impl TxnHistory {
-    /// Whether any committed transaction read something. A history without such a read satisfies
-    /// every level, whatever the database did with the writes.
+    /// Whether a committed transaction read a key that some transaction had tried to write by then.
+    /// Only such a read can show what the database did with the writes, so a history without one
+    /// confirms no isolation level.
     #[must_use]
-    pub fn has_reads(&self) -> bool {
-        let committed = self.transactions.iter().filter(|txn| txn.outcome == TxnOutcome::Committed);
-        committed.flat_map(|txn| &txn.accesses).any(|access| access.written_value().is_none())
+    pub fn has_read_of_written_key(&self) -> bool {
+        let mut first_write_calls = BTreeMap::new();
+        for txn in &self.transactions {
+            for write in txn.accesses.iter().filter(|access| access.written_value().is_some()) {
+                first_write_calls.entry(write.key()).or_insert(txn.call_time);
+            }
+        }
+        let mut committed =
+            self.transactions.iter().filter(|txn| txn.outcome == TxnOutcome::Committed);
+        committed.any(|txn| {
+            let reads = txn.accesses.iter().filter(|access| access.values_read().is_some());
+            reads
+                .filter_map(|read| first_write_calls.get(&read.key()))
+                .any(|write_call| *write_call < txn.return_time)
+        })
     }
 }

@@ -1,9 +1,10 @@
 //! Builds a cluster of ID generators from a scenario.
 //!
 //! The runtime calls the traits implemented here to parse an `ids` statement, to complete it in the
-//! editor, and to install one generator per node. The lab has no commands or clients, so the
-//! remaining hooks keep their defaults.
+//! editor, and to install one generator per node. The lab has no commands or clients, so most
+//! other hooks keep their defaults.
 
+use super::metrics::IdMetrics;
 use super::spec::MAX_IDS;
 use super::{Process, Spec, keywords, spec};
 use alloc::format;
@@ -15,7 +16,8 @@ use shardlab_base::{NodeId, Role};
 use shardlab_placement::Strategy;
 use shardlab_runtime::lab::hooks::{ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks};
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoCommand, NoMode, Setup};
-use shardlab_runtime::lab::{Capabilities, LabInfo};
+use shardlab_runtime::lab::{Capabilities, ClusterView, LabInfo};
+use shardlab_sim::Fault;
 
 pub(crate) const INFO: LabInfo = LabInfo {
     cluster_keywords: keywords::STATEMENTS,
@@ -103,4 +105,9 @@ impl CommandHooks for Spec {}
 
 impl InspectionHooks for Spec {}
 
-impl MetricHooks for Spec {}
+impl MetricHooks for Spec {
+    /// A node's start is reported as a fault too, so the metrics learn of every node here.
+    fn record_fault(metrics: &mut IdMetrics, _: &ClusterView<'_, Process>, node: NodeId, _: Fault) {
+        metrics.register_node(node);
+    }
+}

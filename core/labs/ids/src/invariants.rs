@@ -52,7 +52,15 @@ impl Invariant<Process> for IdInvariant {
                 let generated: u64 = clusters.iter().map(|input| input.metrics.generated).sum();
                 // Each cluster numbers its workers from one, so two may well issue the same IDs.
                 let scope = if clusters.len() > 1 { "; not compared across clusters" } else { "" };
-                format!("{} among {generated}{scope}", pluralize(collisions, "duplicate ID"))
+                let summary =
+                    format!("{} among {generated}{scope}", pluralize(collisions, "duplicate ID"));
+                let idle_nodes: usize =
+                    clusters.iter().map(|input| input.metrics.idle_node_count()).sum();
+                if collisions > 0 || idle_nodes == 0 {
+                    return summary;
+                }
+                let nodes = pluralize(idle_nodes, "node");
+                format!("{summary}; not checked: {nodes} that issued no ID")
             }
         }
     }

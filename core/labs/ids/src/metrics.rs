@@ -162,6 +162,15 @@ impl MetricsCollector for IdMetrics {
 }
 
 impl IdMetrics {
+    pub(super) fn register_node(&mut self, node: NodeId) {
+        self.generated_by_node.entry(node).or_default();
+    }
+
+    /// Counts the nodes that have issued no ID, and so had no chance to collide with the others.
+    pub(super) fn idle_node_count(&self) -> usize {
+        self.generated_by_node.values().filter(|generated| **generated == 0).count()
+    }
+
     fn record_batch(&mut self, node: NodeId, batch: &IdBatch, seq: u32) {
         // A collector is created without the cluster's options, so the first batch supplies them.
         if self.scheme.is_none() {

@@ -11,7 +11,7 @@ use super::keywords::{DURABILITY_INVARIANT, INVARIANTS, STRICT_SERIALIZABLE};
 use super::message::{StepError, StepOutcome, StepResult};
 use super::metrics::DatabaseMetrics;
 use super::step::SessionStep;
-use super::verdict::{AnomalyFinding, has_conflict};
+use super::verdict::{AnomalyFinding, count_rolled_back_readers, has_conflict};
 use crate::Process;
 use alloc::format;
 use alloc::string::String;
@@ -55,8 +55,8 @@ fn durability_untested_reason(metrics: &DatabaseMetrics) -> Option<&'static str>
         // The first boot starts one epoch, and every restart or failover starts another.
         Some("the database never restarted or failed over")
     } else {
-        (!metrics.has_recovered_rows)
-            .then_some("the database was empty at every restart or failover")
+        (!metrics.has_reopened_after_write)
+            .then_some("no write was committed before a restart or failover")
     }
 }
 
@@ -83,8 +83,8 @@ fn isolation_untested_reason(
     } else {
         (!has_conflict(&metrics.history)).then_some(
             "no committed transaction shared a row with another where at least one of them wrote \
-             it; a transaction that is still open counts only if it had to wait or wrote the row \
-             first",
+             it; a transaction that did not commit counts only if it had to wait, lost a conflict \
+             or wrote the row first",
         )
     }
 }
@@ -120,6 +120,8 @@ fn describe_unchecked(clusters: &[Observed<'_>]) -> Option<String> {
         count_steps(|outcome| outcome.result == StepResult::Failed(StepError::DuplicateKey));
     let surviving_commits: usize =
         clusters.iter().map(|observed| observed.metrics.history.surviving_commit_count).sum();
+    let rolled_back_readers: usize =
+        clusters.iter().map(|observed| count_rolled_back_readers(&observed.metrics.history)).sum();
     let mut parts = Vec::new();
     if open_count > 0 {
         parts.push(pluralize(open_count, "open transaction"));
@@ -133,6 +135,10 @@ fn describe_unchecked(clusters: &[Observed<'_>]) -> Option<String> {
     }
     if skipping_reads > 0 {
         parts.push(String::from("any rows that `skip locked` passed over"));
+    }
+    if rolled_back_readers > 0 {
+        let readers = pluralize(rolled_back_readers, "rolled-back transaction");
+        parts.push(format!("the reads of {readers}"));
     }
     (!parts.is_empty()).then(|| format!("not checked: {}", parts.join(", ")))
 }

@@ -67,8 +67,11 @@ pub struct DatabaseMetrics {
     node_epochs: BTreeMap<NodeId, NodeEpoch>,
     /// The primary crashed or stepped down, and no node has opened the database since.
     pub(super) is_down: bool,
-    /// Whether the database has reopened while it had a committed row to recover.
-    pub(super) has_recovered_rows: bool,
+    /// Whether any transaction has committed a write, or begun to.
+    has_write_commit: bool,
+    /// Whether the database has reopened after such a commit, with a committed row to recover. The
+    /// initial rows alone do not test durability, because no transaction wrote them.
+    pub(super) has_reopened_after_write: bool,
     /// Commits since the database last opened, which no restart has put to the test.
     pub(super) commits_since_open: u64,
     /// With workload clients, `checker` examines the scripted transactions too.
@@ -109,6 +112,20 @@ impl DatabaseMetrics {
         }
     }
 
+    /// Whether `event` belongs to the commit of a write. A commit that a crash interrupts tests
+    /// recovery too, because it must survive either entirely or not at all.
+    fn commits_write(&self, node: NodeId, event: &DatabaseEvent) -> bool {
+        match event {
+            DatabaseEvent::CommitStarted(commit) => !commit.rows.is_empty(),
+            DatabaseEvent::CommitRecovered(_, commit) => {
+                self.history.epoch_count > 0 && !commit.rows.is_empty()
+            }
+            _ => self.node_epochs.get(&node).is_some_and(|opened| {
+                !self.history.acknowledged_rows(opened.epoch, event).is_empty()
+            }),
+        }
+    }
+
     pub(super) fn violation_of(&self, invariant: &str) -> Option<&Violation> {
         self.violations.iter().find(|violation| violation.invariant == invariant)
     }
@@ -146,8 +163,8 @@ impl DatabaseMetrics {
                 }
                 let history = &self.history;
                 let mut written_rows = history.versions.iter().map(|version| &version.row);
-                self.has_recovered_rows |=
-                    written_rows.any(|row| history.latest_committed(row).is_some());
+                self.has_reopened_after_write |= self.has_write_commit
+                    && written_rows.any(|row| history.latest_committed(row).is_some());
                 self.commits_since_open = 0;
                 self.primary = Some(node);
                 self.term = *term;
@@ -294,6 +311,7 @@ impl MetricsCollector for DatabaseMetrics {
             _ => false,
         };
         self.commits_since_open += u64::from(is_commit);
+        self.has_write_commit = self.has_write_commit || self.commits_write(node, event);
         self.in_doubt.record(event);
         self.workload.record(at, event, common);
         // Count a workload commit (one without a session step) that a new leader found in its log

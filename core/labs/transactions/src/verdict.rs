@@ -17,7 +17,7 @@
 
 use super::classify::classify_anomalies;
 use super::history::{History, StepRecord, TransactionStatus};
-use super::message::{StepError, StepResult};
+use super::message::{StepError, StepOutcome, StepResult};
 use super::step::{RowPredicate, SessionStep};
 use super::undone_writes::step_uses_values;
 use alloc::collections::BTreeMap;
@@ -251,14 +251,56 @@ struct RowAccess {
     status: TransactionStatus,
     rows: RowPredicate,
     is_write: bool,
-    has_waited: bool,
+    /// The database made the statement wait, refused it a lock, or aborted its transaction because
+    /// of a conflict.
+    met_concurrency_control: bool,
+}
+
+fn outcomes_of(history: &History, txn: u32) -> impl Iterator<Item = &StepOutcome> {
+    let steps = history.steps.iter().filter(move |step| step.transaction == Some(txn));
+    steps.map(|step| &*step.outcome)
+}
+
+/// Whether the step failed because of a concurrent transaction, and not through its own mistake.
+fn lost_conflict(outcome: &StepOutcome) -> bool {
+    matches!(
+        outcome.result,
+        StepResult::Failed(
+            StepError::ConcurrentUpdate(_)
+                | StepError::SerializationFailure
+                | StepError::Deadlock
+                | StepError::Locked(_)
+                | StepError::Wounded(_)
+                | StepError::Died(_)
+        )
+    )
+}
+
+/// Whether the database aborted the transaction to keep it isolated from another.
+fn is_conflict_victim(history: &History, txn: u32) -> bool {
+    // A transaction that is wounded while idle has no failing step.
+    let failing_step = outcomes_of(history, txn).find(|outcome| outcome.aborts_txn);
+    history.transactions[txn as usize].is_forced_abort && failing_step.is_none_or(lost_conflict)
+}
+
+/// Counts the transactions that read and then rolled back for a reason other than a conflict. The
+/// checker ignores their reads, although the database might have let them commit.
+pub(super) fn count_rolled_back_readers(history: &History) -> usize {
+    let has_read = |txn: u32| {
+        outcomes_of(history, txn).any(|outcome| matches!(outcome.result, StepResult::Rows(_)))
+    };
+    let aborted = (0..)
+        .zip(&history.transactions)
+        .filter(|(_, txn)| txn.status == TransactionStatus::Aborted);
+    aborted.filter(|(index, _)| has_read(*index) && !is_conflict_victim(history, *index)).count()
 }
 
 /// Whether a committed transaction and another have statements on a common row, of which at least
 /// one writes. Without such a conflict, every isolation level behaves alike.
 ///
-/// What an open transaction has seen is not judged yet. Its statement therefore counts only if the
-/// database made it wait, or if it is a write that the committed transaction could have seen.
+/// Only the reads of committed transactions are judged. A statement of an open or rolled-back
+/// transaction therefore counts only if the database intervened to isolate it, or if it is a write
+/// that the committed transaction could have seen.
 pub(super) fn has_conflict(history: &History) -> bool {
     let to_access = |(step, record): (usize, &StepRecord)| {
         let txn = record.transaction?;
@@ -268,7 +310,9 @@ pub(super) fn has_conflict(history: &History) -> bool {
             status: history.transactions[txn as usize].status,
             rows: predicate_of(&record.outcome.step)?,
             is_write: attempts_write(record),
-            has_waited: !record.blocked_by.is_empty(),
+            met_concurrency_control: !record.blocked_by.is_empty()
+                || lost_conflict(&record.outcome)
+                || is_conflict_victim(history, txn),
         })
     };
     let accesses: Vec<RowAccess> = history.steps.iter().enumerate().filter_map(to_access).collect();
@@ -282,8 +326,8 @@ pub(super) fn has_conflict(history: &History) -> bool {
     let mut committed = accesses.iter().filter(|own| own.status == TransactionStatus::Committed);
     committed.any(|own| {
         accesses.iter().any(|other| {
-            let is_evidence = other.status != TransactionStatus::Open
-                || other.has_waited
+            let is_evidence = other.status == TransactionStatus::Committed
+                || other.met_concurrency_control
                 || other.is_write && other.step < own.step;
             other.txn != own.txn
                 && is_evidence

@@ -17,7 +17,6 @@ use crate::metric::CommonMetrics;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::Time;
 use shardlab_base::number::pluralize;
 
 /// A property that a scenario can expect of any key-value store.
@@ -46,7 +45,7 @@ pub struct ClientObservations<'p> {
 }
 
 impl ClientObservations<'_> {
-    fn can_serve_every_key(&self) -> bool {
+    pub(super) fn can_serve_every_key(&self) -> bool {
         self.common.ledger.unavailable() == 0 && self.input.outage().is_none()
     }
 
@@ -114,46 +113,6 @@ impl ClientInvariant {
         }
     }
 
-    /// Whether the invariant holds for the purpose of `eventually`. `holds` counts operations since
-    /// the start of the run, so it stays false even after the cluster has recovered.
-    #[must_use]
-    pub fn holds_again(self, cluster: &ClientObservations<'_>) -> bool {
-        match self {
-            Self::Available => {
-                cluster.client.was_last_op_answered() && cluster.can_serve_every_key()
-            }
-            Self::Fresh => cluster.client.was_last_read_fresh(),
-            Self::Durable | Self::Replicated | Self::Linearizable => self.holds(cluster),
-        }
-    }
-
-    /// Whether the cluster may have recovered without any client noticing. `holds_again` stays
-    /// false until an operation succeeds, so it proves nothing if the last violation came no later
-    /// than `deadline` and no client has tried since.
-    #[must_use]
-    pub fn may_have_recovered(self, cluster: &ClientObservations<'_>, deadline: Time) -> bool {
-        let is_outdated = |violation: Option<Time>| violation.is_none_or(|time| time <= deadline);
-        match self {
-            Self::Available => {
-                is_outdated(cluster.client.last_failure_at) && cluster.can_serve_every_key()
-            }
-            Self::Fresh => is_outdated(cluster.client.last_stale_read_at),
-            Self::Durable | Self::Replicated | Self::Linearizable => false,
-        }
-    }
-
-    /// Whether the run could have shown a violation at or after `time`. Only a read can violate
-    /// `fresh`, whereas the other invariants also judge the servers between operations.
-    #[must_use]
-    pub fn was_exercised_since(self, cluster: &ClientObservations<'_>, time: Time) -> bool {
-        match self {
-            Self::Fresh => {
-                cluster.client.last_checked_read_start.is_some_and(|start| start >= time)
-            }
-            Self::Available | Self::Durable | Self::Replicated | Self::Linearizable => true,
-        }
-    }
-
     /// The reason why the run has not exercised the invariant, if it has not.
     #[must_use]
     pub fn vacuous_reason(self, cluster: &ClientObservations<'_>) -> Option<&'static str> {
@@ -200,6 +159,12 @@ impl ClientInvariant {
                     clusters.iter().any(|cluster| cluster.common.first_lost_seq.is_some());
                 if lost_now == 0 && lost_earlier {
                     String::from("0 keys lost, after an earlier loss")
+                } else if clusters.iter().any(|cluster| cluster.client.has_unstored_ack) {
+                    format!(
+                        "{} lost; a write was acknowledged while no replica had it on disk, which \
+                         counts as a loss",
+                        pluralize(lost_now, "key")
+                    )
                 } else {
                     format!("{} lost", pluralize(lost_now, "key"))
                 }

@@ -129,8 +129,16 @@ pub struct ClientMetrics {
     checked_reads_at_last_stale_read: Option<u64>,
     /// When the latest operation failed or was rejected.
     pub last_failure_at: Option<Time>,
-    /// When the latest stale read was answered.
-    pub last_stale_read_at: Option<Time>,
+    /// The latest invocation time among the failed and the rejected operations.
+    pub last_failed_start: Option<Time>,
+    /// The latest invocation time among the answered operations.
+    pub last_answered_start: Option<Time>,
+    /// The latest invocation time among the `stale_reads`.
+    pub last_stale_read_start: Option<Time>,
+    /// For each key that has had a stale read, the latest invocation time among its checked reads.
+    once_stale_keys: Rc<BTreeMap<Key, Time>>,
+    /// Whether a write was acknowledged while no replica had it on disk.
+    pub has_unstored_ack: bool,
     /// The latest invocation time among the `staleness_checked_reads`.
     pub last_checked_read_start: Option<Time>,
     /// Whether any read, even a historical one, covered a key with an acknowledged write.
@@ -176,7 +184,7 @@ impl ClientMetrics {
             ClientEvent::Rejected { kind, key } => {
                 self.rejected += 1;
                 self.first_rejected_seq.get_or_insert(meta.seq);
-                self.record_unanswered(*kind, meta.at, common);
+                self.record_unanswered(*kind, /* started_at */ meta.at, meta.at, common);
                 return Some(CompletedOp {
                     key: key.clone(),
                     kind: *kind,
@@ -272,7 +280,7 @@ impl ClientMetrics {
         } else {
             self.failed += 1;
             self.first_failed_seq.get_or_insert(meta.seq);
-            self.record_unanswered(pending.kind, now, common);
+            self.record_unanswered(pending.kind, pending.started_at, now, common);
         }
         let latency = pending.latency(now);
         Some(CompletedOp { key: pending.key, kind: pending.kind, latency, is_answered })
@@ -292,6 +300,7 @@ impl ClientMetrics {
             *outcome == Outcome::Absent && self.pending_deletes.may_be_absent(&pending.key);
         if !pending.is_historical && !is_excused {
             self.record_checked_read(pending.started_at);
+            self.record_reread(&pending.key, pending.started_at);
         }
     }
 
@@ -301,7 +310,14 @@ impl ClientMetrics {
     }
 
     /// Updates the metrics that failed and rejected operations have in common.
-    fn record_unanswered(&mut self, kind: OpKind, now: Time, common: &mut CommonMetrics) {
+    fn record_unanswered(
+        &mut self,
+        kind: OpKind,
+        started_at: Time,
+        now: Time,
+        common: &mut CommonMetrics,
+    ) {
+        self.last_failed_start = self.last_failed_start.max(Some(started_at));
         self.last_failure_at = Some(now);
         self.answers_at_last_failure = Some(self.answered_count());
         self.unanswered_reads += u64::from(kind.is_read());
@@ -336,7 +352,11 @@ impl ClientMetrics {
         let is_stale = missed_write_at.is_some() && !pending.is_historical;
         if is_stale {
             self.stale_reads += 1;
-            self.last_stale_read_at = Some(now);
+            self.last_stale_read_start = self.last_stale_read_start.max(Some(pending.started_at));
+            // A scan has already recorded which of its keys were stale.
+            if pending.kind == OpKind::Get {
+                self.record_stale_key(&pending.key, pending.started_at);
+            }
             self.checked_reads_at_last_stale_read = Some(self.staleness_checked_reads);
             self.first_stale_read_seq.get_or_insert(meta.seq);
         }
@@ -350,6 +370,7 @@ impl ClientMetrics {
 
         let latency = pending.latency(now);
         self.latency.add(latency);
+        self.last_answered_start = self.last_answered_start.max(Some(pending.started_at));
         let bucket = common.series.bucket_mut(now);
         bucket.succeeded += u32::from(!is_stale);
         bucket.failed += u32::from(is_stale);
@@ -393,6 +414,11 @@ impl ClientMetrics {
             latency: pending.latency(now),
             is_answered: false,
         })
+    }
+
+    /// The invocation times of the operations still in flight.
+    pub fn pending_starts(&self) -> impl Iterator<Item = Time> {
+        self.pending.values().map(|pending| pending.started_at)
     }
 
     /// Counts operations pending for longer than `timeout`, plus those queued behind them. An

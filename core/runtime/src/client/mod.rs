@@ -28,6 +28,7 @@ pub mod metrics;
 mod op;
 pub mod pattern;
 pub mod pending_deletes;
+pub mod recovery;
 pub mod router;
 pub mod scan;
 mod value_cache;

@@ -119,6 +119,11 @@ pub trait Invariant<L: Lab>: Copy + Debug {
     fn is_final_audit(self) -> bool {
         false
     }
+    /// Whether the checker examines only some states, as periodic audits do, so that a violation
+    /// may come and go unseen.
+    fn is_sampled(self) -> bool {
+        false
+    }
     /// Whether the invariant describes the present state, as `converged` does, and so can hold
     /// again after a violation. Most invariants instead say that something has never happened.
     fn can_recover(self) -> bool {

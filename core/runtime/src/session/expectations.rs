@@ -26,6 +26,7 @@ use super::metric_source::MetricSource;
 use super::run::Truncation;
 use super::view_model::{UntestedConjunct, Verdict};
 use crate::client;
+use crate::client::recovery::RecoveryWindow;
 use crate::lab::{ErasedCheckInput, InvariantRef, Registry};
 use crate::scenario::{self, Assertion, Expectation, Expected, Scenario};
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -196,7 +197,11 @@ impl ExpectationChecker {
         let resolved = self.resolved_invariants[index].as_ref();
         let has_failed_statement =
             || operands(assertion).any(|metric| source.has_failed_statement(metric));
-        let holds = evaluate(source, assertion, resolved);
+        let window = recovery_window(monitor);
+        let holds = match resolved.zip(window) {
+            Some((invariant, window)) => invariant.has_recovered(source, window),
+            None => evaluate(source, assertion, resolved),
+        };
         let is_incomparable = holds.is_none() && query_results::is_incomparable(source, assertion);
         if is_incomparable {
             self.with_incomparable_results.insert(index);
@@ -230,8 +235,7 @@ impl ExpectationChecker {
             self.first_violations.entry(index).or_insert_with(|| measured.into());
         }
         monitor.observe(source.now, seq, holds);
-        if let TemporalOperator::Eventually(within) = operator {
-            let deadline = monitor.last_fault() + within.unwrap_or(Duration::ZERO);
+        if let Some(deadline) = window.map(RecoveryWindow::end) {
             let may_hold = holds
                 || is_in_flight
                 || resolved.is_some_and(|invariant| invariant.may_have_recovered(source, deadline));
@@ -348,6 +352,12 @@ fn has_temporal_operator(expectation: &Expectation) -> bool {
     expectation.quantifier != scenario::TemporalQuantifier::AtEnd
 }
 
+/// Returns `None` unless the monitor's operator is `eventually`.
+fn recovery_window(monitor: &PropertyMonitor) -> Option<RecoveryWindow> {
+    let TemporalOperator::Eventually(within) = monitor.operator() else { return None };
+    Some(RecoveryWindow { last_fault: monitor.last_fault(), within })
+}
+
 /// Whether the monitor's temporal operator requires its assertion to hold at the time `now`.
 fn must_hold_at(monitor: &PropertyMonitor, now: Time) -> bool {
     match monitor.operator() {
@@ -417,9 +427,8 @@ fn temporal_operator(
     resolved: Option<&ResolvedInvariant>,
 ) -> TemporalOperator {
     match expectation.quantifier {
-        // A final audit runs only once, so there are no earlier results to follow. `unaudited_past`
-        // decides what that one result says about the temporal operator.
-        _ if resolved.is_some_and(|resolved| resolved.invariant.is_final_audit()) => {
+        // `unaudited_past` decides what the one result says about the temporal operator.
+        _ if resolved.is_some_and(|resolved| resolved.invariant.is_checked_once()) => {
             TemporalOperator::AtEnd
         }
         // `AtEnd` is the parser's default, but most invariants must hold throughout the run.

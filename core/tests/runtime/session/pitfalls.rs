@@ -43,9 +43,9 @@ fn client_invariants_are_untested_if_nothing_is_acknowledged() {
 }
 
 #[test]
-fn linearizability_needs_one_completed_operation() {
+fn linearizability_needs_only_one_answered_read() {
     let actual = verdicts(
-        "raft 3 nodes\nend 6s\nat 1s c1: put x 1\nat 2s crash n1 n2 n3\nat 3s c2: get x\n\
+        "raft 3 nodes\nend 6s\nat 1s c1: put x 1\nat 1500ms c2: get x\nat 2s crash n1 n2 n3\nat 3s c2: get x\n\
          expect linearizable\n",
     );
     assert_eq!(
@@ -256,6 +256,13 @@ fn metric_without_samples_is_untested() {
         "retries",
         "redirects",
         "siblings",
+        "deduplicated",
+        "shed-operations",
+        "checked-reads",
+        "hints",
+        "expired-hints",
+        "quorum-failures",
+        "read-repairs",
     ];
     let key_metrics = [
         "divergent-keys",
@@ -264,6 +271,8 @@ fn metric_without_samples_is_untested() {
         "load-cv",
         "moved",
         "moved-keys",
+        "moved-bytes",
+        "copied",
         "unavailable",
         "unavailable-now",
         "unavailable-time",

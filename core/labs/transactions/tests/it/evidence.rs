@@ -48,13 +48,19 @@ fn invariants_need_evidence() {
     let mut runs = levels.map(level_run).to_vec();
     runs.push(EmptiestRun {
         invariant: "recovered",
-        holds: "database x = 1\nat 1s crash n1\nat 2s restart n1\nend 3s",
+        holds: "database x = 1\nat 500ms t1: write x = 2\nat 500ms t1: commit\n\
+                at 1s crash n1\nat 2s restart n1\nend 3s",
         insufficient: &[
-            "database x = 1\nend 3s",
+            "database x = 1\nat 500ms t1: write x = 2\nat 500ms t1: commit\nend 3s",
+            // No write is committed before the restart.
             "database serializable\nat 1s crash n1\nat 2s restart n1\nend 3s",
+            "database x = 1\nat 1s crash n1\nat 2s restart n1\nend 3s",
+            "database x = 1, 3 replicas\nat 2s crash leader\nend 5s",
             // The last recovery predates a crash or the loss of the disk.
-            "database x = 1\nat 1s crash n1\nat 2s restart n1\nat 2500ms crash n1\nend 3s",
-            "database x = 1\nat 1s crash n1\nat 2s restart n1\nat 2500ms wipe n1\nend 3s",
+            "database x = 1\nat 500ms t1: write x = 2\nat 500ms t1: commit\n\
+             at 1s crash n1\nat 2s restart n1\nat 2500ms crash n1\nend 3s",
+            "database x = 1\nat 500ms t1: write x = 2\nat 500ms t1: commit\n\
+             at 1s crash n1\nat 2s restart n1\nat 2500ms wipe n1\nend 3s",
             // The leader steps down first, so no node that loses its disk is the primary.
             "database x = 1, 3 replicas\nat 1s crash n1 n2 n3\nat 1100ms restart n1 n2\n\
              at 3s t1: write x = 2\nat 3s t1: commit\nat 4s partition n1 | n2\nat 6s wipe n1 n2\nend 7s",

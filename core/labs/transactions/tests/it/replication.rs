@@ -271,7 +271,8 @@ fn transaction_interrupted_by_crash_counts_as_either_aborted_or_unknown() {
 fn wiping_all_disks_violates_durability() {
     let verdict = |wiped: &str| {
         let (session, _) = run(&format!(
-            "end 6s\ndatabase a: x = 1, 3 replicas\nat 2s crash n1 n2 n3\nat 2100ms wipe {wiped}\nat 3s restart n1 n2 n3\nexpect recovered\n"
+            "end 6s\ndatabase a: x = 1, 3 replicas\nat 1s t1: write x = 2\nat 1s t1: commit\n\
+             at 2s crash n1 n2 n3\nat 2100ms wipe {wiped}\nat 3s restart n1 n2 n3\nexpect recovered\n"
         ));
         session.verdicts().remove(0)
     };

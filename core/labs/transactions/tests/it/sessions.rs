@@ -444,14 +444,12 @@ fn ycsb_workloads_have_expected_write_ratio_and_survive_a_crash() {
              at 300ms crash n1\nat 400ms restart n1\nexpect serializable\nexpect recovered\nexpect drift = 0\n"
             ),
         );
-        // Workload C only reads, so it has no conflicts that would exercise `serializable`.
+        // Workload C only reads, so it exercises neither `serializable` nor `recovered`.
         let verdicts = session.verdicts();
-        assert_eq!(verdicts[0].is_untested(), letter == "c");
+        let untested_count = if letter == "c" { 2 } else { 0 };
+        assert!(verdicts[..untested_count].iter().all(|verdict| verdict.is_untested()));
         assert!(
-            verdicts
-                .iter()
-                .skip(usize::from(letter == "c"))
-                .all(|verdict| verdict.holds == Some(true)),
+            verdicts.iter().skip(untested_count).all(|verdict| verdict.holds == Some(true)),
             "{letter} {verdicts:?}"
         );
         // Rows start at zero and each write adds one, so `total` counts the writes.

@@ -261,20 +261,41 @@ impl ClientMetrics {
             });
             let found = rows.get(&key);
             let is_excused = found.is_none() && self.pending_deletes.may_be_absent(&key);
-            is_checked |= latest_ack.is_some() && !is_excused;
-            missed_at.extend(self.stale_since(
-                &key,
-                found,
-                latest_ack,
-                pending.started_at,
-                &common.ledger,
-            ));
+            let is_key_checked = latest_ack.is_some() && !is_excused;
+            is_checked |= is_key_checked;
+            let stale_since =
+                self.stale_since(&key, found, latest_ack, pending.started_at, &common.ledger);
+            missed_at.extend(stale_since);
+            if is_key_checked && !pending.is_historical {
+                self.record_reread(&key, pending.started_at);
+                if stale_since.is_some() {
+                    self.record_stale_key(&key, pending.started_at);
+                }
+            }
         }
         if is_checked && !pending.is_historical {
             self.record_checked_read(pending.started_at);
         }
         self.has_read_written_key |= is_checked;
         missed_at.into_iter().min()
+    }
+
+    /// Remembers that `key` has to be read again before a recovery can be confirmed.
+    pub(super) fn record_stale_key(&mut self, key: &Key, started_at: Time) {
+        Rc::make_mut(&mut self.once_stale_keys).entry(key.clone()).or_insert(started_at);
+    }
+
+    /// Notes a checked read of `key`, if that key has been stale before.
+    pub(super) fn record_reread(&mut self, key: &Key, started_at: Time) {
+        if self.once_stale_keys.get(key).is_some_and(|last_read| *last_read < started_at) {
+            Rc::make_mut(&mut self.once_stale_keys).insert(key.clone(), started_at);
+        }
+    }
+
+    /// A key that has had a stale read, and no checked read that began at or after `time`.
+    #[must_use]
+    pub fn stale_key_unread_since(&self, time: Time) -> Option<&Key> {
+        self.once_stale_keys.iter().find(|(_, last_read)| **last_read < time).map(|(key, _)| key)
     }
 
     /// Records an acknowledged write, against which later reads are checked.
@@ -287,7 +308,9 @@ impl ClientMetrics {
     ) {
         let (started_at, now) = (pending.started_at, meta.at);
         self.write_history.record_acked_write(item, ledger.latest_ack(&item.key), started_at, now);
+        let lost_before = ledger.lost();
         ledger.record_acked_write(item, started_at, now);
+        self.has_unstored_ack |= ledger.lost() > lost_before;
         if !self.unacknowledged_values.is_empty() {
             Rc::make_mut(&mut self.unacknowledged_values).remove(&WriteFingerprint::of_item(item));
         }

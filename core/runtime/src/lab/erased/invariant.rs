@@ -9,6 +9,7 @@
 
 use super::{LabMetrics, Process, TraceEvent, Typed};
 use crate::client::invariants::ClientInvariant;
+use crate::client::recovery::RecoveryWindow;
 use crate::lab::{
     CheckInput, ClusterView, ErasedCheckInput, EventMeta, Invariant, Lab, MetricHooks, Monitor,
     MonitorResult, Observation, Observed,
@@ -185,6 +186,16 @@ pub trait DynInvariant: Any + Debug {
     fn is_final_audit(&self) -> bool {
         false
     }
+    /// See [`Invariant::is_sampled`].
+    fn is_sampled(&self) -> bool {
+        false
+    }
+    /// Whether one check at the end of the run serves every temporal operator. A final audit has no
+    /// earlier results. A check of the whole history still finds an early violation at the end, and
+    /// repeating it after each event would take quadratic time.
+    fn is_checked_once(&self) -> bool {
+        self.is_final_audit() || (self.is_checked_at_end() && !self.can_recover())
+    }
     /// See [`Invariant::can_recover`].
     fn can_recover(&self) -> bool;
     /// Whether the invariant is vacuous without client operations.
@@ -192,18 +203,22 @@ pub trait DynInvariant: Any + Debug {
     /// Whether the invariant holds so far. Always true for a cluster of another lab.
     fn holds(&self, cluster: &ErasedCheckInput<'_>) -> bool;
     /// Like `holds`, but a failed operation or stale read no longer counts once a correct operation
-    /// has followed it. `eventually` uses this to recognize a recovery.
+    /// has followed it.
     fn holds_again(&self, cluster: &ErasedCheckInput<'_>) -> bool {
         self.holds(cluster)
     }
+    /// Whether the present state shows the recovery that `eventually` asks for.
+    fn has_recovered(&self, cluster: &ErasedCheckInput<'_>, _window: RecoveryWindow) -> bool {
+        self.holds(cluster)
+    }
     /// Whether the invariant may hold again, because the only evidence against it comes from
-    /// operations that ended by `deadline`.
+    /// operations that began before `deadline`.
     fn may_have_recovered(&self, _cluster: &ErasedCheckInput<'_>, _deadline: Time) -> bool {
         false
     }
-    /// Whether the run could have shown a violation at or after `time`.
-    fn was_exercised_since(&self, _cluster: &ErasedCheckInput<'_>, _time: Time) -> bool {
-        true
+    /// The reason why the run could not have shown a violation at or after `time`, if any.
+    fn unexercised_since(&self, _cluster: &ErasedCheckInput<'_>, _time: Time) -> Option<String> {
+        None
     }
     /// See [`Invariant::awaits_work_in_flight`].
     fn awaits_work_in_flight(&self, cluster: &ErasedCheckInput<'_>) -> bool;
@@ -230,6 +245,10 @@ impl<L: Lab> DynInvariant for Typed<L, L::Invariant> {
 
     fn is_final_audit(&self) -> bool {
         self.0.is_final_audit()
+    }
+
+    fn is_sampled(&self) -> bool {
+        self.0.is_sampled()
     }
 
     fn can_recover(&self) -> bool {
@@ -303,8 +322,12 @@ impl DynInvariant for ClientInvariant {
         Self::may_have_recovered(*self, &cluster.client(), deadline)
     }
 
-    fn was_exercised_since(&self, cluster: &ErasedCheckInput<'_>, time: Time) -> bool {
-        Self::was_exercised_since(*self, &cluster.client(), time)
+    fn has_recovered(&self, cluster: &ErasedCheckInput<'_>, window: RecoveryWindow) -> bool {
+        Self::has_recovered(*self, &cluster.client(), window)
+    }
+
+    fn unexercised_since(&self, cluster: &ErasedCheckInput<'_>, time: Time) -> Option<String> {
+        Self::unexercised_since(*self, &cluster.client(), time)
     }
 
     fn awaits_work_in_flight(&self, cluster: &ErasedCheckInput<'_>) -> bool {

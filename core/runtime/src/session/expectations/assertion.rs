@@ -16,6 +16,7 @@
 //! compares it.
 
 use super::query_results;
+use crate::client::recovery::RecoveryWindow;
 use crate::lab::metrics::ClusterMetrics;
 use crate::lab::{ErasedCheckInput, InvariantRef};
 use crate::scenario::{
@@ -40,7 +41,7 @@ pub(super) struct ResolvedInvariant {
     pub(super) invariant: InvariantRef,
     /// The targeted clusters that define the invariant.
     pub(super) cluster_ids: Vec<usize>,
-    /// Whether the expectation uses `eventually`, which asks whether the violations have stopped.
+    /// Whether the expectation uses `eventually` or `sometimes`, which forgive earlier violations.
     allows_recovery: bool,
 }
 
@@ -56,7 +57,10 @@ impl ResolvedInvariant {
         Some(Self {
             invariant: scenario.labs.invariant(keyword)?,
             cluster_ids: supporting.collect(),
-            allows_recovery: matches!(expectation.quantifier, TemporalQuantifier::Eventually(_)),
+            allows_recovery: matches!(
+                expectation.quantifier,
+                TemporalQuantifier::Eventually(_) | TemporalQuantifier::Sometimes
+            ),
         })
     }
 
@@ -98,14 +102,29 @@ impl ResolvedInvariant {
     }
 
     /// Whether the invariant may hold again in every cluster, because the only evidence against it
-    /// comes from operations that ended by `deadline`.
+    /// comes from operations that began before `deadline`.
     pub(super) fn may_have_recovered(&self, source: &MetricSource<'_>, deadline: Time) -> bool {
         self.inputs(source).all(|cluster| self.invariant.may_have_recovered(&cluster, deadline))
     }
 
-    /// Whether every cluster could have shown a violation at or after `time`.
-    pub(super) fn was_exercised_since(&self, source: &MetricSource<'_>, time: Time) -> bool {
-        self.inputs(source).all(|cluster| self.invariant.was_exercised_since(&cluster, time))
+    /// Whether every cluster shows a recovery; `None` if no cluster defines the invariant.
+    pub(super) fn has_recovered(
+        &self,
+        source: &MetricSource<'_>,
+        window: RecoveryWindow,
+    ) -> Option<bool> {
+        let mut inputs = self.inputs(source).peekable();
+        inputs.peek()?;
+        Some(inputs.all(|cluster| self.invariant.has_recovered(&cluster, window)))
+    }
+
+    /// The reason why some cluster could not have shown a violation at or after `time`, if any.
+    pub(super) fn unexercised_since(
+        &self,
+        source: &MetricSource<'_>,
+        time: Time,
+    ) -> Option<String> {
+        self.inputs(source).find_map(|cluster| self.invariant.unexercised_since(&cluster, time))
     }
 
     /// Whether some clusters only await work in flight, and all others satisfy the invariant.

@@ -14,7 +14,8 @@
 //! otherwise pass whenever nothing was measured. The parent module defines the terms.
 
 use super::assertion::{self, ResolvedInvariant, VacuousCluster};
-use super::{query_results, undecided_reason};
+use super::{query_results, recovery_window, undecided_reason};
+use crate::client::invariants::ClientInvariant;
 use crate::lab::Registry;
 use crate::scenario::{self, Assertion, Expectation, TemporalQuantifier};
 use crate::session::metric_source::MetricSource;
@@ -108,12 +109,33 @@ impl VerdictInput<'_> {
         let is_settled = self.is_settled();
         let no_samples_reason = assertion::metric_vacuous_reason(self.source, self.assertion)
             .or_else(|| self.unknown_value_reason().filter(|_| !is_settled));
-        let measured = match (holds, no_samples_reason) {
+        let mut measured = match (holds, no_samples_reason) {
             (None, Some(_)) => String::from("no samples"),
             _ => assertion::format_measurement(self.source, self.assertion, self.resolved),
         };
+        if let Some(remark) = self.untried_fault_remark() {
+            measured = format!("{measured}; {remark}");
+        }
         let is_undefined = holds.is_none() && no_samples_reason.is_none() && !is_decided_by_past;
         Reading { holds, is_undefined, no_samples_reason, measured }
+    }
+
+    /// `available` can hold on the strength of the operations before a fault. Some faults, such as
+    /// a slow network, show only in operations, so the verdict says if none followed.
+    fn untried_fault_remark(&self) -> Option<String> {
+        let invariant = ClientInvariant::from_keyword(assertion_keyword(self.assertion));
+        let has_always_held = self.monitor.operator() == TemporalOperator::Always
+            && self.end_seq.is_some()
+            && !self.is_settled();
+        let last_fault = self.monitor.last_fault();
+        if invariant != Some(ClientInvariant::Available)
+            || !has_always_held
+            || last_fault == Time::ZERO
+        {
+            return None;
+        }
+        let missing = self.resolved?.unexercised_since(self.source, last_fault)?;
+        Some(format!("{missing} after {}", self.deadline_origin()))
     }
 
     /// Whether an earlier state has decided the result for good, as a violation does for `always`.
@@ -177,6 +199,7 @@ impl VerdictInput<'_> {
             .or_else(|| self.skipped_result(decision))
             .or_else(|| self.stalled_requests(reading, decision))
             .or_else(|| self.unaudited_past(reading, decision))
+            .or_else(|| self.unsampled_states(decision))
             .or_else(|| self.unproven_recovery(decision))
             .or_else(|| self.unobserved_recovery(decision))
             .or_else(|| self.unobserved_fault(decision))
@@ -209,8 +232,20 @@ impl VerdictInput<'_> {
         let TemporalOperator::Eventually(_) = self.monitor.operator() else { return None };
         let end = TracePosition { time: self.source.now, seq: self.end_seq? };
         let optimistic = self.optimistic_monitor.decision(Some(end))?;
-        (optimistic.holds && !decision.holds).then(|| {
-            String::from("No operation showed in time whether the earlier violations had stopped")
+        if decision.holds || !optimistic.holds {
+            return None;
+        }
+        let problem = "No operation showed in time whether the cluster had recovered";
+        let (last_fault, origin) = (self.monitor.last_fault(), self.deadline_origin());
+        if self.monitor.is_late() {
+            let delay = decision.at.since(last_fault);
+            return Some(format!("{problem}: that became evident only {delay} after {origin}"));
+        }
+        let missing =
+            self.resolved.and_then(|resolved| resolved.unexercised_since(self.source, last_fault));
+        Some(match missing {
+            Some(missing) => format!("{problem}: {missing} after {origin}"),
+            None => String::from(problem),
         })
     }
 
@@ -233,18 +268,15 @@ impl VerdictInput<'_> {
 
     /// A deadline claims that no violation follows it, which earlier operations cannot show. For
     /// example, the last read before a partition heals may be fresh by chance.
+    /// Without a deadline, the operations must at least follow the last fault.
     fn unexercised_after_deadline(&self, decision: Decision) -> Option<String> {
-        let TemporalOperator::Eventually(Some(within)) = self.monitor.operator() else {
-            return None;
+        let window = recovery_window(self.monitor).filter(|_| decision.holds)?;
+        let missing = self.resolved?.unexercised_since(self.source, window.end())?;
+        let moment = match window.within {
+            Some(within) => format!("the deadline, {within} after {}", self.deadline_origin()),
+            None => self.deadline_origin(),
         };
-        let deadline = self.monitor.last_fault() + within;
-        let was_met = decision.holds && deadline <= self.source.now;
-        (was_met && !self.resolved?.was_exercised_since(self.source, deadline)).then(|| {
-            format!(
-                "No operation exercised the invariant after the deadline, {within} after {}",
-                self.deadline_origin()
-            )
-        })
+        Some(format!("No operation exercised the invariant after {moment}: {missing}"))
     }
 
     /// A few correct operations at the end of a run may be a mere pause between two violations.
@@ -291,13 +323,16 @@ impl VerdictInput<'_> {
     /// confirms `sometimes`, but the opposite verdicts would depend on earlier states. For the same
     /// reason, a success does not show that a deadline was met.
     fn unaudited_past(&self, reading: &Reading, decision: Decision) -> Option<String> {
-        if !self.resolved?.invariant.is_final_audit() {
+        let invariant = &self.resolved?.invariant;
+        if !invariant.is_checked_once() {
             return None;
         }
         let depends_on_earlier_states = match self.expectation.quantifier {
             TemporalQuantifier::Eventually(Some(within)) if !decision.holds => {
                 return self.unobserved_deadline(within, &reading.measured);
             }
+            // A correct history has no incorrect prefix.
+            TemporalQuantifier::Always if !invariant.is_final_audit() => false,
             TemporalQuantifier::Always | TemporalQuantifier::Eventually(Some(_)) => decision.holds,
             TemporalQuantifier::Sometimes => !decision.holds,
             TemporalQuantifier::AtEnd | TemporalQuantifier::Eventually(None) => false,
@@ -306,6 +341,19 @@ impl VerdictInput<'_> {
             String::from(
                 "The invariant is checked only at the end of the run, so earlier states are unknown",
             )
+        })
+    }
+
+    /// One sample can refute `always` or confirm `sometimes`, but the opposite verdicts are claims
+    /// about the states between the samples too.
+    fn unsampled_states(&self, decision: Decision) -> Option<String> {
+        let covers_all_states = match self.expectation.quantifier {
+            TemporalQuantifier::Always => decision.holds,
+            TemporalQuantifier::Sometimes => !decision.holds,
+            TemporalQuantifier::AtEnd | TemporalQuantifier::Eventually(_) => false,
+        };
+        (covers_all_states && self.resolved?.invariant.is_sampled()).then(|| {
+            String::from("The checker only samples the data, so the states in between are unknown")
         })
     }
 

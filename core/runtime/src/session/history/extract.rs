@@ -304,6 +304,10 @@ impl HistoryBuilder {
                 && rows.get(&item.key).is_none_or(|found| found.value != item.value)
         });
         let mut keys: Vec<Key> = relevant.map(|item| item.key.clone()).collect();
+        if keys.is_empty() && rows.get(&rows.from).is_none() {
+            // Keep one of the omitted reads, as evidence that the scan found stored values.
+            keys.extend(rows.items.first().map(|item| item.key.clone()));
+        }
         keys.push(rows.from.clone());
         for key in keys {
             let found = rows.get(&key).map_or(ABSENT, |item| self.intern_value(&item.value));

@@ -15,7 +15,7 @@ use shardlab_check::history::{Input, Operation};
 use shardlab_check::isolation::{self, IsolationReport};
 use shardlab_check::linear::CheckProgress;
 use shardlab_check::reader::{self, Format, HistoryParseError};
-use shardlab_check::{Budget, LinearizabilityChecker};
+use shardlab_check::{Budget, LinearizabilityChecker, MissingEvidence, Verdict};
 
 /// A parsed history file, with the state of its check.
 #[derive(Clone, Debug)]
@@ -30,7 +30,7 @@ pub struct HistoryFileCheck {
 #[derive(Clone, Debug)]
 struct IsolationResult {
     report: IsolationReport,
-    has_reads: bool,
+    has_evidence: bool,
 }
 
 /// Two billion operation visits and 96 MiB of 32-bit words.
@@ -43,7 +43,10 @@ pub fn format_names() -> impl Iterator<Item = &'static str> {
 
 fn check_transactions(bytes: &[u8]) -> Result<IsolationResult, HistoryParseError> {
     let history = reader::parse_transactions(bytes, reader::is_list_append(bytes)?)?;
-    Ok(IsolationResult { report: isolation::check(&history), has_reads: history.has_reads() })
+    Ok(IsolationResult {
+        report: isolation::check(&history),
+        has_evidence: history.has_read_of_written_key(),
+    })
 }
 
 /// A result that replaces the linearizability checker's. The fields are those of the view.
@@ -77,8 +80,8 @@ fn summarize(result: &IsolationResult) -> Summary {
         Summary::unknown("The cycle search exhausted its budget.")
     } else if report.committed_count == 0 {
         Summary::unknown("No transaction was committed.")
-    } else if !result.has_reads {
-        Summary::unknown("No committed transaction read anything.")
+    } else if !result.has_evidence {
+        Summary::unknown("No committed transaction read a written key.")
     } else if !report.undecided.is_empty() {
         Summary::unknown("The order of some writes could not be determined.")
     } else {
@@ -136,17 +139,19 @@ impl HistoryFileCheck {
     #[must_use]
     pub fn to_view(&self, key: Option<&str>, counterexample_only: bool) -> OperationHistoryView {
         let history = &**self.checker.history();
-        let is_vacuous = || !history.operations.iter().any(Operation::was_executed);
-        let summary = self
-            .isolation
-            .as_ref()
-            .map(summarize)
-            .or_else(|| is_vacuous().then(|| Summary::unknown("No operation succeeded.")));
+        let summary = match &self.isolation {
+            Some(result) => Some(summarize(result)),
+            None if self.checker.verdict() == Some(Verdict::Linearizable) => {
+                MissingEvidence::in_imported(history)
+                    .map(|missing| Summary::unknown(missing.reason()))
+            }
+            None => None,
+        };
         let display_time = |_line: u32, logical_time: u32| u64::from(logical_time);
         if let Some(Summary { verdict, holds, reason }) = summary {
             let view = view_model::history_view(
                 &self.checker,
-                /* key */ None,
+                key.filter(|_| self.isolation.is_none()),
                 /* counterexample_only */ false,
                 reason,
                 &display_time,
@@ -227,6 +232,27 @@ INFO  jepsen.util - 3 :ok :read 2\nINFO  jepsen.util - 2 :ok :read 1\n";
         while !check.advance(/* work */ 5) {}
         let view = check.to_view(/* key */ None, /* counterexample_only */ false);
         assert_eq!((view.verdict.as_str(), view.holds), ("unknown", None));
+    }
+
+    #[test]
+    fn a_pass_needs_a_read_of_a_written_key_but_a_violation_does_not() {
+        let write = "0 :invoke :write 1\n0 :ok :write 1\n";
+        let append = "0 :invoke :txn [[:append 1 1]]\n0 :fail :txn [[:append 1 1]]\n";
+        for (writes, reads, expected) in [
+            (write, "1 :invoke :read nil\n1 :fail :read nil", None),
+            (write, "1 :invoke :read nil\n1 :ok :read 1", Some(true)),
+            ("", "1 :invoke :read nil\n1 :ok :read 1", Some(false)),
+            (append, "1 :invoke :txn [[:r 2 nil]]\n1 :ok :txn [[:r 2 nil]]", None),
+            (append, "1 :invoke :txn [[:r 1 nil]]\n1 :ok :txn [[:r 1 nil]]", Some(true)),
+            (append, "1 :invoke :txn [[:r 2 nil]]\n1 :ok :txn [[:r 2 [7]]]", Some(false)),
+        ] {
+            let log = format!("{writes}{reads}");
+            let mut check =
+                HistoryFileCheck::open(DETECT_FORMAT, log.as_bytes()).expect("valid log");
+            while !check.advance(/* work */ 5) {}
+            let view = check.to_view(/* key */ None, /* counterexample_only */ false);
+            assert_eq!(view.holds, expected, "{log}");
+        }
     }
 
     #[test]

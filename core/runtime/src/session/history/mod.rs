@@ -32,7 +32,8 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use extract::ExtractedHistory;
 use shardlab_check::{
-    Budget, History, Input, LinearizabilityChecker, ModelKind, Operation, Output, Violation,
+    Budget, History, Input, LinearizabilityChecker, MissingEvidence, ModelKind, Operation, Output,
+    Violation,
 };
 use shardlab_sim::Trace;
 use view_model::OperationHistoryView;
@@ -54,45 +55,6 @@ pub struct CheckedHistory {
     /// Number of reads at past timestamps, which are excluded from the history.
     historical_reads: u64,
     missing_evidence: Option<MissingEvidence>,
-}
-
-/// The reason why even a broken store would have produced a linearizable history.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum MissingEvidence {
-    Operations,
-    Responses,
-    ReadOfWrittenKey,
-}
-
-impl MissingEvidence {
-    /// `may_omit_reads` says whether the clients requested reads that a history need not contain:
-    /// those at past timestamps, and scans, which appear only once they are answered.
-    fn find(history: &History, may_omit_reads: bool) -> Option<Self> {
-        let is_answered =
-            |operation: &Operation| !is_initial_write(operation) && operation.was_executed();
-        // A scenario that only writes passes, with the remark "no reads". If it does read, the user
-        // takes a pass for a statement about those reads, so one of them must have been checked.
-        let has_requested_read = may_omit_reads || !history.is_write_only();
-        if history.operations.is_empty() {
-            Some(Self::Operations)
-        } else if !history.operations.iter().any(is_answered) {
-            Some(Self::Responses)
-        } else if has_requested_read && !history.has_read_of_written_key() {
-            Some(Self::ReadOfWrittenKey)
-        } else {
-            None
-        }
-    }
-
-    fn reason(self) -> &'static str {
-        match self {
-            Self::Operations => "No client issued an operation, so there is no history to check.",
-            Self::Responses => "No client received a response, so there is no history to check.",
-            Self::ReadOfWrittenKey => {
-                "No read of a written key was answered, so a stale or lost value could not show."
-            }
-        }
-    }
 }
 
 /// The result of checking one history. The variants are ordered from worst to best.
@@ -146,8 +108,11 @@ impl HistoryChecker {
                     LinearizabilityChecker::new(history.into(), ModelKind::Store, BUDGET)
             {
                 let has_scans = self.extractor.has_scans();
-                let missing_evidence =
-                    MissingEvidence::find(checker.history(), has_scans || historical_reads > 0);
+                let missing_evidence = MissingEvidence::in_simulated(
+                    checker.history(),
+                    has_scans || historical_reads > 0,
+                    is_initial_write,
+                );
                 self.checked.insert(
                     0,
                     CheckedHistory {

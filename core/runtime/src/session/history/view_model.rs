@@ -74,13 +74,11 @@ pub struct HistoryBarView {
     pub is_read_only: bool,
 }
 
-/// Explains why a history is linearizable, and says so if that proves little.
+/// Explains the pass of a history that lacks no evidence, and says so if it has only writes.
 pub(super) fn linearizable_reason(history: &History) -> &'static str {
     if history.has_read_of_written_key() {
         "For each key, or group of keys linked by batches, some sequential order of the operations \
          is consistent with real time and with every response."
-    } else if history.has_reads() {
-        "No read followed a write to its key, so the history does not test what the writes stored."
     } else {
         "No read was answered, so every order of the writes is consistent with the responses. Add \
          reads to test what the writes stored."

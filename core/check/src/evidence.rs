@@ -1,0 +1,65 @@
+//! Decides whether a history without a violation says anything about the store.
+//!
+//! For example, if `put x 1` succeeds and the only `get x` fails, the history is linearizable even
+//! if the store has lost the write. Such a history must not pass. Missing evidence never excuses a
+//! violation, however: a read of a value that nobody wrote is wrong in any history.
+
+use crate::history::{History, Operation};
+
+/// The reason why even a broken store would have produced a linearizable history.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum MissingEvidence {
+    /// The history is empty.
+    Operations,
+    /// Every operation failed or went unanswered.
+    Responses,
+    /// The clients tried to read, but no answered read concerns a key that one had tried to write.
+    ReadOfWrittenKey,
+}
+
+impl MissingEvidence {
+    /// Examines a history that consists of exactly the operations that its clients issued.
+    #[must_use]
+    pub fn in_imported(history: &History) -> Option<Self> {
+        Self::in_simulated(history, /* may_omit_reads */ false, |_| false)
+    }
+
+    /// Examines a history that was extracted from a trace. `is_initial_write` recognizes the
+    /// operations that stand for initial values, which no client issued.
+    ///
+    /// `may_omit_reads` says whether the clients requested reads that a history need not contain:
+    /// those at past timestamps, and scans, which appear only once they are answered.
+    #[must_use]
+    pub fn in_simulated(
+        history: &History,
+        may_omit_reads: bool,
+        is_initial_write: fn(&Operation) -> bool,
+    ) -> Option<Self> {
+        let is_answered =
+            |operation: &Operation| !is_initial_write(operation) && operation.was_executed();
+        // A history that only writes passes, with the remark "no reads". If it does read, the user
+        // takes a pass for a statement about those reads, so one of them must have been checked.
+        let has_requested_read = may_omit_reads || !history.is_write_only();
+        if history.operations.is_empty() {
+            Some(Self::Operations)
+        } else if !history.operations.iter().any(is_answered) {
+            Some(Self::Responses)
+        } else if has_requested_read && !history.has_read_of_written_key() {
+            Some(Self::ReadOfWrittenKey)
+        } else {
+            None
+        }
+    }
+
+    /// A sentence for the verdict.
+    #[must_use]
+    pub fn reason(self) -> &'static str {
+        match self {
+            Self::Operations => "No client issued an operation, so there is no history to check.",
+            Self::Responses => "No client received a response, so there is no history to check.",
+            Self::ReadOfWrittenKey => {
+                "No read of a written key was answered, so a stale or lost value could not show."
+            }
+        }
+    }
+}
