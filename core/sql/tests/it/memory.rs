@@ -216,3 +216,45 @@ fn a_filter_that_is_too_large_to_copy_stays_above_a_union() {
     assert_eq!(filter_count(2), 200);
     assert_eq!(filter_count(2_000), 1);
 }
+
+#[test]
+fn one_call_stops_at_its_limit_on_size_or_work() {
+    let long_name = "c".repeat(100_000);
+    for sql in [
+        // The last item is invalid, so a conversion that reaches it reports a different error.
+        "select ('[' || repeat('1e999,', 40000) || '1e999999]')::jsonb",
+        "select ('{' || repeat('1e999,', 140000) || 'x}')::numeric[]",
+        "select (array_fill('1e999'::text, array[140000]) || 'x'::text)::numeric[]",
+        // These values are small until they are printed.
+        "select ('[' || repeat('1e-999,', 40000) || '1]')::jsonb",
+        "select array_fill(1e-999, array[140000])",
+        &format!("select to_json(array_fill(q, array[100000])) from (select 1 as {long_name}) q"),
+        "select json_array_elements(('[' || repeat('1,', 2000000) || '1]')::json)",
+        "select to_char(1, repeat(',', 5000))",
+        "select repeat('a', 900000) like '%' || repeat('a_', 100000) || 'b%'",
+        "select repeat('a', 900000) like any (array_fill('b%'::text, array[1000]))",
+    ] {
+        let state = Cluster::new(Settings::default()).run(sql).err().map(|error| error.state);
+        assert_eq!(state, Some(SqlState::ProgramLimitExceeded), "{sql:.150}");
+    }
+}
+
+#[test]
+fn functions_of_two_long_arguments_do_not_take_quadratic_time() {
+    let mut cluster = Cluster::new(Settings::default());
+    let long = "repeat('a', 900000)";
+    for condition in [
+        format!("ltrim({long}, repeat('b', 900000) || 'a') = ''"),
+        format!("translate({long}, repeat('b', 900000) || 'a', '') = ''"),
+        format!("{long} || {long} not like '%' || {long} || 'ba%'"),
+        format!("{long} || 'ba' like '%' || repeat('a', 400000) || 'ba%'"),
+        format!("{long} || 'b' like '%a_b'"),
+        "format(repeat('%2$*1$s', 50000), repeat('0', 900000), '') = ''".into(),
+    ] {
+        assert_eq!(
+            rows(&mut cluster, &format!("select 1 where {condition}")),
+            ["1"],
+            "{condition}"
+        );
+    }
+}

@@ -3,7 +3,7 @@
 //! Unlike the lenient reader in `shardlab_base`, this one distinguishes an empty field (NULL) from
 //! `""` (the empty string) and rejects unterminated quotes.
 
-use crate::{Dialect, SqlError, SqlResult, SqlState, Value};
+use crate::{Dialect, SqlError, SqlResult, SqlState, Value, limits};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -43,6 +43,14 @@ pub fn read(text: &str, visit: &mut dyn FnMut(&[Value]) -> SqlResult<()>) -> Sql
                     field.clear();
                     if terminator != Some(',') {
                         break;
+                    }
+                    if fields.len() >= limits::MAX_COLUMNS {
+                        let message =
+                            format!("record has more than {} fields", limits::MAX_COLUMNS);
+                        return Err(add_line_number(SqlError::new(
+                            SqlState::BadCopyFileFormat,
+                            message,
+                        )));
                     }
                 }
             }

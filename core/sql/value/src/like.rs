@@ -8,9 +8,13 @@
 //! For example, `aab` is matched against `%ab`. The first attempt fails at the second `a`. Then `%`
 //! covers the first `a`, and the rest matches.
 
+use crate::limits::MAX_LIKE_STEPS;
 use crate::{SqlError, SqlResult, SqlState};
 use alloc::format;
 use core::str::Chars;
+
+/// Literal parts up to this length are searched for by comparing them at each position.
+const SHORT_PART_BYTES: usize = 32;
 
 /// The point from which matching resumes after a mismatch.
 struct Backtrack<'t> {
@@ -30,23 +34,23 @@ pub fn checked_like(
     let trailing_escapes = pattern.chars().rev().take_while(|ch| Some(*ch) == escape).count();
     if trailing_escapes % 2 == 1
         && let Some(prefix) = escape.and_then(|escape| pattern.strip_suffix(escape))
-        && like(text, &format!("{prefix}_%"), escape, ignore_case)
+        && like(text, &format!("{prefix}_%"), escape, ignore_case)?
     {
         let message = "LIKE pattern must not end with escape character";
         return Err(SqlError::new(SqlState::InvalidEscapeSequence, message));
     }
-    Ok(like(text, pattern, escape, ignore_case))
+    like(text, pattern, escape, ignore_case)
 }
 
-/// Whether all of `text` matches `pattern`. Takes O(text length * pattern length) time at worst.
-#[must_use]
-pub fn like(text: &str, pattern: &str, escape: Option<char>, ignore_case: bool) -> bool {
+/// Whether all of `text` matches `pattern`. Backtracking takes O(text length * pattern length)
+/// time at worst and cannot be canceled, so it fails after `MAX_LIKE_STEPS`.
+pub fn like(text: &str, pattern: &str, escape: Option<char>, ignore_case: bool) -> SqlResult<bool> {
     let needs_slow_path = |pattern_char: u8| {
         pattern_char == b'_'
             || escape.is_some_and(|escape| !escape.is_ascii() || escape as u8 == pattern_char)
     };
     if !ignore_case && !pattern.bytes().any(needs_slow_path) {
-        return matches_segments(text.as_bytes(), pattern.as_bytes());
+        return Ok(matches_segments(text, pattern));
     }
     let chars_match = |left: char, right: char| {
         left == right || ignore_case && left.to_lowercase().eq(right.to_lowercase())
@@ -54,7 +58,7 @@ pub fn like(text: &str, pattern: &str, escape: Option<char>, ignore_case: bool) 
     let (mut text, mut pattern) = (text.chars(), pattern.chars());
     // The position in the text up to which the last `%` reaches, and the pattern after that `%`.
     let mut backtrack: Option<Backtrack<'_>> = None;
-    loop {
+    for _ in 0..MAX_LIKE_STEPS {
         let mut remaining_pattern = pattern.clone();
         let is_match = match remaining_pattern.next() {
             Some(pattern_char) if Some(pattern_char) == escape => {
@@ -68,25 +72,27 @@ pub fn like(text: &str, pattern: &str, escape: Option<char>, ignore_case: bool) 
             }
             Some('_') => text.next().is_some(),
             Some(pattern_char) => text.next().is_some_and(|ch| chars_match(pattern_char, ch)),
-            None if text.as_str().is_empty() => return true,
+            None if text.as_str().is_empty() => return Ok(true),
             None => false,
         };
         if is_match {
             pattern = remaining_pattern;
             continue;
         }
-        let Some(retry) = &mut backtrack else { return false };
+        let Some(retry) = &mut backtrack else { return Ok(false) };
         if retry.text.next().is_none() {
-            return false;
+            return Ok(false);
         }
         (text, pattern) = (retry.text.clone(), retry.pattern.clone());
     }
+    let message = format!("LIKE pattern takes more than {MAX_LIKE_STEPS} steps");
+    Err(SqlError::new(SqlState::ProgramLimitExceeded, message))
 }
 
 /// A fast path for patterns whose only wildcard is `%`. The first literal part must start the text
 /// and the last must end it. The others must occur in between, in order.
-fn matches_segments(mut text: &[u8], pattern: &[u8]) -> bool {
-    let mut parts = pattern.split(|pattern_char| *pattern_char == b'%');
+fn matches_segments(mut text: &str, pattern: &str) -> bool {
+    let mut parts = pattern.split(['%']);
     let first = parts.next().unwrap_or_default();
     let Some(last) = parts.next_back() else { return text == first };
     let Some(rest) = text.strip_prefix(first).and_then(|rest| rest.strip_suffix(last)) else {
@@ -94,15 +100,24 @@ fn matches_segments(mut text: &[u8], pattern: &[u8]) -> bool {
     };
     text = rest;
     for part in parts.filter(|part| !part.is_empty()) {
-        let (head, tail) = (part[0], part[part.len() - 1]);
-        // Prefilter on the first and last byte, without branching, before comparing the slice.
-        let is_match = |window: &[u8]| {
-            (window[0] == head) & (window[window.len() - 1] == tail) && window == part
-        };
-        let Some(pos) = text.windows(part.len()).position(is_match) else { return false };
+        let Some(pos) = find_part(text, part) else { return false };
         text = &text[pos + part.len()..];
     }
     true
+}
+
+/// The byte offset of `part`, which is not empty. The standard library's search takes linear time,
+/// but first analyzes the part, which is not worth doing for a short one in every row.
+fn find_part(text: &str, part: &str) -> Option<usize> {
+    if part.len() > SHORT_PART_BYTES {
+        return text.find(part);
+    }
+    let part = part.as_bytes();
+    let (head, tail) = (part[0], part[part.len() - 1]);
+    // Prefilter on the first and last byte, without branching, before comparing the slice.
+    let is_match =
+        |window: &[u8]| (window[0] == head) & (window[window.len() - 1] == tail) && window == part;
+    text.as_bytes().windows(part.len()).position(is_match)
 }
 
 #[cfg(test)]
@@ -130,8 +145,12 @@ mod tests {
             ("500", "50!%", false),
             ("ABC", "abc", false),
         ] {
-            assert_eq!(like(text, pattern, Some('!'), false), is_match, "{text} LIKE {pattern}");
+            assert_eq!(
+                like(text, pattern, Some('!'), false).ok(),
+                Some(is_match),
+                "{text} LIKE {pattern}"
+            );
         }
-        assert!(like("ÄBC", "äb_", None, true));
+        assert_eq!(like("ÄBC", "äb_", None, true).ok(), Some(true));
     }
 }

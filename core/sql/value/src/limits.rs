@@ -30,8 +30,9 @@ pub const MAX_JSON_DEPTH: usize = 128;
 
 pub const MAX_JSON_BYTES: u64 = 16 << 20;
 
-/// Comparisons in one test of the `@>` operator, which is quadratic in the length of arrays.
-pub const MAX_JSON_COMPARISONS: u32 = 50_000_000;
+/// Comparisons in one test of the `@>` operator, which is quadratic in the length of arrays. A
+/// comparison of long values counts as several.
+pub const MAX_JSON_COMPARISONS: u64 = 50_000_000;
 
 /// Length of a format of `to_char`, `to_date` or `to_timestamp`.
 pub const MAX_TEMPLATE_BYTES: usize = 4_096;
@@ -62,6 +63,13 @@ pub const MAX_REGEX_NFA_BYTES: usize = 1 << 20;
 pub const MAX_REGEX_PARTS: usize = 100;
 /// NFA states visited per function call.
 pub const MAX_REGEX_STEPS: u64 = 100_000_000;
+
+/// Characters compared in one LIKE match that backtracks.
+pub const MAX_LIKE_STEPS: u64 = 100_000_000;
+
+/// Bytes searched by a test such as `text LIKE ANY (patterns)`, which reads its left operand again
+/// for each element.
+pub const MAX_QUANTIFIED_SEARCH_BYTES: u64 = 256 << 20;
 
 /// Rows processed per statement and node.
 pub const DEFAULT_WORK_LIMIT: u64 = 200_000_000;

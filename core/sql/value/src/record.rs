@@ -40,14 +40,7 @@ pub fn member_text(member: &Value, data_type: Type) -> String {
 fn weighted_size(members: &[Value], type_at: &dyn Fn(usize) -> Type) -> u64 {
     let mut total = 1;
     for (position, member) in members.iter().enumerate() {
-        total += match (member, type_at(position)) {
-            (Value::Array(array), _) => 2 * weighted_size(&array.elements, &|_| array.element_type),
-            (Value::Record(record), _) => {
-                2 * weighted_size(&record.fields, &|field| record.type_at(field))
-            }
-            (Value::Text(_), Type::Char(Some(length))) => member.size_bytes().max(length.into()),
-            _ => member.size_bytes(),
-        };
+        total += member_size(member, type_at(position));
         if total > limits::MAX_COMPOSITE_BYTES {
             break;
         }
@@ -55,10 +48,28 @@ fn weighted_size(members: &[Value], type_at: &dyn Fn(usize) -> Type) -> u64 {
     total
 }
 
+/// One member's share of `weighted_size`.
+pub(crate) fn member_size(member: &Value, data_type: Type) -> u64 {
+    match (member, data_type) {
+        (Value::Array(array), _) => 2 * weighted_size(&array.elements, &|_| array.element_type),
+        (Value::Record(record), _) => {
+            2 * weighted_size(&record.fields, &|field| record.type_at(field))
+        }
+        (Value::Jsonb(json), _) => 2 * json.weighted_size(),
+        (Value::Numeric(number), _) => number.weighted_size(),
+        (Value::Text(_), Type::Char(Some(length))) => member.size_bytes().max(length.into()),
+        _ => member.size_bytes(),
+    }
+}
+
 /// Fails if an array or record of `members` would be too large. `type_at` gives the type of the
 /// member at a position.
 pub fn require_bounded_size(members: &[Value], type_at: &dyn Fn(usize) -> Type) -> SqlResult<()> {
-    if weighted_size(members, type_at) <= limits::MAX_COMPOSITE_BYTES {
+    check_composite_size(weighted_size(members, type_at))
+}
+
+pub(crate) fn check_composite_size(bytes: u64) -> SqlResult<()> {
+    if bytes <= limits::MAX_COMPOSITE_BYTES {
         return Ok(());
     }
     let message = format!("array or record exceeds {} bytes", limits::MAX_COMPOSITE_BYTES);

@@ -194,7 +194,8 @@ impl Binder<'_> {
     }
 
     /// Replaces each pair of USING columns with one column, which comes first in `*`. It takes its
-    /// value from the side that is not padded with NULLs, or from either in a full join.
+    /// value from the side that is not padded with NULLs, or from either in a full join. An inner
+    /// join prefers the side that needs no cast, as in PostgreSQL, so 1 and 1.00 merge into 1.00.
     fn merge_using_columns(
         &mut self,
         joined: BoundFrom,
@@ -214,8 +215,13 @@ impl Binder<'_> {
                 }
             }
             let (mut left_column, mut right_column) = (Expr::Column(left), Expr::Column(right));
+            let common_type = self.common_type([&left_column, &right_column].into_iter());
+            let prefers_right = !self.dialect.is_sqlite()
+                && self.infer_type(&left_column) != common_type
+                && self.infer_type(&right_column) == common_type;
             self.unify_types(&mut [&mut left_column, &mut right_column], join.source.span)?;
             let merged_expr = match join.kind {
+                JoinKind::Inner if prefers_right => right_column,
                 JoinKind::Inner | JoinKind::Left => left_column,
                 JoinKind::Right => right_column,
                 JoinKind::Full => Expr::Call(Function::Coalesce, vec![left_column, right_column]),

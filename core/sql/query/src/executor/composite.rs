@@ -5,9 +5,11 @@
 use super::Executor;
 use crate::functions::args::{Args, mismatch};
 use crate::plan::{CompositeOp, ElementTest, Function};
+use alloc::format;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_sql_value::array::SliceBounds;
+use shardlab_sql_value::limits::MAX_QUANTIFIED_SEARCH_BYTES;
 use shardlab_sql_value::record::require_bounded_size;
 use shardlab_sql_value::{Array, Record, SqlError, SqlResult, SqlState, Type, Value, checked_like};
 
@@ -103,7 +105,17 @@ fn assign(
 /// decides ANY. Without such a test, a NULL one makes the result NULL.
 fn quantify(test: ElementTest, all: bool, value: &Value, array: &Array) -> SqlResult<Value> {
     let mut result = Value::Boolean(all);
+    // A comparison stops at the end of the element, but any other test may read all of `value`.
+    let bytes_per_test =
+        if matches!(test, ElementTest::Compare(_)) { 0 } else { value.size_bytes() };
+    let mut searched_bytes = 0;
     for element in &array.elements {
+        searched_bytes += bytes_per_test;
+        if searched_bytes > MAX_QUANTIFIED_SEARCH_BYTES {
+            let message =
+                format!("ANY or ALL searches more than {MAX_QUANTIFIED_SEARCH_BYTES} bytes");
+            return Err(SqlError::new(SqlState::ProgramLimitExceeded, message));
+        }
         match test_element(test, &[value.clone(), element.clone()])? {
             Value::Boolean(truth) if truth != all => return Ok(Value::Boolean(truth)),
             Value::Null => result = Value::Null,

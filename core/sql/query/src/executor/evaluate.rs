@@ -232,7 +232,7 @@ impl Executor<'_> {
         options: LikeOptions,
     ) -> SqlResult<Option<bool>> {
         let matches = |text: &str, pattern: &str| match self.dialect {
-            Dialect::Sqlite => Ok(like(text, pattern, escape, options.case_insensitive)),
+            Dialect::Sqlite => like(text, pattern, escape, options.case_insensitive),
             Dialect::Postgres => checked_like(text, pattern, escape, options.case_insensitive),
         };
         match (text, pattern) {

@@ -5,6 +5,7 @@
 
 use crate::functions::{check_length, to_lower, to_upper};
 use crate::plan::Function;
+use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;
 use shardlab_sql_value::operator::BinaryOp;
@@ -117,7 +118,9 @@ pub(crate) fn call(function: Function, args: &[Value], dialect: Dialect) -> SqlR
 
 /// Removes all characters in `chars` from the ends of `text` that `function` names.
 fn trim<'t>(function: Function, mut text: &'t str, chars: &str) -> &'t str {
-    let is_trimmed = |character: char| chars.contains(character);
+    // Searching `chars` itself for each character of `text` would take quadratic time.
+    let listed: BTreeSet<char> = chars.chars().collect();
+    let is_trimmed = |character: char| listed.contains(&character);
     if function != Function::TrimRight {
         text = text.trim_start_matches(is_trimmed);
     }

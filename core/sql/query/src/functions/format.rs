@@ -3,6 +3,7 @@
 use super::Param::Any;
 use super::args::Args;
 use super::{Builtin, INT, TEXT, check_length, count, invalid_parameter, text};
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
 use shardlab_sql_syntax::is_postgres_keyword;
@@ -65,7 +66,7 @@ fn quote_as_text(args: &[Value]) -> SqlResult<Value> {
 /// `format('%2$s = %1$L', 'x', 'key')` is `key = 'x'`.
 fn format(args: &[Value]) -> SqlResult<Value> {
     let Value::Text(template) = &args[0] else { return Ok(Value::Null) };
-    let mut formatter = Formatter { rest: template, args, last_used: 0 };
+    let mut formatter = Formatter { rest: template, args, last_used: 0, widths: BTreeMap::new() };
     let mut result = String::new();
     while let Some((literal, rest)) = formatter.rest.split_once('%') {
         formatter.rest = rest;
@@ -84,6 +85,9 @@ struct Formatter<'a> {
     /// The index in `args` of the latest argument used. A specifier without a position takes the
     /// next.
     last_used: usize,
+    /// The arguments that have been read as widths, by index. Parsing a long one again for each
+    /// specifier would take quadratic time.
+    widths: BTreeMap<usize, i64>,
 }
 
 impl<'a> Formatter<'a> {
@@ -126,11 +130,17 @@ impl<'a> Formatter<'a> {
             return Ok(self.eat_number("")?.unwrap_or(0).into());
         }
         let position = self.eat_number("$")?;
-        let width = cast(self.argument(position)?, Type::Text, Dialect::Postgres)?;
-        match cast(&width, Type::Integer, Dialect::Postgres)? {
-            Value::Integer(width) => Ok(width),
-            _ => Ok(0),
+        let argument = self.argument(position)?;
+        if let Some(width) = self.widths.get(&self.last_used) {
+            return Ok(*width);
         }
+        let digits = cast(argument, Type::Text, Dialect::Postgres)?;
+        let width = match cast(&digits, Type::Integer, Dialect::Postgres)? {
+            Value::Integer(width) => width,
+            _ => 0,
+        };
+        self.widths.insert(self.last_used, width);
+        Ok(width)
     }
 
     /// Expands `[position$][-][width]type`, where the type is `s` for a string, `L` for a quoted

@@ -24,7 +24,7 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use shardlab_sql_value::error::unsupported;
-use shardlab_sql_value::limits::MAX_NUMERIC_DIGITS;
+use shardlab_sql_value::limits::{MAX_NUMERIC_DIGITS, MAX_TEMPLATE_BYTES};
 use shardlab_sql_value::{Dialect, RoundingMode, SqlError, SqlResult, SqlState, Type, Value, cast};
 
 pub(super) static BUILTINS: &[Builtin] = &[
@@ -104,6 +104,10 @@ struct Template {
 impl Template {
     /// Text in double quotes is literal, even if it looks like a pattern.
     fn parse(source: &str) -> SqlResult<Self> {
+        if source.len() > MAX_TEMPLATE_BYTES {
+            let message = format!("format is longer than {MAX_TEMPLATE_BYTES} bytes");
+            return Err(SqlError::new(SqlState::ProgramLimitExceeded, message));
+        }
         let mut template = Self::default();
         let mut chars = source.chars();
         let mut is_quoted = false;

@@ -295,3 +295,17 @@ fn a_filter_does_not_split_a_group_of_equal_numerics() {
     let sql = format!("{table} {} union all {}", count("1.0"), count("1.00"));
     assert_eq!(run_with_table(&sql), "2");
 }
+
+#[test]
+fn an_inner_join_takes_a_using_column_from_the_side_that_needs_no_cast() {
+    for (left, join, right, expected) in [
+        ("1", "join", "1.00", "1.00"),
+        ("1.00", "join", "1", "1.00"),
+        ("1.0", "join", "1.00", "1.0"),
+        ("1", "left join", "1.00", "1"),
+    ] {
+        let sql =
+            format!("select k from (select {left} k) a {join} (select {right} k) b using (k)");
+        assert_eq!(run_with_table(&sql), expected, "{sql}");
+    }
+}

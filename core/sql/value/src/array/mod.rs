@@ -6,7 +6,7 @@ mod text;
 
 pub use subscript::SliceBounds;
 
-use crate::record::{compare_members, require_bounded_size};
+use crate::record::{check_composite_size, compare_members, member_size, require_bounded_size};
 use crate::{Dialect, SqlError, SqlResult, SqlState, Type, Value, cast, limits};
 use alloc::vec::Vec;
 use alloc::{format, vec};
@@ -56,6 +56,14 @@ pub fn too_many_dimensions() -> SqlError {
     SqlError::new(SqlState::ProgramLimitExceeded, message)
 }
 
+pub fn check_element_count(count: usize) -> SqlResult<()> {
+    if count <= limits::MAX_ARRAY_ELEMENTS {
+        return Ok(());
+    }
+    let message = format!("array has more than {} elements", limits::MAX_ARRAY_ELEMENTS);
+    Err(SqlError::new(SqlState::ProgramLimitExceeded, message))
+}
+
 /// The number of elements of an array with these dimensions. Fails if they exceed a limit.
 pub fn element_count(dimensions: &[Dimension]) -> SqlResult<usize> {
     let count =
@@ -63,10 +71,7 @@ pub fn element_count(dimensions: &[Dimension]) -> SqlResult<usize> {
     if dimensions.len() > MAX_DIMENSIONS {
         return Err(too_many_dimensions());
     }
-    if count > limits::MAX_ARRAY_ELEMENTS {
-        let message = format!("array has more than {} elements", limits::MAX_ARRAY_ELEMENTS);
-        return Err(SqlError::new(SqlState::ProgramLimitExceeded, message));
-    }
+    check_element_count(count)?;
     if dimensions.iter().any(|dimension| dimension.upper >= i64::from(i32::MAX)) {
         return Err(SqlError::new(SqlState::ProgramLimitExceeded, "array bound is too large"));
     }
@@ -121,13 +126,21 @@ impl Array {
         Self::with_dimensions(element_type, dimensions, elements)
     }
 
-    /// Converts each element, including NULLs, and keeps the shape.
+    /// Converts each element, including NULLs, and keeps the shape. A conversion can make an element
+    /// a hundred times larger, so the size is checked while the result grows.
     pub fn try_map(
         &self,
         element_type: Type,
-        convert: impl FnMut(&Value) -> SqlResult<Value>,
+        mut convert: impl FnMut(&Value) -> SqlResult<Value>,
     ) -> SqlResult<Self> {
-        let elements = self.elements.iter().map(convert).collect::<SqlResult<_>>()?;
+        let mut elements = Vec::with_capacity(self.elements.len());
+        let mut bytes = 0;
+        for element in &self.elements {
+            let converted = convert(element)?;
+            bytes += member_size(&converted, element_type);
+            check_composite_size(bytes)?;
+            elements.push(converted);
+        }
         Self::with_dimensions(element_type, self.dimensions.clone(), elements)
     }
 

@@ -5,9 +5,11 @@
 //! and `[2, 2]` for the first example. An array is rectangular if the items of every list have the
 //! same shape. The elements are cast from text to their type at the end.
 
-use super::{Array, Dimension, MAX_DIMENSIONS, subscript_error, too_many_dimensions};
+use super::{
+    Array, Dimension, MAX_DIMENSIONS, check_element_count, subscript_error, too_many_dimensions,
+};
 use crate::record::member_text;
-use crate::{Dialect, SqlError, SqlResult, SqlState, Type, Value, cast};
+use crate::{SqlError, SqlResult, SqlState, Type, Value};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -94,6 +96,7 @@ impl Reader<'_> {
         }
         let element = if self.eat('"') { self.read_quoted() } else { self.read_unquoted() }?;
         self.elements.push(element);
+        check_element_count(self.elements.len())?;
         Ok(Vec::new())
     }
 
@@ -148,9 +151,7 @@ impl Array {
         if !fits_bounds || !reader.rest.chars().all(is_space) {
             return Err(reader.malformed());
         }
-        let elements =
-            reader.elements.iter().map(|element| cast(element, element_type, Dialect::Postgres));
-        Self::with_dimensions(element_type, dimensions, elements.collect::<SqlResult<_>>()?)
+        Self { element_type: Type::Text, dimensions, elements: reader.elements }.cast(element_type)
     }
 
     /// The bounds of all dimensions, such as `[1:2][0:3]`.

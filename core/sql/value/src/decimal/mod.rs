@@ -142,6 +142,12 @@ impl Decimal {
         3 + 2 * u64::from(count.div_ceil(4))
     }
 
+    /// The size that counts toward the limit on an array or document. The zeros after the point
+    /// are included, because `1e-999` is stored as one digit but printed as a thousand.
+    pub(crate) fn weighted_size(&self) -> u64 {
+        self.size_bytes().max(self.scale() as u64 / 2)
+    }
+
     #[must_use]
     pub fn negated(&self) -> Self {
         match self {

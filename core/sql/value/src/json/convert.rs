@@ -8,7 +8,6 @@ use crate::record::member_text;
 use crate::{Dialect, Record, SqlError, SqlResult, SqlState, Type, Value, cast};
 use alloc::format;
 use alloc::string::{String, ToString};
-use alloc::vec::Vec;
 
 /// Casts to `json` or `jsonb`. Returns `None` if there is no such cast.
 pub fn cast_to_json(value: &Value, target: Type) -> SqlResult<Option<Value>> {
@@ -38,21 +37,9 @@ pub fn cast_from_jsonb(json: &Json, target: Type) -> SqlResult<Value> {
 
 /// The text of `to_json`. `separator` goes between the outermost elements or fields.
 pub fn to_json_text(value: &Value, separator: &str) -> SqlResult<String> {
-    let text = match value {
-        Value::Null => "null".into(),
-        Value::Array(array) => {
-            array_text(&array.elements, &array.dimensions, array.element_type, separator)?
-        }
-        Value::Record(record) => record_text(record, separator)?,
-        Value::Json(_) | Value::Jsonb(_) | Value::Boolean(_) => scalar_text(value),
-        _ => {
-            let text = scalar_text(value);
-            // NaN and the infinities become strings.
-            let is_number = value.is_number_or_null() && validate(&text).is_ok();
-            if is_number { text } else { quote(&text) }
-        }
-    };
-    check_size(text.len() as u64).map(|()| text)
+    let mut writer = JsonWriter::default();
+    writer.write_value(value, separator)?;
+    Ok(writer.text)
 }
 
 /// The quoted text of an object key.
@@ -79,34 +66,80 @@ fn scalar_text(value: &Value) -> String {
     }
 }
 
-/// The JSON text of an array element or record field. A CHAR(n) gets its padding back.
-fn member_json(member: &Value, data_type: Type) -> SqlResult<String> {
-    match member {
-        Value::Text(_) => Ok(quote(&member_text(member, data_type))),
-        _ => to_json_text(member, ","),
+/// Writes JSON text, and stops as soon as it exceeds the size limit. The text can be far larger
+/// than the value, for example because each record of an array repeats the names of its columns.
+#[derive(Default)]
+struct JsonWriter {
+    text: String,
+}
+
+impl JsonWriter {
+    fn push(&mut self, part: &str) -> SqlResult<()> {
+        check_size((self.text.len() + part.len()) as u64)?;
+        self.text += part;
+        Ok(())
     }
-}
 
-/// Turns the flat `elements` of an SQL array into JSON arrays, with one level for each dimension.
-fn array_text(
-    elements: &[Value],
-    dimensions: &[Dimension],
-    element_type: Type,
-    separator: &str,
-) -> SqlResult<String> {
-    let items: SqlResult<Vec<_>> = match dimensions {
-        [] | [_] => elements.iter().map(|element| member_json(element, element_type)).collect(),
-        [outer, inner @ ..] => {
-            let rows = elements.chunks(elements.len() / outer.count());
-            rows.map(|row| array_text(row, inner, element_type, ",")).collect()
+    fn write_value(&mut self, value: &Value, separator: &str) -> SqlResult<()> {
+        match value {
+            Value::Null => self.push("null"),
+            Value::Array(array) => {
+                self.write_array(&array.elements, &array.dimensions, array.element_type, separator)
+            }
+            Value::Record(record) => self.write_record(record, separator),
+            Value::Json(_) | Value::Jsonb(_) | Value::Boolean(_) => self.push(&scalar_text(value)),
+            _ => {
+                let text = scalar_text(value);
+                // NaN and the infinities become strings.
+                let is_number = value.is_number_or_null() && validate(&text).is_ok();
+                self.push(&if is_number { text } else { quote(&text) })
+            }
         }
-    };
-    Ok(format!("[{}]", items?.join(separator)))
-}
+    }
 
-fn record_text(record: &Record, separator: &str) -> SqlResult<String> {
-    let members = record.fields.iter().zip(&*record.columns).map(|(field, (name, data_type))| {
-        Ok(format!("{}:{}", quote(name), member_json(field, *data_type)?))
-    });
-    Ok(format!("{{{}}}", members.collect::<SqlResult<Vec<_>>>()?.join(separator)))
+    /// Writes an array element or record field. A CHAR(n) gets its padding back.
+    fn write_member(&mut self, member: &Value, data_type: Type) -> SqlResult<()> {
+        match member {
+            Value::Text(_) => self.push(&quote(&member_text(member, data_type))),
+            _ => self.write_value(member, ","),
+        }
+    }
+
+    /// Writes the flat `elements` of an SQL array as JSON arrays, one level for each dimension.
+    fn write_array(
+        &mut self,
+        elements: &[Value],
+        dimensions: &[Dimension],
+        element_type: Type,
+        separator: &str,
+    ) -> SqlResult<()> {
+        let inner = dimensions.get(1..).unwrap_or_default();
+        let item_len: usize = inner.iter().map(|dimension| dimension.count()).product();
+        self.push("[")?;
+        for (index, item) in elements.chunks(item_len).enumerate() {
+            if index > 0 {
+                self.push(separator)?;
+            }
+            if inner.is_empty() {
+                self.write_member(&item[0], element_type)?;
+            } else {
+                self.write_array(item, inner, element_type, ",")?;
+            }
+        }
+        self.push("]")
+    }
+
+    fn write_record(&mut self, record: &Record, separator: &str) -> SqlResult<()> {
+        self.push("{")?;
+        let fields = record.fields.iter().zip(&*record.columns);
+        for (index, (field, (name, data_type))) in fields.enumerate() {
+            if index > 0 {
+                self.push(separator)?;
+            }
+            self.push(&quote(name))?;
+            self.push(":")?;
+            self.write_member(field, *data_type)?;
+        }
+        self.push("}")
+    }
 }

@@ -22,6 +22,11 @@ use alloc::vec::Vec;
 use core::cmp::Ordering;
 use core::hash::{Hash, Hasher};
 
+/// As in PostgreSQL, each key and value has a header of this size.
+const HEADER_BYTES: u64 = 4;
+/// Comparing this many bytes of a key or scalar counts as one more comparison in `@>`.
+const BYTES_PER_COMPARISON: u64 = 32;
+
 /// A `jsonb` document. Clones share their subtrees.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Json {
@@ -68,7 +73,7 @@ impl Json {
 
     /// Checks the limits on a document that may have grown.
     pub fn into_value(self) -> SqlResult<Value> {
-        check_size(self.size_bytes())?;
+        check_size(self.weighted_size())?;
         check_depth(self.depth())?;
         Ok(Value::Jsonb(self.into()))
     }
@@ -82,19 +87,29 @@ impl Json {
         deepest_child.map_or(0, |depth| depth + 1)
     }
 
-    /// The size that the simulator assumes. As in PostgreSQL, each key and value has a four-byte
-    /// header.
+    /// The size that the simulator assumes.
     #[must_use]
     pub fn size_bytes(&self) -> u64 {
-        4 + match self {
+        self.measure(Decimal::size_bytes)
+    }
+
+    /// The size that counts toward `MAX_JSON_BYTES`, which also bounds the printed text.
+    pub(crate) fn weighted_size(&self) -> u64 {
+        self.measure(Decimal::weighted_size)
+    }
+
+    fn measure(&self, number_size: fn(&Decimal) -> u64) -> u64 {
+        let payload = match self {
             Self::Null | Self::Boolean(_) => 0,
             Self::String(text) => text.len() as u64,
-            Self::Number(number) => number.size_bytes(),
-            Self::Array(items) => items.iter().map(Self::size_bytes).sum(),
-            Self::Object(members) => {
-                members.iter().map(|(key, value)| 4 + key.len() as u64 + value.size_bytes()).sum()
-            }
-        }
+            Self::Number(number) => number_size(number),
+            Self::Array(items) => items.iter().map(|item| item.measure(number_size)).sum(),
+            Self::Object(members) => members
+                .iter()
+                .map(|(key, value)| HEADER_BYTES + key.len() as u64 + value.measure(number_size))
+                .sum(),
+        };
+        HEADER_BYTES + payload
     }
 
     pub fn is_scalar(&self) -> bool {
@@ -157,12 +172,21 @@ impl Json {
         Ok(is_contained)
     }
 
-    /// The recursive part of `contains`. Each call spends one unit of `budget`.
-    fn covers(&self, other: &Self, budget: &mut u32) -> bool {
-        *budget = budget.saturating_sub(1);
+    /// The recursive part of `contains`. Each call spends at least one unit of `budget`.
+    fn covers(&self, other: &Self, budget: &mut u64) -> bool {
+        let compared_bytes = match (self, other) {
+            (Self::String(left), Self::String(right)) => left.len().min(right.len()) as u64,
+            // The shorter number may have to be extended to the scale of the longer.
+            (Self::Number(left), Self::Number(right)) => {
+                left.weighted_size().max(right.weighted_size())
+            }
+            _ => 0,
+        };
+        *budget = budget.saturating_sub(1 + compared_bytes / BYTES_PER_COMPARISON);
         match (self, other) {
             _ if *budget == 0 => false,
             (Self::Object(_), Self::Object(wanted)) => wanted.iter().all(|(key, value)| {
+                *budget = budget.saturating_sub(key.len() as u64 / BYTES_PER_COMPARISON);
                 self.field(key).is_some_and(|field| field.covers(value, budget))
             }),
             (Self::Array(items), Self::Array(wanted)) => {

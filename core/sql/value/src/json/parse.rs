@@ -5,7 +5,7 @@
 //! So `serde_json` only splits one level at a time, and leaves the children as slices of the text.
 //! For example, `[1.10, {"a" : 2}]` becomes a `RawNode::Array` of `1.10` and `{"a" : 2}`.
 
-use super::{Json, check_depth, quote};
+use super::{HEADER_BYTES, Json, check_depth, check_size, quote};
 use crate::{Decimal, SqlError, SqlResult, SqlState};
 use alloc::format;
 use alloc::string::String;
@@ -41,6 +41,15 @@ fn unquote(text: &str) -> SqlResult<String> {
         return Err(SqlError::new(SqlState::UntranslatableCharacter, message));
     }
     Ok(text)
+}
+
+/// Separates `items`, which are not empty, by commas. Collecting them first would take many times
+/// the memory of the result if they are short.
+fn join(mut items: impl Iterator<Item = SqlResult<String>>) -> SqlResult<String> {
+    items.try_fold(
+        String::new(),
+        |text, item| if text.is_empty() { item } else { Ok(text + "," + &item?) },
+    )
 }
 
 /// Collects the members of an object in order, with duplicates.
@@ -99,14 +108,13 @@ impl<'t> RawNode<'t> {
         let strip = |child| RawNode::strip_nulls(child, depth + 1);
         Ok(match RawNode::parse(text)? {
             RawNode::Array(items) => {
-                let items: SqlResult<Vec<_>> = items.into_iter().map(strip).collect();
-                format!("[{}]", items?.join(","))
+                format!("[{}]", join(items.into_iter().map(strip))?)
             }
             RawNode::Object(members) => {
                 let kept = members.into_iter().filter(|(_, value)| *value != "null");
                 let kept =
                     kept.map(|(key, value)| Ok(format!("{}:{}", quote(&key), strip(value)?)));
-                format!("{{{}}}", kept.collect::<SqlResult<Vec<_>>>()?.join(","))
+                format!("{{{}}}", join(kept)?)
             }
             RawNode::String(text) => quote(&text),
             _ => text.trim().into(),
@@ -116,27 +124,47 @@ impl<'t> RawNode<'t> {
 
 impl Json {
     pub fn parse(text: &str) -> SqlResult<Self> {
-        Self::parse_nested(validate(text)?, /* depth */ 0)
+        TreeBuilder::default().build(validate(text)?, /* depth */ 0)
+    }
+}
+
+/// Builds a `jsonb` tree, and stops as soon as it exceeds the size limit. Checking the finished
+/// tree would be too late, since the five characters of `1e999` become 500 bytes.
+#[derive(Default)]
+struct TreeBuilder {
+    /// The size of all nodes so far, including members that a duplicate key will replace.
+    bytes: u64,
+}
+
+impl TreeBuilder {
+    fn charge(&mut self, bytes: u64) -> SqlResult<()> {
+        self.bytes += bytes;
+        check_size(self.bytes)
     }
 
-    fn parse_nested(text: &str, depth: usize) -> SqlResult<Self> {
+    fn build(&mut self, text: &str, depth: usize) -> SqlResult<Json> {
         check_depth(depth)?;
-        let parse = |child| Self::parse_nested(child, depth + 1);
-        Ok(match RawNode::parse(text)? {
-            RawNode::Null => Self::Null,
-            RawNode::String(text) => Self::String(text.into()),
+        let json = match RawNode::parse(text)? {
+            RawNode::Null => Json::Null,
+            RawNode::String(text) => Json::String(text.into()),
             RawNode::Number(text) => {
-                Self::Number(Decimal::parse(text)?.ok_or_else(|| syntax_error(text))?)
+                Json::Number(Decimal::parse(text)?.ok_or_else(|| syntax_error(text))?)
             }
-            RawNode::Boolean(truth) => Self::Boolean(truth),
+            RawNode::Boolean(truth) => Json::Boolean(truth),
             RawNode::Array(items) => {
-                Self::Array(items.into_iter().map(parse).collect::<SqlResult<_>>()?)
+                let items = items.into_iter().map(|item| self.build(item, depth + 1));
+                Json::Array(items.collect::<SqlResult<_>>()?)
             }
             RawNode::Object(members) => {
-                let members =
-                    members.into_iter().map(|(key, value)| Ok((key.into(), parse(value)?)));
-                Self::object(members.collect::<SqlResult<_>>()?)
+                let members = members.into_iter().map(|(key, value)| {
+                    self.charge(HEADER_BYTES + key.len() as u64)?;
+                    Ok((key.into(), self.build(value, depth + 1)?))
+                });
+                Json::object(members.collect::<SqlResult<_>>()?)
             }
-        })
+        };
+        // The children of a container have been charged already.
+        self.charge(if json.is_scalar() { json.weighted_size() } else { HEADER_BYTES })?;
+        Ok(json)
     }
 }

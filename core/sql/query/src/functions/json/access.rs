@@ -6,11 +6,12 @@
 
 use super::{JSON, JSONB, invalid};
 use crate::functions::args::mismatch;
-use crate::functions::{Builtin, INT, TEXT, TEXT_ARRAY, column};
-use alloc::vec;
+use crate::functions::{Builtin, INT, TEXT, TEXT_ARRAY, column, count};
 use alloc::vec::Vec;
+use alloc::{format, vec};
 use shardlab_sql_value::json::{Json, RawNode, check_depth, parse_index, resolve_index};
-use shardlab_sql_value::{Dialect, SqlResult, Value};
+use shardlab_sql_value::limits::MAX_ARRAY_ELEMENTS;
+use shardlab_sql_value::{Dialect, SqlError, SqlResult, SqlState, Value};
 
 pub(crate) static BUILTINS: &[Builtin] = &[
     Builtin::scalar("->", &[JSONB, TEXT], JSONB, child),
@@ -172,10 +173,20 @@ fn path_text(args: &[Value]) -> SqlResult<Value> {
     as_text(&path(args)?)
 }
 
+/// Converts all children of a container at once. Each then takes about a hundred bytes, however
+/// short its text was, so their number is limited like the length of an SQL array.
+fn expand<C, T>(children: &[C], convert: impl Fn(&C) -> T) -> SqlResult<Vec<T>> {
+    if children.len() > MAX_ARRAY_ELEMENTS {
+        let message = format!("cannot expand JSON into more than {MAX_ARRAY_ELEMENTS} values");
+        return Err(SqlError::new(SqlState::ProgramLimitExceeded, message));
+    }
+    Ok(children.iter().map(convert).collect())
+}
+
 pub(super) fn elements(document: &Value) -> SqlResult<Vec<Value>> {
     match Node::of(document)? {
-        Node::Tree(Json::Array(items)) => Ok(items.iter().map(tree).collect()),
-        Node::Raw(RawNode::Array(items)) => Ok(items.into_iter().map(raw).collect()),
+        Node::Tree(Json::Array(items)) => expand(items, tree),
+        Node::Raw(RawNode::Array(items)) => expand(&items, |text| raw(text)),
         _ => Err(invalid("expected a JSON array")),
     }
 }
@@ -184,17 +195,21 @@ pub(super) fn elements(document: &Value) -> SqlResult<Vec<Value>> {
 fn members(document: &Value) -> SqlResult<Vec<(Value, Value)>> {
     match Node::of(document)? {
         Node::Tree(Json::Object(members)) => {
-            Ok(members.iter().map(|(key, json)| (Value::Text(key.clone()), tree(json))).collect())
+            expand(members, |(key, json)| (Value::Text(key.clone()), tree(json)))
         }
         Node::Raw(RawNode::Object(members)) => {
-            Ok(members.iter().map(|(key, text)| (Value::text(key), raw(text))).collect())
+            expand(&members, |(key, text)| (Value::text(key), raw(text)))
         }
         _ => Err(invalid("expected a JSON object")),
     }
 }
 
 fn array_length(args: &[Value]) -> SqlResult<Value> {
-    Ok(Value::Integer(elements(&args[0])?.len() as i64))
+    match Node::of(&args[0])? {
+        Node::Tree(Json::Array(items)) => count(items.len()),
+        Node::Raw(RawNode::Array(items)) => count(items.len()),
+        _ => Err(invalid("expected a JSON array")),
+    }
 }
 
 fn each(args: &[Value]) -> Rows {

@@ -63,12 +63,12 @@ fn scalar_input(value: &Value, target: Type) -> SqlResult<Value> {
 /// The depth of nested arrays, which is at least 1. The first element at each level decides whether
 /// there is another.
 fn dimension_count(array: &Value) -> SqlResult<usize> {
-    let levels =
-        core::iter::successors(elements(array).ok(), |items| elements(items.first()?).ok());
-    let mut depth = 0;
-    for _ in levels {
+    let (mut level, mut depth) = (array.clone(), 0);
+    while type_name(&level)? == "array" {
         depth += 1;
         check_depth(depth)?;
+        let Some(first) = elements(&level)?.into_iter().next() else { break };
+        level = first;
     }
     Ok(depth.max(1))
 }
@@ -81,8 +81,10 @@ fn array_input(value: &Value, element_type: Type, dimensions: usize) -> SqlResul
             _ => "NULL".into(),
         });
     }
-    let items = elements(value)
-        .map_err(|_| SqlError::new(SqlState::InvalidTextRepresentation, "expected JSON array"))?;
+    if type_name(value)? != "array" {
+        return Err(SqlError::new(SqlState::InvalidTextRepresentation, "expected JSON array"));
+    }
+    let items = elements(value)?;
     let items = items.iter().map(|item| array_input(item, element_type, dimensions - 1));
     Ok(format!("{{{}}}", items.collect::<SqlResult<Vec<_>>>()?.join(",")))
 }

@@ -200,7 +200,8 @@ fn first_match(args: &[Value], cache: &RegexCache) -> SqlResult<Value> {
 fn all_matches(args: &[Value]) -> SqlResult<Vec<Vec<Value>>> {
     let (flags, mut rows) = (flags(args, 2), Vec::new());
     let mut matcher = matcher(args, &RegexCache::default(), &flags.replace('g', ""))?;
-    while (rows.is_empty() || flags.contains('g'))
+    let is_global = flags.contains('g');
+    while (rows.is_empty() || is_global)
         && let Some(groups) = matcher.next_group_array()?
     {
         rows.push(vec![groups]);
