@@ -37,8 +37,11 @@ pub struct Effects {
     pub accesses: Vec<Access>,
     /// Changes to the totals that audits read, by the total's name.
     pub deltas: Vec<(&'static str, i64)>,
-    /// Whether the attempt is exempt from real-time and session order.
+    /// Whether the attempt is a follower read, which may miss the commits within the staleness
+    /// bound.
     pub may_be_stale: bool,
+    /// Describes a row of the set-up that a follower read did not find.
+    pub missed_setup_row: Unhashed<Option<Rc<str>>>,
     /// Whether the attempt found all its rows, but with a wrong sum. Unlike a missing row, that can
     /// result from an anomaly that the isolation level allows.
     pub has_wrong_total: Unhashed<bool>,
@@ -101,6 +104,8 @@ pub enum TrafficEvent {
         summary: Rc<str>,
         dataset: &'static str,
         level: Isolation,
+        /// The staleness bound of follower reads, if the database has them.
+        max_staleness: Unhashed<Option<Duration>>,
         workload: Unhashed<Rc<Workload>>,
     },
     /// A request arrived while all clients were busy.
@@ -155,7 +160,7 @@ pub enum TrafficEvent {
 tagged!(TrafficEvent {
     0 SetupStarted,
     1 SetupFailed { error },
-    2 Started { summary, dataset, level, workload },
+    2 Started { summary, dataset, level, max_staleness, workload },
     3 Queued { kind },
     4 Shed { kind },
     5 Began { client, txn, kind, origin },

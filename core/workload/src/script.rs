@@ -145,7 +145,7 @@ impl<'a> Script<'a> {
     /// Records a read of all `keys`. Each of `rows` begins with its key and its version.
     ///
     /// A key without a row counts as a read of the initial version, so that the history reveals a
-    /// missed insert. Returns the first such key, unless the read may be stale.
+    /// missed insert. Returns the first such key.
     pub(crate) fn record_scan(
         &mut self,
         keys: RangeInclusive<u64>,
@@ -158,7 +158,17 @@ impl<'a> Script<'a> {
             self.record(Access::Read { key, version: integer(row, 1)? });
         }
         self.effects.accesses.extend(absent.iter().map(|&key| Access::Read { key, version: 0 }));
-        Ok(absent.first().copied().filter(|_| !self.effects.may_be_stale))
+        Ok(absent.first().copied())
+    }
+
+    /// Reports that a read has missed a row of the set-up. The snapshot of a follower read may
+    /// predate the set-up, so the checker decides whether the staleness bound allows that.
+    pub(crate) fn miss_setup_row(&mut self, description: String) -> Step {
+        if !self.effects.may_be_stale {
+            return wrong(description);
+        }
+        self.effects.missed_setup_row.0 = Some(description.into());
+        Ok(())
     }
 
     /// Records that committing will change the named total by `delta`.

@@ -11,8 +11,9 @@
 //! among serializable ones.
 //!
 //! A cache answers a query for one row with a value that may be as old as its TTL. That is no fault
-//! of the database, so such a hit is exempt from real-time order, as a follower read is. A miss is
-//! answered by a shard and gets no exemption, and neither does a history that must be serializable.
+//! of the database, so such a hit is exempt from real-time order. A miss is answered by a shard and
+//! gets no such exemption, and neither does a history that must be serializable. A follower read is
+//! exempt only within its staleness bound (see `freshness`). The verdict counts both kinds of read.
 //!
 //! An aggregate, such as the sum of a large bank, does not reveal which versions it has read. Its
 //! client can still tell that no committed state has that sum, so that it came from no snapshot.
@@ -20,6 +21,7 @@
 //! version 0 both to such a row and to an absent one.
 
 use super::foreign_writes::ForeignWrites;
+use super::freshness::{Freshness, Horizon, describe_exemptions};
 use super::projection::Projection;
 use super::{EvidenceGap, Violation};
 use crate::script::join;
@@ -28,7 +30,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::{String, ToString};
 use alloc::{format, rc::Rc, vec, vec::Vec};
 use core::cell::OnceCell;
-use shardlab_base::{cow_log::CowLog, number::pluralize};
+use shardlab_base::{Duration, Time, cow_log::CowLog, number::pluralize};
 use shardlab_check::isolation::{
     self, Anomaly, IsolationReport, Level, MicroOp, Transaction, TxnHistory, TxnOutcome,
 };
@@ -52,6 +54,9 @@ struct Attempt {
     phase: usize,
     txn: u64,
     begin_seq: u32,
+    /// The earliest event that was within the staleness bound when the attempt began.
+    horizon_seq: u32,
+    freshness: Freshness,
     end_seq: Option<u32>,
     outcome: TxnOutcome,
     effects: Rc<Effects>,
@@ -108,14 +113,17 @@ pub(super) struct Histories {
     commits_beyond_limit: u64,
     /// The first wrong read of each phase, by its position in `phases`.
     wrong_reads: BTreeMap<usize, WrongRead>,
-    /// The reads that are exempt from real-time order because a cache answered them.
-    cache_hits: u64,
+    /// The staleness bound of follower reads, if the database has them.
+    max_staleness: Option<Duration>,
+    horizon: Horizon,
+    /// The event at which the latest workload started, and by which its set-up had committed.
+    started_seq: u32,
     /// A cache, because checking is expensive. Any relevant event clears it.
     verdict: OnceCell<Verdict>,
 }
 
 impl Histories {
-    pub(super) fn observe(&mut self, seq: u32, event: &TrafficEvent) {
+    pub(super) fn observe(&mut self, seq: u32, time: Time, event: &TrafficEvent) {
         if self.is_full() {
             if matches!(event, TrafficEvent::Ended { outcome: Outcome::Committed, .. }) {
                 self.commits_beyond_limit += 1;
@@ -123,8 +131,14 @@ impl Histories {
             }
             return;
         }
+        if let TrafficEvent::Started { max_staleness, .. } = event {
+            self.max_staleness = max_staleness.0;
+        }
+        let horizon_seq =
+            self.max_staleness.map_or(seq, |bound| self.horizon.advance(seq, time, bound));
         match event {
             TrafficEvent::Started { dataset, level, .. } => {
+                self.started_seq = seq;
                 let phase = Phase { dataset, level: *level };
                 if self.phases.last() != Some(&phase) {
                     self.phases.push(phase);
@@ -137,6 +151,8 @@ impl Histories {
                     phase: self.phases.len().saturating_sub(1),
                     txn,
                     begin_seq: seq,
+                    horizon_seq,
+                    freshness: Freshness::Current,
                     end_seq: None,
                     outcome: TxnOutcome::Unknown,
                     effects: Rc::default(),
@@ -174,7 +190,17 @@ impl Histories {
         effects: &Rc<Effects>,
         cost: &RequestCost,
     ) {
-        let Some(attempt) = self.open.remove(&txn) else { return };
+        let Some(mut attempt) = self.open.remove(&txn) else { return };
+        // A miss has contacted a shard, so its answer must be as fresh as any other.
+        if cost.shards.is_empty() && self.may_be_cache_hit(attempt.phase, effects) {
+            attempt.freshness = Freshness::CacheHit;
+        } else if effects.may_be_stale {
+            attempt.freshness = Freshness::FollowerRead;
+            let must_see_setup = self.started_seq < attempt.horizon_seq;
+            if must_see_setup && let Some(description) = effects.missed_setup_row.0.clone() {
+                self.wrong_reads.entry(attempt.phase).or_insert(WrongRead { seq, description });
+            }
+        }
         self.note_wrong_read(seq, &attempt, effects);
         if effects.accesses.is_empty() {
             if *outcome == Outcome::Committed {
@@ -188,12 +214,7 @@ impl Histories {
             _ => TxnOutcome::Aborted,
         };
         self.access_count += effects.accesses.len();
-        let mut effects = Rc::clone(effects);
-        // A miss has contacted a shard, so its answer must be as fresh as any other.
-        if cost.shards.is_empty() && self.may_be_cache_hit(attempt.phase, &effects) {
-            self.cache_hits += 1;
-            Rc::make_mut(&mut effects).may_be_stale = true;
-        }
+        let effects = Rc::clone(effects);
         self.ended.push(Attempt { end_seq: Some(seq), outcome, effects, ..attempt });
     }
 
@@ -229,28 +250,36 @@ impl Histories {
     pub(super) fn verdict(&self, foreign: &ForeignWrites) -> &Verdict {
         self.verdict.get_or_init(|| {
             let mut verdict = Verdict::default();
+            let bound = self.max_staleness.unwrap_or_default();
             for (dataset, level) in &self.levels {
                 let whole = Phase { dataset, level: *level };
-                check(whole, self.attempts_on(dataset).collect(), foreign, &mut verdict);
+                check(whole, self.attempts_on(dataset).collect(), bound, foreign, &mut verdict);
             }
+            let mut has_unchecked_reads = false;
             for (position, phase) in self.phases.iter().enumerate() {
                 let weakest = self.levels.get(phase.dataset);
                 if weakest.is_some_and(|weakest| phase.level > *weakest) {
                     let attempts = self.project_phase(position);
-                    check(*phase, attempts.iter().collect(), foreign, &mut verdict);
+                    check(*phase, attempts.iter().collect(), bound, foreign, &mut verdict);
+                    // A projection cannot tell the versions of earlier phases apart, and the whole
+                    // history reveals a stale one only if its level has real-time order.
+                    let is_first = self.phases[..position]
+                        .iter()
+                        .all(|earlier| earlier.dataset != phase.dataset);
+                    has_unchecked_reads |= !is_first && weakest == Some(&Isolation::ReadCommitted);
                 }
                 if let Some(violation) = self.wrong_read_violation(position) {
                     verdict.report(violation, phase.dataset, foreign);
                 }
             }
             verdict.gap = verdict.gap.take().or_else(|| self.coverage_gap(&verdict));
+            if has_unchecked_reads {
+                let note = "not checked: the freshness of rows that an earlier workload wrote";
+                verdict.passed.push(note.into());
+            }
             if self.commits_without_accesses > 0 {
                 let count = pluralize(self.commits_without_accesses, "commit");
                 verdict.passed.push(format!("not checked: {count} without a recorded history"));
-            }
-            if self.cache_hits > 0 {
-                let count = pluralize(self.cache_hits, "cache hit");
-                verdict.passed.push(format!("not checked: the freshness of {count}"));
             }
             verdict
         })
@@ -311,6 +340,7 @@ impl Histories {
 fn check(
     phase: Phase,
     mut attempts: Vec<&Attempt>,
+    max_staleness: Duration,
     foreign: &ForeignWrites,
     verdict: &mut Verdict,
 ) {
@@ -336,7 +366,15 @@ fn check(
         // A serial history can reveal a stale read or a lost write, so it is evidence. It cannot
         // reveal the anomalies by which the isolation levels differ.
         let caveat = if is_serial(&attempts) { ", but none of them overlapped" } else { "" };
-        verdict.passed.push(format!("no violation of {level} in {count} of {dataset}{caveat}"));
+        // READ COMMITTED has no real-time order from which a read could be exempt.
+        let has_real_time_order = phase.level > Isolation::ReadCommitted;
+        let freshness = attempts.iter().map(|attempt| attempt.freshness);
+        let exemptions = describe_exemptions(freshness, max_staleness)
+            .filter(|_| has_real_time_order)
+            .unwrap_or_default();
+        verdict
+            .passed
+            .push(format!("no violation of {level} in {count} of {dataset}{caveat}{exemptions}"));
     }
 }
 
@@ -384,9 +422,13 @@ impl Attempt {
         self.outcome == TxnOutcome::Committed && self.effects.accesses.iter().any(is_write)
     }
 
-    /// A stale read may take effect at any time before it returns.
+    /// The earliest event at which the attempt may take effect.
     fn call_time(&self) -> u32 {
-        if self.effects.may_be_stale { 0 } else { self.begin_seq }
+        match self.freshness {
+            Freshness::Current => self.begin_seq,
+            Freshness::FollowerRead => self.horizon_seq,
+            Freshness::CacheHit => 0,
+        }
     }
 
     fn to_transaction(&self, symbols: &mut SymbolTable) -> Transaction {

@@ -10,6 +10,7 @@
 mod audits;
 mod diversion;
 mod foreign_writes;
+mod freshness;
 mod history;
 mod ledger;
 mod projection;
@@ -99,7 +100,7 @@ impl TrafficChecker {
     pub fn observe(&mut self, seq: u32, time: Time, event: &TrafficEvent) {
         self.foreign_writes.observe(event);
         self.audits.observe(seq, time, event, &self.foreign_writes);
-        self.histories.observe(seq, event);
+        self.histories.observe(seq, time, event);
     }
 
     /// Reports a committed change to the rows of `table`, which outdates the audits so far.
@@ -108,7 +109,7 @@ impl TrafficChecker {
         self.audits.invalidate();
     }
 
-    /// Reports that the latest write came from neither a set-up nor a script. Its time cannot tell
+    /// Reports that the latest write was made by or on behalf of a request. Its time cannot tell
     /// that, because a shard may apply the set-up's last commit after the traffic has begun.
     pub fn on_traffic_write(&mut self) {
         self.audits.on_traffic_write();

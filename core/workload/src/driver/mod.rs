@@ -20,7 +20,7 @@ use crate::{RequestCost, TrafficEvent, TrafficSpec, Unhashed};
 use admin::Admin;
 use alloc::{format, rc::Rc, string::String, vec::Vec};
 use pool::ClientPool;
-use shardlab_base::{Rng, Time};
+use shardlab_base::{Duration, Rng, Time};
 use shardlab_runtime::client::Backoff;
 use shardlab_sql::{Reply, SqlError};
 
@@ -87,7 +87,7 @@ fn timed_out(result: &Result<Reply, SqlError>) -> bool {
 pub struct Traffic {
     generator: Rc<Generator>,
     shard_count: u32,
-    stale_reads: bool,
+    max_staleness: Option<Duration>,
     phase: Phase,
     admin: Admin,
     pool: ClientPool,
@@ -109,7 +109,7 @@ impl Traffic {
         Self {
             generator: Rc::new(Generator::new(spec)),
             shard_count,
-            stale_reads: false,
+            max_staleness: None,
             phase: Phase::New,
             admin: Admin::default(),
             pool: ClientPool::default(),
@@ -122,10 +122,10 @@ impl Traffic {
         }
     }
 
-    /// Declares that an autocommit SELECT may read an old, but still consistent, snapshot.
+    /// Declares that an autocommit SELECT may read a consistent snapshot that is up to this old.
     #[must_use]
-    pub fn with_stale_reads(self, stale_reads: bool) -> Self {
-        Self { stale_reads, ..self }
+    pub fn with_max_staleness(self, max_staleness: Option<Duration>) -> Self {
+        Self { max_staleness, ..self }
     }
 
     /// Drivers with equal seeds generate the same requests for a workload with `from`.
@@ -204,7 +204,7 @@ impl Traffic {
             now,
             rng,
             generator: self.generator.clone(),
-            stale_reads: self.stale_reads,
+            stale_reads: self.max_staleness.is_some(),
             actions: Vec::new(),
         }
     }
@@ -271,6 +271,7 @@ impl Traffic {
             summary: spec.summary().into(),
             dataset: spec.workload.dataset(),
             level: spec.checked_level(),
+            max_staleness: Unhashed(self.max_staleness),
             workload: Unhashed(Rc::new(spec.workload.clone())),
         });
         // Requests that were due during a slow set-up arrive late, and their wait counts as

@@ -77,7 +77,7 @@ fn read_drift(txn: &mut Script<'_>, accounts: u64) -> Step<i128> {
     }
     let rows = txn.single_read("select id, version, balance from bank")?;
     if let Some(id) = txn.record_scan(1..=accounts, rows)? {
-        return wrong(format!("the bank total lacks account {id}"));
+        txn.miss_setup_row(format!("the bank total lacks account {id}"))?;
     }
     let mut drift = 0;
     for row in rows {

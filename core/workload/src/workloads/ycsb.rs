@@ -75,9 +75,10 @@ fn read(txn: &mut Script<'_>, key: u64, records: u64) -> Step {
     let rows = txn.single_read(format_args!("select * from usertable where ycsb_key = {key}"))?;
     let version = rows.first().map_or(Ok(0), |row| integer(row, VERSION_COLUMN))?;
     txn.record(Access::Read { key, version });
-    // A stale read may use a snapshot from before the set-up loaded the record.
-    let is_missing = rows.is_empty() && key <= records && !txn.effects.may_be_stale;
-    if rows.len() > 1 || is_missing {
+    if rows.is_empty() && key <= records {
+        return txn.miss_setup_row(format!("found 0 records with key {key}"));
+    }
+    if rows.len() > 1 {
         return wrong(format!("found {} records with key {key}", rows.len()));
     }
     Ok(())
@@ -90,9 +91,9 @@ fn scan(txn: &mut Script<'_>, first: u64, records: u64) -> Step {
         format!("select * from usertable where ycsb_key between {first} and {last} order by 1");
     let rows = txn.single_read(sql)?;
     match txn.record_scan(first..=last, rows)? {
-        Some(key) if key <= records => {
-            wrong(format!("a scan from {first} to {last} missed the record with key {key}"))
-        }
+        Some(key) if key <= records => txn.miss_setup_row(format!(
+            "a scan from {first} to {last} missed the record with key {key}"
+        )),
         _ => Ok(()),
     }
 }

@@ -1,7 +1,7 @@
 //! Tests of the checker, against a database into which faults are injected.
 
 use crate::harness::{Fault, Run, error};
-use shardlab_base::Rng;
+use shardlab_base::{Duration, Rng};
 use shardlab_sql::{Reply, SqlState};
 use shardlab_workload::TrafficInvariant::{ConsistentTables, IsolatedTransactions};
 
@@ -144,14 +144,16 @@ fn a_weaker_level_than_declared_is_caught() {
 
 #[test]
 fn stale_reads_must_be_declared() {
-    let run_with_follower = |is_declared| {
+    let run_with_follower = |max_staleness| {
         let mut run = Run::new("ycsb-a, for 1s");
-        run.traffic = run.traffic.with_stale_reads(is_declared);
+        run.traffic = run.traffic.with_max_staleness(max_staleness);
         run = run.advance(200);
         run.assert_correct();
         run.follower = Some(run.cluster.clone());
         run.finish()
     };
-    run_with_follower(true).assert_correct();
-    run_with_follower(false).assert_violates(IsolatedTransactions, "realtime");
+    run_with_follower(Some(Duration::seconds(1))).assert_correct();
+    run_with_follower(Some(Duration::millis(100)))
+        .assert_violates(IsolatedTransactions, "realtime");
+    run_with_follower(None).assert_violates(IsolatedTransactions, "realtime");
 }

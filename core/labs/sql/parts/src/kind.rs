@@ -155,6 +155,11 @@ impl Deployment {
         self.kind().background_work != BackgroundWork::None
     }
 
+    /// Whether the part changes tables on its own schedule, rather than in response to writes.
+    pub fn has_own_schedule(&self) -> bool {
+        self.kind().background_work == BackgroundWork::Unmeasured
+    }
+
     /// The keyword and the name, as in `cache posts`.
     pub fn label(&self) -> String {
         alloc::format!("{} {}", self.kind().command.keyword, self.name)

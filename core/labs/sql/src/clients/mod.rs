@@ -175,15 +175,14 @@ impl Clients {
 
     /// Starts or replaces the workload, or stops it if `spec` is `None`.
     fn set_workload(&mut self, spec: Option<&TrafficSpec>, ctx: &mut ProcessContext<'_>) {
-        let (shards, has_stale_reads) =
-            (self.config.spec.shards, self.config.spec.max_staleness.is_some());
+        let shards = self.config.spec.shards;
         match (&mut self.workload, spec.cloned()) {
             (Some(workload), Some(spec)) => workload.replace(spec, shards),
             (Some(workload), None) => workload.stop(),
             (None, spec) => {
                 self.workload = spec.map(|spec| {
                     Traffic::new(spec, shards, ctx.now)
-                        .with_stale_reads(has_stale_reads)
+                        .with_max_staleness(self.config.spec.max_staleness)
                         .with_seed(self.config.workload_seed)
                 });
             }

@@ -61,7 +61,7 @@ pub use verdicts::SqlInvariant;
 
 use crate::event::StatementOutcome;
 use crate::message::{ShardCall, StatementRequest};
-use crate::parts::{ClientId, Deployment, Observers, diversion};
+use crate::parts::{ClientId, Deployment, Observers, PartId, diversion};
 use crate::service::{AppliedCall, LogOutput};
 use crate::{Process, SqlEvent};
 use alloc::collections::BTreeMap;
@@ -147,6 +147,8 @@ pub struct Checkers {
     results: ResultChecker,
     workload: TrafficChecker,
     audit_scopes: AuditScopes,
+    /// All deployed parts, indexed by `PartId`.
+    parts: Vec<Rc<Deployment>>,
     /// The deployed parts that may change tables after the traffic has stopped.
     background_parts: Vec<Rc<Deployment>>,
     progress: CleanupChecker,
@@ -243,11 +245,13 @@ impl Checkers {
             SqlEvent::Acknowledged(trace) => self.commits.on_acknowledged(trace, meta.at)?,
             SqlEvent::RolledBack(txn) => self.commits.on_rolled_back(*txn)?,
             SqlEvent::Workload(event) => self.on_workload_event(meta, event),
-            SqlEvent::Deployed(deployment) if deployment.has_background_work() => {
-                self.background_parts.push(Rc::clone(deployment));
-            }
-            SqlEvent::Deployed(deployment) if deployment.kind().command.keyword == "cache" => {
-                self.workload.on_cache(&deployment.name);
+            SqlEvent::Deployed(deployment) => {
+                self.parts.push(Rc::clone(deployment));
+                if deployment.has_background_work() {
+                    self.background_parts.push(Rc::clone(deployment));
+                } else if deployment.kind().command.keyword == "cache" {
+                    self.workload.on_cache(&deployment.name);
+                }
             }
             SqlEvent::Part(_, event) => self.divert(diversion::announced_by(&**event)),
             _ => {}
@@ -353,10 +357,7 @@ impl Checkers {
             effects.changes.iter().filter(|change| change.before.as_ref() != change.after.row())
         {
             self.workload.on_write(meta.seq, meta.at, &change.table, writer);
-            // A part may write on behalf of a request, but a script or a set-up never does.
-            if !ClientId::is_scripted(&txn.client)
-                && *txn.client != *ClientId::workload_name(ADMIN_CLIENT)
-            {
+            if self.writes_for_requests(&txn.client) {
                 self.workload.on_traffic_write();
                 self.audit_scopes.on_traffic_write(change, &self.commits.history.current);
             }
@@ -366,6 +367,15 @@ impl Checkers {
         let decision =
             effects.ended.map_or(Ok(()), |outcome| self.prepared.on_ended(txn.id, outcome));
         self.commits.on_applied(applied).and(decision)
+    }
+
+    /// Whether the session called `client` may write on behalf of the workload's requests. A
+    /// consumer does, but a script, a set-up or an expiry would also write without any traffic.
+    fn writes_for_requests(&self, client: &str) -> bool {
+        let owner = PartId::of_session(client).and_then(|id| self.parts.get(usize::from(id.0)));
+        !owner.is_some_and(|part| part.has_own_schedule())
+            && !ClientId::is_scripted(client)
+            && client != ClientId::workload_name(ADMIN_CLIENT)
     }
 
     /// Handles metadata that the controllers have committed. A newer catalog starts an epoch.

@@ -160,6 +160,9 @@ impl ConsumerObserver {
         let Subscription { name, source, .. } = &self.spec.subscription;
         let rows = pluralize(self.delivered.rows, "row");
         let mut text = format!("the batches of {name} add up to the {rows} of {source}");
+        if self.progress.applied > 0 {
+            text += &format!(" after {}", pluralize(self.progress.applied, "change"));
+        }
         if self.standby_changes > 0 {
             let changes = pluralize(self.standby_changes, "change");
             text += &format!(", but its feed lacks {changes} to the promoted standby");
