@@ -5,6 +5,43 @@
 //! violation, however: a read of a value that nobody wrote is wrong in any history.
 
 use crate::history::{History, Operation};
+use crate::symbol::Symbol;
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+
+/// The first two operations or transactions that tried to write each key. A reader is no witness
+/// of its own write, and two writers are enough to find one other than the reader.
+#[derive(Default)]
+pub(crate) struct EarliestWriters {
+    by_key: BTreeMap<Symbol, Vec<Writer>>,
+}
+
+struct Writer {
+    /// The position in the history.
+    index: usize,
+    call_time: u32,
+}
+
+impl EarliestWriters {
+    /// Writers must be recorded in the order of their calls.
+    pub(crate) fn record(&mut self, key: Symbol, index: usize, call_time: u32) {
+        let writers = self.by_key.entry(key).or_default();
+        if writers.len() < 2 && writers.iter().all(|writer| writer.index != index) {
+            writers.push(Writer { index, call_time });
+        }
+    }
+
+    /// Whether a writer of `key` other than the reader was called before the reader returned.
+    pub(crate) fn has_other_writer(
+        &self,
+        key: Symbol,
+        reader_index: usize,
+        return_time: u32,
+    ) -> bool {
+        let mut writers = self.by_key.get(&key).into_iter().flatten();
+        writers.any(|writer| writer.index != reader_index && writer.call_time < return_time)
+    }
+}
 
 /// The reason why even a broken store would have produced a linearizable history.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -3,7 +3,7 @@
 //! `HistoryRecorder` builds them. The crate's documentation defines the terms.
 
 use super::symbol::{Symbol, SymbolTable};
-use alloc::collections::BTreeMap;
+use crate::evidence::EarliestWriters;
 use alloc::vec::Vec;
 
 /// The request that a client makes of a key.
@@ -45,6 +45,14 @@ pub struct Access {
     pub key: Symbol,
     pub input: Input,
     pub output: Output,
+}
+
+impl Access {
+    /// A conditional write whose comparison failed has only read its key, so it does not count.
+    fn tries_to_store_value(&self) -> bool {
+        !matches!(self.input, Input::Get | Input::Delete)
+            && matches!(self.output, Output::Done | Output::Unknown | Output::Failed)
+    }
 }
 
 /// The result that a client received.
@@ -142,24 +150,22 @@ impl History {
         accesses.all(|access| access.input.is_blind_write())
     }
 
-    /// Whether any response depends on a key in which a client had tried to store a value. Only
-    /// such a response can show that a write was lost, reordered or applied despite its failure.
+    /// Whether any response depends on a key in which another operation had tried to store a value.
+    /// Only such a response can show that a write was lost, reordered or applied despite an error.
     #[must_use]
     pub fn has_read_of_written_key(&self) -> bool {
-        let mut first_write_calls = BTreeMap::new();
-        for operation in &self.operations {
-            for write in self
-                .accesses_of(operation)
-                .filter(|access| !matches!(access.input, Input::Get | Input::Delete))
-            {
-                first_write_calls.entry(write.key).or_insert(operation.call_time);
+        let mut writers = EarliestWriters::default();
+        for (index, operation) in self.operations.iter().enumerate() {
+            for write in self.accesses_of(operation).filter(Access::tries_to_store_value) {
+                writers.record(write.key, index, operation.call_time);
             }
         }
-        self.operations.iter().filter(|operation| operation.was_executed()).any(|operation| {
-            self.accesses_of(operation)
-                .filter(|access| !access.input.is_blind_write())
-                .filter_map(|read| first_write_calls.get(&read.key))
-                .any(|write_call| *write_call < operation.return_time)
+        self.operations.iter().enumerate().any(|(index, operation)| {
+            let mut reads =
+                self.accesses_of(operation).filter(|access| !access.input.is_blind_write());
+            operation.was_executed()
+                && reads
+                    .any(|read| writers.has_other_writer(read.key, index, operation.return_time))
         })
     }
 

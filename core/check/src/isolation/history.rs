@@ -2,8 +2,9 @@
 //!
 //! `reader::parse_transactions` reads them from files, and the labs build them from their traces.
 
+use crate::evidence::EarliestWriters;
 use crate::symbol::{Symbol, SymbolTable};
-use alloc::collections::BTreeMap;
+use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -85,6 +86,19 @@ pub struct Transaction {
 }
 
 impl Transaction {
+    /// The keys whose reads can show the writes of other transactions. A transaction's own write
+    /// of a register hides those, whereas its own append to a list does not.
+    fn externally_read_keys(&self) -> impl Iterator<Item = Symbol> {
+        let mut overwritten = BTreeSet::new();
+        self.accesses.iter().filter_map(move |access| {
+            let key = access.key();
+            if matches!(access, MicroOp::Write { .. }) {
+                overwritten.insert(key);
+            }
+            (access.values_read().is_some() && !overwritten.contains(&key)).then_some(key)
+        })
+    }
+
     #[must_use]
     pub fn name(&self) -> String {
         format!("T{}", self.display_id)
@@ -100,24 +114,22 @@ pub struct TxnHistory {
 }
 
 impl TxnHistory {
-    /// Whether a committed transaction read a key that some transaction had tried to write by then.
+    /// Whether a committed transaction read a key that another one had tried to write by then.
     /// Only such a read can show what the database did with the writes, so a history without one
     /// confirms no isolation level.
     #[must_use]
     pub fn has_read_of_written_key(&self) -> bool {
-        let mut first_write_calls = BTreeMap::new();
-        for txn in &self.transactions {
+        let mut writers = EarliestWriters::default();
+        for (index, txn) in self.transactions.iter().enumerate() {
             for write in txn.accesses.iter().filter(|access| access.written_value().is_some()) {
-                first_write_calls.entry(write.key()).or_insert(txn.call_time);
+                writers.record(write.key(), index, txn.call_time);
             }
         }
-        let mut committed =
-            self.transactions.iter().filter(|txn| txn.outcome == TxnOutcome::Committed);
-        committed.any(|txn| {
-            let reads = txn.accesses.iter().filter(|access| access.values_read().is_some());
-            reads
-                .filter_map(|read| first_write_calls.get(&read.key()))
-                .any(|write_call| *write_call < txn.return_time)
+        self.transactions.iter().enumerate().any(|(index, txn)| {
+            txn.outcome == TxnOutcome::Committed
+                && txn
+                    .externally_read_keys()
+                    .any(|key| writers.has_other_writer(key, index, txn.return_time))
         })
     }
 }

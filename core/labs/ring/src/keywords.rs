@@ -113,7 +113,7 @@ pub const METRICS: &[MetricDoc] = &[
         .with_example("< 10MB"),
     MetricDoc::count(
         "lost",
-        "acknowledged keys of which no copy is left",
+        "acknowledged keys of which no copy is left at present; `durable` also detects earlier losses",
         "{subject} lost {count} key[s]",
     ),
     MetricDoc::count(

@@ -66,7 +66,7 @@ pub fn describe_event(event: &ClientEvent) -> EventDescription {
         ClientEvent::Retried { .. } => {
             EventDescription::new(Network, "retried", String::from("retrying"))
         }
-        ClientEvent::Rejected { kind, key } => {
+        ClientEvent::Rejected { kind, key, .. } => {
             let (keyword, key) = (kind.keyword(), key.text());
             let text = format!("{keyword} {key} rejected by the client without being sent");
             EventDescription::new(Operation, "shed", text)

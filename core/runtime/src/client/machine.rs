@@ -19,9 +19,10 @@ use super::router::{
     Booted, ClientCommand, ClientTimer, Config, MessageOf, ResponseAction, Router, RouterContext,
 };
 use super::workload::{Workload, WritePattern};
-use super::{ClientEvent, Invocation, NodeEvent, Op, OpKind, Outcome, Reply};
+use super::{ClientEvent, Invocation, NodeEvent, Op, OpKind, OpOrigin, Outcome, Reply};
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, VecDeque};
+use alloc::format;
 use alloc::rc::Rc;
 use shardlab_base::machine::{Input, RequestId};
 use shardlab_base::{Duration, NodeId, Time};
@@ -66,6 +67,13 @@ impl<R: Router> QueuedOp<R> {
     /// An operation of the workload, for which no caller awaits a reply.
     fn generated(op: Op, follow_up: Option<Box<Op>>, queued_at: Time) -> Self {
         Self { ops: [op].into(), mode: None, request_id: None, queued_at, follow_up }
+    }
+
+    fn origin(&self) -> OpOrigin {
+        if self.request_id.is_none() {
+            return OpOrigin::Traffic;
+        }
+        OpOrigin::Scripted { mode: self.mode.as_ref().map(|mode| format!("{mode:?}").into()) }
     }
 }
 
@@ -205,7 +213,11 @@ impl<R: Router> Client<R> {
             ctx.reply(id, Reply::Completed(Outcome::Refused));
         }
         for Op { kind, key, .. } in queued.ops.as_ref() {
-            ctx.trace(NodeEvent::Client(ClientEvent::Rejected { kind: *kind, key: key.clone() }));
+            ctx.trace(NodeEvent::Client(ClientEvent::Rejected {
+                kind: *kind,
+                key: key.clone(),
+                origin: Box::new(queued.origin()),
+            }));
         }
     }
 
@@ -224,6 +236,7 @@ impl<R: Router> Client<R> {
 
     /// Gives each operation of the batch the next ID, traces its invocation and sends the batch.
     fn start_op(&mut self, queued: QueuedOp<R>, ctx: &mut RouterContext<'_, R>) {
+        let origin = queued.origin();
         let QueuedOp { ops, mode, request_id, queued_at, follow_up } = queued;
         let queue_time = ctx.now.since(queued_at);
         let op_id = self.last_op_id.wrapping_add(1);
@@ -233,8 +246,16 @@ impl<R: Router> Client<R> {
         for batch_op in ops.as_ref() {
             let Op { kind, key, value, expected } = batch_op.clone();
             let is_historical = kind.is_read() && self.router.is_historical(mode.as_ref());
-            let invocation =
-                Invocation { op: next_id, kind, key, value, expected, queue_time, is_historical };
+            let invocation = Invocation {
+                op: next_id,
+                kind,
+                key,
+                value,
+                expected,
+                queue_time,
+                is_historical,
+                origin: origin.clone(),
+            };
             ctx.trace(NodeEvent::Client(ClientEvent::Invoked(Box::new(invocation))));
             next_id = next_id.wrapping_add(1);
         }

@@ -5,6 +5,7 @@
 //! expectations refer to by keyword.
 
 mod query;
+pub(super) mod retries;
 mod staleness;
 
 pub use query::{NO_CHECKED_READS, aggregate, is_read_metric, vacuous_reason};
@@ -19,6 +20,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::ops::RangeInclusive;
+use retries::{OpSample, RetryTracker};
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_storage::{Item, Key, Value};
 use staleness::WriteFingerprint;
@@ -60,6 +62,7 @@ struct PendingOp {
     latest_ack: Option<LatestAck>,
     /// The number of writes that had been acknowledged when the operation started.
     prior_ack_count: u64,
+    sample: OpSample,
 }
 
 impl PendingOp {
@@ -137,6 +140,10 @@ pub struct ClientMetrics {
     pub last_stale_read_start: Option<Time>,
     /// For each key that has had a stale read, the latest invocation time among its checked reads.
     once_stale_keys: Rc<BTreeMap<Key, Time>>,
+    /// The failed and the rejected operations, and the answers that followed them.
+    pub(super) availability: RetryTracker,
+    /// The stale reads, and the fresh ones that followed them.
+    pub(super) freshness: RetryTracker,
     /// Whether a write was acknowledged while no replica had it on disk.
     pub has_unstored_ack: bool,
     /// The latest invocation time among the `staleness_checked_reads`.
@@ -181,7 +188,9 @@ impl ClientMetrics {
             }
             ClientEvent::Redirected { .. } => self.redirects += 1,
             ClientEvent::Retried { .. } => self.retries += 1,
-            ClientEvent::Rejected { kind, key } => {
+            ClientEvent::Rejected { kind, key, origin } => {
+                let sample = OpSample::new(meta.node, *kind, origin, meta.at);
+                self.availability.record_failure(key, &sample);
                 self.rejected += 1;
                 self.first_rejected_seq.get_or_insert(meta.seq);
                 self.record_unanswered(*kind, /* started_at */ meta.at, meta.at, common);
@@ -230,6 +239,7 @@ impl ClientMetrics {
             key: key.clone(),
             latest_ack: ledger.latest_ack(key),
             prior_ack_count: self.write_history.ack_count(),
+            sample: OpSample::new(meta.node, kind, &invocation.origin, meta.at),
         };
         self.pending.insert(OpId { client: meta.node, op: invocation.op }, pending);
     }
@@ -267,7 +277,6 @@ impl ClientMetrics {
         if pending.is_delete {
             self.pending_deletes.end(&pending.key, is_indeterminate);
         }
-        self.count_checked_read(&pending, outcome);
 
         let is_refused = *outcome == Outcome::Refused;
         if is_refused && !pending.kind.is_read() {
@@ -277,8 +286,10 @@ impl ClientMetrics {
         let is_answered = !outcome.is_failure(pending.kind) || is_batch_refusal;
         if is_answered {
             self.record_answer(meta, &pending, outcome, common);
+            self.record_answered_retry(&pending, now);
         } else {
             self.failed += 1;
+            self.availability.record_failure(&pending.key, &pending.sample);
             self.first_failed_seq.get_or_insert(meta.seq);
             self.record_unanswered(pending.kind, pending.started_at, now, common);
         }
@@ -286,9 +297,25 @@ impl ClientMetrics {
         Some(CompletedOp { key: pending.key, kind: pending.kind, latency, is_answered })
     }
 
+    /// Counts an answer as a retry of the similar operations that have failed or may yet time out.
+    fn record_answered_retry(&mut self, answered: &PendingOp, now: Time) {
+        self.availability.record_success(&answered.key, &answered.sample, now);
+        for (_, other) in self.pending.range_mut(OpId::all_of(answered.sample.class.client)) {
+            if other.key == answered.key {
+                other.sample.observe_success(&answered.sample, now);
+            }
+        }
+    }
+
     /// Counts a completed `get` if it could have turned out stale. Without any such read, the
     /// `fresh` invariant is untested.
-    fn count_checked_read(&mut self, pending: &PendingOp, outcome: &Outcome) {
+    fn count_checked_read(
+        &mut self,
+        pending: &PendingOp,
+        outcome: &Outcome,
+        is_stale: bool,
+        now: Time,
+    ) {
         let has_result = matches!(outcome, Outcome::Found(_) | Outcome::Absent);
         if pending.kind != OpKind::Get || !has_result || pending.latest_ack.is_none() {
             return;
@@ -300,7 +327,7 @@ impl ClientMetrics {
             *outcome == Outcome::Absent && self.pending_deletes.may_be_absent(&pending.key);
         if !pending.is_historical && !is_excused {
             self.record_checked_read(pending.started_at);
-            self.record_reread(&pending.key, pending.started_at);
+            self.record_key_read(&pending.key, pending, is_stale, now);
         }
     }
 
@@ -340,7 +367,7 @@ impl ClientMetrics {
         let missed_write_at = match outcome {
             Outcome::Found(item) => get_stale_since(Some(&**item)),
             Outcome::Absent if pending.kind == OpKind::Get => get_stale_since(None),
-            Outcome::Rows(rows) => self.scan_stale_since(pending, rows, common),
+            Outcome::Rows(rows) => self.scan_stale_since(pending, rows, now, common),
             Outcome::Written(item) => {
                 self.record_acked_write(meta, pending, item, &mut common.ledger);
                 None
@@ -350,13 +377,10 @@ impl ClientMetrics {
 
         // A historical read contributes to staleness, but is no violation.
         let is_stale = missed_write_at.is_some() && !pending.is_historical;
+        self.count_checked_read(pending, outcome, is_stale, now);
         if is_stale {
             self.stale_reads += 1;
             self.last_stale_read_start = self.last_stale_read_start.max(Some(pending.started_at));
-            // A scan has already recorded which of its keys were stale.
-            if pending.kind == OpKind::Get {
-                self.record_stale_key(&pending.key, pending.started_at);
-            }
             self.checked_reads_at_last_stale_read = Some(self.staleness_checked_reads);
             self.first_stale_read_seq.get_or_insert(meta.seq);
         }

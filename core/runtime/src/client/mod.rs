@@ -71,6 +71,7 @@ pub enum ClientEvent {
     Rejected {
         kind: OpKind,
         key: Key,
+        origin: Box<OpOrigin>,
     },
 }
 
@@ -80,8 +81,26 @@ tagged!(ClientEvent {
     1 Completed { op, outcome },
     2 Redirected { op },
     3 Retried { op },
-    4 Rejected { kind, key },
+    4 Rejected { kind, key, origin },
 });
+
+/// The source of an operation.
+#[derive(Clone, Debug)]
+pub enum OpOrigin {
+    /// A workload drew the operation at random.
+    Traffic,
+    /// A statement of the scenario requested the operation.
+    Scripted {
+        /// Identifies the read mode or consistency level, if the statement chose one. Each lab has
+        /// its own type for these, so this is a label that serves only for comparison.
+        mode: Option<Rc<str>>,
+    },
+}
+
+/// The origin adds nothing to the trace hash, which already includes the scenario's requests.
+impl Hash for OpOrigin {
+    fn hash<H: Hasher>(&self, _state: &mut H) {}
+}
 
 /// The start of an operation, as the trace records it.
 #[derive(Clone, Debug)]
@@ -99,11 +118,12 @@ pub struct Invocation {
     /// Whether this is a read at a past timestamp, which may miss newer writes. It is left out of
     /// the trace hash, which already includes the request message and its timestamp.
     pub is_historical: bool,
+    pub origin: OpOrigin,
 }
 
 impl Hash for Invocation {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        let Self { op, kind, key, value, expected, queue_time, is_historical: _ } = self;
+        let Self { op, kind, key, value, expected, queue_time, is_historical: _, origin: _ } = self;
         (op, kind, key, value, expected).hash(state);
         // Zero is skipped to keep existing trace hashes stable.
         if *queue_time > Duration::ZERO {

@@ -7,11 +7,20 @@
 //! 4.2 s and is answered at once shows that service resumed in time, and another at 6 s shows that
 //! it lasted. A request that was sent to the crashed node at 3.9 s refutes nothing, even if it
 //! times out only at 5.9 s.
+//!
+//! Whatever was seen to fail must be seen to work again. If a write of `x` by c2 has failed, then
+//! neither a read, nor a write by c1, nor a write of `y` shows that it would now succeed. Random
+//! traffic seldom repeats an operation exactly, so there it is enough that the same traffic has a
+//! success of that kind after the deadline. The verdict counts the keys that this leaves open.
 
 use super::invariants::{ClientInvariant, ClientObservations};
+use super::metrics::retries::{AccessKind, Failure, OpClass, RetryTracker};
+use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;
-use shardlab_base::{Duration, Time};
+use alloc::vec::Vec;
+use shardlab_base::number::pluralize;
+use shardlab_base::{Duration, NodeId, Time};
 
 /// The time that an `eventually` expectation gives a cluster to recover.
 #[derive(Clone, Copy, Debug)]
@@ -33,6 +42,25 @@ impl ClientObservations<'_> {
     /// Whether an operation that began at or after `time` was answered.
     fn has_served_since(&self, time: Time) -> bool {
         self.client.last_answered_start.is_some_and(|start| start >= time)
+    }
+
+    /// Says so if the answered operations that began at or after `time` lack reads or writes.
+    #[must_use]
+    pub fn untried_access_since(&self, time: Time) -> Option<&'static str> {
+        let answers = &self.client.availability;
+        if !answers.has_success_since(time, |class| class.access == AccessKind::Write) {
+            Some("no write began and was answered")
+        } else if !answers.has_success_since(time, |class| class.access != AccessKind::Write) {
+            Some("no read began and was answered")
+        } else {
+            None
+        }
+    }
+
+    /// The traffic to which `client` belongs. The clients of traffic `c` are `c1`, `c2` and so on.
+    fn traffic_name(&self, client: NodeId) -> Option<&str> {
+        let name = &self.input.nodes.get(client)?.short_name;
+        Some(name.trim_end_matches(|character: char| character.is_ascii_digit()))
     }
 
     /// Whether an operation failed that the outage before `deadline` cannot excuse. It either began
@@ -108,6 +136,84 @@ impl ClientInvariant {
             }
             Self::Durable | Self::Replicated | Self::Linearizable => false,
         }
+    }
+
+    /// Returns `None` for an invariant that no single operation can violate.
+    fn retry_tracker<'p>(self, cluster: &ClientObservations<'p>) -> Option<&'p RetryTracker> {
+        match self {
+            Self::Available => Some(&cluster.client.availability),
+            Self::Fresh => Some(&cluster.client.freshness),
+            Self::Durable | Self::Replicated | Self::Linearizable => None,
+        }
+    }
+
+    /// Says how the retries of `failure` fall short of showing a recovery by `deadline`, if they do.
+    fn retry_gap(self, failure: &Failure, deadline: Time) -> Option<&'static str> {
+        let has_lasted = failure.last_success_start.is_some_and(|start| start >= deadline);
+        match failure.op.retry_succeeded_at {
+            None => Some("did not repeat it successfully"),
+            Some(at) if at > deadline => Some("repeated it successfully only after the deadline"),
+            // A single read can be fresh by chance, because it may reach another replica.
+            Some(_) if self == Self::Fresh && !has_lasted => {
+                Some("did not repeat it after the deadline")
+            }
+            Some(_) => None,
+        }
+    }
+
+    /// Describes an operation that failed or was stale, and whose recovery nothing has confirmed.
+    #[must_use]
+    pub fn unretried_failure(
+        self,
+        cluster: &ClientObservations<'_>,
+        deadline: Time,
+    ) -> Option<String> {
+        let tracker = self.retry_tracker(cluster)?;
+        tracker.failures().find_map(|failure| {
+            let gap = self.retry_gap(failure, deadline)?;
+            let OpClass { client, access, mode } = &failure.op.class;
+            let is_similar = |other: &OpClass| {
+                other.access == *access
+                    && other.mode == *mode
+                    && cluster.traffic_name(other.client) == cluster.traffic_name(*client)
+            };
+            let is_covered_by_traffic =
+                !failure.op.is_scripted && tracker.has_success_since(deadline, is_similar);
+            if is_covered_by_traffic {
+                return None;
+            }
+            let (client, noun) = (cluster.input.nodes.name(*client), access.noun());
+            let (key, start) = (failure.key.text(), Duration(failure.op.started_at.0));
+            let symptom = if self == Self::Fresh { "was stale" } else { "failed" };
+            Some(format!(
+                "The {noun} of `{key}` that {client} began at {start} {symptom}, and {client} \
+                 {gap}. A retry must use the same key and the same read mode or consistency level"
+            ))
+        })
+    }
+
+    /// Lists what a pass has not checked, so that the reader can judge how much it is worth.
+    #[must_use]
+    pub fn unchecked_remarks(
+        self,
+        cluster: &ClientObservations<'_>,
+        window: RecoveryWindow,
+    ) -> Vec<String> {
+        let mut remarks = Vec::new();
+        let Some(tracker) = self.retry_tracker(cluster) else { return remarks };
+        let unretried =
+            tracker.failures().filter(|failure| self.retry_gap(failure, window.end()).is_some());
+        let keys: BTreeSet<_> = unretried.map(|failure| &failure.key).collect();
+        if !keys.is_empty() {
+            let keys = pluralize(keys.len() as u64, "affected key");
+            remarks.push(format!("not checked: {keys} that the same client did not retry in time"));
+        }
+        // A client does not learn which replicas served it, so its retries may have missed one.
+        let was_stale = self == Self::Fresh && cluster.client.stale_reads > 0;
+        if was_stale && cluster.input.under_replicated() > 0 && !cluster.input.is_replicating() {
+            remarks.push(String::from("not checked: replicas that are still behind or down"));
+        }
+        remarks
     }
 
     /// Names the operation that is missing at or after `time`, without which a violation could

@@ -248,7 +248,7 @@ where
             ClientEvent::Redirected { op } => format!("redirected {op}"),
             ClientEvent::Retried { op } => format!("retried {op}"),
             ClientEvent::Invoked(_) => String::from("invoked non-get"),
-            ClientEvent::Rejected { kind, key } => {
+            ClientEvent::Rejected { kind, key, .. } => {
                 format!("rejected {} {}", kind.keyword(), key.text())
             }
         },

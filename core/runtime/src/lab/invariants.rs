@@ -119,7 +119,7 @@ impl<'p> ErasedCheckInput<'p> {
     }
 
     /// The inputs of the client-level invariants, which do not depend on the lab.
-    pub(super) fn client(&self) -> client::invariants::ClientObservations<'_> {
+    pub(crate) fn client(&self) -> client::invariants::ClientObservations<'_> {
         let metrics = self.metrics;
         client::invariants::ClientObservations {
             common: &metrics.common,

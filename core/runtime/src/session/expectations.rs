@@ -19,6 +19,7 @@
 //! `assertion` evaluates a single state, and `verdict` draws the conclusion.
 
 mod assertion;
+mod pacing;
 mod query_results;
 mod verdict;
 
@@ -35,6 +36,7 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use assertion::{ResolvedInvariant, evaluate, format_measurement, metric_vacuous_reason, operands};
+use pacing::Pacer;
 use shardlab_base::text::contains_keyword;
 use shardlab_base::{Duration, Time};
 use shardlab_check::{PropertyMonitor, TemporalOperator};
@@ -63,6 +65,8 @@ pub struct ExpectationChecker {
     /// shows otherwise. They follow only `eventually` expectations. If only the optimistic monitor
     /// passes, no client tested the recovery in time, and the verdict is untested.
     optimistic_monitors: Vec<PropertyMonitor>,
+    /// One per expectation.
+    pacers: Vec<Pacer>,
     /// One entry per expectation; `None` for metric assertions.
     resolved_invariants: Rc<[Option<ResolvedInvariant>]>,
     /// The measurement at the first violation of each `always` expectation, by expectation index.
@@ -100,6 +104,7 @@ impl ExpectationChecker {
             .map(|metric| metric.keyword.as_str())
             .collect();
         Self {
+            pacers: alloc::vec![Pacer::default(); monitors.len()],
             optimistic_monitors: monitors.clone(),
             temporal_monitors: monitors,
             resolved_invariants,
@@ -116,6 +121,7 @@ impl ExpectationChecker {
     /// Restarts the deadlines of the `eventually` expectations that a fault in `cluster` concerns.
     /// `None` stands for a fault that concerns all clusters, such as a change to every link.
     pub fn record_fault(&mut self, scenario: &Scenario, cluster: Option<usize>, at: Time) {
+        self.require_next_state();
         for (index, expectation) in scenario.expectations.iter().enumerate() {
             if cluster.is_none_or(|cluster| concerns(scenario, &expectation.assertion, cluster)) {
                 for monitors in [&mut self.temporal_monitors, &mut self.optimistic_monitors] {
@@ -125,6 +131,11 @@ impl ExpectationChecker {
                 }
             }
         }
+    }
+
+    /// Ensures that `pacing` does not skip the next state.
+    pub fn require_next_state(&mut self) {
+        self.pacers.iter_mut().for_each(Pacer::reset);
     }
 
     /// Ignores the states before event `seq`. Keys are preloaded one replica at a time, and a
@@ -160,6 +171,12 @@ impl ExpectationChecker {
     /// Samples the assertions from `source.now` to `until`, a gap in which only the clock changes.
     /// `seq` is the event before the gap.
     pub fn observe_gap(&mut self, source: MetricSource<'_>, until: Time, seq: u32) {
+        for index in 0..self.pacers.len() {
+            if self.pacers[index].must_catch_up(until) {
+                self.pacers[index].reset();
+                self.observe_expectation(&source, index, seq);
+            }
+        }
         // A tick is a multiple of `SAMPLE_INTERVAL`, and every `stride`-th one is sampled.
         let first_tick = source.now.0 / SAMPLE_INTERVAL.0 + 1;
         let last_tick = until.0 / SAMPLE_INTERVAL.0;
@@ -190,6 +207,9 @@ impl ExpectationChecker {
         if operator == TemporalOperator::AtEnd || monitor.decision(/* ended */ None).is_some() {
             return;
         }
+        if self.pacers[index].skips(source.now) {
+            return;
+        }
         let mut expectations = source.scenario.expectations.iter().chain(&*self.implicit);
         let Some(Expectation { assertion, .. }) = expectations.nth(index) else { return };
         let restricted = assertion::restrict_to_worst_cluster(source, assertion);
@@ -198,6 +218,13 @@ impl ExpectationChecker {
         let has_failed_statement =
             || operands(assertion).any(|metric| source.has_failed_statement(metric));
         let window = recovery_window(monitor);
+        // A fault can consist of several simultaneous events, and none of them may be skipped.
+        if let Some(invariant) = resolved
+            && source.now > monitor.last_fault()
+        {
+            let deadline = window.map(RecoveryWindow::end);
+            self.pacers[index].schedule_next(source.now, invariant.examined_keys(source), deadline);
+        }
         let holds = match resolved.zip(window) {
             Some((invariant, window)) => invariant.has_recovered(source, window),
             None => evaluate(source, assertion, resolved),

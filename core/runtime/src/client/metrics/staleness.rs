@@ -18,6 +18,7 @@
 //! In each case, a write that is pending or indeterminate may explain the result. Its version is
 //! unknown, so such writes are remembered by value, as a `WriteFingerprint`.
 
+use super::retries::OpSample;
 use super::{ClientMetrics, OpId, PendingOp};
 use crate::client::{Invocation, OpKind, ScanRows};
 use crate::lab::EventMeta;
@@ -250,6 +251,7 @@ impl ClientMetrics {
         &mut self,
         pending: &PendingOp,
         rows: &ScanRows,
+        now: Time,
         common: &mut CommonMetrics,
     ) -> Option<Time> {
         let OpKind::Scan(limit) = pending.kind else { return None };
@@ -267,10 +269,7 @@ impl ClientMetrics {
                 self.stale_since(&key, found, latest_ack, pending.started_at, &common.ledger);
             missed_at.extend(stale_since);
             if is_key_checked && !pending.is_historical {
-                self.record_reread(&key, pending.started_at);
-                if stale_since.is_some() {
-                    self.record_stale_key(&key, pending.started_at);
-                }
+                self.record_key_read(&key, pending, stale_since.is_some(), now);
             }
         }
         if is_checked && !pending.is_historical {
@@ -280,13 +279,23 @@ impl ClientMetrics {
         missed_at.into_iter().min()
     }
 
-    /// Remembers that `key` has to be read again before a recovery can be confirmed.
-    pub(super) fn record_stale_key(&mut self, key: &Key, started_at: Time) {
-        Rc::make_mut(&mut self.once_stale_keys).entry(key.clone()).or_insert(started_at);
-    }
-
-    /// Notes a checked read of `key`, if that key has been stale before.
-    pub(super) fn record_reread(&mut self, key: &Key, started_at: Time) {
+    /// Notes a checked read of `key`. A stale one has to be retried before a recovery is confirmed.
+    pub(super) fn record_key_read(
+        &mut self,
+        key: &Key,
+        read: &PendingOp,
+        is_stale: bool,
+        now: Time,
+    ) {
+        let started_at = read.started_at;
+        if is_stale {
+            // A retry that has overtaken this read was answered, but may have been stale too.
+            let sample = OpSample { retry_succeeded_at: None, ..read.sample.clone() };
+            self.freshness.record_failure(key, &sample);
+            Rc::make_mut(&mut self.once_stale_keys).entry(key.clone()).or_insert(started_at);
+        } else {
+            self.freshness.record_success(key, &read.sample, now);
+        }
         if self.once_stale_keys.get(key).is_some_and(|last_read| *last_read < started_at) {
             Rc::make_mut(&mut self.once_stale_keys).insert(key.clone(), started_at);
         }

@@ -127,6 +127,15 @@ impl ResolvedInvariant {
         self.inputs(source).find_map(|cluster| self.invariant.unexercised_since(&cluster, time))
     }
 
+    /// The number of keys that one evaluation may examine. An invariant that is meant to be checked
+    /// after every event keeps running totals, and so examines none.
+    pub(super) fn examined_keys(&self, source: &MetricSource<'_>) -> u64 {
+        if !self.invariant.is_checked_at_end() {
+            return 0;
+        }
+        self.inputs(source).map(|cluster| cluster.metrics.common.ledger.live_key_count()).sum()
+    }
+
     /// Whether some clusters only await work in flight, and all others satisfy the invariant.
     pub(super) fn awaits_work_in_flight(&self, source: &MetricSource<'_>) -> bool {
         let invariant = &self.invariant;

@@ -113,29 +113,59 @@ impl VerdictInput<'_> {
             (None, Some(_)) => String::from("no samples"),
             _ => assertion::format_measurement(self.source, self.assertion, self.resolved),
         };
-        if let Some(remark) = self.untried_fault_remark() {
+        for remark in self.unchecked_remarks() {
             measured = format!("{measured}; {remark}");
         }
         let is_undefined = holds.is_none() && no_samples_reason.is_none() && !is_decided_by_past;
         Reading { holds, is_undefined, no_samples_reason, measured }
     }
 
-    /// `available` can hold on the strength of the operations before a fault. Some faults, such as
-    /// a slow network, show only in operations, so the verdict says if none followed.
-    fn untried_fault_remark(&self) -> Option<String> {
-        let invariant = ClientInvariant::from_keyword(assertion_keyword(self.assertion));
-        let has_always_held = self.monitor.operator() == TemporalOperator::Always
-            && self.end_seq.is_some()
-            && !self.is_settled();
+    /// Lists what a pass of `available` or of `eventually fresh` has not checked. For example, some
+    /// faults show only in writes, so the verdict says if no write followed the last fault.
+    fn unchecked_remarks(&self) -> Vec<String> {
+        let mut remarks = Vec::new();
+        let (Some(invariant), Some(resolved), Some(seq)) =
+            (self.client_invariant(), self.resolved, self.end_seq)
+        else {
+            return remarks;
+        };
+        let is_about_faults = matches!(
+            (invariant, self.monitor.operator()),
+            (
+                ClientInvariant::Available,
+                TemporalOperator::Always | TemporalOperator::Eventually(_)
+            ) | (ClientInvariant::Fresh, TemporalOperator::Eventually(_))
+        );
+        let decision = self.monitor.decision(Some(TracePosition { time: self.source.now, seq }));
+        if !is_about_faults || !decision.is_some_and(|decision| decision.holds) {
+            return remarks;
+        }
+        if let Some(window) = recovery_window(self.monitor) {
+            for cluster in resolved.inputs(self.source) {
+                remarks.extend(invariant.unchecked_remarks(&cluster.client(), window));
+            }
+        }
+        remarks.extend(self.untried_fault_remark(resolved));
+        remarks
+    }
+
+    /// Names the kind of operation that did not follow the last fault, if there was a fault.
+    fn untried_fault_remark(&self, resolved: &ResolvedInvariant) -> Option<String> {
         let last_fault = self.monitor.last_fault();
-        if invariant != Some(ClientInvariant::Available)
-            || !has_always_held
-            || last_fault == Time::ZERO
-        {
+        if last_fault == Time::ZERO {
             return None;
         }
-        let missing = self.resolved?.unexercised_since(self.source, last_fault)?;
+        let missing = resolved.unexercised_since(self.source, last_fault).or_else(|| {
+            let mut clusters = resolved.inputs(self.source);
+            clusters
+                .find_map(|cluster| cluster.client().untried_access_since(last_fault))
+                .map(String::from)
+        })?;
         Some(format!("{missing} after {}", self.deadline_origin()))
+    }
+
+    fn client_invariant(&self) -> Option<ClientInvariant> {
+        ClientInvariant::from_keyword(assertion_keyword(self.assertion))
     }
 
     /// Whether an earlier state has decided the result for good, as a violation does for `always`.
@@ -204,6 +234,7 @@ impl VerdictInput<'_> {
             .or_else(|| self.unobserved_recovery(decision))
             .or_else(|| self.unobserved_fault(decision))
             .or_else(|| self.unexercised_after_deadline(decision))
+            .or_else(|| self.unretried_failure(decision))
     }
 
     /// A failed statement or an incomparable result leaves a gap in a claim about all results.
@@ -277,6 +308,14 @@ impl VerdictInput<'_> {
             None => self.deadline_origin(),
         };
         Some(format!("No operation exercised the invariant after {moment}: {missing}"))
+    }
+
+    /// Operations confirm a recovery only if they are like those that suffered from the fault.
+    fn unretried_failure(&self, decision: Decision) -> Option<String> {
+        let window = recovery_window(self.monitor).filter(|_| decision.holds)?;
+        let invariant = self.client_invariant()?;
+        let mut clusters = self.resolved?.inputs(self.source);
+        clusters.find_map(|cluster| invariant.unretried_failure(&cluster.client(), window.end()))
     }
 
     /// A few correct operations at the end of a run may be a mere pause between two violations.

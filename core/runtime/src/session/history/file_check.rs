@@ -239,6 +239,7 @@ INFO  jepsen.util - 3 :ok :read 2\nINFO  jepsen.util - 2 :ok :read 1\n";
         let write = "0 :invoke :write 1\n0 :ok :write 1\n";
         let append = "0 :invoke :txn [[:append 1 1]]\n0 :fail :txn [[:append 1 1]]\n";
         for (writes, reads, expected) in [
+            ("", "1 :invoke :txn [[:w 1 1] [:r 1 nil]]\n1 :ok :txn [[:w 1 1] [:r 1 1]]", None),
             (write, "1 :invoke :read nil\n1 :fail :read nil", None),
             (write, "1 :invoke :read nil\n1 :ok :read 1", Some(true)),
             ("", "1 :invoke :read nil\n1 :ok :read 1", Some(false)),

@@ -209,6 +209,7 @@ impl Run {
             }
         }
         self.metrics.record_end();
+        self.expectation_checker.require_next_state();
         self.check_expectations(script, end, self.world.next_event_seq());
     }
 
