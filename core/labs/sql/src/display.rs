@@ -195,7 +195,7 @@ pub fn request(request: &Request) -> String {
         ),
         Request::Controller(_, command) => sharding::controller_command(command),
         Request::Deploy(part) => abbreviate(&part.text),
-        Request::Refuse(reason) => abbreviate(reason),
+        Request::Refuse(alert) => abbreviate(&alert.text),
         Request::ReportDeferred(_) => "report a waiting command".into(),
         Request::Recover(_, next) => self::request(next),
         Request::Run(command) => format!("{}: {}", command.client, abbreviate(&command.text)),
@@ -309,7 +309,7 @@ pub fn event(event: &SqlEvent, nodes: &NodeTable) -> EventDescription {
             operation("deployed", format!("deploys {}", abbreviate(&part.text)))
         }
         SqlEvent::Part(_, payload) => operation(payload.kind(), payload.describe()),
-        SqlEvent::PartError(message) => operation("part error", message.to_string()),
+        SqlEvent::PartError(alert) => operation("part error", alert.text.to_string()),
         SqlEvent::Acknowledged(trace) => routine(
             "acknowledged",
             format!("learns that transaction {} committed", trace.txn.unwrap_or_default()),

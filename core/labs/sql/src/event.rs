@@ -26,6 +26,27 @@ pub const SYSTEM_CLIENT: &str = "the cluster";
 /// The alert for an operator's command that no controller could receive.
 pub(crate) const NO_CONTROLLER: &str = "a command was lost, because all controllers were down";
 
+/// A problem that is reported to the user.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Alert {
+    pub text: Rc<str>,
+    /// The part whose deployment was refused, if that is the problem.
+    pub refused_part: Option<Rc<Deployment>>,
+}
+
+impl<Text: Into<Rc<str>>> From<Text> for Alert {
+    fn from(text: Text) -> Self {
+        Self { text: text.into(), refused_part: None }
+    }
+}
+
+/// Feeds the trace hash. The text suffices, because it names any refused part.
+impl Hash for Alert {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        self.text.hash(state);
+    }
+}
+
 /// Something that a node has done or learned.
 #[derive(Clone, Debug)]
 pub enum SqlEvent {
@@ -44,7 +65,7 @@ pub enum SqlEvent {
     /// An event that a part defines for itself.
     Part(PartId, Rc<dyn Payload>),
     /// An alert for the user: a part cannot work as configured, or a command was refused.
-    PartError(Rc<str>),
+    PartError(Alert),
     /// A workload client was told that its transaction committed.
     Acknowledged(Rc<TxnTrace>),
     /// A workload client was told that its transaction ended without effect.

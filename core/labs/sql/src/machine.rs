@@ -56,8 +56,8 @@ impl Machine for Process {
     fn step(&mut self, input: Input<Self>, ctx: &mut ProcessContext<'_>) {
         // Any kind of node can be asked to report on a command, so these two requests are handled
         // here.
-        if let Input::Request { request: Request::Refuse(reason), .. } = input {
-            return ctx.trace(SqlEvent::PartError(reason));
+        if let Input::Request { request: Request::Refuse(alert), .. } = input {
+            return ctx.trace(SqlEvent::PartError(alert));
         }
         if let Input::Request { request: Request::ReportDeferred(id), .. } = input {
             return ctx.trace(SqlEvent::CommandDeferred(id));

@@ -4,7 +4,7 @@
 //! rows, which would be slow to hash. `lib.rs` defines the terms.
 
 use crate::command::SqlCommand;
-use crate::event::StatementOutcome;
+use crate::event::{Alert, StatementOutcome};
 use crate::parts::limits::Limits;
 use crate::parts::{Deployment, PartId, Payload};
 use crate::service::SqlService;
@@ -333,8 +333,8 @@ pub enum Request {
     /// A controller command and its unique ID.
     Controller(u64, Rc<ControllerCommand>),
     Deploy(Rc<Deployment>),
-    /// Stands in for a command that would do harm. The recipient raises this text as an alert.
-    Refuse(Rc<str>),
+    /// Stands in for a command that would do harm. The recipient raises this alert.
+    Refuse(Alert),
     /// Restarts the parts that `clients` has forgotten in a crash, and then runs the request.
     Recover(Rc<[Rc<Deployment>]>, Rc<Self>),
     /// The recipient reports that the command with this ID waits for a paused controller.

@@ -62,10 +62,27 @@ impl ObservedPart {
     }
 }
 
+/// A part that the scenario asked for, but that was not deployed.
+#[derive(Clone, Debug)]
+struct RefusedPart {
+    deployment: Rc<Deployment>,
+    alert: Rc<str>,
+}
+
+impl RefusedPart {
+    /// Whether the invariant is one of the part's kind, or one that its options add. For example,
+    /// a `salt` without a key also promises `accurate-detection`.
+    fn has_invariant(&self, keyword: &str, tables: Tables<'_>) -> bool {
+        self.deployment.kind().invariants.iter().any(|invariant| invariant.keyword == keyword)
+            || Rc::clone(&self.deployment.spec).observer().verdict(keyword, tables).is_some()
+    }
+}
+
 /// The observers of all deployed parts, indexed by `PartId`.
 #[derive(Clone, Debug, Default)]
 pub struct Observers {
     parts: Vec<ObservedPart>,
+    refused: Vec<RefusedPart>,
     catalog: Rc<Catalog>,
     /// The latest trace event, to which a fault is attributed.
     last_seq: u32,
@@ -104,6 +121,20 @@ impl Observers {
         self.parts.push(ObservedPart { deployment: Rc::clone(deployment), observer });
         self.needs_rows = true;
         self.on_event(meta, Observation::Other);
+    }
+
+    /// Records that a part was not deployed, for the reason in `alert`.
+    pub fn on_refused(&mut self, deployment: &Rc<Deployment>, alert: &Rc<str>) {
+        if !self.refused.iter().any(|part| part.deployment == *deployment) {
+            self.refused
+                .push(RefusedPart { deployment: Rc::clone(deployment), alert: Rc::clone(alert) });
+        }
+    }
+
+    /// The alert about the first refused part that has the invariant.
+    pub fn refusal(&self, keyword: &str, tables: Tables<'_>) -> Option<&str> {
+        let part = self.refused.iter().find(|part| part.has_invariant(keyword, tables))?;
+        Some(&part.alert)
     }
 
     /// Records a problem that a part has reported to the user.
@@ -242,6 +273,8 @@ impl Observers {
     /// - The shards have lost rows of the `damaged` tables, which `tables` still shows.
     /// - A shard has executed a write of the `repeating` parts twice, which is harmless only if
     ///   that write is idempotent.
+    ///
+    /// A refused part also prevents a pass, because nothing has checked what it promised.
     pub fn verdict(
         &self,
         keyword: &str,
@@ -262,6 +295,11 @@ impl Observers {
                 verdict => verdict,
             })
         });
-        verdicts.max()
+        match verdicts.max() {
+            None | Some(Verdict::Holds(_)) if self.refusal(keyword, tables).is_some() => {
+                Some(Verdict::Untested("a part was not deployed"))
+            }
+            worst => worst,
+        }
     }
 }

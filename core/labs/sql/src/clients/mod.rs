@@ -100,7 +100,7 @@ impl Clients {
         match request {
             Request::Run(command) => self.run(command, ctx),
             Request::Workload(spec) => match self.parts.workload_refusal() {
-                Some(reason) => ctx.trace(SqlEvent::PartError(reason)),
+                Some(reason) => ctx.trace(SqlEvent::PartError(reason.into())),
                 None => self.set_workload(spec.as_deref(), ctx),
             },
             Request::Deploy(part) => self.parts.deploy(part, ctx),

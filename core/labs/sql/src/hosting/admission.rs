@@ -1,6 +1,7 @@
 //! Turns the scenario's commands into requests, or into refusals where a part objects to them.
 
 use crate::config::ClusterConfig;
+use crate::event::Alert;
 use crate::parts::Deployment;
 use crate::parts::admission::{FIXED_PLACEMENT, is_placement_fixed, refusal};
 use crate::{Process, Request};
@@ -13,18 +14,23 @@ use shardlab_sharding::controller::ControllerCommand;
 /// The request that `node` receives for the command that deploys `part`. An accepted part is added
 /// to `config`.
 ///
-/// Only one node gets a request. That is normally `clients`; if it is down, the first gateway
-/// reports the refusal.
+/// Only one node gets a request. That is normally `clients`; if it is down, the first running
+/// gateway or server reports the refusal, so that the checkers learn of it.
 pub(crate) fn deployment_request(
     part: &Rc<Deployment>,
     config: &mut Rc<ClusterConfig>,
     cluster: ClusterView<'_, Process>,
     node: NodeId,
 ) -> Option<Request> {
-    let refuse =
-        |reason: &str| Request::Refuse(format!("refused `{}`: {reason}", part.label()).into());
+    let refuse = |reason: &str| {
+        let text = format!("refused `{}`: {reason}", part.label()).into();
+        Request::Refuse(Alert { text, refused_part: Some(Rc::clone(part)) })
+    };
     if cluster.machine(config.clients).is_none() {
-        return (node == config.gateways[0])
+        let servers = config.layout.storage_nodes.iter().chain(config.layout.controllers.iter());
+        let mut candidates = config.gateways.iter().chain(servers).copied();
+        let reporter = candidates.find(|other| cluster.running_machine(*other).is_some());
+        return (node == reporter.unwrap_or(config.gateways[0]))
             .then(|| refuse("`clients`, which deploys it, is down"));
     }
     if node != config.clients {

@@ -22,7 +22,7 @@ impl RunsParts for Process {
             PartEffect::CancelTimer { part, token } => ctx.cancel_timer(Timer::Part(part, token)),
             PartEffect::Trace { part, event } => ctx.trace(SqlEvent::Part(part, event)),
             PartEffect::Deployed(deployment) => ctx.trace(SqlEvent::Deployed(deployment)),
-            PartEffect::Alert(text) => ctx.trace(SqlEvent::PartError(text)),
+            PartEffect::Alert(text) => ctx.trace(SqlEvent::PartError(text.into())),
         }
     }
 }

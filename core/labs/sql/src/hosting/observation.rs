@@ -22,7 +22,12 @@ pub(crate) fn report_event(observers: &mut Observers, meta: EventMeta, event: &S
     let observation = match event {
         SqlEvent::Deployed(deployment) => return observers.on_deployed(meta, deployment),
         SqlEvent::Part(part, event) => return observers.on_part_event(meta, *part, event),
-        SqlEvent::PartError(error) => return observers.on_alert(meta, error),
+        SqlEvent::PartError(alert) => {
+            if let Some(part) = &alert.refused_part {
+                observers.on_refused(part, &alert.text);
+            }
+            return observers.on_alert(meta, &alert.text);
+        }
         SqlEvent::Sharding(ShardingEvent::Applied {
             result: ApplyResult::Service(LogOutput::Shard(applied)),
             ..

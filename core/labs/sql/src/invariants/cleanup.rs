@@ -142,7 +142,7 @@ impl CleanupChecker {
             SqlEvent::CommandDeferred(id) => {
                 self.deferred_commands.insert(*id);
             }
-            SqlEvent::PartError(message) if **message == *NO_CONTROLLER => {
+            SqlEvent::PartError(alert) if *alert.text == *NO_CONTROLLER => {
                 self.has_undelivered_command = true;
             }
             _ => {}

@@ -49,6 +49,11 @@ fn part_verdict(keyword: &str, cluster: Observed<'_, Process>) -> Option<Verdict
     )
 }
 
+/// The alert about a refused part that has the invariant `keyword`.
+fn part_refusal(keyword: &str, cluster: Observed<'_, Process>) -> Option<String> {
+    cluster.metrics.parts.refusal(keyword, &cluster.monitor.tables(cluster.now)).map(String::from)
+}
+
 /// The background work that was pending during an audit on which the verdict rests. Such an audit
 /// is not the last word, whether it passed or failed.
 ///
@@ -211,7 +216,8 @@ impl SqlInvariant {
             Self::Workload(invariant) => workload.evidence_gap(invariant),
             Self::Part(keyword) => match part_verdict(keyword, cluster) {
                 Some(Verdict::Untested(reason)) => {
-                    let detail = cluster.metrics.parts.errors().next().map(String::from);
+                    let first_error = || cluster.metrics.parts.errors().next().map(String::from);
+                    let detail = part_refusal(keyword, cluster).or_else(first_error);
                     Some(EvidenceGap { reason, detail })
                 }
                 Some(_) => None,
@@ -317,6 +323,7 @@ impl Invariant<Process> for SqlInvariant {
         let Self::Part(keyword) = self else { return true };
         let kinds = cluster.metrics.parts.iter().map(|(deployment, _)| deployment.kind());
         kinds.flat_map(|kind| kind.invariants).any(|invariant| invariant.keyword == keyword)
+            || part_refusal(keyword, cluster).is_some()
     }
 
     /// Describes the clusters that violate the invariant, or else all to which it applies.

@@ -72,7 +72,7 @@ fn describe_error(event: &SqlEvent) -> Option<String> {
         SqlEvent::Workload(TrafficEvent::AuditFailed { error }) => {
             format!("workload audit: {error}")
         }
-        SqlEvent::PartError(message) => String::from(&**message),
+        SqlEvent::PartError(alert) => String::from(&*alert.text),
         _ => return None,
     })
 }

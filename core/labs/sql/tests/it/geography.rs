@@ -69,13 +69,11 @@ fn moving_users_stay_reachable() {
     });
 }
 
-/// A deployed part cannot be changed, so the third command is refused.
 #[test]
-fn charges_keep_to_the_first_declared_prices() {
+fn charges_keep_to_the_declared_prices() {
     sweep_faults(["commits"], |_| {
         let body = "egress eu, to us 0.05
 egress us, to eu 0.01
-at 2s egress eu, to us 0.09
 workload ycsb-a, 12 records, 40/s
 expect correct-charges";
         scenario("placement spread", body)

@@ -103,7 +103,9 @@ fn a_cache_is_invalidated_by_hidden_writes_and_refuses_prepared_ones() {
 
 #[test]
 fn verdicts_count_the_unchecked_statements() {
-    let scans = "at 900ms workload 1 client, 3 transactions, \"select sum(likes) from posts\"";
+    // Without the point read, no read would be checked, and `exact-counters` would be untested.
+    let scans = "at 900ms workload 1 client, 3 transactions, \"select sum(likes) from posts\"
+at 1100ms workload 1 client, 1 transactions, \"select likes from posts where id = 1\"";
     for (part, invariant) in [(SALT, "exact-counters"), ("detect posts", "accurate-detection")] {
         let verdict = verdict_on(LABS, invariant, &scenario(part, 12, LIKE, scans));
         assert!(verdict.reason.contains("3 statements unchecked"), "{}", verdict.reason);

@@ -171,10 +171,7 @@ impl CacheObserver {
             }
             Event::Fetched(fill) => self.update_fetch(fill, |fetch| fetch.fetched_at = meta.at),
             Event::Stored(fill) => self.on_stored(meta, fill),
-            Event::Hit(fill) => {
-                self.on_hit(meta, fill);
-                self.on_read(meta.at, &fill.key);
-            }
+            Event::Hit(fill) => self.on_hit(meta, fill),
             Event::Invalidated(written) => {
                 self.invalidations.push(Invalidation { event: meta, written: written.clone() });
             }
@@ -295,6 +292,9 @@ impl CacheObserver {
         let bound = self.spec.ttl + fetch.stored_at.since(fetch.started_at) + fetch.replica_lag;
         let is_overdue = meta.at.since(fetch.fetched_at) > bound;
         let since = self.stale_since(fetch, fill, is_overdue);
+        // If the entry itself is young enough, an index may be at fault for a stale hit.
+        let may_blame_index =
+            fetch.may_read_async_index && meta.at.since(fetch.started_at) <= bound;
 
         // Finding no missed write proves nothing if the history cannot show all changes.
         let is_history_complete = !self.history.is_rewritten_since(fetch.fetched_at)
@@ -309,12 +309,11 @@ impl CacheObserver {
         {
             Rc::make_mut(&mut self.first_writes).insert(fill.key.clone(), write.at);
         }
+        // Only a hit that could be checked is evidence for the TTL.
+        self.on_read(meta.at, &fill.key);
         let Some(since) = since else { return };
 
-        // The hit is stale. If the entry itself is young enough, an index may be at fault instead.
         let staleness = meta.at.since(since);
-        let may_blame_index =
-            fetch.may_read_async_index && meta.at.since(fetch.started_at) <= bound;
         // The missed write may have been reported only after the set, which then seemed fresh.
         self.check_set(fill);
         self.totals.stale_hits += 1;

@@ -35,6 +35,8 @@ struct Original {
 #[derive(Clone, Debug)]
 struct CopyVersion {
     committed_at: Timestamp,
+    /// Whether that commit created the copy.
+    is_new: bool,
     /// `None` if the copy has been deleted.
     row: Option<Row>,
 }
@@ -47,8 +49,10 @@ pub(super) struct CopyChecker {
     copies: BTreeMap<Value, CopyVersion>,
     /// The originals of the keys in `copies`.
     originals: BTreeMap<Value, Original>,
-    /// The number of changes to an original that were compared with its copy.
+    /// The number of changes to an original that were compared with an existing copy.
     commits: u64,
+    /// Whether a copy was compared with its original in the commit that created it.
+    has_compared_new_copy: bool,
     pub violation: Option<Verdict>,
 }
 
@@ -101,8 +105,9 @@ impl CopyChecker {
             // A slow shard may report an older version after another has reported a newer one.
             if self.copies.get(key).is_none_or(|known| known.committed_at <= change.timestamp) {
                 let row = change.after.row().cloned();
-                self.copies
-                    .insert(key.clone(), CopyVersion { committed_at: change.timestamp, row });
+                let is_new = change.before.is_none();
+                let version = CopyVersion { committed_at: change.timestamp, is_new, row };
+                self.copies.insert(key.clone(), version);
             }
         }
         for change in changes {
@@ -152,7 +157,12 @@ impl CopyChecker {
         // A copy from a later commit says nothing about this one.
         let is_comparable = version.committed_at <= change.timestamp;
         let Some(copy) = version.row.as_ref().filter(|_| is_comparable) else { return };
-        self.commits += 1;
+        // The part locks a row for copying by rewriting it, which is no test of a dual write.
+        if version.is_new && version.committed_at == change.timestamp {
+            self.has_compared_new_copy = true;
+        } else {
+            self.commits += 1;
+        }
         // A copy is also stale if its original is gone.
         if !row.is_some_and(|row| are_equal(checked, row, copy)) {
             let text = format!("a write to key {} left its copies stale", literal(key));
@@ -198,6 +208,9 @@ impl CopyChecker {
             return Verdict::Violated(format!("the copies of key {key} ended up stale"), None);
         }
         match self.commits {
+            0 if self.has_compared_new_copy => Verdict::Holds(
+                "the copies matched when they were created; no write updated them".into(),
+            ),
             0 => Verdict::Untested("no row was copied"),
             count => {
                 Verdict::Holds(format!("the copies matched after {}", pluralize(count, "commit")))

@@ -11,6 +11,9 @@
 //! The transactions behind the requests must also have committed all acknowledged increments, and
 //! `check_repeats` ensures that they committed none of them twice.
 //!
+//! Correct increments say nothing about reads, nor the reverse. If the run has salted requests of
+//! either kind and none of those could be checked, the invariant is therefore untested.
+//!
 //! A schema change may destroy the rows, so the requests are also judged before each one. Its
 //! effect on a counter then counts as one more committed change.
 //!
@@ -78,9 +81,11 @@ struct Counter {
     was_null: bool,
     increments: u64,
     reads: u64,
-    /// The checked requests that were made while the key was hot, and answered after the first
+    /// The checked increments that were made while the key was hot, and answered after the first
     /// increment had gone to a sub-key. Only these exercise salting.
-    salted_requests: u64,
+    salted_increments: u64,
+    /// The checked reads that exercise salting in the same sense.
+    salted_reads: u64,
 }
 
 impl Counter {
@@ -130,6 +135,8 @@ struct Pending {
 #[derive(Clone, Debug, Default)]
 pub(super) struct CounterChecker {
     pub repeats: RepeatChecker,
+    /// Whether any read, checked or not, needed the sub-keys after an increment had gone to one.
+    pub has_salted_read: bool,
     /// A violation that was found before a schema change.
     violation: Option<Verdict>,
     /// The name of the counter column in the first request, or `None` before that.
@@ -198,13 +205,15 @@ impl CounterChecker {
         };
         let counter = Rc::make_mut(&mut self.counters).entry(request.key).or_default();
         let answer = i128::from(answer);
-        counter.salted_requests += u64::from(is_hot && has_used_sub_key);
+        let is_salted = is_hot && has_used_sub_key;
         if let Some(amount) = request.increment {
             counter.increments += 1;
+            counter.salted_increments += u64::from(is_salted);
             // The answer is the number of rows that were incremented, so a miss adds nothing.
             return counter.acknowledged.record(i128::from(amount) * answer);
         }
         counter.reads += 1;
+        counter.salted_reads += u64::from(is_salted);
         // The read has seen all changes from before its start, and any subset of those that
         // committed while it ran. The more it has seen added, the lower the initial value was.
         let end = counter.committed;
@@ -322,7 +331,8 @@ impl CounterChecker {
         salted_writes: u64,
     ) -> Verdict {
         let counts = self.counts(checked, tables);
-        let (mut increments, mut reads, mut salted_requests) = (0, 0, 0);
+        let (mut increments, mut reads) = (0, 0);
+        let (mut salted_increments, mut salted_reads) = (0, 0);
         let (mut seems_lost, mut unchecked) = (false, self.unchecked);
         for (key, counter) in self.counters.iter() {
             if counter.was_null || counts.get(key).is_none() {
@@ -331,16 +341,21 @@ impl CounterChecker {
             }
             increments += counter.increments;
             reads += counter.reads;
-            salted_requests += counter.salted_requests;
+            salted_increments += counter.salted_increments;
+            salted_reads += counter.salted_reads;
             seems_lost |= counter.lost_increments(key).is_some();
         }
         match self.find_violation(&counts, tables.is_settled()) {
             Some(violation) => violation,
             None if seems_lost => Verdict::Untested("a commit was still being applied at the end"),
             None if salted_writes == 0 => Verdict::Untested("no increment was salted"),
-            None if salted_requests == 0 => Verdict::Untested(
-                "no request for a salted key could be checked, which requires a point read or \
+            None if salted_increments == 0 => Verdict::Untested(
+                "no increment of a salted key could be checked, which requires a point \
                  increment of a non-NULL counter outside a transaction block",
+            ),
+            None if self.has_salted_read && salted_reads == 0 => Verdict::Untested(
+                "no read of a salted key could be checked, which requires a plain point read \
+                 outside a transaction block and without follower reads",
             ),
             None => {
                 let increments = pluralize(increments, "increment");

@@ -79,7 +79,10 @@ pub(super) enum HotEvent {
     /// error.
     Answered(u64, Option<i64>),
     /// A statement has used the counter in a way that the checker cannot follow.
-    Unchecked,
+    Unchecked {
+        /// The statement raced a schema change, and so used the counter without its sub-keys.
+        missed_sub_keys: bool,
+    },
     /// An increment has gone to a sub-key, or a read has been served from a copy.
     Redirected,
     /// A read has added up a row and its sub-keys.
@@ -91,7 +94,7 @@ impl Payload for HotEvent {
         match self {
             Self::Counted { .. } => "key-counted",
             Self::Uncounted => "key-uncounted",
-            Self::Unchecked => "counter-unchecked",
+            Self::Unchecked { .. } => "counter-unchecked",
             Self::WindowClosed(_) => "detection-window",
             Self::Detected(_) => "hot-key-detected",
             Self::Switching(_) => "hot-key-switching",
@@ -109,7 +112,7 @@ impl Payload for HotEvent {
                 format!("counts a request for key {} on s{shard}", literal(key))
             }
             Self::Uncounted => "cannot attribute a request to one key".into(),
-            Self::Unchecked => "ends a counter request that cannot be checked".into(),
+            Self::Unchecked { .. } => "ends a counter request that cannot be checked".into(),
             Self::WindowClosed(hot) => {
                 format!("ends a detection window with {}", pluralize(hot.len(), "hot key"))
             }

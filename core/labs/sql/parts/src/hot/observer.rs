@@ -155,13 +155,18 @@ impl HotObserver {
 
     fn on_event(&mut self, meta: EventMeta, event: &HotEvent) {
         let stats = &mut self.stats;
+        // Only `salt` has counters, and each of its redirections is a salted increment.
+        let has_used_sub_key = stats.redirected > 0;
         match event {
             HotEvent::Counted { shard, key } => {
                 self.detector = Some(meta.node);
                 self.detection.count(*shard, key_text(key));
             }
             HotEvent::Uncounted => self.detection.on_uncounted_statement(),
-            HotEvent::Unchecked => self.counters.on_unchecked_statement(),
+            HotEvent::Unchecked { missed_sub_keys } => {
+                self.counters.on_unchecked_statement();
+                self.counters.has_salted_read |= *missed_sub_keys && has_used_sub_key;
+            }
             HotEvent::WindowClosed(hot) => {
                 self.detection.close_window(hot, self.spec.threshold, meta.seq);
                 stats.has_closed_window |= self.detector.is_some();
@@ -184,12 +189,13 @@ impl HotObserver {
                 self.counters.on_request(meta, *id, request, &self.checked.base, is_hot);
             }
             HotEvent::Answered(id, answer) => {
-                // Only `salt` has counter requests, so each redirection was a salted increment.
-                let has_used_sub_key = stats.redirected > 0;
                 self.counters.on_answer(meta, *id, *answer, has_used_sub_key);
             }
             HotEvent::Redirected => stats.redirected += 1,
-            HotEvent::Merged => stats.merged += 1,
+            HotEvent::Merged => {
+                stats.merged += 1;
+                self.counters.has_salted_read |= has_used_sub_key;
+            }
         }
     }
 

@@ -205,7 +205,7 @@ impl Router {
             cx.trace(HotEvent::Answered(id, answer));
         }
         if request.uses_counter && reply.is_some() && answer.is_none() {
-            cx.trace(HotEvent::Unchecked);
+            cx.trace(HotEvent::Unchecked { missed_sub_keys: false });
         }
         cx.respond(&request.call, result);
     }

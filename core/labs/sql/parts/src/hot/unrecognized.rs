@@ -105,7 +105,7 @@ impl Router {
             let changes_existing_rows = access.is_write() && !access.only_inserts();
             if result.is_ok() && (uses_counter || changes_existing_rows) {
                 if self.spec.mode == Mode::Salt {
-                    cx.trace(HotEvent::Unchecked);
+                    cx.trace(HotEvent::Unchecked { missed_sub_keys: uses_counter });
                 }
                 let side = &tables.side.name;
                 cx.report_error(format!("a statement raced a schema change and bypassed {side}"));

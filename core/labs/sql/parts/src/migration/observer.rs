@@ -72,6 +72,9 @@ pub(super) struct MigrationObserver {
     backfilled_rows: u64,
     /// Whether the workload has sent a request since the migration began.
     has_requests: bool,
+    /// Whether a transaction other than the backfill changed the table between the start of the
+    /// migration and the end of dual writes.
+    has_overlapping_write: bool,
     missing_column_errors: u64,
     retries: u64,
     /// The highest timestamp of any commit or schema change so far.
@@ -178,6 +181,10 @@ impl MigrationObserver {
         if altered > 0 {
             text += &format!(", but the new type changed {}", pluralize(altered, "value"));
         }
+        // An idle table needs no dual writes, so the pass then says less.
+        if !self.has_overlapping_write {
+            text += "; no write overlapped the migration";
+        }
         if self.release < Release::StopOld {
             text += "; dual writes had not ended";
         }
@@ -196,7 +203,10 @@ impl Observer for MigrationObserver {
                     self.on_released(meta.seq, released.release);
                 }
             }
-            Observation::Committed { changes, .. } => {
+            Observation::Committed { changes, part_query, .. } => {
+                let is_migrating = self.is_backfilling() && self.release < Release::StopOld;
+                let changes_table = changes.iter().any(|change| *change.table == *self.spec.table);
+                self.has_overlapping_write |= is_migrating && changes_table && part_query.is_none();
                 changes.iter().for_each(|change| self.on_change(change));
             }
             Observation::Catalog(catalog) => {

@@ -62,6 +62,15 @@ fn count_computed_definitions(catalog: &Catalog) -> u64 {
     count as u64
 }
 
+/// The tables and views that a statement names other than as the target of an INSERT.
+fn read_relations(tokens: &[Token<'_>], catalog: &Catalog) -> Vec<String> {
+    let sources = tokens.windows(2).filter(|pair| !pair[0].is("into"));
+    let names = sources.filter_map(|pair| pair[1].name());
+    names
+        .filter(|name| catalog.tables.contains_key(name) || catalog.views.contains_key(name))
+        .collect()
+}
+
 /// The observer of a `residency` rule, which checks `resident-data`.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Checker {
@@ -77,8 +86,10 @@ pub(super) struct Checker {
     homeless: Rc<BTreeSet<Rc<str>>>,
     /// Whether a statement has computed new text from a personal column, as `upper(email)` does.
     has_derived_values: bool,
-    /// The names of all tables and views. `None` until the checker has seen a catalog.
-    relations: Option<Rc<BTreeSet<String>>>,
+    /// Whether a statement may have done so through an alias or a whole row, as `p::text` does.
+    may_have_derived_values: bool,
+    /// `None` until the checker has seen a catalog.
+    catalog: Option<Rc<Catalog>>,
     /// The statements that could not be scanned completely, or that may have computed new text from
     /// a personal value under another name.
     unchecked_statements: u64,
@@ -99,11 +110,10 @@ impl Checker {
     /// Finds the rule's columns after a schema change, and notes anything that leaves it untested.
     fn follow_schema(&mut self, tables: Tables<'_>) {
         let catalog = tables.catalog();
-        if self.relations.is_none() {
+        if self.catalog.is_none() {
             self.unchecked_statements += count_computed_definitions(catalog);
         }
-        let relations = catalog.tables.keys().chain(catalog.views.keys());
-        self.relations = Some(Rc::new(relations.cloned().collect()));
+        self.catalog = Some(Rc::new(Catalog::clone(catalog)));
 
         let knows_values = self.sightings.personal_count() > 0;
         self.schema.follow(&self.rule, tables, knows_values);
@@ -146,8 +156,13 @@ impl Checker {
         let operands = text_operands(&tokens);
         if operands.iter().any(|name| self.is_personal_column(name)) {
             self.has_derived_values = true;
-        } else if !operands.is_empty() && self.reads_relation(&tokens) {
-            self.unchecked_statements += 1;
+        } else if !operands.is_empty()
+            && let Some(catalog) = &self.catalog
+        {
+            let relations = read_relations(&tokens, catalog);
+            self.may_have_derived_values |=
+                operands.iter().any(|name| self.may_be_personal_alias(name, &relations, catalog));
+            self.unchecked_statements += u64::from(!relations.is_empty());
         }
     }
 
@@ -161,11 +176,14 @@ impl Checker {
             || self.schema.source.as_ref().is_some_and(has_name)
     }
 
-    /// Whether a statement names a table or view other than as the target of an INSERT.
-    fn reads_relation(&self, tokens: &[Token<'_>]) -> bool {
-        let Some(relations) = &self.relations else { return false };
-        let sources = tokens.windows(2).filter(|pair| !pair[0].is("into"));
-        sources.filter_map(|pair| pair[1].name()).any(|name| relations.contains(&name))
+    /// Whether `name` may stand for personal data in a statement that reads `relations`. A name
+    /// that none of the tables declares is an alias or a whole row, and a view may hide any table.
+    fn may_be_personal_alias(&self, name: &str, relations: &[String], catalog: &Catalog) -> bool {
+        let may_read_rule_table = relations.iter().any(|relation| {
+            relation == self.schema.followed.name() || catalog.views.contains_key(relation)
+        });
+        let mut tables = relations.iter().filter_map(|relation| catalog.tables.get(relation));
+        may_read_rule_table && tables.all(|table| table.column_position(name).is_none())
     }
 
     /// Whether the message carries new rows that have the table's present columns.
@@ -217,6 +235,9 @@ impl Checker {
         } else if self.has_derived_values {
             "a statement computes new text from a personal column, which cannot be recognized in \
              other places"
+        } else if self.may_have_derived_values {
+            "a statement computes new text from an alias or a whole row, which may hold personal \
+             values"
         } else if self.schema.has_lost_column {
             "one of the columns was dropped"
         } else if self.is_replaced {

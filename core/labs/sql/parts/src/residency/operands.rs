@@ -18,6 +18,10 @@ use shardlab_sql::parse::scanner::Token;
 const SPECIAL_FUNCTIONS: [&str; 6] =
     ["cast", "concat", "overlay", "string_agg", "substring", "trim"];
 
+/// Reserved words that can occur within an operand, and that must not be mistaken for aliases.
+const KEYWORDS: [&str; 11] =
+    ["distinct", "else", "false", "for", "is", "not", "null", "order", "then", "true", "when"];
+
 /// The tokens beyond which the operands of `||` and `::` cannot extend.
 const SEPARATORS: [&str; 20] = [
     ",",
@@ -56,7 +60,7 @@ struct Expression {
 /// The state of one pass over a statement.
 #[derive(Debug, Default)]
 struct Search {
-    /// All names so far, other than those of functions and types.
+    /// All names so far, other than keywords, qualifiers and those of functions and types.
     names: Vec<String>,
     current: Expression,
     /// The expressions whose brackets enclose `current`, outermost first.
@@ -107,8 +111,11 @@ pub(super) fn text_operands(tokens: &[Token<'_>]) -> BTreeSet<String> {
             search.current.has_text_operator = true;
         } else {
             let is_function = tokens.get(position + 1).is_some_and(|next| next.is("("));
-            let is_type = previous.is_some_and(|previous| previous.is("::"));
-            search.names.extend(token.name().filter(|_| !is_function && !is_type));
+            let is_type = previous.is_some_and(|previous| previous.is_any(&["::", "as"]));
+            // The `p` of `p.region` only qualifies a column, whereas `p.*` is the whole row.
+            let is_qualifier = matches!(&tokens[position + 1..], [dot, column, ..] if dot.is(".") && !column.is("*"));
+            let is_value = !(is_function || is_type || is_qualifier || token.is_any(&KEYWORDS));
+            search.names.extend(token.name().filter(|_| is_value));
         }
     }
     search.end_expression();
