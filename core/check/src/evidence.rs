@@ -9,7 +9,7 @@ use crate::symbol::Symbol;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
-/// The first two operations or transactions that tried to write each key. A reader is no witness
+/// The first two operations or transactions that were recorded for each key. A reader is no witness
 /// of its own write, and two writers are enough to find one other than the reader.
 #[derive(Default)]
 pub(crate) struct EarliestWriters {
@@ -50,7 +50,7 @@ pub enum MissingEvidence {
     Operations,
     /// Every operation failed or went unanswered.
     Responses,
-    /// The clients tried to read, but no answered read concerns a key that one had tried to write.
+    /// The clients tried to read, but no answered read concerns a key that is known to be written.
     ReadOfWrittenKey,
 }
 

@@ -150,23 +150,41 @@ impl History {
         accesses.all(|access| access.input.is_blind_write())
     }
 
-    /// Whether any response depends on a key in which another operation had tried to store a value.
-    /// Only such a response can show that a write was lost, reordered or applied despite an error.
+    /// Whether any response depends on a key in which another operation had stored a value. Only
+    /// such a response can show that a write was lost or reordered. A write without a successful
+    /// response counts only if the read found a value, since finding nothing is then always right.
     #[must_use]
     pub fn has_read_of_written_key(&self) -> bool {
-        let mut writers = EarliestWriters::default();
+        let mut attempted = EarliestWriters::default();
+        let mut succeeded = EarliestWriters::default();
         for (index, operation) in self.operations.iter().enumerate() {
             for write in self.accesses_of(operation).filter(Access::tries_to_store_value) {
-                writers.record(write.key, index, operation.call_time);
+                attempted.record(write.key, index, operation.call_time);
+                if operation.was_executed() {
+                    succeeded.record(write.key, index, operation.call_time);
+                }
             }
         }
         self.operations.iter().enumerate().any(|(index, operation)| {
             let mut reads =
                 self.accesses_of(operation).filter(|access| !access.input.is_blind_write());
             operation.was_executed()
-                && reads
-                    .any(|read| writers.has_other_writer(read.key, index, operation.return_time))
+                && reads.any(|read| {
+                    let writers =
+                        if self.found_written_value(read) { &attempted } else { &succeeded };
+                    writers.has_other_writer(read.key, index, operation.return_time)
+                })
         })
+    }
+
+    /// Whether the response shows that the key had left its initial state.
+    fn found_written_value(&self, read: Access) -> bool {
+        match (read.input, read.output) {
+            (_, Output::Found(value) | Output::FoundVersioned { value, .. })
+            | (Input::Cas { expected: value, .. }, Output::Done) => value != self.initial_value,
+            (Input::PutIfVersion { version, .. }, Output::Done) => version > 0,
+            _ => false,
+        }
     }
 
     /// Whether the operation may modify a key.

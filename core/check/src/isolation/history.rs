@@ -3,7 +3,7 @@
 //! `reader::parse_transactions` reads them from files, and the labs build them from their traces.
 
 use crate::evidence::EarliestWriters;
-use crate::symbol::{Symbol, SymbolTable};
+use crate::symbol::{ABSENT, Symbol, SymbolTable};
 use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;
@@ -86,17 +86,23 @@ pub struct Transaction {
 }
 
 impl Transaction {
-    /// The keys whose reads can show the writes of other transactions. A transaction's own write
+    /// The reads that can show the writes of other transactions. A transaction's own write
     /// of a register hides those, whereas its own append to a list does not.
-    fn externally_read_keys(&self) -> impl Iterator<Item = Symbol> {
+    fn external_reads(&self) -> impl Iterator<Item = &MicroOp> {
         let mut overwritten = BTreeSet::new();
-        self.accesses.iter().filter_map(move |access| {
+        self.accesses.iter().filter(move |access| {
             let key = access.key();
             if matches!(access, MicroOp::Write { .. }) {
                 overwritten.insert(key);
             }
-            (access.values_read().is_some() && !overwritten.contains(&key)).then_some(key)
+            access.values_read().is_some() && !overwritten.contains(&key)
         })
+    }
+
+    /// Whether `read` returned a value that this transaction did not append itself.
+    fn found_external_value(&self, read: &MicroOp) -> bool {
+        let is_own = |value| self.accesses.contains(&MicroOp::Append { key: read.key(), value });
+        read.values_read().into_iter().flatten().any(|value| *value != ABSENT && !is_own(*value))
     }
 
     #[must_use]
@@ -114,22 +120,29 @@ pub struct TxnHistory {
 }
 
 impl TxnHistory {
-    /// Whether a committed transaction read a key that another one had tried to write by then.
+    /// Whether a committed transaction read a key that another one had written by then.
     /// Only such a read can show what the database did with the writes, so a history without one
-    /// confirms no isolation level.
+    /// confirms no isolation level. A write that is not known to have committed counts only if the
+    /// read returned a value.
     #[must_use]
     pub fn has_read_of_written_key(&self) -> bool {
-        let mut writers = EarliestWriters::default();
+        let mut attempted = EarliestWriters::default();
+        let mut committed = EarliestWriters::default();
         for (index, txn) in self.transactions.iter().enumerate() {
             for write in txn.accesses.iter().filter(|access| access.written_value().is_some()) {
-                writers.record(write.key(), index, txn.call_time);
+                attempted.record(write.key(), index, txn.call_time);
+                if txn.outcome == TxnOutcome::Committed {
+                    committed.record(write.key(), index, txn.call_time);
+                }
             }
         }
         self.transactions.iter().enumerate().any(|(index, txn)| {
             txn.outcome == TxnOutcome::Committed
-                && txn
-                    .externally_read_keys()
-                    .any(|key| writers.has_other_writer(key, index, txn.return_time))
+                && txn.external_reads().any(|read| {
+                    let writers =
+                        if txn.found_external_value(read) { &attempted } else { &committed };
+                    writers.has_other_writer(read.key(), index, txn.return_time)
+                })
         })
     }
 }

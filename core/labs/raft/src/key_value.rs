@@ -93,6 +93,11 @@ impl KeyValueHooks<Process> for Hooks {
         replication::lacks_only_recent_writes(cluster, ledger, &monitor.recent_commits)
     }
 
+    fn awaits_leader(&self, cluster: ClusterView<'_, Process>, _: &ReplicaLedger) -> bool {
+        let are_disconnected = |from, to| cluster.are_disconnected(from, to);
+        !raft::invariants::has_leader_with_quorum(&running_replicas(cluster), are_disconnected)
+    }
+
     /// The store is available if some running replica could win an election, which requires a
     /// majority of the voters to be within its reach.
     fn outage(
@@ -101,11 +106,7 @@ impl KeyValueHooks<Process> for Hooks {
         cluster: ClusterView<'_, Process>,
         _: &ReplicaLedger,
     ) -> Option<&'static str> {
-        let running = cluster.nodes().filter_map(|node| match cluster.running_machine(node)? {
-            Process::Replica(replica) => Some((node, replica.raft())),
-            Process::Client(_) => None,
-        });
-        let running: BTreeMap<_, _> = running.collect();
+        let running = running_replicas(cluster);
         // Without CheckQuorum, a leader that hears no replies stays in office, and its heartbeats
         // keep its followers from campaigning.
         let follows_deaf_leader = |node: NodeId| {
@@ -126,4 +127,14 @@ impl KeyValueHooks<Process> for Hooks {
         let has_quorum = raft::invariants::has_reachable_quorum(&running, cannot_ask);
         (!has_quorum).then_some("no replica reaches a majority of the voters that could elect it")
     }
+}
+
+fn running_replicas(
+    cluster: ClusterView<'_, Process>,
+) -> BTreeMap<NodeId, &raft::Node<impl raft::Payload>> {
+    let running = cluster.nodes().filter_map(|node| match cluster.running_machine(node)? {
+        Process::Replica(replica) => Some((node, replica.raft())),
+        Process::Client(_) => None,
+    });
+    running.collect()
 }

@@ -27,7 +27,7 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_raft::host::GroupId;
-use shardlab_raft::invariants::has_reachable_quorum;
+use shardlab_raft::invariants::{has_leader_with_quorum, has_reachable_quorum};
 use shardlab_runtime::lab::ClusterView;
 use shardlab_runtime::metric::ledger::ReplicaLedger;
 use shardlab_sharding::store::OutgoingShard;
@@ -167,6 +167,24 @@ impl RunningGroups<'_, '_> {
                 .then_some("a shard is frozen for a migration that is paused")
         }
     }
+}
+
+/// Whether a group that holds keys could elect a leader, but has none. A group without a quorum is
+/// left to `outage`, which knows whether another group has taken over its keys.
+pub(super) fn awaits_leader(cluster: ClusterView<'_, Process>, ledger: &ReplicaLedger) -> bool {
+    let mut running_by_group: BTreeMap<GroupId, BTreeMap<_, _>> = BTreeMap::new();
+    for node in cluster.nodes() {
+        let Some(Process::Server(server)) = cluster.running_machine(node) else { continue };
+        for (group, replica) in server.replicas() {
+            running_by_group.entry(group).or_default().insert(node, replica.node());
+        }
+    }
+    let are_disconnected = |from, to| cluster.are_disconnected(from, to);
+    running_by_group.iter().any(|(group, running)| {
+        !has_leader_with_quorum(running, are_disconnected)
+            && has_reachable_quorum(running, are_disconnected)
+            && ledger.usage(ledger_id(*group)).keys > 0
+    })
 }
 
 /// The reason why some key cannot be served now; `None` if all keys are available.

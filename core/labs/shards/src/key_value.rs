@@ -100,6 +100,10 @@ impl KeyValueHooks<Process> for Hooks {
         monitor.is_replicating(cluster, ledger)
     }
 
+    fn awaits_leader(&self, cluster: ClusterView<'_, Process>, ledger: &ReplicaLedger) -> bool {
+        super::availability::awaits_leader(cluster, ledger)
+    }
+
     fn outage(
         &self,
         monitor: &super::invariants::ShardCheckers,

@@ -8,12 +8,31 @@
 //! The possible leader also needs the votes of that quorum, which go only to an up-to-date log. A
 //! group is stuck if the only node that reaches a quorum has missed entries that the others hold.
 //!
-//! The check does not ask whether a leader exists now, so an election is not an outage.
+//! `has_reachable_quorum` does not ask whether a leader exists now, so an election is not an outage.
 
 use crate::quorum::{VoteResult, joint_tally};
 use crate::{Node, Payload, Role};
 use alloc::collections::BTreeMap;
 use shardlab_base::NodeId;
+
+/// Whether one of the `running` replicas of a group leads it and reaches a majority of its voters.
+pub fn has_leader_with_quorum<P: Payload>(
+    running: &BTreeMap<NodeId, &Node<P>>,
+    are_disconnected: impl Fn(NodeId, NodeId) -> bool,
+) -> bool {
+    let mut leaders = running.iter().filter(|(_, replica)| replica.role() == Role::Leader);
+    leaders.any(|(leader, replica)| {
+        let members = replica.members();
+        let can_acknowledge = |voter: NodeId| {
+            // A voter in a later term rejects this leader, which has yet to learn of that term.
+            let would_follow = running.get(&voter).is_some_and(|peer| {
+                peer.replica_id() == members.replica_of(voter) && peer.term() <= replica.term()
+            });
+            Some(would_follow && (voter == *leader || !are_disconnected(*leader, voter)))
+        };
+        joint_tally(&members.voters, &members.outgoing, can_acknowledge) == VoteResult::Won
+    })
+}
 
 /// Whether one of the `running` replicas of a group could be elected by its own membership.
 pub fn has_reachable_quorum<P: Payload>(

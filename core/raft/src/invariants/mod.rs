@@ -34,7 +34,7 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
-pub use availability::has_reachable_quorum;
+pub use availability::{has_leader_with_quorum, has_reachable_quorum};
 pub use definitions::{RaftCoverage, RaftInvariant, Violation};
 use entries::EntryHistory;
 use forks::Fork;

@@ -103,14 +103,16 @@ impl ClientInvariant {
         }
     }
 
-    /// Whether the present state shows a recovery. Servers can look healthy and serve nothing, as
-    /// they do during an election, so only an answer shows that they are available.
+    /// Whether the present state shows a recovery. Servers can look healthy and serve nothing, so
+    /// an answer is needed. That answer may be a local read or come from another group, so the
+    /// servers must also have finished their elections.
     #[must_use]
     pub fn has_recovered(self, cluster: &ClientObservations<'_>, window: RecoveryWindow) -> bool {
         match self {
             Self::Available => {
                 cluster.has_served_since(window.last_fault)
                     && !cluster.is_stalled_after(window)
+                    && !cluster.input.monitor.awaits_leader(cluster.input)
                     && self.may_have_recovered(cluster, window.end())
             }
             Self::Fresh | Self::Durable | Self::Replicated | Self::Linearizable => {

@@ -124,6 +124,12 @@ pub trait KeyValueHooks<L: Lab>: ReadAttribution<L> {
         false
     }
 
+    /// Whether some group that holds keys is waiting for a running leader that reaches a majority.
+    /// An election is no `outage`, but `eventually available` sees no recovery until it is over.
+    fn awaits_leader(&self, _cluster: ClusterView<'_, L>, _ledger: &ReplicaLedger) -> bool {
+        false
+    }
+
     /// The reason why some live key cannot be served now, even if a running node holds it. For
     /// example, its replicas may lack a quorum. The `available` invariant asks after every event.
     fn outage(

@@ -81,6 +81,9 @@ pub trait DynMonitor: Any + Debug + DynClone {
     /// See [`crate::lab::KeyValueHooks::is_replicating`].
     fn is_replicating(&self, cluster: &ErasedCheckInput<'_>) -> bool;
 
+    /// See [`crate::lab::KeyValueHooks::awaits_leader`].
+    fn awaits_leader(&self, cluster: &ErasedCheckInput<'_>) -> bool;
+
     /// See [`crate::lab::KeyValueHooks::outage`].
     fn outage(&self, cluster: &ErasedCheckInput<'_>) -> Option<&'static str>;
 }
@@ -146,6 +149,11 @@ impl<L: Lab> DynMonitor for Typed<L, L::Monitor> {
         let ledger = &cluster.metrics.common.ledger;
         L::KEY_VALUE
             .is_some_and(|store| store.is_replicating(&self.0, view, ledger, cluster.replicas))
+    }
+
+    fn awaits_leader(&self, cluster: &ErasedCheckInput<'_>) -> bool {
+        let ledger = &cluster.metrics.common.ledger;
+        L::KEY_VALUE.is_some_and(|store| store.awaits_leader(cluster.view::<L>(), ledger))
     }
 
     fn outage(&self, cluster: &ErasedCheckInput<'_>) -> Option<&'static str> {

@@ -238,13 +238,19 @@ INFO  jepsen.util - 3 :ok :read 2\nINFO  jepsen.util - 2 :ok :read 1\n";
     fn a_pass_needs_a_read_of_a_written_key_but_a_violation_does_not() {
         let write = "0 :invoke :write 1\n0 :ok :write 1\n";
         let append = "0 :invoke :txn [[:append 1 1]]\n0 :fail :txn [[:append 1 1]]\n";
+        let open_write = "0 :invoke :write 1\n0 :info :write 1\n";
+        let open_append = "0 :invoke :txn [[:append 1 1]]\n0 :info :txn [[:append 1 1]]\n";
         for (writes, reads, expected) in [
             ("", "1 :invoke :txn [[:w 1 1] [:r 1 nil]]\n1 :ok :txn [[:w 1 1] [:r 1 1]]", None),
             (write, "1 :invoke :read nil\n1 :fail :read nil", None),
             (write, "1 :invoke :read nil\n1 :ok :read 1", Some(true)),
             ("", "1 :invoke :read nil\n1 :ok :read 1", Some(false)),
             (append, "1 :invoke :txn [[:r 2 nil]]\n1 :ok :txn [[:r 2 nil]]", None),
-            (append, "1 :invoke :txn [[:r 1 nil]]\n1 :ok :txn [[:r 1 nil]]", Some(true)),
+            (append, "1 :invoke :txn [[:r 1 nil]]\n1 :ok :txn [[:r 1 nil]]", None),
+            (append, "1 :invoke :txn [[:r 1 nil]]\n1 :ok :txn [[:r 1 [1]]]", Some(false)),
+            (open_append, "1 :invoke :txn [[:r 1 nil]]\n1 :ok :txn [[:r 1 [1]]]", Some(true)),
+            (open_write, "1 :invoke :read nil\n1 :ok :read nil", None),
+            (open_write, "1 :invoke :read nil\n1 :ok :read 1", Some(true)),
             (append, "1 :invoke :txn [[:r 2 nil]]\n1 :ok :txn [[:r 2 [7]]]", Some(false)),
         ] {
             let log = format!("{writes}{reads}");

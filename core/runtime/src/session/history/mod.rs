@@ -219,12 +219,14 @@ impl CheckedHistory {
     }
 
     /// Counts operations as the metrics do: one per key of a batch, excluding initial writes.
-    fn operation_count(&self) -> u64 {
+    fn operation_count(&self, is_counted: fn(&Operation) -> bool) -> u64 {
         let client_ops =
             self.history().operations.iter().filter(|operation| !is_initial_write(operation));
-        let keys = client_ops.map(|operation| match operation.input {
-            Input::Batch { len: keys, .. } => u64::from(keys),
-            _ => 1,
+        let keys = client_ops.filter(|operation| is_counted(operation)).map(|operation| {
+            match operation.input {
+                Input::Batch { len: keys, .. } => u64::from(keys),
+                _ => 1,
+            }
         });
         keys.sum()
     }
@@ -242,7 +244,12 @@ impl CheckedHistory {
 
     /// The short form of the result that a verdict shows as its measurement.
     fn summary(&self) -> String {
-        let count = shardlab_base::number::pluralize(self.operation_count(), "operation");
+        let count = shardlab_base::number::pluralize(self.operation_count(|_| true), "operation");
+        // An operation without a result constrains little, so a pass says how many there were.
+        let qualified_count = match self.operation_count(|operation| !operation.was_executed()) {
+            0 => count.clone(),
+            unanswered => format!("{count}, {unanswered} failed or unanswered"),
+        };
         let result = match self.finding() {
             Finding::Untested(MissingEvidence::Operations) => String::from("no operations"),
             Finding::Untested(MissingEvidence::Responses) => format!("{count}, none answered"),
@@ -250,9 +257,9 @@ impl CheckedHistory {
                 format!("{count}, no write read back")
             }
             Finding::Linearizable if !self.history().has_reads() => {
-                format!("{count}, no reads, linearizable")
+                format!("{qualified_count}, no reads, linearizable")
             }
-            Finding::Linearizable => format!("{count}, linearizable"),
+            Finding::Linearizable => format!("{qualified_count}, linearizable"),
             Finding::Violated => format!("{count}, not linearizable"),
             Finding::BudgetExhausted => format!("{count}, result unknown"),
         };
