@@ -147,6 +147,8 @@ pub struct Checkers {
     results: ResultChecker,
     workload: TrafficChecker,
     audit_scopes: AuditScopes,
+    /// Whether a request has changed a row, itself or through a shared session such as a buffer's.
+    has_request_changed_rows: bool,
     /// All deployed parts, indexed by `PartId`.
     parts: Vec<Rc<Deployment>>,
     /// The deployed parts that may change tables after the traffic has stopped.
@@ -358,6 +360,7 @@ impl Checkers {
         {
             self.workload.on_write(meta.seq, meta.at, &change.table, writer);
             if self.writes_for_requests(&txn.client) {
+                self.has_request_changed_rows |= is_workload;
                 self.workload.on_traffic_write();
                 self.audit_scopes.on_traffic_write(change, &self.commits.history.current);
             }
@@ -371,9 +374,15 @@ impl Checkers {
 
     /// Whether the session called `client` may write on behalf of the workload's requests. A
     /// consumer does, but a script, a set-up or an expiry would also write without any traffic.
+    /// Until a request has changed a row, a background part can only be processing other rows,
+    /// such as those of the set-up.
     fn writes_for_requests(&self, client: &str) -> bool {
         let owner = PartId::of_session(client).and_then(|id| self.parts.get(usize::from(id.0)));
-        !owner.is_some_and(|part| part.has_own_schedule())
+        let is_independent = owner.is_some_and(|part| {
+            part.has_own_schedule()
+                || (part.has_background_work() && !self.has_request_changed_rows)
+        });
+        !is_independent
             && !ClientId::is_scripted(client)
             && client != ClientId::workload_name(ADMIN_CLIENT)
     }

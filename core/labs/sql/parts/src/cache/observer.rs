@@ -3,7 +3,8 @@
 //! The staleness of a hit is the age of the oldest committed write that it lacks (see `freshness`).
 //! `cache-freshness` bounds it by the TTL, plus the time that the entry took to fill, plus any
 //! follower lag. With a TTL of 1 s and a fill of 5 ms, for example, no hit may lack a write that is
-//! more than 1005 ms old. With leases, the invariant also forbids stale sets.
+//! more than 1005 ms old. With leases, the invariant also forbids stale sets, unless the fetch
+//! began after the invalidation and a lagging follower may have answered it.
 //!
 //! A set is stale if it stores an outdated value after an invalidation that followed the commit. A
 //! two-phase commit is acknowledged once its primary shard has applied it, so the invalidation and
@@ -91,6 +92,8 @@ struct Totals {
     unchecked_hits: u64,
     stale_hits: u64,
     stale_sets: u64,
+    /// The stale sets that a lagging follower explains, and that no lease could have prevented.
+    follower_stale_sets: u64,
     evictions: u64,
     /// The most fetches that began within one `PEAK_WINDOW`.
     peak_fetches: u64,
@@ -151,8 +154,10 @@ impl CacheObserver {
     }
 
     /// Leases forbid a stale set at once, but a set can be stale only after an invalidation of its key.
+    /// Once a follower has supplied a stale set, only the TTL limits the staleness.
     fn are_leases_tested(&self) -> bool {
         self.spec.has_leases
+            && self.totals.follower_stale_sets == 0
             && self.invalidations.iter_from(0).any(|invalidation| {
                 self.first_writes.keys().any(|key| invalidation.written.affects(key))
             })
@@ -242,9 +247,11 @@ impl CacheObserver {
         let invalidated_at = self.last_invalidation(&fill.key, committed_at, set);
         let Some(invalidated_at) = invalidated_at else { return };
         self.totals.stale_sets += 1;
-        // A lease only ensures that the fetch began after the invalidation. If that came within
-        // the follower lag of the commit, a follower may still have supplied the old value.
-        let may_blame_follower = invalidated_at.since(committed_at) <= fetch.replica_lag;
+        // A lease only ensures that the fetch began after the invalidation. If it did, and that
+        // came within the follower lag of the commit, a follower may have supplied the old value.
+        let may_blame_follower = fetch.started_at >= invalidated_at
+            && invalidated_at.since(committed_at) <= fetch.replica_lag;
+        self.totals.follower_stale_sets += u64::from(may_blame_follower);
         let is_forbidden = self.spec.has_leases && !may_blame_follower;
         if is_forbidden && fetch.may_read_async_index {
             self.has_doubtful_value = true;
@@ -375,7 +382,7 @@ impl Observer for CacheObserver {
     }
 
     fn verdict(&self, keyword: &str, _: Tables<'_>) -> Option<Verdict> {
-        let Totals { hits, unchecked_hits, stale_hits, .. } = self.totals;
+        let Totals { hits, unchecked_hits, stale_hits, follower_stale_sets, .. } = self.totals;
         (keyword == INVARIANT).then(|| match &self.violation {
             Some(violation) => violation.clone(),
             None if self.has_doubtful_value => {
@@ -393,7 +400,11 @@ impl Observer for CacheObserver {
             ),
             None => {
                 let checked = pluralize(hits - unchecked_hits, "hit");
-                let text = format!("{checked} checked, {stale_hits} stale within the bound");
+                let mut text = format!("{checked} checked, {stale_hits} stale within the bound");
+                if follower_stale_sets > 0 {
+                    let sets = pluralize(follower_stale_sets, "stale set");
+                    text = format!("{text}; {sets} attributed to follower lag");
+                }
                 Verdict::holds_except(text, unchecked_hits, "hit")
             }
         })
