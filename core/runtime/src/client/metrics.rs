@@ -4,6 +4,7 @@
 //! `staleness` decides whether a read missed a write, and `query` computes the values that
 //! expectations refer to by keyword.
 
+mod appends;
 mod query;
 pub(super) mod retries;
 mod staleness;
@@ -113,6 +114,7 @@ pub struct ClientMetrics {
     /// In a run with such writes, the values that a replica has stored but no acknowledgement has
     /// shown. A reply with any other unknown value was altered on its way.
     unacknowledged_values: Rc<BTreeSet<WriteFingerprint>>,
+    appends: appends::AppendChecker,
     /// Reads whose key had an acknowledged write when they began. Only these can be stale.
     pub staleness_checked_reads: u64,
     /// Reads that missed a write acknowledged before they began.

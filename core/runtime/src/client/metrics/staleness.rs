@@ -17,6 +17,8 @@
 //!
 //! In each case, a write that is pending or indeterminate may explain the result. Its version is
 //! unknown, so such writes are remembered by value, as a `WriteFingerprint`.
+//!
+//! Even the newest version can miss a write if it results from an append; see `appends`.
 
 use super::retries::OpSample;
 use super::{ClientMetrics, OpId, PendingOp};
@@ -95,6 +97,12 @@ impl ClientMetrics {
         ledger: &ReplicaLedger,
     ) -> Option<Time> {
         let (latest_ack, write_history) = (latest_ack?, &self.write_history);
+        if let Some(dropped) = self.appends.dropped_write(key)
+            && dropped.dropped_at < started_at
+            && !self.may_be_replaced(key)
+        {
+            return Some(dropped.acked_at);
+        }
         match found {
             // An altered value belongs to no write, so it counts like a read that found nothing.
             Some(item) if self.has_altered_value(item, latest_ack, ledger) => {
@@ -203,6 +211,16 @@ impl ClientMetrics {
             });
         self.unacknowledged_writes.contains_key(&WriteFingerprint::of_item(item))
             || appends.any(|append| append.suffix.as_ref().is_none_or(ends_with))
+    }
+
+    /// Whether a write of `key` other than an append is pending or indeterminate.
+    fn may_be_replaced(&self, key: &Key) -> bool {
+        let mut writes = self
+            .unacknowledged_writes
+            .range(WriteFingerprint::new(key, /* value */ None)..)
+            .map(|(write, _)| write)
+            .take_while(|write| write.key_position == key.position());
+        self.pending_deletes.may_be_absent(key) || writes.any(|write| write.value_digest.is_some())
     }
 
     /// Tells the ledger which of `common.stored_writes` undo an acknowledged write by repeating an
@@ -330,6 +348,17 @@ impl ClientMetrics {
             unfinished_ops.any(|(_, other)| other.key == item.key && !other.kind.is_read());
         if !is_written_again {
             ledger.record_acked_value(item, pending.requested_digest(&item.value));
+        }
+        // Only the stores with a replicated log support appends.
+        if ledger.is_replicated_log() {
+            let suffix = pending.fingerprint.as_ref().and_then(|write| write.suffix.as_deref());
+            let suffix = suffix.filter(|_| !self.may_be_replaced(&item.key));
+            self.appends.record(item, suffix, started_at, now);
+            if self.appends.dropped_write(&item.key).is_some() {
+                // The stored value is wrong, like an altered one. No append results in a tombstone,
+                // so that digest is sure not to match any copy.
+                ledger.record_acked_value(item, Some(StableHasher::of(&Value::Tombstone)));
+            }
         }
         self.check_repeated_write(&item.key, now, ledger);
     }

@@ -5,12 +5,18 @@
 //! keys. For example, a cluster of 5,000 keys is examined every 50 ms, and one of fewer than 100
 //! keys after every event.
 //!
-//! Invariant: the states that decide a verdict are never skipped. These are the state just after a
-//! fault, the state at the deadline, the final state, and any state that lasts a whole interval.
+//! Invariant: the state just after a fault, the state at the deadline, the final state and any
+//! state that lasts a whole interval are never skipped. A briefer violation can be missed, so the
+//! verdict names the interval.
 
 use shardlab_base::{Duration, Time};
 
 const KEYS_PER_MILLISECOND: u64 = 100;
+
+/// The time between two evaluations that each examine `key_count` keys.
+pub(super) fn interval(key_count: u64) -> Duration {
+    Duration::millis(key_count / KEYS_PER_MILLISECOND)
+}
 
 /// The schedule on which one expectation is evaluated.
 #[derive(Clone, Copy, Debug, Default)]
@@ -30,7 +36,7 @@ impl Pacer {
 
     /// Schedules the evaluation that follows one of `key_count` keys at `now`.
     pub(super) fn schedule_next(&mut self, now: Time, key_count: u64, deadline: Option<Time>) {
-        let next = now + Duration::millis(key_count / KEYS_PER_MILLISECOND);
+        let next = now + interval(key_count);
         self.due_at = match deadline {
             Some(deadline) if deadline >= now => next.min(deadline),
             _ => next,

@@ -113,11 +113,18 @@ impl VerdictInput<'_> {
             (None, Some(_)) => String::from("no samples"),
             _ => assertion::format_measurement(self.source, self.assertion, self.resolved),
         };
-        for remark in self.unchecked_remarks() {
+        for remark in self.unchecked_remarks().into_iter().chain(self.pacing_remark()) {
             measured = format!("{measured}; {remark}");
         }
         let is_undefined = holds.is_none() && no_samples_reason.is_none() && !is_decided_by_past;
         Reading { holds, is_undefined, no_samples_reason, measured }
+    }
+
+    /// Says so if a temporal operator has not seen every state.
+    fn pacing_remark(&self) -> Option<String> {
+        let interval = super::pacing::interval(self.resolved?.examined_keys(self.source));
+        let is_followed = self.monitor.operator() != TemporalOperator::AtEnd && !self.is_settled();
+        (is_followed && interval > Duration::ZERO).then(|| format!("checked every {interval}"))
     }
 
     /// Lists what a pass of `available` or of `eventually fresh` has not checked. For example, some
