@@ -59,7 +59,7 @@ impl SchemaImporter {
             for key in core::mem::take(&mut draft.foreign_keys) {
                 match awaited_statement(&self.deferred, draft, &key) {
                     Some(after) => {
-                        late_keys.push(LateKey { table: draft.name.clone(), key, after })
+                        late_keys.push(LateKey { table: draft.name.clone(), key, after });
                     }
                     None => draft.foreign_keys.push(key),
                 }

@@ -58,7 +58,7 @@ impl UnsyncedWrites {
         match write {
             Write::Item { item, .. } => track(item.key.position()),
             Write::Batch { batch, .. } => {
-                batch.items.iter().for_each(|item| track(item.key.position()))
+                batch.items.iter().for_each(|item| track(item.key.position()));
             }
             Write::DeleteKeys(keys) => keys.iter().for_each(|key| track(key.position())),
             Write::Format(_) | Write::ControllerState(_) => {}

@@ -74,7 +74,7 @@ impl PendingChecks {
             }
             ApplyResult::Installed(installed) => add_if_owned(installed.chunk.shard),
             ApplyResult::Copied(chunk) | ApplyResult::ChecksumMismatch(chunk) => {
-                add_if_owned(chunk.shard)
+                add_if_owned(chunk.shard);
             }
             ApplyResult::Released { outgoing, .. } => add_if_owned(outgoing.shard),
             ApplyResult::IncomingAborted { shard, .. }

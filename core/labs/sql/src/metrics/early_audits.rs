@@ -47,7 +47,7 @@ impl EarlyAudits {
                 self.needs_backlog = is_final.0;
             }
             TrafficEvent::AuditFinished { .. } | TrafficEvent::AuditFailed { .. } => {
-                self.running = None
+                self.running = None;
             }
             TrafficEvent::WrongResult { .. } => {
                 if let Some(work) = self.running.and_then(|start| self.pending_at(start)) {
