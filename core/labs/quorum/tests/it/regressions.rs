@@ -60,6 +60,7 @@ at 1030ms c1: put y two
 at 3s    heal
 at 4s    c2: put z three
 at 5s    c2: get y
+at 6s    c2: get z
 expect   failed = 1
 expect   linearizable
 expect   durable

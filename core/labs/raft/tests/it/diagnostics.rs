@@ -51,7 +51,7 @@ fn edge_case_scenarios_run() {
     for text in [
         "raft 1 nodes\nc1: put x 1\nat 5s c1: get x\nexpect linearizable\nexpect agreement",
         "raft 2 nodes\nat 1s crash n2\nat 2s c1: put x 1\nat 4s restart n2\nat 8s c1: get x\n\
-         expect linearizable\nexpect agreement",
+         at 8500ms c1: put x 2\nat 9s c1: get x\nexpect linearizable\nexpect agreement",
         "raft 25 nodes\nc1: put x 1\nat 5s c1: get x\nexpect linearizable\nexpect agreement",
         "raft 3 nodes\nat 1s leave n1 n2\nat 5s c1: put x 1\nexpect agreement",
         "raft 3 nodes\nat 1s members n1\nat 3s members n2\nat 5s members n3\nexpect agreement",

@@ -447,7 +447,7 @@ fn ycsb_workloads_have_expected_write_ratio_and_survive_a_crash() {
         // Workload C only reads, so it exercises neither `serializable` nor `recovered`.
         let verdicts = session.verdicts();
         let untested_count = if letter == "c" { 2 } else { 0 };
-        assert!(verdicts[..untested_count].iter().all(|verdict| verdict.is_untested()));
+        assert!(verdicts[..untested_count].iter().all(Verdict::is_untested));
         assert!(
             verdicts.iter().skip(untested_count).all(|verdict| verdict.holds == Some(true)),
             "{letter} {verdicts:?}"
