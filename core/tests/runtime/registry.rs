@@ -108,7 +108,8 @@ fn only_invariant_keywords_resolve_and_known_ones_are_checked_at_end() {
     let metrics = LABS.keywords(|lab| lab.metrics).map(|metric| metric.keyword);
     assert!(events.chain(metrics).all(|word| LABS.invariant(word).is_none()));
     let words = keywords::invariants(LABS).map(|invariant| invariant.keyword);
-    let checked_at_end = words.filter(|word| LABS.invariant(word).expect(word).is_checked_at_end());
+    let checked_at_end =
+        words.filter(|word| LABS.invariant(word).expect(word).kind().is_checked_at_end());
     assert_eq!(
         checked_at_end.collect::<Vec<_>>(),
         [

@@ -11,9 +11,9 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::NodeTable;
-use shardlab_runtime::lab::Invariant;
 use shardlab_runtime::lab::Monitor;
 use shardlab_runtime::lab::{CheckInput, ClusterView, EventMeta, MonitorResult, Observation};
+use shardlab_runtime::lab::{Invariant, InvariantKind};
 use shardlab_runtime::metric::CommonMetrics;
 
 /// Watches one ring during a run.
@@ -62,8 +62,8 @@ impl Invariant<Process> for TokenInvariant {
         (keyword == "one-token").then_some(Self::OneToken)
     }
 
-    fn is_checked_at_end(self) -> bool {
-        false
+    fn kind(self) -> InvariantKind {
+        InvariantKind::Safety
     }
 
     fn holds(self, input: TokenCheckInput<'_>) -> bool {

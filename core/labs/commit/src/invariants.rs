@@ -13,7 +13,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::number::pluralize;
 use shardlab_base::{Duration, NodeTable, Time};
-use shardlab_runtime::lab::{CheckInput, Invariant};
+use shardlab_runtime::lab::{CheckInput, Invariant, InvariantKind};
 
 /// A breach of an invariant. Earlier violations sort first.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -120,12 +120,16 @@ impl Invariant<Process> for BankInvariant {
             .map(|(_, invariant)| invariant)
     }
 
-    fn is_checked_at_end(self) -> bool {
-        matches!(self, Self::TotalConserved | Self::LocksReleased | Self::Serializable)
-    }
-
-    fn can_recover(self) -> bool {
-        matches!(self, Self::TotalConserved | Self::LocksReleased)
+    fn kind(self) -> InvariantKind {
+        match self {
+            Self::TotalConserved | Self::LocksReleased => InvariantKind::State,
+            Self::Serializable => InvariantKind::History,
+            Self::Atomic
+            | Self::TruthfulResponses
+            | Self::NoOverdraft
+            | Self::ConsistentAudits
+            | Self::FreshAudits => InvariantKind::Safety,
+        }
     }
 
     fn holds(self, input: BankCheckInput<'_>) -> bool {

@@ -8,8 +8,8 @@ use alloc::vec::Vec;
 use shardlab_base::NodeTable;
 use shardlab_base::number::pluralize;
 use shardlab_runtime::lab::CheckInput;
-use shardlab_runtime::lab::Invariant;
 pub use shardlab_runtime::lab::NoMonitor;
+use shardlab_runtime::lab::{Invariant, InvariantKind};
 
 /// A property that a scenario can `expect` of its generators.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -25,10 +25,8 @@ impl Invariant<Process> for IdInvariant {
         (keyword == "unique").then_some(Self::Unique)
     }
 
-    fn is_checked_at_end(self) -> bool {
-        match self {
-            Self::Unique => false,
-        }
+    fn kind(self) -> InvariantKind {
+        InvariantKind::Safety
     }
 
     fn holds(self, input: IdCheckInput<'_>) -> bool {

@@ -26,9 +26,9 @@ use shardlab_raft::disk::Corruption;
 use shardlab_raft::invariants as check;
 use shardlab_raft::{self as raft, Membership};
 use shardlab_runtime::client::{ClientEvent, Outcome};
-use shardlab_runtime::lab::Invariant;
 use shardlab_runtime::lab::Monitor;
 use shardlab_runtime::lab::{CheckInput, ClusterView, EventMeta, MonitorResult, Observation};
+use shardlab_runtime::lab::{Invariant, InvariantKind};
 use shardlab_runtime::metric::{CommonMetrics, ReplicaLedger};
 use shardlab_sim::Fault;
 use shardlab_storage::{Key, Version};
@@ -339,10 +339,8 @@ impl Invariant<Process> for RaftKvInvariant {
         }))
     }
 
-    fn is_checked_at_end(self) -> bool {
-        match self {
-            Self::Agreement | Self::Single(_) => false,
-        }
+    fn kind(self) -> InvariantKind {
+        InvariantKind::Safety
     }
 
     fn holds(self, input: RaftCheckInput<'_>) -> bool {

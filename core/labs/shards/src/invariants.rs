@@ -25,7 +25,7 @@ use alloc::vec::Vec;
 use shardlab_base::number::pluralize;
 use shardlab_base::{Duration, NodeTable};
 use shardlab_raft::host::GroupId;
-use shardlab_runtime::lab::{CheckInput, Invariant};
+use shardlab_runtime::lab::{CheckInput, Invariant, InvariantKind};
 use shardlab_sharding::display::{controller_command, group_name};
 
 /// An invariant that a scenario can expect of a sharded store.
@@ -221,12 +221,11 @@ impl Invariant<Process> for ShardInvariant {
         })
     }
 
-    fn is_checked_at_end(self) -> bool {
-        self == Self::Settled
-    }
-
-    fn can_recover(self) -> bool {
-        self == Self::Settled
+    fn kind(self) -> InvariantKind {
+        match self {
+            Self::Settled => InvariantKind::State,
+            Self::OneOwner | Self::SnapshotConsistency => InvariantKind::Safety,
+        }
     }
 
     fn holds(self, input: CheckerInput<'_>) -> bool {

@@ -13,8 +13,8 @@ use alloc::vec::Vec;
 use shardlab_base::NodeTable;
 use shardlab_base::number::pluralize;
 use shardlab_runtime::lab::CheckInput;
-use shardlab_runtime::lab::Invariant;
 pub use shardlab_runtime::lab::NoMonitor;
+use shardlab_runtime::lab::{Invariant, InvariantKind};
 
 /// A property that a scenario can `expect` of an engine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -46,8 +46,8 @@ impl Invariant<Process> for StorageInvariant {
         }
     }
 
-    fn is_checked_at_end(self) -> bool {
-        false
+    fn kind(self) -> InvariantKind {
+        InvariantKind::Safety
     }
 
     fn holds(self, input: StorageCheckInput<'_>) -> bool {

@@ -20,8 +20,8 @@ use shardlab_base::NodeTable;
 use shardlab_base::number::pluralize;
 use shardlab_isolation::WaitPolicy;
 use shardlab_runtime::lab::CheckInput;
-use shardlab_runtime::lab::Invariant;
 pub use shardlab_runtime::lab::NoMonitor;
+use shardlab_runtime::lab::{Invariant, InvariantKind};
 
 /// An isolation level or durability, identified by its index in `keywords::INVARIANTS`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -156,8 +156,8 @@ impl Invariant<Process> for DatabaseInvariant {
         INVARIANTS.iter().position(|invariant| invariant.keyword == keyword).map(Self)
     }
 
-    fn is_checked_at_end(self) -> bool {
-        false
+    fn kind(self) -> InvariantKind {
+        InvariantKind::Safety
     }
 
     fn holds(self, observed: Observed<'_>) -> bool {

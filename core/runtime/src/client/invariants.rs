@@ -12,7 +12,7 @@
 //! invariant untested.
 
 use super::metrics::{ClientMetrics, NO_CHECKED_READS};
-use crate::lab::ErasedCheckInput;
+use crate::lab::{ErasedCheckInput, InvariantKind};
 use crate::metric::CommonMetrics;
 use alloc::format;
 use alloc::string::String;
@@ -82,8 +82,12 @@ impl ClientInvariant {
     }
 
     #[must_use]
-    pub fn is_checked_at_end(self) -> bool {
-        matches!(self, Self::Replicated | Self::Linearizable)
+    pub fn kind(self) -> InvariantKind {
+        match self {
+            Self::Available | Self::Durable | Self::Fresh => InvariantKind::Service,
+            Self::Replicated => InvariantKind::State,
+            Self::Linearizable => InvariantKind::History,
+        }
     }
 
     /// Whether checking the invariant needs client operations in the scenario.

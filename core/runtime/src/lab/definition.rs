@@ -9,8 +9,8 @@
 
 use super::{
     AnalysisHooks, CheckInput, ClusterSyntax, ClusterView, CommandHooks, DeclarationInfo,
-    EventMeta, InspectionHooks, KeyValueHooks, KeyValueInfo, MetricHooks, MetricsCollector,
-    MonitorResult, Observation, Setup,
+    EventMeta, InspectionHooks, InvariantKind, KeyValueHooks, KeyValueInfo, MetricHooks,
+    MetricsCollector, MonitorResult, Observation, Setup,
 };
 use crate::client::{NodeEvent, Reply};
 use crate::metric::CommonMetrics;
@@ -113,22 +113,8 @@ pub type Observed<'a, L> = CheckInput<'a, <L as Lab>::Monitor, <L as Lab>::Metri
 pub trait Invariant<L: Lab>: Copy + Debug {
     /// Looks an invariant up by keyword.
     fn from_keyword(name: &str) -> Option<Self>;
-    /// Whether the invariant is checked only at the end of a run.
-    fn is_checked_at_end(self) -> bool;
-    /// Whether only `Monitor::finish` evaluates the invariant, so that earlier states are unknown.
-    fn is_final_audit(self) -> bool {
-        false
-    }
-    /// Whether the checker examines only some states, as periodic audits do, so that a violation
-    /// may come and go unseen.
-    fn is_sampled(self) -> bool {
-        false
-    }
-    /// Whether the invariant describes the present state, as `converged` does, and so can hold
-    /// again after a violation. Most invariants instead say that something has never happened.
-    fn can_recover(self) -> bool {
-        false
-    }
+    /// What the invariant speaks of, which decides when it is checked.
+    fn kind(self) -> InvariantKind;
     /// Whether the invariant holds so far.
     fn holds(self, cluster: Observed<'_, L>) -> bool;
     /// Whether the invariant is false only because ordinary work, such as the replication of a new

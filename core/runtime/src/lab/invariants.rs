@@ -12,6 +12,54 @@ use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, NodeTable, Time};
 use shardlab_sim::{Event, Fault, World};
 
+/// What an invariant speaks of, and how much of a run its checker sees.
+///
+/// The kind decides when the invariant is evaluated, and which temporal operators its checker can
+/// confirm. For example, a periodic audit can refute `always`, but cannot confirm it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum InvariantKind {
+    /// Something never happens, and the checker sees every event: `agreement`.
+    Safety,
+    /// Like `Safety`, but audits examine only some states: `consistent-tables`.
+    AuditedSafety,
+    /// The whole history is correct. An early violation still shows at the end, so one check
+    /// suffices: `linearizable`.
+    History,
+    /// Like `History`, but a violation that is overwritten may go unseen: `consistent-standby`.
+    AuditedHistory,
+    /// The cluster serves its clients throughout the run, but can recover from a lapse: `available`.
+    Service,
+    /// The cluster is in a good state, which it may leave and reach again. Without a temporal
+    /// operator, only the final state counts: `converged`.
+    State,
+    /// Like `State`, but only `Monitor::finish` examines it, so that earlier states are unknown:
+    /// `cleaned-up`.
+    FinalState,
+}
+
+impl InvariantKind {
+    /// Whether an expectation without a temporal operator is checked only at the end of the run.
+    #[must_use]
+    pub fn is_checked_at_end(self) -> bool {
+        !matches!(self, Self::Safety | Self::AuditedSafety | Self::Service)
+    }
+
+    /// Whether one check at the end of the run serves every temporal operator.
+    pub(crate) fn is_checked_once(self) -> bool {
+        matches!(self, Self::History | Self::AuditedHistory | Self::FinalState)
+    }
+
+    /// Whether a violation may come and go between two audits.
+    pub(crate) fn is_audited(self) -> bool {
+        matches!(self, Self::AuditedSafety | Self::AuditedHistory)
+    }
+
+    /// Whether the invariant can hold again after a violation.
+    pub(crate) fn can_recover(self) -> bool {
+        matches!(self, Self::Service | Self::State | Self::FinalState)
+    }
+}
+
 /// Time, sequence number and node of a trace event.
 #[derive(Clone, Copy, Debug)]
 pub struct EventMeta {
@@ -154,7 +202,7 @@ impl<L: Lab> Invariant<L> for NoInvariant {
         None
     }
 
-    fn is_checked_at_end(self) -> bool {
+    fn kind(self) -> InvariantKind {
         match self {}
     }
 

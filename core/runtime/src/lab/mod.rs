@@ -53,7 +53,8 @@ pub use hooks::{
     ReferencedNodes,
 };
 pub use invariants::{
-    CheckInput, ErasedCheckInput, EventMeta, MonitorResult, NoInvariant, NoMonitor, Observation,
+    CheckInput, ErasedCheckInput, EventMeta, InvariantKind, MonitorResult, NoInvariant, NoMonitor,
+    Observation,
 };
 pub use key_value::{KeyValueHooks, KeyValueInfo};
 pub use lookahead::Lookahead;

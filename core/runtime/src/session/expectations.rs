@@ -455,12 +455,12 @@ fn temporal_operator(
 ) -> TemporalOperator {
     match expectation.quantifier {
         // `unaudited_past` decides what the one result says about the temporal operator.
-        _ if resolved.is_some_and(|resolved| resolved.invariant.is_checked_once()) => {
+        _ if resolved.is_some_and(|resolved| resolved.invariant.kind().is_checked_once()) => {
             TemporalOperator::AtEnd
         }
         // `AtEnd` is the parser's default, but most invariants must hold throughout the run.
         scenario::TemporalQuantifier::AtEnd
-            if resolved.is_some_and(|resolved| !resolved.invariant.is_checked_at_end()) =>
+            if resolved.is_some_and(|resolved| !resolved.invariant.kind().is_checked_at_end()) =>
         {
             TemporalOperator::Always
         }

@@ -47,11 +47,6 @@ impl TrafficInvariant {
             crate::keywords::INVARIANTS.iter().position(|invariant| invariant.keyword == name)?;
         Some(Self::ALL[index])
     }
-
-    #[must_use]
-    pub fn is_checked_at_end(self) -> bool {
-        self == Self::IsolatedTransactions
-    }
 }
 
 #[derive(Clone, Debug)]

@@ -9,7 +9,7 @@ use crate::metrics::QuorumMetrics;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::NodeTable;
-use shardlab_runtime::lab::{CheckInput, ClusterView, Invariant};
+use shardlab_runtime::lab::{CheckInput, ClusterView, Invariant, InvariantKind};
 
 impl QuorumInvariant {
     /// Whether this is the durability invariant, and it holds only because the checker has not yet
@@ -38,15 +38,13 @@ impl Invariant<Process> for QuorumInvariant {
         })
     }
 
-    fn is_checked_at_end(self) -> bool {
+    fn kind(self) -> InvariantKind {
         match self {
-            Self::MembershipConverged | Self::Converged => true,
-            Self::ReadsLatestWrite | Self::Durability | Self::NoResurrection => false,
+            Self::MembershipConverged | Self::Converged => InvariantKind::State,
+            Self::ReadsLatestWrite | Self::Durability | Self::NoResurrection => {
+                InvariantKind::Safety
+            }
         }
-    }
-
-    fn can_recover(self) -> bool {
-        matches!(self, Self::MembershipConverged | Self::Converged)
     }
 
     fn holds(self, input: CheckInput<'_, QuorumMonitor, QuorumMetrics>) -> bool {

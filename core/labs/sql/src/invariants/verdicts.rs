@@ -18,7 +18,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::NodeTable;
 use shardlab_base::number::pluralize;
-use shardlab_runtime::lab::{Invariant, Observed};
+use shardlab_runtime::lab::{Invariant, InvariantKind, Observed};
 use shardlab_workload::{EvidenceGap, TrafficInvariant};
 
 /// The invariants of parts that compare whole tables only at certain moments, such as the end of
@@ -271,28 +271,17 @@ impl Invariant<Process> for SqlInvariant {
         }
     }
 
-    fn is_checked_at_end(self) -> bool {
+    fn kind(self) -> InvariantKind {
         match self {
-            Self::CorrectResults | Self::AtomicCommits => false,
-            Self::CleanedUp | Self::Part(_) => true,
-            Self::Workload(invariant) => invariant.is_checked_at_end(),
+            Self::CorrectResults | Self::AtomicCommits => InvariantKind::Safety,
+            Self::CleanedUp => InvariantKind::FinalState,
+            Self::Workload(TrafficInvariant::ConsistentTables) => InvariantKind::AuditedSafety,
+            Self::Workload(TrafficInvariant::IsolatedTransactions) => InvariantKind::History,
+            Self::Part(keyword) if SAMPLED_PART_INVARIANTS.contains(&keyword) => {
+                InvariantKind::AuditedHistory
+            }
+            Self::Part(_) => InvariantKind::History,
         }
-    }
-
-    fn is_sampled(self) -> bool {
-        match self {
-            Self::CorrectResults | Self::AtomicCommits | Self::CleanedUp => false,
-            Self::Workload(invariant) => invariant == TrafficInvariant::ConsistentTables,
-            Self::Part(keyword) => SAMPLED_PART_INVARIANTS.contains(&keyword),
-        }
-    }
-
-    fn can_recover(self) -> bool {
-        matches!(self, Self::CleanedUp)
-    }
-
-    fn is_final_audit(self) -> bool {
-        matches!(self, Self::CleanedUp)
     }
 
     fn holds(self, cluster: Observed<'_, Process>) -> bool {

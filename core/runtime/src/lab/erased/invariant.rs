@@ -11,8 +11,8 @@ use super::{LabMetrics, Process, TraceEvent, Typed};
 use crate::client::invariants::ClientInvariant;
 use crate::client::recovery::RecoveryWindow;
 use crate::lab::{
-    CheckInput, ClusterView, ErasedCheckInput, EventMeta, Invariant, Lab, MetricHooks, Monitor,
-    MonitorResult, Observation, Observed,
+    CheckInput, ClusterView, ErasedCheckInput, EventMeta, Invariant, InvariantKind, Lab,
+    MetricHooks, Monitor, MonitorResult, Observation, Observed,
 };
 use crate::metric::CommonMetrics;
 use alloc::boxed::Box;
@@ -188,24 +188,8 @@ impl InvariantRef {
 
 /// Object-safe form of `Invariant`.
 pub trait DynInvariant: Any + Debug {
-    /// Whether the invariant is checked only at the end of a run, rather than throughout it.
-    fn is_checked_at_end(&self) -> bool;
-    /// See [`Invariant::is_final_audit`].
-    fn is_final_audit(&self) -> bool {
-        false
-    }
-    /// See [`Invariant::is_sampled`].
-    fn is_sampled(&self) -> bool {
-        false
-    }
-    /// Whether one check at the end of the run serves every temporal operator. A final audit has no
-    /// earlier results. A check of the whole history still finds an early violation at the end, and
-    /// repeating it after each event would take quadratic time.
-    fn is_checked_once(&self) -> bool {
-        self.is_final_audit() || (self.is_checked_at_end() && !self.can_recover())
-    }
-    /// See [`Invariant::can_recover`].
-    fn can_recover(&self) -> bool;
+    /// See [`Invariant::kind`].
+    fn kind(&self) -> InvariantKind;
     /// Whether the invariant is vacuous without client operations.
     fn requires_operations(&self) -> bool;
     /// Whether the invariant holds so far. Always true for a cluster of another lab.
@@ -247,20 +231,8 @@ pub trait DynInvariant: Any + Debug {
 }
 
 impl<L: Lab> DynInvariant for Typed<L, L::Invariant> {
-    fn is_checked_at_end(&self) -> bool {
-        self.0.is_checked_at_end()
-    }
-
-    fn is_final_audit(&self) -> bool {
-        self.0.is_final_audit()
-    }
-
-    fn is_sampled(&self) -> bool {
-        self.0.is_sampled()
-    }
-
-    fn can_recover(&self) -> bool {
-        self.0.can_recover()
+    fn kind(&self) -> InvariantKind {
+        self.0.kind()
     }
 
     fn requires_operations(&self) -> bool {
@@ -306,12 +278,8 @@ fn downcast_input<'a, L: Lab>(cluster: &ErasedCheckInput<'a>) -> Option<Observed
 // `Self::…` calls the inherent methods of the same names. `client()` selects the lab-independent
 // observations about the cluster's clients.
 impl DynInvariant for ClientInvariant {
-    fn is_checked_at_end(&self) -> bool {
-        Self::is_checked_at_end(*self)
-    }
-
-    fn can_recover(&self) -> bool {
-        *self != Self::Linearizable
+    fn kind(&self) -> InvariantKind {
+        Self::kind(*self)
     }
 
     fn requires_operations(&self) -> bool {

@@ -130,7 +130,7 @@ impl ResolvedInvariant {
     /// The number of keys that one evaluation may examine. An invariant that is meant to be checked
     /// after every event keeps running totals, and so examines none.
     pub(super) fn examined_keys(&self, source: &MetricSource<'_>) -> u64 {
-        if !self.invariant.is_checked_at_end() {
+        if !self.invariant.kind().is_checked_at_end() {
             return 0;
         }
         self.inputs(source).map(|cluster| cluster.metrics.common.ledger.live_key_count()).sum()

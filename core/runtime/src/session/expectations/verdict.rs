@@ -16,7 +16,7 @@
 use super::assertion::{self, ResolvedInvariant, VacuousCluster};
 use super::{query_results, recovery_window, undecided_reason};
 use crate::client::invariants::ClientInvariant;
-use crate::lab::Registry;
+use crate::lab::{InvariantKind, Registry};
 use crate::scenario::{self, Assertion, Expectation, TemporalQuantifier};
 use crate::session::metric_source::MetricSource;
 use crate::session::run::Truncation;
@@ -216,7 +216,7 @@ impl VerdictInput<'_> {
         if self.lacks_first_latency(reading) {
             return Some(String::from("The metric has no samples: no request succeeded"));
         }
-        if self.resolved.is_some_and(|resolved| !resolved.invariant.can_recover())
+        if self.resolved.is_some_and(|resolved| !resolved.invariant.kind().can_recover())
             && let Some(problem) = super::untracked_recovery(self.expectation, decision.holds)
         {
             return Some(String::from(problem));
@@ -369,8 +369,8 @@ impl VerdictInput<'_> {
     /// confirms `sometimes`, but the opposite verdicts would depend on earlier states. For the same
     /// reason, a success does not show that a deadline was met.
     fn unaudited_past(&self, reading: &Reading, decision: Decision) -> Option<String> {
-        let invariant = &self.resolved?.invariant;
-        if !invariant.is_checked_once() {
+        let kind = self.resolved?.invariant.kind();
+        if !kind.is_checked_once() {
             return None;
         }
         let depends_on_earlier_states = match self.expectation.quantifier {
@@ -378,7 +378,7 @@ impl VerdictInput<'_> {
                 return self.unobserved_deadline(within, &reading.measured);
             }
             // A correct history has no incorrect prefix.
-            TemporalQuantifier::Always if !invariant.is_final_audit() => false,
+            TemporalQuantifier::Always if kind != InvariantKind::FinalState => false,
             TemporalQuantifier::Always | TemporalQuantifier::Eventually(Some(_)) => decision.holds,
             TemporalQuantifier::Sometimes => !decision.holds,
             TemporalQuantifier::AtEnd | TemporalQuantifier::Eventually(None) => false,
@@ -398,7 +398,7 @@ impl VerdictInput<'_> {
             TemporalQuantifier::Sometimes => !decision.holds,
             TemporalQuantifier::AtEnd | TemporalQuantifier::Eventually(_) => false,
         };
-        (covers_all_states && self.resolved?.invariant.is_sampled()).then(|| {
+        (covers_all_states && self.resolved?.invariant.kind().is_audited()).then(|| {
             String::from("The checker only samples the data, so the states in between are unknown")
         })
     }
@@ -469,9 +469,14 @@ impl VerdictInput<'_> {
             {
                 let delay = decision.at.since(self.monitor.last_fault());
                 let origin = self.deadline_origin();
-                format!(
-                    "Satisfied only since {at}, {delay} after {origin}, and not within {within}"
-                )
+                // One correct operation ends a violation for the monitor, but proves no recovery.
+                let change = match self.client_invariant() {
+                    Some(ClientInvariant::Available | ClientInvariant::Fresh) => {
+                        "Not seen to hold again until"
+                    }
+                    _ => "Satisfied only since",
+                };
+                format!("{change} {at}, {delay} after {origin}, and not within {within}")
             }
             _ => return None,
         };
