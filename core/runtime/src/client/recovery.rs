@@ -10,7 +10,7 @@
 //!
 //! Whatever was seen to fail must be seen to work again. If a write of `x` by c2 has failed, then
 //! neither a read, nor a write by c1, nor a write of `y` shows that it would now succeed. Random
-//! traffic seldom repeats an operation exactly, so there it is enough that the same traffic has a
+//! traffic seldom repeats an operation exactly, so there it is enough that the same client has a
 //! success of that kind after the deadline. The verdict counts the keys that this leaves open.
 
 use super::invariants::{ClientInvariant, ClientObservations};
@@ -20,7 +20,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::number::pluralize;
-use shardlab_base::{Duration, NodeId, Time};
+use shardlab_base::{Duration, Time};
 
 /// The time that an `eventually` expectation gives a cluster to recover.
 #[derive(Clone, Copy, Debug)]
@@ -55,12 +55,6 @@ impl ClientObservations<'_> {
         } else {
             None
         }
-    }
-
-    /// The traffic to which `client` belongs. The clients of traffic `c` are `c1`, `c2` and so on.
-    fn traffic_name(&self, client: NodeId) -> Option<&str> {
-        let name = &self.input.nodes.get(client)?.short_name;
-        Some(name.trim_end_matches(|character: char| character.is_ascii_digit()))
     }
 
     /// Whether an operation failed that the outage before `deadline` cannot excuse. It either began
@@ -173,14 +167,9 @@ impl ClientInvariant {
         let tracker = self.retry_tracker(cluster)?;
         tracker.failures().find_map(|failure| {
             let gap = self.retry_gap(failure, deadline)?;
-            let OpClass { client, access, mode } = &failure.op.class;
-            let is_similar = |other: &OpClass| {
-                other.access == *access
-                    && other.mode == *mode
-                    && cluster.traffic_name(other.client) == cluster.traffic_name(*client)
-            };
-            let is_covered_by_traffic =
-                !failure.op.is_scripted && tracker.has_success_since(deadline, is_similar);
+            let OpClass { client, access, .. } = &failure.op.class;
+            let is_covered_by_traffic = !failure.op.is_scripted
+                && tracker.has_success_since(deadline, |class| *class == failure.op.class);
             if is_covered_by_traffic {
                 return None;
             }
