@@ -106,7 +106,9 @@ impl MetricsCollector for QuorumMetrics {
                 self.tombstones_purged += 1;
                 common.ledger.purge_tombstone(node, &record.key, at);
             }
-            QuorumEvent::RemovedWithoutTombstone(key) => common.ledger.drop_key(node, key, at),
+            QuorumEvent::RemovedWithoutTombstone(key) => {
+                common.ledger.remove_without_tombstone(node, key, at);
+            }
             QuorumEvent::Siblings { count, .. } => {
                 self.max_siblings = self.max_siblings.max(u64::from(*count));
             }

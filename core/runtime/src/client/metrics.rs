@@ -24,7 +24,7 @@ use core::ops::RangeInclusive;
 use retries::{OpSample, RetryTracker};
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_storage::{Item, Key, Value};
-use staleness::WriteFingerprint;
+use staleness::{UnacknowledgedWrites, WriteFingerprint};
 
 /// The number of answers from which a throughput is meaningful, however short the run has been.
 pub const MIN_THROUGHPUT_ANSWERS: u64 = 30;
@@ -158,9 +158,9 @@ pub struct ClientMetrics {
     write_history: WriteHistory,
     /// Deletes that are unfinished or indeterminate, and so may explain an absent key.
     pending_deletes: PendingDeletes,
-    /// Counts the writes that are pending or have ended without a version. Any of them may have
-    /// taken effect or may still do so.
-    unacknowledged_writes: Rc<BTreeMap<WriteFingerprint, u32>>,
+    /// The writes that are pending or have ended without a version. Any of them may have taken
+    /// effect or may still do so.
+    unacknowledged_writes: Rc<BTreeMap<WriteFingerprint, UnacknowledgedWrites>>,
     /// By key hash, the newest stored item that repeats an acknowledged write under a higher
     /// version. It may undo a write whose acknowledgement is still on its way.
     repeated_writes: Rc<BTreeMap<u64, Item>>,
@@ -228,7 +228,8 @@ impl ClientMetrics {
         let fingerprint = writes_value.then(|| WriteFingerprint::of_invocation(invocation));
         if let Some(fingerprint) = &fingerprint {
             let writes = Rc::make_mut(&mut self.unacknowledged_writes);
-            *writes.entry(fingerprint.clone()).or_default() += 1;
+            let none_yet = UnacknowledgedWrites { count: 0, value: invocation.value.clone() };
+            writes.entry(fingerprint.clone()).or_insert(none_yet).count += 1;
         }
 
         let pending = PendingOp {

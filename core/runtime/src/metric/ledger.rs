@@ -120,6 +120,9 @@ pub struct ReplicaLedger {
     lost: u64,
     /// Keys that the lab found to be lost although the versions on record suggest otherwise.
     reported_lost: Rc<BTreeSet<Key>>,
+    /// Keys whose newest version holds a wrong value (see `values`). Unlike `reported_lost`, which
+    /// each report replaces, a key leaves this set only when it is written again.
+    with_wrong_value: Rc<BTreeSet<Key>>,
     /// Whether the replicas of a log may hold different entries at one index.
     may_have_forked: bool,
     unavailable: u64,
@@ -152,6 +155,9 @@ impl ReplicaLedger {
         // A deleted key needs no copy, unless an older value would come back without its tombstone.
         if !is_live && !entry.depends_on_tombstone() {
             return KeyStatus { lost: has_lost_sibling, ..KeyStatus::default() };
+        }
+        if entry.is_being_deleted() {
+            return KeyStatus { is_live, lost: has_lost_sibling, unavailable: false };
         }
         let is_current = |version: Version| version >= entry.highest_acked_version;
         let is_running = |node: &NodeId| node_usage.get(node).is_some_and(|usage| usage.running);
@@ -353,8 +359,10 @@ impl ReplicaLedger {
     /// Records the acknowledgement of a write invoked at `started_at`.
     pub fn record_acked_write(&mut self, item: &Item, started_at: Time, now: Time) {
         self.has_acked_values |= item.value != Value::Tombstone;
-        if self.reported_lost.contains(&item.key) {
-            Rc::make_mut(&mut self.reported_lost).remove(&item.key);
+        for lost_keys in [&mut self.reported_lost, &mut self.with_wrong_value] {
+            if lost_keys.contains(&item.key) {
+                Rc::make_mut(lost_keys).remove(&item.key);
+            }
         }
         self.update_entry(&item.key, now, |entry, _| {
             entry.last_write_start = entry.last_write_start.max(started_at);

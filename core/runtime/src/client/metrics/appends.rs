@@ -5,27 +5,111 @@
 //! then lost with the disks. `append x b` now stores `b` as the newest version, and every later read
 //! misses `a`, until a put or delete replaces the value.
 //!
-//! The result of each acknowledged append is therefore compared with the previous acknowledged
-//! value. Other appends may have come between the two, so that value only has to be a prefix.
+//! The checker therefore looks at the *base* of each append, which is its result without the
+//! appended suffix. The base should be the previous acknowledged value, where a deleted value counts
+//! as empty. Writes that have not been acknowledged may have come between the two. An append among
+//! them has extended the base, so the checker tries to strip its suffix. A put or delete among them
+//! has legitimately replaced the previous value.
 
+use crate::metric::write_history::WriteHistory;
+use alloc::collections::BTreeSet;
+use alloc::string::String;
+use alloc::vec::Vec;
 use shardlab_base::Time;
 use shardlab_base::layered_map::LayeredMap;
 use shardlab_storage::{Item, Key, Value, Version};
 
-/// An acknowledged write that a later append did not preserve.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct DroppedWrite {
-    pub(super) acked_at: Time,
-    /// When that append was acknowledged.
-    pub(super) dropped_at: Time,
+/// The text that an append finds in a key whose value is `value`.
+fn text_of(value: &Value) -> String {
+    match value {
+        Value::Tombstone => String::new(),
+        Value::Text(_) | Value::Filler { .. } => value.format(),
+    }
 }
 
+/// The writes of one key that are pending or indeterminate, and so may have taken effect.
+#[derive(Debug, Default)]
+pub(super) struct PossibleWrites {
+    /// The values of the puts and compare-and-swaps. A delete contributes the empty text.
+    pub(super) replacements: Vec<String>,
+    /// The suffixes of the appends.
+    pub(super) suffixes: Vec<String>,
+}
+
+impl PossibleWrites {
+    /// The texts from which any number of these appends lead to `text`, including `text` itself.
+    fn origins_of<'t>(&self, text: &'t str) -> BTreeSet<&'t str> {
+        let (mut origins, mut unvisited) = (BTreeSet::new(), Vec::from([text]));
+        while let Some(origin) = unvisited.pop() {
+            if origins.insert(origin) {
+                let suffixes = self.suffixes.iter();
+                unvisited.extend(suffixes.filter_map(|suffix| origin.strip_suffix(&**suffix)));
+            }
+        }
+        origins
+    }
+
+    /// Whether these writes alone can have produced `text`, whatever the key held before.
+    fn can_produce(&self, text: &str) -> bool {
+        let origins = self.origins_of(text);
+        self.replacements.iter().any(|replacement| origins.contains(&**replacement))
+    }
+}
+
+/// An acknowledged write that a later append did not preserve.
+#[derive(Clone, Copy, Debug)]
+struct DroppedWrite {
+    acked_at: Time,
+    /// When that append was acknowledged.
+    dropped_at: Time,
+}
+
+/// The newest acknowledged write of a key.
 #[derive(Clone, Debug)]
 struct AckedValue {
     value: Value,
     version: Version,
     acked_at: Time,
+    /// The first write that `value` wrongly lacks.
     dropped: Option<DroppedWrite>,
+}
+
+/// What is known about the other writes of a key, against which an append is judged.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct OtherWrites<'w> {
+    pub(super) possible: &'w PossibleWrites,
+    pub(super) acknowledged: &'w WriteHistory,
+}
+
+impl AckedValue {
+    /// Whether `base` can have grown out of this value of `key`. `own_suffix` is the suffix of the
+    /// append that found `base`, if that append is no longer among the possible writes.
+    fn is_preserved_in(
+        &self,
+        base: &str,
+        own_suffix: Option<&str>,
+        key: &Key,
+        others: OtherWrites<'_>,
+    ) -> bool {
+        let previous = text_of(&self.value);
+        let origins = others.possible.origins_of(base);
+        if origins.contains(&*previous) {
+            return true;
+        }
+        // A store that executes an append twice leaves surplus text, but has lost nothing. After a
+        // delete, the append in question is the only one that can have been repeated.
+        let may_have_duplicates = match self.value {
+            Value::Tombstone => own_suffix.is_some_and(|suffix| base.starts_with(suffix)),
+            Value::Text(_) | Value::Filler { .. } => base.starts_with(&previous),
+        };
+        // An older value can look the same: `ab` survives if a later `put x a` is lost.
+        let is_overwritten = |origin: &&str| {
+            let value = Value::Text((*origin).into());
+            let item = Item { key: key.clone(), version: self.version, value };
+            others.acknowledged.value_overwritten_at(&item, self.acked_at).is_some()
+        };
+        may_have_duplicates && !origins.iter().any(is_overwritten)
+    }
 }
 
 /// The newest acknowledged value of each key, by the hash of the key.
@@ -35,52 +119,75 @@ pub(super) struct AppendChecker {
 }
 
 impl AppendChecker {
-    /// Records that a write which began at `started_at` has stored `item`. `suffix` is given for an
-    /// append, unless an unacknowledged write may have replaced the value before it.
-    pub(super) fn record(
+    /// Records that a put, compare-and-swap or delete which began at `started_at` has stored `item`.
+    pub(super) fn record_replacement(&mut self, item: &Item, started_at: Time, now: Time) {
+        self.record(item, /* dropped */ None, started_at, now);
+    }
+
+    /// Records that an append of `suffix` which began at `started_at` has stored `item`.
+    pub(super) fn record_append(
         &mut self,
         item: &Item,
-        suffix: Option<&str>,
+        suffix: &str,
+        others: OtherWrites<'_>,
         started_at: Time,
         now: Time,
     ) {
-        let mut dropped = None;
-        if let Some(previous) = self.newest.get(&item.key.position()) {
-            // The acknowledgements of concurrent writes can arrive in either order.
-            let is_concurrent = started_at <= previous.acked_at;
-            if is_concurrent && item.version < previous.version {
-                return;
-            }
-            if let Some(suffix) = suffix {
-                // The writes of a batch share one version, which leaves their order open.
-                let is_later = !is_concurrent || item.version > previous.version;
-                dropped = previous.dropped;
-                if is_later && !preserves(&item.value, &previous.value, suffix) {
-                    dropped.get_or_insert(DroppedWrite {
-                        acked_at: previous.acked_at,
-                        dropped_at: now,
-                    });
-                }
-            }
+        let result = text_of(&item.value);
+        let base = result.strip_suffix(suffix).unwrap_or(&result);
+        let previous = self.newest.get(&item.key.position());
+        let previous = previous.filter(|_| !others.possible.can_produce(base));
+        let dropped = previous.and_then(|previous| {
+            // The writes of a batch share one version, which leaves their order open.
+            let is_later = started_at > previous.acked_at || item.version > previous.version;
+            let is_dropped =
+                is_later && !previous.is_preserved_in(base, Some(suffix), &item.key, others);
+            let write = DroppedWrite { acked_at: previous.acked_at, dropped_at: now };
+            previous.dropped.or(is_dropped.then_some(write))
+        });
+        self.record(item, dropped, started_at, now);
+    }
+
+    fn record(&mut self, item: &Item, dropped: Option<DroppedWrite>, started_at: Time, now: Time) {
+        // The acknowledgements of concurrent writes can arrive in either order.
+        let is_superseded = self
+            .newest
+            .get(&item.key.position())
+            .is_some_and(|newest| started_at <= newest.acked_at && item.version < newest.version);
+        if !is_superseded {
+            let (value, version) = (item.value.clone(), item.version);
+            let acked = AckedValue { value, version, acked_at: now, dropped };
+            self.newest.insert(item.key.position(), acked);
         }
-        let acked =
-            AckedValue { value: item.value.clone(), version: item.version, acked_at: now, dropped };
-        self.newest.insert(item.key.position(), acked);
     }
 
-    /// The first write that the key's newest acknowledged value wrongly lacks.
-    pub(super) fn dropped_write(&self, key: &Key) -> Option<DroppedWrite> {
-        self.newest.get(&key.position())?.dropped
+    /// Whether the newest acknowledged value of `key` wrongly lacks an earlier write.
+    pub(super) fn has_dropped_write(&self, key: &Key) -> bool {
+        self.newest.get(&key.position()).is_some_and(|newest| newest.dropped.is_some())
     }
-}
 
-/// Whether `result`, without the appended `suffix`, begins with the `previous` value.
-fn preserves(result: &Value, previous: &Value, suffix: &str) -> bool {
-    let Value::Text(result) = result else { return true };
-    let base = result.strip_suffix(suffix).unwrap_or(result);
-    match previous {
-        Value::Tombstone => true,
-        Value::Text(text) => base.starts_with(&**text),
-        Value::Filler { .. } => base.starts_with(&previous.format()),
+    /// If a read that began at `started_at` and returned `found` misses a write because an append
+    /// dropped it, returns when that write was acknowledged.
+    pub(super) fn stale_since(
+        &self,
+        found: &Item,
+        others: OtherWrites<'_>,
+        started_at: Time,
+    ) -> Option<Time> {
+        let newest = self.newest.get(&found.key.position())?;
+        let text = text_of(&found.value);
+        if others.possible.can_produce(&text) {
+            return None;
+        }
+        if let Some(dropped) = newest.dropped {
+            return (dropped.dropped_at < started_at).then_some(dropped.acked_at);
+        }
+        // The client of the append may never learn its result, so a read can be the first to see it.
+        let is_unacknowledged_append = found.version > newest.version
+            && others.possible.suffixes.iter().any(|suffix| text.ends_with(&**suffix));
+        let is_stale = is_unacknowledged_append
+            && newest.acked_at < started_at
+            && !newest.is_preserved_in(&text, /* own_suffix */ None, &found.key, others);
+        is_stale.then_some(newest.acked_at)
     }
 }

@@ -20,6 +20,7 @@
 //!
 //! Even the newest version can miss a write if it results from an append; see `appends`.
 
+use super::appends::{OtherWrites, PossibleWrites};
 use super::retries::OpSample;
 use super::{ClientMetrics, OpId, PendingOp};
 use crate::client::{Invocation, OpKind, ScanRows};
@@ -27,6 +28,7 @@ use crate::lab::EventMeta;
 use crate::metric::ledger::LatestAck;
 use crate::metric::{CommonMetrics, ReplicaLedger};
 use alloc::rc::Rc;
+use alloc::string::String;
 use alloc::vec::Vec;
 use core::cmp::Ordering;
 use shardlab_base::Time;
@@ -42,6 +44,14 @@ pub(super) struct WriteFingerprint {
     value_digest: Option<u64>,
     /// The text that an append adds.
     suffix: Option<Rc<str>>,
+}
+
+/// The pending or indeterminate writes that share one fingerprint.
+#[derive(Clone, Debug)]
+pub(super) struct UnacknowledgedWrites {
+    pub(super) count: u32,
+    /// The value or suffix that they write.
+    pub(super) value: Option<Value>,
 }
 
 impl WriteFingerprint {
@@ -60,10 +70,7 @@ impl WriteFingerprint {
         if *kind != OpKind::Append {
             return Self::new(key, value.as_ref());
         }
-        let suffix = match value {
-            Some(Value::Text(text)) => Some(text.clone()),
-            _ => None,
-        };
+        let suffix = value.as_ref().map(|suffix| Rc::from(suffix.format()));
         Self { suffix, ..Self::new(key, /* value */ None) }
     }
 }
@@ -97,11 +104,8 @@ impl ClientMetrics {
         ledger: &ReplicaLedger,
     ) -> Option<Time> {
         let (latest_ack, write_history) = (latest_ack?, &self.write_history);
-        if let Some(dropped) = self.appends.dropped_write(key)
-            && dropped.dropped_at < started_at
-            && !self.may_be_replaced(key)
-        {
-            return Some(dropped.acked_at);
+        if let Some(acked_at) = self.append_stale_since(found, started_at) {
+            return Some(acked_at);
         }
         match found {
             // An altered value belongs to no write, so it counts like a read that found nothing.
@@ -129,6 +133,14 @@ impl ClientMetrics {
                 Some(write_history.superseded_at(key, /* found */ None, latest_ack.version))
             }
         }
+    }
+
+    /// Like `stale_since`, for a write that an append has dropped.
+    fn append_stale_since(&self, found: Option<&Item>, started_at: Time) -> Option<Time> {
+        let found = found.filter(|_| self.has_conditional_writes)?;
+        let possible = self.possible_writes(&found.key);
+        let others = OtherWrites { possible: &possible, acknowledged: &self.write_history };
+        self.appends.stale_since(found, others, started_at)
     }
 
     /// Whether a read returned a sufficiently recent version, but not the value that was written.
@@ -185,7 +197,7 @@ impl ClientMetrics {
     pub(super) fn settle_write(&mut self, fingerprint: &WriteFingerprint) {
         let writes = Rc::make_mut(&mut self.unacknowledged_writes);
         match writes.get_mut(fingerprint) {
-            Some(count) if *count > 1 => *count -= 1,
+            Some(same) if same.count > 1 => same.count -= 1,
             _ => {
                 writes.remove(fingerprint);
             }
@@ -213,14 +225,24 @@ impl ClientMetrics {
             || appends.any(|append| append.suffix.as_ref().is_none_or(ends_with))
     }
 
-    /// Whether a write of `key` other than an append is pending or indeterminate.
-    fn may_be_replaced(&self, key: &Key) -> bool {
-        let mut writes = self
+    /// The writes of `key` that are pending or indeterminate.
+    fn possible_writes(&self, key: &Key) -> PossibleWrites {
+        let mut possible = PossibleWrites::default();
+        let writes = self
             .unacknowledged_writes
             .range(WriteFingerprint::new(key, /* value */ None)..)
-            .map(|(write, _)| write)
-            .take_while(|write| write.key_position == key.position());
-        self.pending_deletes.may_be_absent(key) || writes.any(|write| write.value_digest.is_some())
+            .take_while(|(fingerprint, _)| fingerprint.key_position == key.position());
+        for (fingerprint, write) in writes {
+            let texts = match fingerprint.value_digest {
+                Some(_) => &mut possible.replacements,
+                None => &mut possible.suffixes,
+            };
+            texts.extend(write.value.as_ref().map(Value::format));
+        }
+        if self.pending_deletes.may_be_absent(key) {
+            possible.replacements.push(String::new());
+        }
+        possible
     }
 
     /// Tells the ledger which of `common.stored_writes` undo an acknowledged write by repeating an
@@ -351,15 +373,29 @@ impl ClientMetrics {
         }
         // Only the stores with a replicated log support appends.
         if ledger.is_replicated_log() {
-            let suffix = pending.fingerprint.as_ref().and_then(|write| write.suffix.as_deref());
-            let suffix = suffix.filter(|_| !self.may_be_replaced(&item.key));
-            self.appends.record(item, suffix, started_at, now);
-            if self.appends.dropped_write(&item.key).is_some() {
-                // The stored value is wrong, like an altered one. No append results in a tombstone,
-                // so that digest is sure not to match any copy.
-                ledger.record_acked_value(item, Some(StableHasher::of(&Value::Tombstone)));
-            }
+            self.check_append(pending, item, now, ledger);
         }
         self.check_repeated_write(&item.key, now, ledger);
+    }
+
+    /// Passes an acknowledged write to the append checker, and any loss that it finds to the ledger.
+    fn check_append(
+        &mut self,
+        write: &PendingOp,
+        item: &Item,
+        now: Time,
+        ledger: &mut ReplicaLedger,
+    ) {
+        match write.fingerprint.as_ref().and_then(|fingerprint| fingerprint.suffix.as_deref()) {
+            Some(suffix) => {
+                let possible = self.possible_writes(&item.key);
+                let others = OtherWrites { possible: &possible, acknowledged: &self.write_history };
+                self.appends.record_append(item, suffix, others, write.started_at, now);
+            }
+            None => self.appends.record_replacement(item, write.started_at, now),
+        }
+        if self.appends.has_dropped_write(&item.key) {
+            ledger.record_wrong_value(&item.key);
+        }
     }
 }

@@ -22,6 +22,8 @@ pub(super) struct LedgerEntry {
     /// The version of the latest tombstone that a replica has stored and that must not vanish while
     /// an older value remains. Zero if there is none, or once the store has purged it.
     pub(super) required_tombstone: Version,
+    /// The highest version that a delete has removed from a replica without leaving a tombstone.
+    pub(super) highest_removed_version: Version,
     /// The latest start time among the key's acknowledged writes.
     pub(super) last_write_start: Time,
     /// One more than the `rebalance_epoch` in which the key last moved; zero if it never has. This
@@ -57,6 +59,7 @@ impl LedgerEntry {
             is_tombstone: false,
             acked_value_digest: None,
             required_tombstone: Version(0),
+            highest_removed_version: Version(0),
             last_write_start: Time::ZERO,
             moved_in_epoch: 0,
             siblings: SiblingStatus::default(),
@@ -67,6 +70,15 @@ impl LedgerEntry {
     /// Whether the key has an acknowledged version that is not a tombstone.
     pub(super) fn is_live(&self) -> bool {
         self.highest_acked_version > Version(0) && !self.is_tombstone
+    }
+
+    /// Whether a delete that is not acknowledged yet has removed the key's newest value from a
+    /// replica, and no older value is left that could take its place.
+    pub(super) fn is_being_deleted(&self) -> bool {
+        let newest = self.highest_acked_version;
+        self.is_live()
+            && self.highest_removed_version >= newest
+            && self.replicas.iter().all(|copy| copy.version >= newest)
     }
 
     /// Whether the key's acknowledged delete is all that keeps a stored value from coming back.

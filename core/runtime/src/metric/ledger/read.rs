@@ -60,15 +60,15 @@ impl ReplicaLedger {
     /// left.
     #[must_use]
     pub fn lost(&self) -> u64 {
-        // The two sets may overlap, so the larger one is a safe lower bound.
-        self.lost.max(self.reported_lost.len() as u64)
+        // The three sets may overlap, so the largest one is a safe lower bound.
+        self.lost.max(self.reported_lost.len().max(self.with_wrong_value.len()) as u64)
     }
 
     /// Whether the acknowledged write of `key` is lost although the stored versions suggest
     /// otherwise.
     #[must_use]
     pub fn is_reported_lost(&self, key: &Key) -> bool {
-        self.reported_lost.contains(key)
+        self.reported_lost.contains(key) || self.with_wrong_value.contains(key)
     }
 
     /// Live keys with no up-to-date replica on a running node.

@@ -41,6 +41,17 @@ impl ReplicaLedger {
         self.drop_key(node, key, now);
     }
 
+    /// Records that `node` has applied a delete by removing its copy of `key`. The client asked for
+    /// that, so it is no loss even before the delete is acknowledged.
+    pub fn remove_without_tombstone(&mut self, node: NodeId, key: &Key, now: Time) {
+        self.update_entry(key, now, |entry, _| {
+            if let Some(removed) = entry.replicas.iter().find(|copy| copy.node == node) {
+                entry.highest_removed_version = entry.highest_removed_version.max(removed.version);
+            }
+        });
+        self.drop_key(node, key, now);
+    }
+
     /// Makes a deleted key live again if the acknowledged `item` is stored and the key's tombstone
     /// has been purged. A slow clock can give `item` a lower version than that tombstone had.
     pub fn revive_purged_key(&mut self, item: &Item, now: Time) {

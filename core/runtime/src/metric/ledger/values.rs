@@ -1,12 +1,13 @@
 //! Losses that the versions on record do not show.
 //!
 //! The ledger assumes that a copy with the acknowledged version holds the acknowledged value, and
-//! that a copy with a higher version holds a newer write. Two things break these assumptions:
+//! that a copy with a higher version holds a newer write. Three things break these assumptions:
 //!
 //! - In a forked log, two writes share an index, and therefore a version. For example, x = 1 is
 //!   acknowledged as entry 3, but a damaged message has given the followers x = 9 as entry 3.
 //! - A duplicate request stores an old value under a new version. For example, x = 1 and then x = 2
 //!   are acknowledged, and a delayed copy of the first request sets x = 1 again.
+//! - An append extends a value that lacks a lost write, and so stores a wrong one under a new version.
 
 use super::ReplicaLedger;
 use alloc::rc::Rc;
@@ -28,9 +29,15 @@ impl ReplicaLedger {
             let digest = requested_digest.unwrap_or(stored_digest);
             entry.acked_value_digest = Some(digest);
             if digest != stored_digest {
-                Rc::make_mut(&mut self.reported_lost).insert(item.key.clone());
+                self.record_wrong_value(&item.key);
             }
         }
+    }
+
+    /// Counts `key` as lost until it is written again, because its newest version holds a value
+    /// that its acknowledged writes do not explain.
+    pub fn record_wrong_value(&mut self, key: &Key) {
+        Rc::make_mut(&mut self.with_wrong_value).insert(key.clone());
     }
 
     /// Whether the store is a replicated log, in which a version identifies a single value.
@@ -48,7 +55,7 @@ impl ReplicaLedger {
     /// every key with `is_altered`.
     #[must_use]
     pub fn may_have_altered_copies(&self) -> bool {
-        self.may_have_forked || !self.reported_lost.is_empty()
+        self.may_have_forked || !self.reported_lost.is_empty() || !self.with_wrong_value.is_empty()
     }
 
     /// Whether `item` has the highest acknowledged version of its key, but another value.
@@ -66,7 +73,7 @@ impl ReplicaLedger {
         let Some(entry) = self.entries.get(key) else { return };
         let mut copies = entry.replicas.iter();
         if self.logs.is_some() || copies.all(|copy| copy.version != entry.highest_acked_version) {
-            Rc::make_mut(&mut self.reported_lost).insert(key.clone());
+            self.record_wrong_value(key);
         }
     }
 }
