@@ -261,6 +261,10 @@ impl ClusterSyntax for Spec {
 }
 
 impl CommandHooks for Spec {
+    fn is_intervention(command: &BankCommand) -> bool {
+        matches!(command, BankCommand::Resolve { .. })
+    }
+
     fn parse_command(
         keyword: &str,
         reader: &mut Reader<'_, '_>,

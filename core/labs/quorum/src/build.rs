@@ -167,6 +167,10 @@ impl ClusterSyntax for Spec {
 }
 
 impl CommandHooks for Spec {
+    fn is_intervention(_: &RepairCommand) -> bool {
+        true
+    }
+
     fn parse_command(
         _: &str,
         reader: &mut Reader<'_, '_>,

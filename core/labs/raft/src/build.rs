@@ -206,6 +206,11 @@ impl CommandHooks for Spec {
         admin::kind(command)
     }
 
+    fn is_intervention(command: &admin::RaftCommand) -> bool {
+        // Compaction disturbs neither the members nor the leader.
+        !matches!(command, admin::RaftCommand::Compact)
+    }
+
     /// `learner` is the only command that adds nodes.
     fn add_node(
         &self,

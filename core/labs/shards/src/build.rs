@@ -168,6 +168,10 @@ impl ClusterSyntax for Spec {
 }
 
 impl CommandHooks for Spec {
+    fn is_intervention(_: &ShardAdminCommand) -> bool {
+        true
+    }
+
     fn parse_command(
         keyword: &str,
         reader: &mut Reader<'_, '_>,

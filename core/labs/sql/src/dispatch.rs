@@ -81,6 +81,10 @@ fn admin_request(
 }
 
 impl CommandHooks for Spec {
+    fn is_intervention(command: &Self::Command) -> bool {
+        matches!(command, Command::Admin(_))
+    }
+
     fn parse_command(
         keyword: &str,
         reader: &mut Reader<'_, '_>,

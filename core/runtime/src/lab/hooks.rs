@@ -129,6 +129,13 @@ pub trait CommandHooks: Setup {
         CommandKind::Request
     }
 
+    /// Whether the command is an operator's intervention, such as a change of membership, rather
+    /// than a client's work. The cluster needs time to settle after one, as it does after a fault,
+    /// so the deadline of `eventually` counts from it.
+    fn is_intervention(_command: &Self::Command) -> bool {
+        false
+    }
+
     /// Translates a command into a request; `None` if it does not apply to the node.
     ///
     /// Called once per command and node, even if the node is down. State kept between calls belongs

@@ -321,6 +321,8 @@ pub trait DynCommand: DynEq + DynClone {
     /// The lab that defines the command.
     fn lab(&self) -> &'static LabInfo;
     fn kind(&self) -> CommandKind;
+    /// See [`CommandHooks::is_intervention`].
+    fn is_intervention(&self) -> bool;
     /// The altered message; `None` if the edit does not apply to it, or it is of another lab.
     fn edit_message(&self, message: &Message) -> Option<Message>;
     /// The event to record about a cluster of any lab; `None` if the command does not apply to it.
@@ -353,6 +355,10 @@ impl<L: Lab> DynCommand for Typed<L, <L::Spec as Setup>::Command> {
 
     fn kind(&self) -> CommandKind {
         L::Spec::kind(&self.0)
+    }
+
+    fn is_intervention(&self) -> bool {
+        L::Spec::is_intervention(&self.0)
     }
 
     fn edit_message(&self, message: &Message) -> Option<Message> {

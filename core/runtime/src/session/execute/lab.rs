@@ -24,7 +24,7 @@ pub(super) fn execute(
     out: EventBuffer<'_>,
 ) {
     match targeted.command.kind() {
-        CommandKind::Request => send_requests(run, resolver, targeted, out),
+        CommandKind::Request => send_requests(run, script, resolver, targeted, out),
         CommandKind::AddNodes => add_nodes(run, script, targeted, out),
         CommandKind::EditMessage { arrival_rank } => {
             edit_message(run, resolver, targeted, arrival_rank, out);
@@ -37,6 +37,7 @@ pub(super) fn execute(
 /// decides for each node whether that results in a request.
 fn send_requests(
     run: &mut Run,
+    script: &Script,
     resolver: &NameResolver<'_>,
     targeted: &TargetedCommand,
     out: EventBuffer<'_>,
@@ -54,6 +55,9 @@ fn send_requests(
         let request = targeted.command.command_request(states, &run.world, &run.nodes, node);
         if let Some(request) = request {
             run.world.request(node, request, out);
+            if targeted.command.is_intervention() {
+                run.record_fault(script, node, run.world.now());
+            }
         }
     }
 }

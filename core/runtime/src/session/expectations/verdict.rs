@@ -469,6 +469,13 @@ impl VerdictInput<'_> {
             {
                 let delay = decision.at.since(self.monitor.last_fault());
                 let origin = self.deadline_origin();
+                // An invariant that is merely excused at the end of the run has not recovered.
+                if self.unexercised_invariant().is_some() {
+                    let measured = &reading.measured;
+                    return Some(format!(
+                        "Still violated at the deadline, {within} after {origin}. Now {measured}."
+                    ));
+                }
                 // One correct operation ends a violation for the monitor, but proves no recovery.
                 let change = match self.client_invariant() {
                     Some(ClientInvariant::Available | ClientInvariant::Fresh) => {
