@@ -35,6 +35,7 @@ pub use monitor::QuorumMonitor;
 use operations::{Acknowledgement, Invocation};
 use shardlab_base::number::pluralize;
 use shardlab_base::{NodeId, Time};
+use shardlab_runtime::metric::MissedSibling;
 use shardlab_runtime::metric::ledger::SiblingStatus;
 use shardlab_storage::{CowMap, Key};
 use state::{KeyState, MAX_REPLICATION_LAG, PendingOp, StoredHint};
@@ -105,6 +106,8 @@ pub struct QuorumChecker {
     last_seq: u32,
     /// Changes that the monitor has yet to pass on to the ledger.
     sibling_changes: BTreeMap<Key, SiblingStatus>,
+    /// A finding about the latest read, which the monitor has yet to pass on to the client metrics.
+    missed_sibling: Option<MissedSibling>,
 }
 
 pub(crate) const NO_INTERSECTING_READS: &str =
@@ -306,7 +309,7 @@ impl QuorumChecker {
             QuorumEvent::WriteCoordinated(write) => self.on_coordinated(write, at, seq),
             QuorumEvent::WriteAcked { op, dot, copies, hints } => {
                 let ack = Acknowledgement { dot: *dot, replicas: *copies, hints: *hints };
-                self.on_write_acked(op_id(*op), ack, seq);
+                self.on_write_acked(op_id(*op), ack, at, seq);
             }
             QuorumEvent::Abandoned { op } => self.on_abandoned(op_id(*op)),
             QuorumEvent::LocalQuorumUsed { op, replicas } => {

@@ -288,7 +288,7 @@ impl ClientMetrics {
         let is_batch_refusal = is_refused && self.is_in_conditional_batch(client, &pending, now);
         let is_answered = !outcome.is_failure(pending.kind) || is_batch_refusal;
         if is_answered {
-            self.record_answer(meta, &pending, outcome, common);
+            self.record_answer(meta, op, &pending, outcome, common);
             self.record_answered_retry(&pending, now);
         } else {
             self.failed += 1;
@@ -358,14 +358,18 @@ impl ClientMetrics {
     fn record_answer(
         &mut self,
         meta: EventMeta,
+        op: u32,
         pending: &PendingOp,
         outcome: &Outcome,
         common: &mut CommonMetrics,
     ) {
         let now = meta.at;
+        let missed_sibling =
+            common.missed_sibling.filter(|missed| (missed.client, missed.op) == (meta.node, op));
         let get_stale_since = |found| {
             let PendingOp { key, latest_ack, started_at, .. } = pending;
             self.stale_since(key, found, *latest_ack, *started_at, &common.ledger)
+                .or(missed_sibling.map(|missed| missed.acked_at))
         };
         let missed_write_at = match outcome {
             Outcome::Found(item) => get_stale_since(Some(&**item)),

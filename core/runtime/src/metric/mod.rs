@@ -32,7 +32,7 @@ pub use peaks::Peaks;
 pub use query_result::QueryResult;
 pub use request_latency::RequestLatency;
 pub use series::{Series, SeriesBucket};
-use shardlab_base::NodeId;
+use shardlab_base::{NodeId, Time};
 
 /// State shared by all metric collectors of a cluster.
 #[derive(Clone, Debug, Default)]
@@ -45,10 +45,25 @@ pub struct CommonMetrics {
     /// The items that a replica stores in the trace event being processed. They are compared with
     /// the clients' writes, to notice a duplicate request that undoes a later write.
     pub stored_writes: Vec<shardlab_storage::Item>,
+    /// The lab's finding about a read that is about to complete.
+    pub missed_sibling: Option<MissedSibling>,
     /// Sequence number of the trace event for the latest rebalance.
     pub last_rebalance_seq: Option<u32>,
     /// Sequence number of the trace event at which a key was first lost.
     pub first_lost_seq: Option<u32>,
     /// Sequence number of the trace event at which a key first became unavailable.
     pub first_unavailable_seq: Option<u32>,
+}
+
+/// Reports that a read lacks an acknowledged write which is concurrent with those it returned.
+///
+/// A client's result shows only the newest of a key's concurrent values (its *siblings*), so only
+/// the lab's checker can tell that one of the others is missing.
+#[derive(Clone, Copy, Debug)]
+pub struct MissedSibling {
+    pub client: NodeId,
+    /// The client's own number for the read.
+    pub op: u32,
+    /// When the missing write was acknowledged.
+    pub acked_at: Time,
 }

@@ -68,6 +68,9 @@ impl Monitor<Process> for QuorumMonitor {
         for (key, status) in core::mem::take(&mut self.checker.sibling_changes) {
             common.ledger.set_sibling_status(&key, status, meta.at);
         }
+        if let Some(missed) = self.checker.missed_sibling.take() {
+            common.missed_sibling = Some(missed);
+        }
         if common.ledger.lost() > 0 {
             common.first_lost_seq.get_or_insert(meta.seq);
         }

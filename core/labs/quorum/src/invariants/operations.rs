@@ -175,7 +175,7 @@ impl QuorumChecker {
     }
 
     /// Checks an acknowledgement, and records the obligations that it creates.
-    pub(super) fn on_write_acked(&mut self, op_id: OpId, ack: Acknowledgement, seq: u32) {
+    pub(super) fn on_write_acked(&mut self, op_id: OpId, ack: Acknowledgement, at: Time, seq: u32) {
         let Some(pending) = self.pending.remove(&op_id) else { return };
         let Some(version) = pending.write_version else { return };
         let state = self.key_state(&pending.key);
@@ -206,6 +206,8 @@ impl QuorumChecker {
                 lww: first_attempt.replaces.is_none(),
                 is_delete,
                 copies: ack.disks(),
+                acked_at: at,
+                acked_seq: seq,
                 lost_on: pending.lost_on,
             };
             push_bounded(&mut state.acked_writes, acked);

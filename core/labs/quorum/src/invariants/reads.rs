@@ -22,8 +22,9 @@ use crate::replication::VersionVector;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::NodeId;
+use shardlab_base::{NodeId, Time};
 use shardlab_runtime::client::ScanRows;
+use shardlab_runtime::metric::MissedSibling;
 use shardlab_storage::{Key, Version};
 
 /// A scan that has not completed.
@@ -61,6 +62,25 @@ impl KeyRead<'_> {
         self.versions.contains(&last.version) || (last.is_delete && !self.has_value)
     }
 
+    /// If this get lacks a value that was acknowledged before it began, and that no write has
+    /// replaced, returns the time of that acknowledgement. Quorum sizes play no part, because this
+    /// serves `fresh`, which judges every read.
+    fn missed_sibling_at(&self, state: &KeyState) -> Option<Time> {
+        // Under last write wins there are no siblings. A preloaded key does not know its mode until
+        // it is written, but then has a single value, which the client metrics check themselves.
+        if state.lww {
+            return None;
+        }
+        let acked = state.acked_writes.iter().chain(&state.lost_write);
+        let missed = acked.filter(|write| {
+            !write.is_delete
+                && write.acked_seq < self.started_seq
+                && !state.superseded_dots.covers(write.dot)
+                && !self.versions.contains(&write.version)
+        });
+        missed.map(|write| write.acked_at).min()
+    }
+
     /// Whether the scan found a sibling that hides the write of `version`. A scan that found
     /// nothing may have found a tombstone. Dots break ties between versions, so a tombstone can
     /// also hide a value of the same version.
@@ -95,7 +115,7 @@ impl QuorumChecker {
         copies: u32,
     ) {
         let Some(pending) = self.pending.remove(&op_id) else { return };
-        self.check_read(&KeyRead {
+        let read = KeyRead {
             key: &pending.key,
             versions,
             has_value: live_count > 0,
@@ -105,6 +125,13 @@ impl QuorumChecker {
             quorum: copies.max(pending.required_copies()),
             local_replicas: pending.local_replicas.as_ref(),
             started_seq: pending.started_seq,
+        };
+        self.check_read(&read);
+        let missed_at = self.keys.get(read.key).and_then(|state| read.missed_sibling_at(state));
+        self.missed_sibling = missed_at.map(|acked_at| MissedSibling {
+            client: op_id.client,
+            op: op_id.op,
+            acked_at,
         });
     }
 

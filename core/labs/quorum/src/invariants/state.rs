@@ -74,6 +74,9 @@ pub(super) struct AckedWrite {
     pub(super) is_delete: bool,
     /// The number of copies that the coordinator reported as stored: replicas plus hints.
     pub(super) copies: u32,
+    pub(super) acked_at: Time,
+    /// The trace event of the acknowledgement.
+    pub(super) acked_seq: u32,
     /// Nodes that lost the write and have not recovered it.
     pub(super) lost_on: Vec<NodeId>,
 }
@@ -284,6 +287,8 @@ impl KeyState {
             lww: false,
             is_delete: false,
             copies,
+            acked_at: Time::ZERO,
+            acked_seq: 0,
             lost_on: Vec::new(),
         });
         self.remember(KnownWrite { version, dot, is_delete: false, applied_at: Time::ZERO });
