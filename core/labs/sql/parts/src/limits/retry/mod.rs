@@ -163,6 +163,7 @@ impl Retrier {
             return false;
         }
         self.balance = self.balance.saturating_sub(MILLION);
+        cx.trace(RetryEvent::Granted);
         true
     }
 }

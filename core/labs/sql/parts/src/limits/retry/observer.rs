@@ -1,17 +1,19 @@
 //! Checks that retries stay within their budget and the attempt limit.
 //!
-//! The observer counts the attempts that were sent, without looking at the budget's balance. A
-//! mistake in the part's own accounting therefore cannot hide a violation.
+//! The observer keeps its own account of each node's budget, from the statements that the node has
+//! sent. A mistake in the part's accounting therefore cannot hide a violation.
 //!
 //! For example, under `budget 10%`, a third retry is a violation if fewer than 30 statements have
-//! been sent.
+//! been sent. A long healthy period does not excuse a retry storm either, because a node can save
+//! only `MAX_SAVED_RETRIES`.
 
-use super::{INVARIANT, MILLION, RetrySpec};
+use super::{INVARIANT, MAX_SAVED_RETRIES, MILLION, RetrySpec};
 use crate::{Observation, Observer, Payload, Status, Tables, Verdict};
+use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString};
 use alloc::{format, vec};
-use shardlab_base::Time;
 use shardlab_base::number::{Number, fraction_millionths, pluralize};
+use shardlab_base::{NodeId, Time};
 use shardlab_runtime::lab::EventMeta;
 
 /// A trace event of the retry policy.
@@ -19,6 +21,8 @@ use shardlab_runtime::lab::EventMeta;
 pub(super) enum RetryEvent {
     /// A statement is sent. Its attempts are numbered from 1.
     Attempt(u64),
+    /// A statement will be retried after a pause.
+    Granted,
     /// A statement is not retried, because the budget is spent.
     Denied,
 }
@@ -27,6 +31,7 @@ impl Payload for RetryEvent {
     fn kind(&self) -> &'static str {
         match self {
             Self::Attempt(_) => "attempt",
+            Self::Granted => "retry granted",
             Self::Denied => "retry denied",
         }
     }
@@ -34,18 +39,22 @@ impl Payload for RetryEvent {
     fn describe(&self) -> String {
         match self {
             Self::Attempt(number) => format!("sends attempt {number} of a statement"),
+            Self::Granted => "will retry a statement after a pause".into(),
             Self::Denied => "gives up: the retry budget is spent".into(),
         }
     }
 }
 
-/// Checks `bounded-retries` over the statements of all application nodes together.
+/// Checks `bounded-retries` on all application nodes.
 #[derive(Clone, Debug)]
 pub(super) struct RetryObserver {
     spec: RetrySpec,
     statements: u64,
     retries: u64,
+    granted: u64,
     denied: u64,
+    /// The retries that each node has earned and not spent, in millionths.
+    savings: BTreeMap<NodeId, u64>,
     /// Whether a statement has used the last attempt that the policy allows.
     has_last_attempt: bool,
     violation: Option<Verdict>,
@@ -57,19 +66,45 @@ impl RetryObserver {
             spec,
             statements: 0,
             retries: 0,
+            granted: 0,
             denied: 0,
+            savings: BTreeMap::new(),
             has_last_attempt: false,
             violation: None,
+        }
+    }
+
+    fn on_statement(&mut self, node: NodeId) {
+        self.statements += 1;
+        let saved = self.savings.entry(node).or_default();
+        *saved = (*saved + self.spec.budget.unwrap_or(0)).min(MAX_SAVED_RETRIES * MILLION);
+    }
+
+    /// The budget is charged when a retry is granted, because the pauses reorder the retries.
+    fn on_granted(&mut self, meta: EventMeta) {
+        self.granted += 1;
+        let saved = self.savings.entry(meta.node).or_default();
+        let is_over_budget = self.spec.budget.is_some() && *saved < MILLION;
+        *saved = saved.saturating_sub(MILLION);
+        if is_over_budget {
+            self.report("a node retried although its budget was spent", meta.seq);
         }
     }
 
     fn on_retry(&mut self, attempt: u64, seq: u32) {
         self.retries += 1;
         self.has_last_attempt |= attempt == self.spec.attempts;
-        let is_over_budget =
-            self.spec.budget.is_some_and(|share| self.retries * MILLION > self.statements * share);
-        if self.violation.is_none() && (is_over_budget || attempt > self.spec.attempts) {
-            self.violation = Some(Verdict::Violated(self.summary(), Some(seq)));
+        if attempt > self.spec.attempts {
+            self.report("a statement exceeded the attempt limit", seq);
+        } else if self.retries > self.granted {
+            self.report("a node retried without consulting its budget", seq);
+        }
+    }
+
+    fn report(&mut self, problem: &str, seq: u32) {
+        if self.violation.is_none() {
+            let description = format!("{problem}, after {}", self.summary());
+            self.violation = Some(Verdict::Violated(description, Some(seq)));
         }
     }
 
@@ -83,8 +118,9 @@ impl Observer for RetryObserver {
     fn observe(&mut self, meta: EventMeta, observation: Observation<'_>) {
         let Observation::Own(event) = observation else { return };
         match event.get() {
-            Some(RetryEvent::Attempt(1)) => self.statements += 1,
+            Some(RetryEvent::Attempt(1)) => self.on_statement(meta.node),
             Some(RetryEvent::Attempt(number)) => self.on_retry(*number, meta.seq),
+            Some(RetryEvent::Granted) => self.on_granted(meta),
             Some(RetryEvent::Denied) => self.denied += 1,
             None => {}
         }
