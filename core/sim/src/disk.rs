@@ -80,6 +80,8 @@ pub struct Disk {
     /// The end of the last queued transfer.
     busy_until: Time,
     last_write: WriteTiming,
+    /// When the latest write was queued.
+    last_write_queued_at: Time,
     /// The time at which each of the `sync_depth` sync slots becomes free.
     sync_slots: Vec<Time>,
     /// The latest sync, which another write can join as long as it has not started.
@@ -101,6 +103,7 @@ impl Disk {
             profile,
             busy_until: Time::ZERO,
             last_write,
+            last_write_queued_at: Time::ZERO,
             sync_slots: Vec::new(),
             last_sync: None,
             pending_acks: VecDeque::new(),
@@ -153,6 +156,7 @@ impl Disk {
             acked_at: timing.acked_at.max(self.last_write.acked_at),
             durable_at: timing.durable_at.max(self.last_write.durable_at),
         };
+        self.last_write_queued_at = now;
         while self.pending_acks.front().is_some_and(|due| *due <= now) {
             self.pending_acks.pop_front();
         }
@@ -193,6 +197,12 @@ impl Disk {
         self.last_write.acked_at
     }
 
+    /// The time that the latest write takes, or took, to be acknowledged, including its wait.
+    #[must_use]
+    pub fn write_latency(&self) -> Duration {
+        self.last_write.acked_at.since(self.last_write_queued_at)
+    }
+
     /// Discards queued work on power loss.
     pub fn power_off(&mut self, now: Time) {
         self.busy_until = now;
@@ -200,6 +210,7 @@ impl Disk {
         self.pending_acks.clear();
         self.last_sync = None;
         self.last_write = WriteTiming { acked_at: now, durable_at: now };
+        self.last_write_queued_at = now;
     }
 }
 

@@ -218,6 +218,12 @@ impl<M: Machine> World<M> {
         Some(durable)
     }
 
+    /// See [`Disk::write_latency`].
+    #[must_use]
+    pub fn disk_write_latency(&self, node: NodeId) -> Duration {
+        self.nodes.get(node.index()).map_or(Duration::ZERO, |slot| slot.disk.write_latency())
+    }
+
     #[must_use]
     pub fn disk_peak_queue_len(&self, node: NodeId) -> Option<u32> {
         self.nodes.get(node.index()).map(|slot| slot.disk.peak_queue_len())

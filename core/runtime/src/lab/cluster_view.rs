@@ -187,6 +187,12 @@ impl<'w, L: Lab> ClusterView<'w, L> {
     pub fn disk(&self, node: NodeId) -> DiskProfile {
         self.world.disk(node)
     }
+
+    /// The time that the node's latest disk write takes, or took, to be acknowledged.
+    #[must_use]
+    pub fn disk_write_latency(&self, node: NodeId) -> shardlab_base::Duration {
+        self.world.disk_write_latency(node)
+    }
 }
 
 /// A cluster's nodes with its settings and metrics.

@@ -360,7 +360,7 @@ impl CleanupChecker {
 /// The `suspects` that would not end even if the run went on.
 ///
 /// A busy cluster exhausts the lookahead within seconds. That is long enough for a recovery, but a
-/// slow disk may not have finished its sync by then, so no work is known to be stuck in that case.
+/// slow disk may not have finished its write by then, so no work is known to be stuck in that case.
 fn stuck_work(
     mut suspects: BTreeSet<Work>,
     state: &FinalState,
@@ -380,16 +380,16 @@ fn stuck_work(
             break;
         }
     }
-    if lookahead.is_exhausted() && has_slow_disk(config, cluster) {
+    if lookahead.is_exhausted() && has_slow_disk(config, &lookahead.cluster()) {
         suspects.clear();
     }
     suspects
 }
 
-/// Whether some disk takes so long to sync that the work behind it seems to stand still.
+/// Whether some disk takes so long to write that the work behind it seems to stand still.
 fn has_slow_disk(config: &ClusterConfig, cluster: &ClusterView<'_, Process>) -> bool {
     let active_time = config.ticks(ACTIVE_TICKS);
-    cluster.nodes().any(|node| cluster.disk(node).sync_latency.median() > active_time)
+    cluster.nodes().any(|node| cluster.disk_write_latency(node) > active_time)
 }
 
 /// The longest that a healthy cluster takes to notice and resolve abandoned work: the gateway's

@@ -166,6 +166,13 @@ impl CommitChecker {
         if record.outcome == outcome {
             return Ok(record);
         }
+        // A shard that aborts a committed transaction discards writes that nobody has seen.
+        let is_abort_by_shard =
+            |outcome, witness: Option<usize>| outcome == Outcome::Aborted && witness.is_some();
+        if is_abort_by_shard(record.outcome, record.witness) || is_abort_by_shard(outcome, witness)
+        {
+            self.damaged_tables.insert(UNKNOWN_TABLE.into());
+        }
         let (first, second) =
             (describe(record.outcome, record.witness), describe(outcome, witness));
         Err(format!("transaction {txn} {first}, but {second}"))

@@ -297,7 +297,10 @@ fn to_parent_key(
 fn extends(old: &TableVersions, table: &Table, rows: &Rows) -> bool {
     let width = old.table.columns.len();
     let has_same_type = |(old, new): (&Column, &Column)| {
-        old.data_type == new.data_type && old.refinement == new.refinement
+        // Renaming a user type or adding a value to an enum changes no row.
+        let type_id = |column: &Column| column.refinement.user_type().map(|user_type| user_type.id);
+        let is_same_user_type = type_id(old).is_some() && type_id(old) == type_id(new);
+        old.data_type == new.data_type && (old.refinement == new.refinement || is_same_user_type)
     };
     let is_kept = |(row_id, row): (i64, &Row)| {
         rows.get(&row_id).is_some_and(|new| new.get(..width) == row.get(..width))

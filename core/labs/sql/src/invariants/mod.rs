@@ -9,6 +9,7 @@
 //!   multi-version copy of the tables, which `schema_change` carries over each ALTER TABLE.
 //! - `prepared` matches the outcomes of prepared transactions with their clients' decisions.
 //! - `row_locks` finds writes to rows that another transaction had locked, such as lost updates.
+//! - `refused_writes` finds commits that lack a write which a shard had refused.
 //! - `results` replays scripted statements on a `reference` database loaded from that copy.
 //! - `audit` compares the copy with the `final_state` of the shards at the end of the run.
 //! - `cleanup` decides whether the work that is `unfinished` in that state is stuck.
@@ -45,6 +46,7 @@ mod logs;
 mod ordering;
 mod prepared;
 mod reference;
+mod refused_writes;
 mod replay;
 mod results;
 mod rounding;
@@ -78,6 +80,7 @@ use early_acks::EarlyAcks;
 use final_state::FinalState;
 use logs::Logs;
 use prepared::PreparedChecker;
+use refused_writes::RefusedWrites;
 use results::ResultChecker;
 use row_locks::RowLockChecker;
 use schema_change::SchemaChange;
@@ -144,6 +147,7 @@ pub struct Checkers {
     commits: CommitChecker,
     prepared: PreparedChecker,
     row_locks: RowLockChecker,
+    refused_writes: RefusedWrites,
     results: ResultChecker,
     workload: TrafficChecker,
     audit_scopes: AuditScopes,
@@ -353,6 +357,7 @@ impl Checkers {
             self.results.on_commit(change.timestamp);
         }
         self.row_locks.on_applied(meta.seq, applied);
+        self.refused_writes.on_applied(applied);
         let is_workload = ClientId::serves_workload(&txn.client);
         let writer = if is_workload { Writer::Workload } else { Writer::Other(&txn.client) };
         for change in
@@ -498,7 +503,7 @@ impl Monitor<Process> for Checkers {
         settled.settle(&mut copies);
 
         // Compare the shards with the history, and look for losses that the rows do not show.
-        let kept_writes = self.logs.check_writes(&settled);
+        let kept_writes = self.logs.check_writes(&settled).and(self.refused_writes.check(&settled));
         if kept_writes.is_err() {
             settled.damaged_tables.insert(String::from(commits::UNKNOWN_TABLE));
         }
@@ -511,7 +516,7 @@ impl Monitor<Process> for Checkers {
 
         // Run the checks that needed the outcome of every transaction.
         let mut violations = core::mem::take(&mut settled.violations);
-        self.row_locks.check(&settled, &mut violations);
+        self.row_locks.check(&settled, &mut violations, &mut audit.damaged_tables);
         self.results.finish(&settled);
         let tables = FinalTables {
             history: &settled.history,

@@ -16,9 +16,10 @@
 use super::Violations;
 use super::commits::CommitChecker;
 use crate::service::AppliedCall;
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::rc::Rc;
+use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_sql::shard::{Change, RowLock};
 use shardlab_sql::txn::{SeqSet, Timestamp, TxnId};
@@ -119,8 +120,14 @@ impl RowLockChecker {
     }
 
     /// Reports each transaction that committed after one of its locks was broken. The outcome comes
-    /// from `commits`, because a shard that holds only locks may never learn it.
-    pub(super) fn check(&self, commits: &CommitChecker, violations: &mut Violations) {
+    /// from `commits`, because a shard that holds only locks may never learn it. One of the two
+    /// transactions may have erased the other's update, so the table joins `damaged_tables`.
+    pub(super) fn check(
+        &self,
+        commits: &CommitChecker,
+        violations: &mut Violations,
+        damaged_tables: &mut BTreeSet<String>,
+    ) {
         for (holder, broken_locks) in &self.broken {
             let Some(committed_at) = commits.commit_timestamp(*holder) else { continue };
             let first = broken_locks.iter().find(|broken| broken.written_at < committed_at);
@@ -131,6 +138,7 @@ impl RowLockChecker {
                      write row {row_id} of {table}, which it had locked"
                 );
                 violations.record(Some(*event), Err(description));
+                damaged_tables.insert(String::from(&**table));
             }
         }
     }
