@@ -22,10 +22,10 @@ fn padding_and_json_count_toward_memory_limits() {
     let mut client = server.connect();
     client.run("create table wide (c char(10000000), a char(10000000)[], j jsonb)");
     client.run("insert into wide (c, j) values ('x', to_jsonb(repeat('x', 1000000)))");
-    assert_eq!(client.run("update wide set a = array_fill('x'::text, array[9])"), "54000, idle");
+    assert_eq!(client.run("update wide set a = array_fill('x'::text, array[9])"), "53200, idle");
     assert_eq!(
         client.run("select length(row(c, c, c, c, c, c, c)::text) from wide"),
-        "54000, idle"
+        "53200, idle"
     );
     let rows = "from wide, generate_series(1, 50000) i";
     assert_eq!(client.run(&format!("select j || to_jsonb(i) {rows}")), "53200, idle");

@@ -37,7 +37,7 @@ pub(crate) fn tokenize(text: &str, dialect: Dialect) -> SqlResult<Vec<Token>> {
             text.len(),
             limits::MAX_SQL_BYTES
         );
-        return Err(SqlError::new(SqlState::ProgramLimitExceeded, message));
+        return Err(SqlError::new(SqlState::OutOfMemory, message));
     }
     let syntax = Syntax::from(dialect);
     let estimated_bytes_per_token = 4;

@@ -24,6 +24,11 @@ fn repeated(template: &str, count: usize) -> String {
     copies.collect::<Vec<_>>().join(", ")
 }
 
+/// The error of `sql` under the default limits.
+fn error_state(sql: &str) -> Option<SqlState> {
+    Cluster::new(Settings::default()).run(sql).err().map(|error| error.state)
+}
+
 /// Statements that need far more than `LIMIT`, each in a different place.
 fn greedy_statements() -> Vec<String> {
     let many = "generate_series(1, 1000000) i";
@@ -218,7 +223,7 @@ fn a_filter_that_is_too_large_to_copy_stays_above_a_union() {
 }
 
 #[test]
-fn one_call_stops_at_its_limit_on_size_or_work() {
+fn one_call_stops_at_its_limit_on_size() {
     let long_name = "c".repeat(100_000);
     for sql in [
         // The last item is invalid, so a conversion that reaches it reports a different error.
@@ -231,11 +236,37 @@ fn one_call_stops_at_its_limit_on_size_or_work() {
         &format!("select to_json(array_fill(q, array[100000])) from (select 1 as {long_name}) q"),
         "select json_array_elements(('[' || repeat('1,', 2000000) || '1]')::json)",
         "select to_char(1, repeat(',', 5000))",
+    ] {
+        assert_eq!(error_state(sql), Some(SqlState::OutOfMemory), "{sql:.150}");
+    }
+}
+
+#[test]
+fn a_value_exceeds_a_program_limit_only_if_it_does_in_postgres() {
+    // PostgreSQL 15 accepts the first size, and reports 54000 for the second.
+    for (call, accepted, refused) in [
+        ("repeat('x', #)", 1_073_741_819, 1_073_741_820),
+        ("lpad('x', #)", 268_435_454, 268_435_455),
+        ("rpad('x', #)", 268_435_454, 268_435_455),
+        ("format('%#s', 'x')", 20_000_000, 2_000_000_000),
+        ("replace(repeat('x', 100000), 'x', repeat('y', #))", 200, 100_000),
+        ("array_fill(true, array[#])", 134_217_727, 134_217_728),
+        ("array_fill(true, array[#])", 3_000_000, -1),
+    ] {
+        let state =
+            |size: i32| error_state(&format!("select {}", call.replace('#', &size.to_string())));
+        assert_eq!(state(accepted), Some(SqlState::OutOfMemory), "{call}");
+        assert_eq!(state(refused), Some(SqlState::ProgramLimitExceeded), "{call}");
+    }
+}
+
+#[test]
+fn one_call_stops_at_its_limit_on_work() {
+    for sql in [
         "select repeat('a', 900000) like '%' || repeat('a_', 100000) || 'b%'",
         "select repeat('a', 900000) like any (array_fill('b%'::text, array[1000]))",
     ] {
-        let state = Cluster::new(Settings::default()).run(sql).err().map(|error| error.state);
-        assert_eq!(state, Some(SqlState::ProgramLimitExceeded), "{sql:.150}");
+        assert_eq!(error_state(sql), Some(SqlState::ProgramLimitExceeded), "{sql:.150}");
     }
 }
 

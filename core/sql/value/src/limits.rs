@@ -1,6 +1,16 @@
 //! The resource limits of the whole SQL engine. SQL can come from a stranger's link, so no
 //! statement may exhaust the stack, the memory or the time of its host. A statement that exceeds a
 //! limit fails with an error that states the limit.
+//!
+//! Our limits on the size of one value are far lower than PostgreSQL's, and exist only to save
+//! memory. Exceeding one is therefore SQLSTATE 53200, like exceeding the memory budget. SQLSTATE
+//! 54000 is for a value that is already known to be too large for PostgreSQL as well.
+
+/// The longest string in PostgreSQL: its largest allocation, less a header of four bytes.
+pub const POSTGRES_MAX_TEXT_BYTES: usize = (1 << 30) - 1 - 4;
+
+/// The longest array in PostgreSQL, where it is called `MaxArraySize`.
+pub const POSTGRES_MAX_ARRAY_ELEMENTS: usize = (1 << 27) - 1;
 
 /// Length of one SQL text, which may hold several statements.
 pub const MAX_SQL_BYTES: usize = 16 << 20;

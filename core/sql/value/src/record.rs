@@ -73,7 +73,7 @@ pub(crate) fn check_composite_size(bytes: u64) -> SqlResult<()> {
         return Ok(());
     }
     let message = format!("array or record exceeds {} bytes", limits::MAX_COMPOSITE_BYTES);
-    Err(SqlError::new(SqlState::ProgramLimitExceeded, message))
+    Err(SqlError::new(SqlState::OutOfMemory, message))
 }
 
 /// A field as it appears between the parentheses. NULL is empty, so an empty string needs quotes.

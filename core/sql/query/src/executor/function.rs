@@ -132,8 +132,9 @@ fn trim<'t>(function: Function, mut text: &'t str, chars: &str) -> &'t str {
 
 fn replace(text: String, from: &str, to: &str) -> SqlResult<Value> {
     let count = if from.is_empty() { 0 } else { text.matches(from).count() };
-    // Check a bound on the result's length before allocating it.
-    check_length(count.saturating_mul(to.len()).saturating_add(text.len()))?;
+    // Check the result's length before allocating it.
+    let kept_bytes = text.len() - count * from.len();
+    check_length(count.saturating_mul(to.len()).saturating_add(kept_bytes))?;
     let result = if count == 0 { text } else { text.replace(from, to) };
     Ok(Value::Text(result.into()))
 }

@@ -255,7 +255,8 @@ fn fill(args: &[Value]) -> SqlResult<Value> {
     let mut dimensions = Vec::new();
     for pos in 0..counts.len() {
         // As in PostgreSQL, a negative length is reported as too large.
-        let count = usize::try_from(counts.int(pos)?).unwrap_or(limits::MAX_ARRAY_ELEMENTS + 1);
+        let count =
+            usize::try_from(counts.int(pos)?).unwrap_or(limits::POSTGRES_MAX_ARRAY_ELEMENTS + 1);
         dimensions
             .push(Dimension::new(lower_bounds.map_or(Ok(1), |bounds| bounds.int(pos))?, count));
     }
@@ -287,7 +288,7 @@ fn join(args: &[Value]) -> SqlResult<Value> {
     let added_per_element = (delimiter.len() + null_text.map_or(0, str::len)) as u64;
     if added_per_element * array.elements.len() as u64 > limits::MAX_COMPOSITE_BYTES {
         let message = format!("joined array exceeds {} bytes", limits::MAX_COMPOSITE_BYTES);
-        return Err(SqlError::new(SqlState::ProgramLimitExceeded, message));
+        return Err(SqlError::new(SqlState::OutOfMemory, message));
     }
     let texts = array.elements.iter().filter_map(|element| match element {
         Value::Null => null_text.map(Into::into),

@@ -45,7 +45,7 @@ use core::cell::RefCell;
 use core::fmt;
 use shardlab_base::Rng;
 use shardlab_sql_value::error::unsupported;
-use shardlab_sql_value::limits::MAX_TEXT_BYTES;
+use shardlab_sql_value::limits::{MAX_TEXT_BYTES, POSTGRES_MAX_TEXT_BYTES};
 use shardlab_sql_value::memory::{MemoryBudget, row_bytes};
 use shardlab_sql_value::{Dialect, SqlError, SqlResult, SqlState, Type, Value};
 
@@ -315,7 +315,10 @@ fn invalid_parameter(message: impl Into<String>) -> SqlError {
 pub(crate) fn check_length(bytes: usize) -> SqlResult<()> {
     if bytes > MAX_TEXT_BYTES {
         let message = format!("string length exceeds the maximum of {MAX_TEXT_BYTES} bytes");
-        return Err(SqlError::new(SqlState::ProgramLimitExceeded, message));
+        let fits_postgres = bytes <= POSTGRES_MAX_TEXT_BYTES;
+        let state =
+            if fits_postgres { SqlState::OutOfMemory } else { SqlState::ProgramLimitExceeded };
+        return Err(SqlError::new(state, message));
     }
     Ok(())
 }

@@ -106,7 +106,7 @@ impl Template {
     fn parse(source: &str) -> SqlResult<Self> {
         if source.len() > MAX_TEMPLATE_BYTES {
             let message = format!("format is longer than {MAX_TEMPLATE_BYTES} bytes");
-            return Err(SqlError::new(SqlState::ProgramLimitExceeded, message));
+            return Err(SqlError::new(SqlState::OutOfMemory, message));
         }
         let mut template = Self::default();
         let mut chars = source.chars();

@@ -10,6 +10,7 @@ use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
 use core::ops::Range;
+use shardlab_sql_value::limits::POSTGRES_MAX_TEXT_BYTES;
 use shardlab_sql_value::{
     SqlError, SqlResult, SqlState, Type, Value, check_integer_range, checked_like,
 };
@@ -130,6 +131,10 @@ struct Padded<'a> {
 /// Takes a string, a width and an optional fill, which is repeated as often as necessary.
 fn pad(args: &[Value]) -> SqlResult<Padded<'_>> {
     let width = args.int(1)?.max(0);
+    // PostgreSQL reserves the longest encoding for each character, so its limit is lower here.
+    if width as usize > POSTGRES_MAX_TEXT_BYTES / char::MAX.len_utf8() {
+        return Err(SqlError::new(SqlState::ProgramLimitExceeded, "requested length too large"));
+    }
     check_length(width as usize)?;
     let (kept, _) = split(args.text(0)?, width);
     let fill = args.text(2).unwrap_or(" ").chars().cycle();

@@ -25,12 +25,15 @@ fn constant_arrays_route_to_one_shard() {
 #[test]
 fn arrays_and_records_cannot_grow_without_bound() {
     let mut cluster = Cluster::new(Settings::default());
-    for sql in [
-        "SELECT array_fill(0, '{100000,100000}')",
-        "SELECT '{{{{{{{1}}}}}}}'::int[]",
-        "WITH RECURSIVE r (x) AS (SELECT ROW(1) UNION ALL SELECT ROW(x) FROM r) SELECT x FROM r",
+    for (sql, state) in [
+        ("SELECT array_fill(0, '{100000,100000}')", SqlState::ProgramLimitExceeded),
+        ("SELECT '{{{{{{{1}}}}}}}'::int[]", SqlState::ProgramLimitExceeded),
+        (
+            "WITH RECURSIVE r (x) AS (SELECT ROW(1) UNION ALL SELECT ROW(x) FROM r) SELECT x FROM r",
+            SqlState::OutOfMemory,
+        ),
     ] {
         let error = try_query_rows(&mut cluster, sql).unwrap_err();
-        assert_eq!(error.state, SqlState::ProgramLimitExceeded, "{sql}");
+        assert_eq!(error.state, state, "{sql}");
     }
 }

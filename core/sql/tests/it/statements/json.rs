@@ -11,7 +11,7 @@ fn documents_cannot_grow_without_bound() {
     let large = format!("[\"{}\"]", "x".repeat(100_000));
     for (seed, step, state) in [
         ("[]", "jsonb_set('[]', '{0}', j)", SqlState::StatementTooComplex),
-        (&large, "j || j", SqlState::ProgramLimitExceeded),
+        (&large, "j || j", SqlState::OutOfMemory),
     ] {
         let sql = format!(
             "with recursive r (j) as (select '{seed}'::jsonb union all select {step} from r)

@@ -61,7 +61,9 @@ pub fn check_element_count(count: usize) -> SqlResult<()> {
         return Ok(());
     }
     let message = format!("array has more than {} elements", limits::MAX_ARRAY_ELEMENTS);
-    Err(SqlError::new(SqlState::ProgramLimitExceeded, message))
+    let fits_postgres = count <= limits::POSTGRES_MAX_ARRAY_ELEMENTS;
+    let state = if fits_postgres { SqlState::OutOfMemory } else { SqlState::ProgramLimitExceeded };
+    Err(SqlError::new(state, message))
 }
 
 /// The number of elements of an array with these dimensions. Fails if they exceed a limit.
@@ -71,10 +73,10 @@ pub fn element_count(dimensions: &[Dimension]) -> SqlResult<usize> {
     if dimensions.len() > MAX_DIMENSIONS {
         return Err(too_many_dimensions());
     }
-    check_element_count(count)?;
     if dimensions.iter().any(|dimension| dimension.upper >= i64::from(i32::MAX)) {
         return Err(SqlError::new(SqlState::ProgramLimitExceeded, "array bound is too large"));
     }
+    check_element_count(count)?;
     Ok(if dimensions.is_empty() { 0 } else { count })
 }
 

@@ -51,7 +51,7 @@ pub(super) enum Item {
 pub(super) fn parse_template(mut text: &str) -> SqlResult<Vec<Item>> {
     if text.len() > limits::MAX_TEMPLATE_BYTES {
         let message = format!("format is longer than {} bytes", limits::MAX_TEMPLATE_BYTES);
-        return Err(SqlError::new(SqlState::ProgramLimitExceeded, message));
+        return Err(SqlError::new(SqlState::OutOfMemory, message));
     }
     let (mut items, mut is_quoted) = (Vec::new(), false);
     loop {

@@ -58,7 +58,7 @@ pub fn check_size(bytes: u64) -> SqlResult<()> {
         return Ok(());
     }
     let message = format!("JSON size exceeds the maximum of {} bytes", limits::MAX_JSON_BYTES);
-    Err(SqlError::new(SqlState::ProgramLimitExceeded, message))
+    Err(SqlError::new(SqlState::OutOfMemory, message))
 }
 
 impl Json {

@@ -178,7 +178,7 @@ fn path_text(args: &[Value]) -> SqlResult<Value> {
 fn expand<C, T>(children: &[C], convert: impl Fn(&C) -> T) -> SqlResult<Vec<T>> {
     if children.len() > MAX_ARRAY_ELEMENTS {
         let message = format!("cannot expand JSON into more than {MAX_ARRAY_ELEMENTS} values");
-        return Err(SqlError::new(SqlState::ProgramLimitExceeded, message));
+        return Err(SqlError::new(SqlState::OutOfMemory, message));
     }
     Ok(children.iter().map(convert).collect())
 }
