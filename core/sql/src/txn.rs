@@ -10,6 +10,8 @@ use alloc::vec::Vec;
 use core::ops::Range;
 use shardlab_sql_query::Settings;
 use shardlab_sql_query::catalog::TableColumn;
+use shardlab_sql_query::executor::ResourceMeter;
+use shardlab_sql_value::memory::MemoryBudget;
 use shardlab_sql_value::{SqlError, SqlState};
 
 pub use shardlab_sql_value::logical_time::Timestamp;
@@ -90,7 +92,17 @@ pub struct TxnContext {
     pub named_columns: Vec<TableColumn>,
     /// The number of shard requests in the round. Their results share the statement's memory.
     pub fan_out: usize,
+    /// The memory that the statement's plan takes, which a shard cannot use to execute it.
+    pub plan_bytes: u64,
     pub settings: Settings,
+}
+
+impl TxnContext {
+    /// A meter for a shard's part of the statement, with the plan already charged.
+    pub(crate) fn meter(&self) -> ResourceMeter {
+        let limit = self.settings.memory_limit;
+        self.settings.meter_within(&MemoryBudget::with_used(limit, self.plan_bytes))
+    }
 }
 
 /// The transactions that may still be running. Any other is finished or abandoned.

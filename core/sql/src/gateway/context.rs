@@ -9,6 +9,8 @@ use super::connections::session::Session;
 use crate::metadata::GatewayReport;
 use shardlab_sql_query::Settings;
 use shardlab_sql_query::bind::Binder;
+use shardlab_sql_value::SqlResult;
+use shardlab_sql_value::memory::MemoryBudget;
 
 /// A gateway together with its executing session. A context lasts for one step of a job, so
 /// anything that a later step needs belongs in the session or in the `JobState`.
@@ -29,9 +31,16 @@ impl<'g> SessionContext<'g> {
         self.session.settings(self.gateway.settings)
     }
 
-    /// A binder for the gateway's working copy of the catalog.
+    /// A binder for the gateway's working copy of the catalog. Whatever it binds stays charged to
+    /// the statement.
     pub(super) fn binder(&self) -> Binder<'_> {
-        Binder::new(&self.gateway.catalog, &self.settings())
+        Binder::new(&self.gateway.catalog, &self.settings()).charging(&self.session.memory)
+    }
+
+    /// Gives the session a new memory budget, of which only its open cursors take a part.
+    pub(super) fn reset_memory(&mut self) -> SqlResult<()> {
+        self.session.memory = MemoryBudget::new(self.gateway.settings.memory_limit);
+        self.session.memory.charge(self.session.txn.cursors.memory_bytes())
     }
 
     /// The gateway's report of its running transactions, including this session's.

@@ -409,7 +409,12 @@ impl Job {
             matches!(metadata[..], [.., MetadataRequest::CancelSchemaChange]);
         self.awaited_shards = shards.iter().map(|(shard, _)| *shard).collect();
         self.traffic.record_requests(&shards);
-        let context = TxnContext { fan_out: shards.len(), ..cx.txn_context() };
+        let plan_bytes = match &self.state {
+            JobState::Read(read, _) => read.distributed_plan().size_bytes,
+            JobState::Pushdown(pushdown) => pushdown.plan_bytes(),
+            _ => 0,
+        };
+        let context = TxnContext { fan_out: shards.len(), plan_bytes, ..cx.txn_context() };
         JobStep::Send(Round { context, shards, metadata, sent_after: cx.gateway.now })
     }
 

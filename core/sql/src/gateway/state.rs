@@ -32,7 +32,6 @@ use alloc::vec::Vec;
 use shardlab_sql_syntax::ast::CteBody;
 use shardlab_sql_syntax::cursor::CursorCommand;
 use shardlab_sql_syntax::statement::{SessionCommand, Statement};
-use shardlab_sql_value::memory::MemoryBudget;
 use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState};
 
 /// Requests sent in parallel, each with its destination shard.
@@ -113,8 +112,7 @@ impl SessionContext<'_> {
         may_skip_oracle: bool,
     ) -> SqlResult<JobState> {
         self.session.expire_local_variables();
-        self.session.memory = MemoryBudget::new(self.gateway.settings.memory_limit);
-        self.session.memory.charge(self.session.txn.cursors.memory_bytes())?;
+        self.reset_memory()?;
         self.session.footprint.start_statement(self.session.txn.in_block);
         if !self.session.txn.in_block {
             self.session.txn.modes.level = self.session.variables.default_isolation();

@@ -177,7 +177,7 @@ impl ShardStore {
         modification: &Modification,
         effects: &mut Effects,
     ) -> SqlResult<Vec<Row>> {
-        let meter = context.settings.meter();
+        let meter = context.meter();
         let ShardResponse::Rows(mut rows) =
             self.run(context, &modification.fragment, &[], &meter)?
         else {

@@ -51,7 +51,7 @@ impl ShardStore {
     /// Serves a read for which `must_wait` is false. Only caches are modified.
     pub fn read(&mut self, context: &TxnContext, request: &ShardRequest) -> ServedRead {
         let context = &*self.resolve_snapshot(context);
-        let meter = context.settings.meter();
+        let meter = context.meter();
         let response = self.check_context(context, request).and_then(|()| match request {
             ShardRequest::Run { fragment, inputs, .. } => {
                 self.check_columns(&context.named_columns, request)?;
@@ -107,7 +107,7 @@ impl ShardStore {
             _ => return None,
         };
         self.check_context(context, request).ok()?;
-        let meter = context.settings.meter().with_scan_log();
+        let meter = context.meter().with_scan_log();
         self.run(context, fragment, inputs, &meter).ok()?;
         Some(meter.into_scan_log())
     }
@@ -201,7 +201,8 @@ impl ShardStore {
         let for_stored_rows: u64 = stored
             .map(|partition| 2 * partition.bytes + BYTES_PER_STORED_ROW * partition.len() as u64)
             .sum();
-        MemoryBudget::new(limit.min(share.saturating_add(for_stored_rows)))
+        let allowance = share.saturating_add(for_stored_rows).saturating_add(context.plan_bytes);
+        MemoryBudget::with_used(limit.min(allowance), context.plan_bytes)
     }
 
     /// Builds the column vectors that a fragment scans. Tables with an overlay are scanned by row.

@@ -209,6 +209,93 @@ fn a_short_statement_with_a_huge_plan_fails() {
 }
 
 #[test]
+fn a_plan_and_its_execution_share_one_budget() {
+    // The plan holds the constant and execution holds the rows. Either fits, but not both.
+    let constant = "x".repeat(1_200_000);
+    for template in [
+        // The rows are at the gateway.
+        "select repeat('x', ROWS + i) from generate_series(1, 100) i where i::text not in (PLAN)",
+        // The rows never leave the shard.
+        "select count(distinct repeat('x', ROWS / 3 + a)) from t where a <= 100 and b not in (PLAN)",
+        "update t set b = repeat('x', ROWS + a) where a <= 100 and b not in (PLAN)",
+        // RETURNING is bound long before it runs.
+        "insert into t select -i, repeat('x', ROWS / 2 + i) from generate_series(1, 100) i
+         returning b in (PLAN)",
+    ] {
+        let state = |plan: &str, row_bytes: &str| {
+            let sql = template.replace("ROWS", row_bytes).replace("PLAN", plan);
+            small_cluster(1).run(&sql).err().map(|error| error.state)
+        };
+        let large_plan = format!("'a{constant}', 'b{constant}'");
+        assert_eq!(state("'a'", "18000"), None, "{template}");
+        assert_eq!(state(&large_plan, "1"), None, "{template}");
+        assert_eq!(state(&large_plan, "18000"), Some(SqlState::OutOfMemory), "{template}");
+    }
+}
+
+#[test]
+fn a_small_logical_plan_with_a_huge_distributed_plan_fails() {
+    let (columns, list) = (repeated("c#", 30), repeated("#", 3_000));
+    let equalities = repeated("c# = 1", 29).replace(',', " and");
+    let union = |table: &str| vec![format!("select a from {table}"); 400].join(" union all ");
+    let mut cluster = small_cluster(64);
+    reply(
+        &mut cluster,
+        &format!(
+            "create table wide ({});
+             create index on wide ({columns});
+             create table ranged (a int) shard by range (a) at ({list})",
+            repeated("c# int", 30)
+        ),
+    );
+    let subqueries = repeated("(select #)", 2_500);
+    // In each pair, the logical plans have about the same size.
+    for (small, huge) in [
+        // Each range of the index repeats the equalities.
+        (
+            format!("select 1 from wide where c1 in ({list})"),
+            format!("select 1 from wide where {equalities} and c30 in ({list})"),
+        ),
+        // Each shard's request lists the result of each subquery.
+        (
+            format!("select 1 from t where a = 1 and length(b) in ({subqueries})"),
+            format!("select 1 from t where length(b) in ({subqueries})"),
+        ),
+        // Each scan copies the split points.
+        (union("t where a = 1"), union("ranged where a = 1")),
+    ] {
+        reply(&mut cluster, &format!("explain {small}"));
+        let state = cluster.run(&format!("explain {huge}")).err().map(|error| error.state);
+        assert_eq!(state, Some(SqlState::OutOfMemory), "{huge:.150}");
+    }
+}
+
+#[test]
+fn the_constraints_of_a_table_share_one_budget() {
+    let row = format!("({})", repeated("a", 50));
+    let state = |count| {
+        let checks = repeated(&format!("check ({row} < {row})"), count);
+        let sql = format!("create table u (a int, {checks})");
+        small_cluster(1).run(&sql).err().map(|error| error.state)
+    };
+    assert_eq!(state(1), None);
+    assert_eq!(state(100), Some(SqlState::OutOfMemory));
+}
+
+#[test]
+fn a_plan_that_is_discarded_returns_to_the_budget() {
+    let mut cluster = small_cluster(2);
+    let constant = "x".repeat(500_000);
+    // The main statement is planned again after each of the CTEs.
+    let ctes = repeated("d# as (delete from t where a = # returning a)", 20);
+    let ids = repeated("(select a from d#)", 20);
+    let sql = format!(
+        "with {ctes} update t set b = 'w' where a - 20 in ({ids}) returning b = '{constant}'"
+    );
+    assert_eq!(reply(&mut cluster, &sql).rows.len(), 20);
+}
+
+#[test]
 fn a_filter_that_is_too_large_to_copy_stays_above_a_union() {
     let mut cluster = small_cluster(2);
     let union = ["select a from t"; 200].join(" union all ");

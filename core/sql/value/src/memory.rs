@@ -6,6 +6,7 @@
 //! everything whose size a statement controls is charged to one budget, and the statement fails
 //! with SQLSTATE 53200 once the budget is spent:
 //!
+//! - the plan, from binding until its query ends;
 //! - the rows that operators keep, such as the input of a sort or the groups of an aggregate;
 //! - long values that expressions compute, for as long as something refers to them;
 //! - the results of the plan's stages and of open cursors;
@@ -49,12 +50,24 @@ impl Default for MemoryBudget {
 impl MemoryBudget {
     #[must_use]
     pub fn new(limit: u64) -> Self {
-        Self { limit, used: Cell::new(0) }
+        Self::with_used(limit, 0)
+    }
+
+    /// A budget to which `used` bytes are already charged.
+    #[must_use]
+    pub fn with_used(limit: u64, used: u64) -> Self {
+        Self { limit, used: Cell::new(used) }
     }
 
     #[must_use]
     pub fn used(&self) -> u64 {
         self.used.get()
+    }
+
+    /// The bytes that can still be charged.
+    #[must_use]
+    pub fn available(&self) -> u64 {
+        self.limit.saturating_sub(self.used())
     }
 
     /// Fails unless `bytes` more would fit. Nothing is charged.

@@ -12,6 +12,7 @@ use super::{Binder, Scope};
 use crate::catalog::Table;
 use crate::executor::PhysicalExpr;
 use crate::optimizer::compile_scalar;
+use crate::plan::size::{columns_bytes, expr_bytes};
 use crate::plan::{
     ColumnId, ColumnInfo, ColumnSet, Expr as BoundExpr, LogicalOp, LogicalPlan, PlanExpr,
 };
@@ -58,6 +59,12 @@ impl RowProjection {
         let reads_earlier_target =
             |index: usize| ColumnSet::from_expr(&self.exprs[index]).contains_any(&targets[..index]);
         (0..targets.len()).any(reads_earlier_target)
+    }
+
+    /// The memory that the projection takes (see `plan::size`).
+    #[must_use]
+    pub fn size_bytes(&self) -> u64 {
+        columns_bytes(&self.column_info) + self.exprs.iter().map(expr_bytes).sum::<u64>()
     }
 
     /// Plans the projection over `rows`.

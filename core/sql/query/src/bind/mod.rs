@@ -82,6 +82,7 @@ use crate::plan::{
 };
 use crate::system_names::catalog_refusal;
 use crate::types::DeclaredType;
+use alloc::borrow::Cow;
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -132,7 +133,7 @@ pub struct Binder<'c> {
     /// Comparisons of row values, such as `(a, b) < (1, 2)`; limited by `MAX_ROW_COMPARISONS`.
     row_comparison_count: usize,
     /// Pays for the plan (see `plan::size`), and for the values that `eval_constant` returns.
-    memory: MemoryBudget,
+    memory: Cow<'c, MemoryBudget>,
     /// Nesting depth of view and CTE expansion.
     depth: u16,
     next_recursive_cte_id: u32,
@@ -205,12 +206,26 @@ impl<'c> Binder<'c> {
             cte_columns: Vec::new(),
             substatement_outputs: Vec::new(),
             row_comparison_count: 0,
-            memory: MemoryBudget::new(settings.memory_limit),
+            memory: Cow::Owned(MemoryBudget::new(settings.memory_limit)),
             depth: 0,
             next_recursive_cte_id: 0,
             visible_statement_ctes,
             is_insert_source: false,
         }
+    }
+
+    /// Binds within the room that is left in `memory`, but leaves no charge there. This suits a
+    /// result that is dropped, or that goes on to the distributed planner, which charges it.
+    #[must_use]
+    pub fn within(self, memory: &MemoryBudget) -> Self {
+        Self { memory: Cow::Owned(memory.clone()), ..self }
+    }
+
+    /// Charges `memory` for everything that is bound. This suits a result that the statement keeps,
+    /// such as a CHECK constraint.
+    #[must_use]
+    pub fn charging(self, memory: &'c MemoryBudget) -> Self {
+        Self { memory: Cow::Borrowed(memory), ..self }
     }
 
     /// Binds a query that has no enclosing query.

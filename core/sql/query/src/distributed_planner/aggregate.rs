@@ -200,7 +200,7 @@ impl Planner<'_> {
         if equal_rows_are_duplicates && aggregation.calls.iter().all(ignores_duplicates) {
             let retained: Vec<ColumnId> =
                 input.columns.iter().copied().filter(|id| required.contains(*id)).collect();
-            input = self.add_distinct(Self::project_columns(input, &retained));
+            input = self.add_distinct(self.project_columns(input, &retained));
         }
         let input = self.gather(input, required);
         let Some(column) = row_id else { return Ok(input) };

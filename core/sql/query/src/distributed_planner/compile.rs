@@ -15,6 +15,7 @@ use super::prune::prune_shards;
 use super::{Exchange, Fragment, Location, OuterScope, Partitioning, Planner, Stage, StageKind};
 use crate::executor::{ColumnSlot, PhysicalExpr, SubPlan};
 use crate::optimizer::{has_subquery, has_volatile_call, is_volatile_plan};
+use crate::plan::size::compiled_bytes;
 use crate::plan::{
     ColumnId, ColumnSet, Expr, ExprRewriter, LogicalOp, LogicalPlan, OrderKey, PlanExpr,
 };
@@ -126,6 +127,7 @@ impl Planner<'_> {
         on_shards: bool,
         exchanges: &mut Vec<Exchange>,
     ) -> SqlResult<PhysicalExpr> {
+        self.charge(compiled_bytes(expr))?;
         expr.rewrite(&mut ExprCompiler {
             planner: self,
             columns,

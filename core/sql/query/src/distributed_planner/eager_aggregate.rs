@@ -104,6 +104,6 @@ impl Planner<'_> {
         // Join as usual, with the partial states in place of that input's rows.
         let output_column_set = ColumnSet::from_columns(&output_columns);
         let joined = self.join_greedily(planned, inputs, on, &output_column_set, NO_ROW_CAP)?;
-        Ok(Some(self.gather(Self::project_columns(joined, &output_columns), &output_column_set)))
+        Ok(Some(self.gather(self.project_columns(joined, &output_columns), &output_column_set)))
     }
 }

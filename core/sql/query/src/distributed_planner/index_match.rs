@@ -29,18 +29,19 @@ const EQUALITY_SCORE: u32 = 4;
 /// Index score of a key column restricted to a list of values.
 const IN_LIST_SCORE: u32 = 3;
 
-/// An index range before its expressions are compiled. The fields are those of [`IndexRange`].
+/// An [`IndexRange`] before its expressions are compiled.
 #[derive(Default)]
 struct KeyRange {
-    prefix: Vec<PlanExpr>,
+    /// The values of the columns that follow `IndexMatch::prefix`.
+    values: Vec<PlanExpr>,
     low: Option<PlanExpr>,
     high: Option<PlanExpr>,
 }
 
 impl KeyRange {
-    /// All entries that start with `prefix`, followed by `rest`.
-    fn starting_with(prefix: &[PlanExpr], rest: impl IntoIterator<Item = PlanExpr>) -> Self {
-        Self { prefix: prefix.iter().cloned().chain(rest).collect(), ..Self::default() }
+    /// All entries in which `values` follow the equality prefix.
+    fn equal_to(values: impl IntoIterator<Item = PlanExpr>) -> Self {
+        Self { values: values.into_iter().collect(), ..Self::default() }
     }
 }
 
@@ -49,6 +50,8 @@ impl KeyRange {
 struct IndexMatch {
     /// Higher for narrower ranges; 0 if the conditions do not restrict the index at all.
     score: u32,
+    /// The equality prefix. Each range gets its own copy only when it is compiled, and so charged.
+    prefix: Vec<PlanExpr>,
     ranges: Vec<KeyRange>,
 }
 
@@ -141,14 +144,14 @@ impl Planner<'_> {
             return Ok(AccessPath::FullScan);
         }
         let mut compiled = Vec::with_capacity(best.ranges.len());
-        for KeyRange { prefix, low, high } in best.ranges {
+        for KeyRange { values, low, high } in best.ranges {
             let mut compile = |exprs: &[PlanExpr]| -> SqlResult<Vec<PhysicalExpr>> {
                 // Bounds are constant during the scan: they read no input row and move no data.
                 let (input_columns, mut exchanges) = (&[], Vec::new());
                 self.compile_exprs(exprs, input_columns, self.in_shard_subquery, &mut exchanges)
             };
             compiled.push(IndexRange {
-                prefix: compile(&prefix)?,
+                prefix: compile(&[&best.prefix[..], &values].concat())?,
                 low: compile(low.as_slice())?,
                 high: compile(high.as_slice())?,
             });
@@ -176,29 +179,33 @@ impl Planner<'_> {
             let key_list = |condition| listed_prefixes(&key[position..], condition, max_lookups);
             let allows_several_values = values.as_ref().is_none_or(|values| values.len() > 1);
             if allows_several_values && let Some(listed) = conditions.iter().find_map(key_list) {
-                let ranges = listed.prefixes.keys().map(|values| {
-                    KeyRange::starting_with(&prefix, values.iter().cloned().map(Expr::Literal))
-                });
+                let ranges = listed
+                    .prefixes
+                    .keys()
+                    .map(|values| KeyRange::equal_to(values.iter().cloned().map(Expr::Literal)));
                 let score = prefix_score + IN_LIST_SCORE * listed.column_count as u32;
-                return IndexMatch { score, ranges: ranges.collect() };
+                return IndexMatch { score, prefix, ranges: ranges.collect() };
             }
             match values {
                 Some(mut values) if values.len() == 1 => prefix.append(&mut values),
                 Some(values) => {
-                    let ranges =
-                        values.into_iter().map(|value| KeyRange::starting_with(&prefix, [value]));
+                    let ranges = values.into_iter().map(|value| KeyRange::equal_to([value]));
                     let score = prefix_score + IN_LIST_SCORE;
-                    return IndexMatch { score, ranges: ranges.collect() };
+                    return IndexMatch { score, prefix, ranges: ranges.collect() };
                 }
                 None => {
                     let score = prefix_score + u32::from(low.is_some()) + u32::from(high.is_some());
-                    return IndexMatch { score, ranges: vec![KeyRange { prefix, low, high }] };
+                    return IndexMatch {
+                        score,
+                        prefix,
+                        ranges: vec![KeyRange { values: Vec::new(), low, high }],
+                    };
                 }
             }
         }
         // Every key column is fixed. A unique index then yields at most one row, so it wins ties.
         let score = EQUALITY_SCORE * key.len() as u32 + u32::from(index.unique);
-        IndexMatch { score, ranges: vec![KeyRange { prefix, ..KeyRange::default() }] }
+        IndexMatch { score, prefix, ranges: vec![KeyRange::default()] }
     }
 
     /// Of several bounds on one side, the last is kept. Any of them is correct, and bounds that are

@@ -25,6 +25,7 @@ use super::partitioning::EquiKey;
 use super::{ExplainNode, Fragment, Location, Partitioning, Planner};
 use crate::executor::{HashJoin, JoinKey, JoinType, PhysicalPlan};
 use crate::optimizer::has_subquery;
+use crate::plan::size::NODE_BYTES;
 use crate::plan::{ColumnId, ColumnSet, Expr, OuterJoin, PlanExpr};
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -123,6 +124,7 @@ impl Planner<'_> {
         needed: &ColumnSet,
         max_gathered_rows: u64,
     ) -> SqlResult<Fragment> {
+        self.charge(NODE_BYTES)?;
         let required = Self::required_columns(needed, on.iter().copied());
         let equi_keys = on.iter().filter_map(|condition| equi_key(condition, &sides)).collect();
         let mut spec = JoinSpec { join_type, on, equi_keys };

@@ -161,7 +161,7 @@ impl Planner<'_> {
         // rest is the table's shard key, which selects the shard that receives it.
         let mut entry_columns = table.sharding.key_column_ids(&scan.columns);
         entry_columns.insert(0, scan.columns[index.columns[0]]);
-        let entries = Self::project_columns(index_scan, &entry_columns);
+        let entries = self.project_columns(index_scan, &entry_columns);
         let entries = self.gather(entries, &ColumnSet::from_columns(&entry_columns));
         // `gather` has just added the stage that outputs these entries.
         let source_stage = self.stages.len() - 1;

@@ -40,6 +40,7 @@ mod join_movement;
 mod join_order;
 mod lateral;
 mod lookup;
+mod memory;
 mod partitioning;
 mod prune;
 mod recursive;
@@ -56,6 +57,7 @@ pub use scan::SEQ_SCAN_MAX_ROWS;
 
 use crate::executor::{ColumnSlot, PhysicalExpr, PhysicalPlan};
 use crate::optimizer::{has_subquery, has_volatile_call};
+use crate::plan::size::{COLUMN_ID_BYTES, NODE_BYTES, columns_bytes, plan_bytes};
 use crate::plan::{
     ColumnId, ColumnInfo, ColumnSet, Expr, LogicalOp, LogicalPlan, PlanExpr, format_expr,
 };
@@ -66,8 +68,10 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
+use core::cell::Cell;
 use cost::NO_ROW_CAP;
 use partitioning::Partitioning;
+use shardlab_sql_value::memory::MemoryBudget;
 use shardlab_sql_value::{Dialect, SqlResult};
 
 /// Everything that the gateway needs in order to run a query.
@@ -80,6 +84,9 @@ pub struct DistributedPlan {
     pub explain: ExplainNode,
     /// The names of the asynchronous indexes that the plan reads.
     pub async_indexes: Vec<String>,
+    /// The memory to charge while the plan runs. This includes the logical plan, whose constants
+    /// the stages share.
+    pub size_bytes: u64,
 }
 
 /// One step of a distributed plan, whose output later steps can read.
@@ -196,6 +203,10 @@ pub struct Planner<'p> {
     pub locked_scans: &'p [ColumnId],
     /// Restricts the scans of sharded tables to one shard.
     pub target_shard: Option<usize>,
+    /// The budget that the plan must fit into, beside what is already charged to it.
+    pub memory: MemoryBudget,
+    /// The size of the plan so far (see `memory.rs`).
+    size_bytes: Cell<u64>,
     stages: Vec<Stage>,
     /// The names of the asynchronous indexes that the stages read.
     async_indexes: Vec<String>,
@@ -231,6 +242,8 @@ impl<'p> Planner<'p> {
             locked_scans: &[],
             target_shard: None,
             rewrites: Rewrites::default(),
+            memory: MemoryBudget::default(),
+            size_bytes: Cell::new(0),
             stages: Vec::new(),
             async_indexes: Vec::new(),
             subquery_explains: Vec::new(),
@@ -241,7 +254,9 @@ impl<'p> Planner<'p> {
     }
 
     pub fn build_plan(mut self, plan: &LogicalPlan) -> SqlResult<DistributedPlan> {
+        self.charge(plan_bytes(plan) + columns_bytes(self.column_info))?;
         let fragment = self.plan_at_gateway(plan)?;
+        self.charge(self.stages.iter().map(|stage| memory::request_bytes(&stage.kind)).sum())?;
         // EXPLAIN shows the main plan first, and then the subqueries.
         self.subquery_explains.insert(0, fragment.explain);
         let explain = ExplainNode { children: self.subquery_explains, ..ExplainNode::default() };
@@ -250,6 +265,7 @@ impl<'p> Planner<'p> {
             root: fragment.physical_plan,
             explain,
             async_indexes: self.async_indexes,
+            size_bytes: self.size_bytes.get(),
         })
     }
 
@@ -258,11 +274,12 @@ impl<'p> Planner<'p> {
     fn plan_at_gateway(&mut self, plan: &LogicalPlan) -> SqlResult<Fragment> {
         let needed = ColumnSet::from_columns(&plan.columns);
         let fragment = self.plan_node(plan, &needed)?;
-        Ok(self.gather(Self::project_columns(fragment, &plan.columns), &needed))
+        Ok(self.gather(self.project_columns(fragment, &plan.columns), &needed))
     }
 
     /// Plans an operator. Columns outside `needed` may be dropped.
     fn plan_node(&mut self, plan: &LogicalPlan, needed: &ColumnSet) -> SqlResult<Fragment> {
+        self.charge(NODE_BYTES + COLUMN_ID_BYTES * plan.columns.len() as u64)?;
         match &plan.operation {
             LogicalOp::Values(rows) => self.plan_values(plan, rows),
             LogicalOp::Scan(table) => {
@@ -364,10 +381,11 @@ impl<'p> Planner<'p> {
     }
 
     /// Makes the fragment's rows consist of exactly `columns`, in that order.
-    fn project_columns(mut fragment: Fragment, columns: &[ColumnId]) -> Fragment {
+    fn project_columns(&self, mut fragment: Fragment, columns: &[ColumnId]) -> Fragment {
         if fragment.columns == columns {
             return fragment;
         }
+        self.record_growth(NODE_BYTES * columns.len() as u64);
         // The executor reads a position beyond the end of the row as NULL.
         let position = |id: &ColumnId| fragment.position_of(*id).unwrap_or(usize::MAX);
         let compiled: Vec<PhysicalExpr> =
@@ -394,7 +412,7 @@ impl<'p> Planner<'p> {
         let any_shard = fragment.location == Location::Replicated;
         let retained: Vec<ColumnId> =
             fragment.columns.iter().copied().filter(|id| needed.contains(*id)).collect();
-        let mut fragment = Self::project_columns(fragment, &retained);
+        let mut fragment = self.project_columns(fragment, &retained);
         let input_explain = core::mem::take(&mut fragment.explain);
         let mut explain =
             self.explain_node(|| self.describe_gather(&fragment, &shards), vec![input_explain]);
@@ -465,7 +483,9 @@ impl<'p> Planner<'p> {
         children: Vec<ExplainNode>,
     ) -> ExplainNode {
         if self.explain_enabled {
-            ExplainNode { text: label(), children, ..ExplainNode::default() }
+            let text = label();
+            self.record_growth(NODE_BYTES + text.len() as u64);
+            ExplainNode { text, children, ..ExplainNode::default() }
         } else {
             ExplainNode::default()
         }

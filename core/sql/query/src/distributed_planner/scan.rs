@@ -6,6 +6,7 @@
 //!
 //! The parent module defines *fragment* and *location*.
 
+use super::memory::{SHARD_ID_BYTES, rule_bytes};
 use super::prune::prune_shards;
 use super::{ExplainNode, Fragment, Location, Partitioning, Planner};
 use crate::catalog::Table;
@@ -92,6 +93,7 @@ impl Planner<'_> {
                 let label = || format!("Empty Result (all shards of {} pruned)", table.name);
                 return Ok(Fragment::empty(columns, self.explain_node(label, Vec::new())));
             }
+            self.charge(SHARD_ID_BYTES * shards.len() as u64 + rule_bytes(rule))?;
             let rows = shards.iter().filter_map(|shard| row_counts?.get(*shard)).sum();
             (Location::Shards(shards, Some(Partitioning::new(rule, shard_key))), rows)
         };

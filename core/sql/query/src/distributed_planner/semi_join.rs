@@ -16,6 +16,7 @@ use super::cost::NO_ROW_CAP;
 use super::join::JoinSides;
 use super::{Fragment, Location, Planner};
 use crate::executor::{JoinType, PhysicalPlan};
+use crate::plan::size::plan_bytes;
 use crate::plan::{ColumnSet, Expr, LogicalOp, LogicalPlan, PlanExpr};
 use alloc::vec;
 use alloc::vec::Vec;
@@ -76,6 +77,8 @@ impl Planner<'_> {
         semi_join: &SemiJoin<'_>,
         required: &ColumnSet,
     ) -> SqlResult<Fragment> {
+        // The key plan is a copy, and nested subqueries are copied again at each level.
+        self.charge(plan_bytes(&semi_join.key_plan))?;
         let left_estimated_rows = left.estimated_rows;
         let sides = JoinSides { left, right: self.plan_distinct(&semi_join.key_plan)? };
         let join_type = if semi_join.is_anti { JoinType::Left } else { JoinType::Inner };
@@ -101,6 +104,6 @@ impl Planner<'_> {
         fragment.estimated_rows = fragment.estimated_rows.min(left_estimated_rows);
         let label = if semi_join.is_anti { "Anti Join" } else { "Semi Join" };
         fragment.explain = self.explain_node(|| label.into(), vec![fragment.explain]);
-        Ok(Self::project_columns(fragment, &left_columns))
+        Ok(self.project_columns(fragment, &left_columns))
     }
 }

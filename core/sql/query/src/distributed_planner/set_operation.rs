@@ -19,7 +19,7 @@ impl Planner<'_> {
     pub(super) fn plan_distinct(&mut self, input: &LogicalPlan) -> SqlResult<Fragment> {
         let needed = ColumnSet::from_columns(&input.columns);
         let fragment = self.plan_node(input, &needed)?;
-        let fragment = Self::project_columns(fragment, &input.columns);
+        let fragment = self.project_columns(fragment, &input.columns);
         let duplicates_share_a_shard =
             fragment.is_partitioned_by(&|id| fragment.columns.contains(&id));
         let one_pass_suffices = fragment.is_single_node() || duplicates_share_a_shard;
@@ -51,7 +51,7 @@ impl Planner<'_> {
         let mut fragments = Vec::with_capacity(inputs.len());
         for input in inputs {
             let fragment = self.plan_node(input, &ColumnSet::from_columns(&input.columns))?;
-            fragments.push(Self::project_columns(fragment, &input.columns));
+            fragments.push(self.project_columns(fragment, &input.columns));
         }
         let location = match common_single_node(&fragments) {
             Some(location) => location,

@@ -11,7 +11,8 @@
 use super::recursive::push_limit_into_cte;
 use super::{Fragment, Planner};
 use crate::executor::{PhysicalPlan, SortColumn};
-use crate::plan::{ColumnSet, LogicalOp, LogicalPlan, SortKey};
+use crate::plan::size::plan_bytes;
+use crate::plan::{ColumnSet, Expr, LogicalOp, LogicalPlan, SortKey, format_expr};
 use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
@@ -71,9 +72,9 @@ impl Planner<'_> {
         }
         let label = || {
             let name = |key: &SortKey| {
-                let info = self.column_info.get(key.column as usize);
-                let name = info.map_or("?", |info| info.name.as_str());
-                if key.descending { format!("{name} DESC") } else { name.into() }
+                // A key may be repeated any number of times, so a long name is abbreviated.
+                let name = format_expr(&Expr::Column(key.column), self.column_info);
+                if key.descending { format!("{name} DESC") } else { name }
             };
             let keys: Vec<String> = keys.iter().map(name).collect();
             let top_n = limit.map_or_else(String::new, |limit| format!("Top-{limit} "));
@@ -102,6 +103,7 @@ impl Planner<'_> {
         let rows_to_fetch = count.map(|count| count.saturating_add(offset));
         // If the input is a recursive CTE, it can stop iterating once it has that many rows.
         let limited_cte = rows_to_fetch.and_then(|fetch| push_limit_into_cte(input, fetch));
+        self.charge(limited_cte.as_ref().map_or(0, plan_bytes))?;
         let input = limited_cte.as_ref().unwrap_or(input);
         let mut fragment = if let LogicalOp::Sort(inner, keys) = &input.operation {
             self.plan_top_k(inner, keys, rows_to_fetch, needed)?

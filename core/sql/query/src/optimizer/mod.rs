@@ -65,8 +65,20 @@ pub fn push_down_filters(
 
 /// Gives each scan the simplest and strongest filter, from which the planner selects shards and
 /// indexes. `columns` describes the statement's columns, by ID.
-pub fn optimize(mut plan: LogicalPlan, columns: &[ColumnInfo], dialect: Dialect) -> LogicalPlan {
-    let memory = MemoryBudget::new(MAX_OPTIMIZER_GROWTH_BYTES);
+pub fn optimize(plan: LogicalPlan, columns: &[ColumnInfo], dialect: Dialect) -> LogicalPlan {
+    optimize_within(plan, columns, dialect, &MemoryBudget::default())
+}
+
+/// Like `optimize`, for a statement that has the budget `memory`. Nothing is charged to it yet.
+pub fn optimize_within(
+    mut plan: LogicalPlan,
+    columns: &[ColumnInfo],
+    dialect: Dialect,
+    memory: &MemoryBudget,
+) -> LogicalPlan {
+    // Rewrites are optional, so they must leave room to compile their results and to run the query.
+    let allowance = MAX_OPTIMIZER_GROWTH_BYTES.min(memory.available() / 4);
+    let memory = MemoryBudget::new(allowance);
     let context = RewriteContext { columns, memory: &memory };
     simplify::Simplifier { context, dialect }.simplify_query(&mut plan);
     infer_filters::infer_filters(&mut plan, &known_values::KnownValues::default(), context);

@@ -80,6 +80,7 @@ impl Cluster {
         execute: Rc<Statement>,
     ) -> SqlResult<Rc<Statement>> {
         self.gateway.with_session(DEFAULT_SESSION, |cx| {
+            cx.reset_memory()?;
             cx.session.statements.clear();
             cx.prepare_statement(prepare)?;
             cx.expand_execute(execute)
@@ -90,6 +91,7 @@ impl Cluster {
     pub fn run_plan(&mut self, plan: LogicalPlan, columns: &[ColumnInfo]) -> SqlResult<Vec<Row>> {
         let names = plan.columns.iter().map(|id| columns[*id as usize].name.clone()).collect();
         let state = self.gateway.with_session(DEFAULT_SESSION, |cx| {
+            cx.reset_memory()?;
             let read = cx.plan_read(plan, columns, /* is_explain */ false)?;
             SqlResult::Ok(
                 cx.take_snapshot(JobState::Read(read.into(), Continuation::Return(names))),

@@ -94,6 +94,7 @@ impl SessionContext<'_> {
         text: &str,
         declared: &[Option<Type>],
     ) -> SqlResult<PreparedStatement> {
+        self.reset_memory()?;
         let dialect = self.gateway.settings.dialect;
         let declared = declared
             .iter()

@@ -136,7 +136,7 @@ impl SessionContext<'_> {
 
     /// Column names must be distinct, and a replacement may only append columns.
     fn check_view_columns(&self, name: &Ident, view: &View) -> SqlResult<()> {
-        let columns = |view| self.binder().view_columns(view);
+        let columns = |view| self.binder().within(&self.session.memory).view_columns(view);
         let new = columns(view)?;
         let old = self.gateway.catalog.views.get(&name.text).and_then(|old| columns(old).ok());
         let is_repeated = |position: usize| {

@@ -92,6 +92,7 @@ pub(super) fn expand_values<'q>(
     positions: &[usize],
     overriding: Option<Overriding>,
     settings: &Settings,
+    memory: &MemoryBudget,
 ) -> SqlResult<Cow<'q, Query>> {
     let QueryTerm::Values(rows, span) = &query.first else { return Ok(Cow::Borrowed(query)) };
     // Only a plain VALUES list qualifies, not one combined with UNION or another set operation.
@@ -100,7 +101,8 @@ pub(super) fn expand_values<'q>(
     }
     let mut rows = rows.clone();
     // Each keyword gets its own copy of the default, before the binder can charge any of them.
-    let memory = MemoryBudget::new(settings.memory_limit);
+    // The copies are dropped after binding, so they only have to fit.
+    let memory = memory.clone();
     for row in &mut rows {
         for (expr, position) in row.iter_mut().zip(positions).filter(|(expr, _)| is_default(expr)) {
             match &table.columns[*position] {

@@ -25,7 +25,7 @@ use shardlab_base::text::nearest;
 use shardlab_sql_query::bind::{Binder, DeferredOutputs, LockingQuery, LockingSelect};
 use shardlab_sql_query::catalog::Table;
 use shardlab_sql_query::distributed_planner::Planner;
-use shardlab_sql_query::optimizer::optimize;
+use shardlab_sql_query::optimizer::optimize_within;
 use shardlab_sql_query::plan::{ColumnId, ColumnInfo, LogicalOp, LogicalPlan, PlanExpr};
 use shardlab_sql_query::system_names::catalog_refusal;
 use shardlab_sql_syntax::ast::{Ident, Query};
@@ -110,7 +110,8 @@ impl SessionContext<'_> {
         is_explain: bool,
         mode: ReadMode<'_>,
     ) -> SqlResult<QueryExecution> {
-        let plan = optimize(plan, column_info, self.gateway.settings.dialect);
+        let plan =
+            optimize_within(plan, column_info, self.gateway.settings.dialect, &self.session.memory);
         let (shards, dialect) = (self.gateway.settings.shards, self.gateway.settings.dialect);
         let keep_explain_tree = is_explain || self.gateway.settings.keep_explain_trees;
         let mut planner = Planner::new(
@@ -127,6 +128,7 @@ impl SessionContext<'_> {
         if let ReadMode::Locking(scans) = mode {
             planner.locked_scans = scans;
         }
+        planner.memory = self.session.memory.clone();
         planner.target_shard = self.target_shard;
         let distributed_plan = planner.build_plan(&plan)?;
         let mut read = QueryExecution::new(distributed_plan, self.settings());
@@ -145,7 +147,8 @@ impl SessionContext<'_> {
     ) -> SqlResult<JobState> {
         // `locks` holds clauses such as FOR UPDATE. EXPLAIN ignores them.
         if !query.locks.is_empty() && explain.is_none() {
-            let mut binder = Binder::new(&self.gateway.catalog, &self.settings());
+            let mut binder =
+                Binder::new(&self.gateway.catalog, &self.settings()).within(&self.session.memory);
             let LockingQuery { query: bound, locking } = binder.bind_locking(query)?;
             self.session.txn.named_columns.append(&mut binder.named_columns);
             return self.plan_locking_select(bound.plan, &binder.columns, locking);
@@ -155,7 +158,8 @@ impl SessionContext<'_> {
         {
             return Ok(state);
         }
-        let mut binder = Binder::new(&self.gateway.catalog, &self.settings());
+        let mut binder =
+            Binder::new(&self.gateway.catalog, &self.settings()).within(&self.session.memory);
         let mut bound = binder.bind(query)?;
         let deferred = binder.defer_sequence_calls(&mut bound.plan)?;
         self.session.txn.named_columns.append(&mut binder.named_columns);

@@ -11,7 +11,7 @@ use crate::gateway::state::JobState;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use alloc::{format, vec};
-use shardlab_sql_query::bind::{Binder, DmlTarget};
+use shardlab_sql_query::bind::{Binder, DmlTarget, RowProjection};
 use shardlab_sql_query::catalog::{Table, TableColumn};
 use shardlab_sql_query::plan::PlanExpr;
 use shardlab_sql_syntax::ast::QueryTerm;
@@ -34,7 +34,8 @@ impl SessionContext<'_> {
                 .map_or_else(|| InsertSource::Rows(vec![Row::default()]), InsertSource::Csv);
             return Ok(PendingInsert::start(table, positions, source, options));
         };
-        let mut binder = Binder::new(&self.gateway.catalog, &self.settings());
+        let mut binder =
+            Binder::new(&self.gateway.catalog, &self.settings()).within(&self.session.memory);
         // Leave string literals in VALUES untyped, so that the target columns determine their
         // types.
         binder.is_insert_source = matches!(rows.first, QueryTerm::Values(..));
@@ -44,6 +45,7 @@ impl SessionContext<'_> {
             &positions,
             insert.overriding,
             &self.settings(),
+            &self.session.memory,
         )?)?;
         let (value_count, column_count) = (bound.output_names.len(), positions.len());
         // Only PostgreSQL accepts too few values, and only without a column list.
@@ -84,10 +86,14 @@ impl SessionContext<'_> {
         let returning = if insert.returning.is_empty() {
             None
         } else {
-            let mut binder = Binder::new(&self.gateway.catalog, &self.settings());
+            let mut binder =
+                Binder::new(&self.gateway.catalog, &self.settings()).within(&self.session.memory);
             let DmlTarget { plan, scope } =
                 binder.bind_dml_target(table, alias, /* FROM tables */ &[])?;
             let returning = binder.bind_returning(&scope, &plan.columns, &insert.returning)?;
+            self.session
+                .memory
+                .charge(returning.as_deref().map_or(0, RowProjection::size_bytes))?;
             self.session.txn.named_columns.append(&mut binder.named_columns);
             returning
         };

@@ -171,6 +171,11 @@ impl SessionContext<'_> {
 }
 
 impl Pushdown {
+    /// The memory of the plan from which the shards' command was made.
+    pub(crate) fn plan_bytes(&self) -> u64 {
+        self.fallback_read.distributed_plan().size_bytes
+    }
+
     fn send(self: Box<Self>) -> JobState {
         let requests = self
             .plan

@@ -138,10 +138,14 @@ impl SessionContext<'_> {
         // for one that is missing.
         self.gateway.catalog.substatements =
             Substatements { mode, results, ..Substatements::default() };
+        let used_memory = self.session.memory.used();
         let planned = self.plan_statement(statement);
         let requested =
             core::mem::take(&mut self.gateway.catalog.substatements).requested.into_inner();
         let (Ok(_), Some((id, substatement))) = (&planned, requested) else { return planned };
+        // The statement will be planned again, once the substatement has run.
+        drop(planned);
+        self.session.memory.restore(used_memory);
         self.session.txn.compound_mut().start(id, Some(Rc::clone(statement)))?;
         match substatement {
             Substatement::Write(write) => Ok(JobState::Plan(write)),

@@ -13,7 +13,7 @@ use crate::gateway::state::JobState;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use alloc::{format, vec};
-use shardlab_sql_query::bind::{Binder, DmlTarget};
+use shardlab_sql_query::bind::{Binder, DmlTarget, RowProjection};
 use shardlab_sql_query::catalog::{Table, TableColumn};
 use shardlab_sql_query::plan::{ColumnId, ColumnInfo, Expr, LogicalOp, LogicalPlan, PlanExpr};
 use shardlab_sql_syntax::statement::{ConflictResolution, Delete, ExplainOptions, Update};
@@ -40,11 +40,13 @@ impl SessionContext<'_> {
             let message = "UPDATE OR IGNORE and UPDATE OR REPLACE do not support FROM";
             return Err(SqlError::at(SqlState::FeatureNotSupported, from.first.span, message));
         }
-        let mut binder = Binder::new(&self.gateway.catalog, &self.settings());
+        let mut binder =
+            Binder::new(&self.gateway.catalog, &self.settings()).within(&self.session.memory);
         let DmlTarget { mut plan, scope } =
             binder.bind_dml_target(&table, update.alias.as_ref(), &update.from)?;
         let input_columns = plan.columns.clone();
         let returning = binder.bind_returning(&scope, &input_columns, &update.returning)?;
+        self.session.memory.charge(returning.as_deref().map_or(0, RowProjection::size_bytes))?;
         let mut options = WriteOptions {
             default_resolution: update.conflict_resolution,
             returning,
@@ -108,11 +110,13 @@ impl SessionContext<'_> {
         explain: Option<ExplainOptions>,
     ) -> SqlResult<JobState> {
         let table = self.resolve_target(&delete.table)?;
-        let mut binder = Binder::new(&self.gateway.catalog, &self.settings());
+        let mut binder =
+            Binder::new(&self.gateway.catalog, &self.settings()).within(&self.session.memory);
         let DmlTarget { mut plan, scope } =
             binder.bind_dml_target(&table, delete.alias.as_ref(), &delete.using)?;
         let input_columns = plan.columns.clone();
         let returning = binder.bind_returning(&scope, &input_columns, &delete.returning)?;
+        self.session.memory.charge(returning.as_deref().map_or(0, RowProjection::size_bytes))?;
         // Only the shard key and row ID are read, unless RETURNING, SSI, foreign keys or global
         // indexes need the whole deleted row.
         let tracks_old_rows =

@@ -41,6 +41,8 @@ pub(crate) struct QueryExecution {
     /// Seeds the volatile functions of the next stage that runs at the gateway.
     pub(crate) random_seed: Cell<u64>,
     distributed_plan: DistributedPlan,
+    /// Whether `advance` has charged the plan.
+    is_plan_charged: bool,
     pub(crate) column_types: Vec<Type>,
     /// The output of each completed stage.
     stage_outputs: Vec<Option<Rc<StageOutput>>>,
@@ -105,6 +107,7 @@ impl QueryExecution {
         Self {
             stage_bytes: vec![0; stage_outputs.len()],
             distributed_plan,
+            is_plan_charged: false,
             column_types: Vec::new(),
             stage_outputs,
             pending_stages: 0..0,
@@ -137,13 +140,16 @@ impl QueryExecution {
         Self { stage_stats: Some(Vec::new()), ..self }
     }
 
-    /// Runs until shard requests are needed or the result is complete. The outputs of the stages
-    /// are charged to `memory` while the query runs, and the result stays charged afterwards.
+    /// Runs until shard requests are needed or the result is complete. The plan and the outputs of
+    /// its stages are charged to `memory` while the query runs. The result stays charged afterwards.
     pub(crate) fn advance(
         &mut self,
         responses: Vec<ShardResponse>,
         memory: &MemoryBudget,
     ) -> SqlResult<QueryStep> {
+        if !core::mem::replace(&mut self.is_plan_charged, true) {
+            memory.charge(self.distributed_plan.size_bytes)?;
+        }
         self.collect_responses(responses, memory)?;
         let mut stage_index = self.pending_stages.end;
         while let Some(stage) = self.distributed_plan.stages.get(stage_index) {
@@ -177,6 +183,7 @@ impl QueryExecution {
         let rows = self.run_locally(&self.distributed_plan.root, memory)?;
         (0..self.stage_outputs.len()).for_each(|stage| self.drop_output(stage, memory));
         memory.charge_rows(&rows)?;
+        memory.release(self.distributed_plan.size_bytes);
         Ok(QueryStep::Rows(rows))
     }
 

@@ -259,8 +259,9 @@ impl SessionContext<'_> {
             read_seq: txn.compound.as_ref().map(|compound| compound.start_seq),
             named_columns: txn.named_columns.clone(),
             settings: self.settings(),
-            // `Job::send` fills in the actual number of requests.
+            // `Job::send` fills in the actual number of requests, and the size of the plan.
             fan_out: 1,
+            plan_bytes: 0,
         }
     }
 

@@ -242,7 +242,8 @@ impl SchemaEdit<'_, '_> {
         let default = column.default_source.clone();
         self.set_default_expr(column, default.as_deref())?;
         // Convert the rows.
-        let (settings, meter) = (self.cx.settings(), self.cx.gateway.settings.meter());
+        let (settings, meter) =
+            (self.cx.settings(), self.cx.gateway.settings.meter_within(&self.cx.session.memory));
         let mut rows = core::mem::take(self.rewrite(table));
         let memory = &self.cx.session.memory;
         for row in &mut rows {

@@ -32,7 +32,7 @@ impl SessionContext<'_> {
     ) -> SqlResult<JobState> {
         let own_temporaries = Some(self.session.temporaries.clone());
         let catalog = Catalog { own_temporaries, ..self.gateway.catalog.clone() };
-        let mut binder = Binder::new(&catalog, &self.settings());
+        let mut binder = Binder::new(&catalog, &self.settings()).within(&self.session.memory);
         let mut plan = binder.bind(query)?.plan;
         let deferred = binder.defer_sequence_calls(&mut plan)?;
         let read = self.plan_read(plan, &binder.columns, /* is_explain */ false)?;

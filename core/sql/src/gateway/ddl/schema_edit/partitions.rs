@@ -28,7 +28,6 @@ use shardlab_sql_syntax::ast::{Expr, ExprKind, Ident};
 use shardlab_sql_syntax::schema::{BoundSpec, PartitionStrategy};
 use shardlab_sql_syntax::statement::CreateTable;
 use shardlab_sql_value::error::unsupported;
-use shardlab_sql_value::memory::value_bytes;
 use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Type, Value, limits};
 
 /// The rows of a root table, divided by whether they belong to a given partition.
@@ -194,7 +193,6 @@ impl SchemaEdit<'_, '_> {
 
     fn eval_bound(&self, expr: &Expr, data_type: Type) -> SqlResult<Value> {
         let value = self.cx.binder().eval_constant(expr)?;
-        self.cx.session.memory.charge(value_bytes(&value))?;
         self.cx.binder().cast_value(&value, data_type)
     }
 
@@ -224,7 +222,7 @@ impl SchemaEdit<'_, '_> {
 
     fn split_rows(&mut self, partition: &Table) -> SqlResult<SplitRows> {
         let tree = &partition.partitions;
-        let meter = self.cx.gateway.settings.meter();
+        let meter = self.cx.gateway.settings.meter_within(&self.cx.session.memory);
         let executor = Executor::scalar(self.cx.gateway.settings.dialect, &meter);
         let (mut inside, mut outside) = (Vec::new(), Vec::new());
         for row in self.read(partition) {
