@@ -5,7 +5,7 @@
 //! overloads is in `functions::resolve`.
 
 use super::Binder;
-use super::cast::strip_text_cast;
+use super::cast::strip_literal_cast;
 use crate::functions::{self, Builtin, Param};
 use crate::optimizer::fold_constants;
 use crate::plan::{Expr, Function, PlanExpr};
@@ -66,7 +66,7 @@ impl Binder<'_> {
                 let operand = self.padded_for(operand, expected);
                 *arg = fold_constants(Expr::Cast(operand.into(), expected), self.dialect);
             } else if param == functions::TEXT {
-                strip_text_cast(arg);
+                strip_literal_cast(arg);
             }
         }
         Ok(builtin)

@@ -9,7 +9,7 @@
 //! `Value`, as for all integer types. The crate's documentation defines *chain* and *untyped*.
 
 use super::Binder;
-use super::cast::{cast_expr, strip_text_cast};
+use super::cast::{cast_expr, strip_literal_cast};
 use crate::optimizer::{bare_literal, fold_constants};
 use crate::plan::{ColumnId, ColumnInfo, Expr, LogicalOp, LogicalPlan, PlanExpr};
 use alloc::format;
@@ -26,10 +26,17 @@ pub(super) fn wider_type(left: Option<Type>, right: Option<Type>) -> Option<Type
     }
 }
 
+/// Drops the precision and scale of a NUMERIC or of its array. Unlike `Type::without_precision`,
+/// this keeps the length of a CHAR(n), which determines its padding.
+pub(super) fn without_scale(data_type: Type) -> Type {
+    let is_decimal = data_type.element().unwrap_or(data_type).is_decimal();
+    if is_decimal { data_type.without_precision() } else { data_type }
+}
+
 /// The type of alternatives that include an untyped literal. Such a literal is not padded to the
 /// length of a CHAR(n) beside it, so the length no longer describes all the values.
 pub(super) fn type_beside_untyped(data_type: Type) -> Type {
-    if matches!(data_type, Type::Char(_)) { Type::Char(None) } else { data_type }
+    if matches!(data_type, Type::Char(_)) { Type::Char(None) } else { without_scale(data_type) }
 }
 
 impl Binder<'_> {
@@ -39,6 +46,20 @@ impl Binder<'_> {
         exprs: impl Iterator<Item = &'e PlanExpr>,
     ) -> Option<Type> {
         exprs.fold(None, |data_type, expr| wider_type(data_type, self.infer_type(expr)))
+    }
+
+    /// The result type of alternatives. As in PostgreSQL, a NUMERIC keeps its precision and scale
+    /// only if all of them have the same, which an untyped NULL does not.
+    pub(super) fn alternatives_type<'e>(
+        &self,
+        exprs: impl Iterator<Item = &'e PlanExpr>,
+    ) -> Option<Type> {
+        let (mut common, mut has_untyped) = (None, false);
+        for data_type in exprs.map(|expr| self.infer_type(expr)) {
+            has_untyped |= data_type.is_none();
+            common = wider_type(common, data_type);
+        }
+        if has_untyped { common.map(without_scale) } else { common }
     }
 
     /// The result type of a chain of arithmetic on numbers.
@@ -86,8 +107,8 @@ impl Binder<'_> {
         mut first: PlanExpr,
         mut rest: Vec<(BinaryOp, PlanExpr)>,
     ) -> PlanExpr {
-        strip_text_cast(&mut first);
-        rest.iter_mut().for_each(|(_, operand)| strip_text_cast(operand));
+        strip_literal_cast(&mut first);
+        rest.iter_mut().for_each(|(_, operand)| strip_literal_cast(operand));
         let is_non_arithmetic =
             |(op, _): &(BinaryOp, PlanExpr)| matches!(op, BinaryOp::Concat | BinaryOp::Compare(_));
         if self.dialect.is_sqlite() || rest.iter().any(is_non_arithmetic) {
@@ -214,7 +235,7 @@ impl Binder<'_> {
         let variables =
             exprs.iter().map(|expr| &**expr).filter(|expr| bare_literal(expr).is_none());
         if common == Type::Text && self.common_type(variables) == Some(Type::Text) {
-            exprs.iter_mut().for_each(|expr| strip_text_cast(expr));
+            exprs.iter_mut().for_each(|expr| strip_literal_cast(expr));
         }
         Ok(())
     }

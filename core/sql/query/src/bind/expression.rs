@@ -61,8 +61,8 @@ impl Binder<'_> {
 
     /// Folds a constant expression. The result gets a cast where a literal alone would have another
     /// type, because that would come from its context or its magnitude. For example,
-    /// `1::bigint + 1` becomes `2::bigint`. A cast to a domain is not folded, since the domain
-    /// would be lost.
+    /// `1::bigint + 1` becomes `2::bigint`, and `1::numeric(5,2)` becomes `1.00::numeric(5,2)`. A
+    /// cast to a domain is not folded, since the domain would be lost.
     fn fold_keeping_type(&self, expr: PlanExpr) -> PlanExpr {
         if !is_foldable(&expr) || matches!(&expr, Expr::Convert(_, target) if is_domain(target)) {
             return expr;
@@ -78,6 +78,11 @@ impl Binder<'_> {
                     && !self.dialect.is_sqlite() =>
             {
                 Expr::Cast(Expr::Literal(value).into(), data_type)
+            }
+            number @ Expr::Literal(Value::Numeric(_))
+                if matches!(data_type, Type::Decimal(Some(_))) =>
+            {
+                Expr::Cast(number.into(), data_type)
             }
             folded => folded,
         }

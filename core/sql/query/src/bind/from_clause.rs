@@ -25,7 +25,7 @@ use shardlab_sql_syntax::ast::{
 };
 use shardlab_sql_value::error::Span;
 use shardlab_sql_value::operator::Comparison;
-use shardlab_sql_value::{SqlError, SqlResult, SqlState};
+use shardlab_sql_value::{SqlError, SqlResult, SqlState, Type};
 
 /// A plan and the relations that it brings into scope.
 pub(super) struct BoundFrom {
@@ -193,9 +193,7 @@ impl Binder<'_> {
         self.merge_using_columns(BoundFrom { plan, relations }, using_columns, join)
     }
 
-    /// Replaces each pair of USING columns with one column, which comes first in `*`. It takes its
-    /// value from the side that is not padded with NULLs, or from either in a full join. An inner
-    /// join prefers the side that needs no cast, as in PostgreSQL, so 1 and 1.00 merge into 1.00.
+    /// Replaces each pair of USING columns with one column, which comes first in `*`.
     fn merge_using_columns(
         &mut self,
         joined: BoundFrom,
@@ -214,18 +212,7 @@ impl Binder<'_> {
                     column.visibility = ColumnVisibility::QualifiedOnly;
                 }
             }
-            let (mut left_column, mut right_column) = (Expr::Column(left), Expr::Column(right));
-            let common_type = self.common_type([&left_column, &right_column].into_iter());
-            let prefers_right = !self.dialect.is_sqlite()
-                && self.infer_type(&left_column) != common_type
-                && self.infer_type(&right_column) == common_type;
-            self.unify_types(&mut [&mut left_column, &mut right_column], join.source.span)?;
-            let merged_expr = match join.kind {
-                JoinKind::Inner if prefers_right => right_column,
-                JoinKind::Inner | JoinKind::Left => left_column,
-                JoinKind::Right => right_column,
-                JoinKind::Full => Expr::Call(Function::Coalesce, vec![left_column, right_column]),
-            };
+            let merged_expr = self.merged_using_column(left, right, join)?;
             // A cast or a COALESCE needs a column of its own.
             let id = if let Expr::Column(id) = merged_expr {
                 id
@@ -243,6 +230,51 @@ impl Binder<'_> {
         }
         relations.insert(0, ScopeRelation { name: None, columns });
         Ok(BoundFrom { plan, relations })
+    }
+
+    /// The value of a USING column, as in PostgreSQL's `buildMergedJoinVar`. It comes from the side
+    /// that is not padded with NULLs, or from either in a full join.
+    ///
+    /// An inner join takes the left side, unless only the right one has exactly the common type.
+    /// The choice shows, because equal values can print differently. For example, 1 and 1.00 merge
+    /// into 1.00. But 1 and `1::numeric(5,2)` merge into 1, since neither is a plain NUMERIC.
+    fn merged_using_column(
+        &self,
+        left: ColumnId,
+        right: ColumnId,
+        join: &Join,
+    ) -> SqlResult<PlanExpr> {
+        let mut sides = [Expr::Column(left), Expr::Column(right)];
+        // Unless both sides have the same domain, it gives way to its base type without modifiers.
+        let loses_domain =
+            sides.each_ref().map(|side| self.domain_of(side) != self.common_domain(&sides));
+        let mut common = self.common_type(sides.iter()).filter(|_| !self.dialect.is_sqlite());
+        if loses_domain.contains(&true) {
+            common = common.map(Type::without_precision);
+        }
+        let [left_needs_cast, right_needs_cast] = [0, 1].map(|side| {
+            common.is_some() && (loses_domain[side] || self.infer_type(&sides[side]) != common)
+        });
+        self.unify_types(&mut sides.each_mut(), join.source.span)?;
+        let [left, right] = sides;
+        let (merged, needs_cast) = match join.kind {
+            JoinKind::Inner if left_needs_cast && !right_needs_cast => (right, right_needs_cast),
+            JoinKind::Inner | JoinKind::Left => (left, left_needs_cast),
+            JoinKind::Right => (right, right_needs_cast),
+            JoinKind::Full => {
+                (Expr::Call(Function::Coalesce, vec![left, right]), loses_domain.contains(&true))
+            }
+        };
+        // `unify_types` adds no cast between numbers with the same representation. Their types
+        // still matter, to overflow checks and to the choice in a further join.
+        Ok(match common {
+            Some(common)
+                if needs_cast && common.is_number() && !matches!(merged, Expr::Cast(..)) =>
+            {
+                Expr::Cast(merged.into(), common)
+            }
+            _ => merged,
+        })
     }
 
     /// Binds one relation, and records the columns that it defines for the locking clauses.

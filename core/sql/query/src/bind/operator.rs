@@ -6,7 +6,7 @@
 //! types, and needs none of this.
 
 use super::Binder;
-use super::cast::strip_text_cast;
+use super::cast::strip_literal_cast;
 use super::group::is_constant;
 use crate::optimizer::has_subquery;
 use crate::plan::{ColumnSet, Expr, PlanExpr};
@@ -85,7 +85,9 @@ impl Binder<'_> {
                         **member = self.convert(take(member), common.without_precision(), span)?;
                     }
                     // These two end up as untyped strings, which the comparison below converts.
-                    Some(Type::Text) if matches!(common, Type::Char(_)) => strip_text_cast(member),
+                    Some(Type::Text) if matches!(common, Type::Char(_)) => {
+                        strip_literal_cast(member)
+                    }
                     None if common.is_string() => {}
                     _ => self.coerce(member, common, span)?,
                 }

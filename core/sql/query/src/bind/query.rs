@@ -6,7 +6,7 @@
 //! SELECT binds its ORDER BY itself, because that may then use columns that are not selected.
 
 use super::call_collector::{CallCollector, ScalarContext};
-use super::coercion::{type_beside_untyped, wider_type};
+use super::coercion::{type_beside_untyped, wider_type, without_scale};
 use super::scope::{ColumnVisibility, ScopeColumn, ScopeRelation};
 use super::select::resolve_output_ref;
 use super::set_function::expand_set_calls;
@@ -202,8 +202,12 @@ impl Binder<'_> {
         }
         for row in rows.iter() {
             for (expr, data_type) in row.iter().zip(&mut *types) {
-                if matches!(expr, Expr::Literal(Value::Text(_))) {
-                    *data_type = data_type.map(type_beside_untyped);
+                match expr {
+                    Expr::Literal(Value::Text(_)) => {
+                        *data_type = data_type.map(type_beside_untyped)
+                    }
+                    Expr::Literal(Value::Null) => *data_type = data_type.map(without_scale),
+                    _ => {}
                 }
             }
         }

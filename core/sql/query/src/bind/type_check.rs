@@ -14,7 +14,7 @@
 //! integer's range in PostgreSQL.
 
 use super::Binder;
-use super::cast::cast_expr;
+use super::cast::{cast_expr, strip_literal_cast};
 use super::json::reject_json_comparison;
 use crate::plan::{Aggregate, Expr, Function, PlanExpr};
 use alloc::format;
@@ -83,9 +83,11 @@ impl Binder<'_> {
             Expr::Cast(_, data_type) | Expr::Coerce(_, data_type) => Some(*data_type),
             Expr::Convert(_, target) => Some(target.data_type),
             Expr::Case { arms, otherwise: else_result, .. } => {
+                let null = Expr::Literal(Value::Null);
+                let otherwise = else_result.as_deref().unwrap_or(&null);
                 let results =
-                    else_result.as_deref().into_iter().chain(arms.iter().map(|(_, result)| result));
-                self.common_type(results).or(default_type)
+                    core::iter::once(otherwise).chain(arms.iter().map(|(_, result)| result));
+                self.alternatives_type(results).or(default_type)
             }
             Expr::Call(function, args) => match function {
                 Function::Composite(op) => Some(op.result_type()),
@@ -111,7 +113,7 @@ impl Binder<'_> {
                 Function::Uniform => self.common_type(args.iter().skip(1)),
                 Function::Zipf => args.get(1).and_then(|arg| self.infer_type(arg)),
                 Function::NullIf => self.infer_type(args.first()?).or(default_type),
-                _ => self.common_type(args.iter()).or(default_type),
+                _ => self.alternatives_type(args.iter()).or(default_type),
             },
             Expr::ScalarSubquery(plan) => {
                 let id = plan.columns.first()?;
@@ -215,6 +217,12 @@ impl Binder<'_> {
         if !self.has_placeholders() {
             strip_integer_cast(lhs);
             strip_integer_cast(rhs);
+        }
+        // Nor does the declared precision of a NUMERIC constant.
+        for (operand, data_type) in [(&mut *lhs, left), (&mut *rhs, right)] {
+            if data_type.is_some_and(Type::is_decimal) {
+                strip_literal_cast(operand);
+            }
         }
         reject_json_comparison(left.or(right)).map_err(|error| error.with_span(span))?;
         // A cast of a string literal on the right is evaluated now. The left operand keeps its

@@ -8,6 +8,7 @@
 use super::aggregate::AggregateOverload;
 use super::call::argument_count_error;
 use super::call_collector::{CallCollector, CollectedCall};
+use super::coercion::without_scale;
 use super::{Binder, CteScope, Scope};
 use crate::plan::{
     Aggregate, ColumnInfo, Expr, PlanExpr, Signature, WindowAggregate, WindowCall, WindowFrame,
@@ -129,7 +130,7 @@ impl Binder<'_> {
             | WindowFunction::Lead
             | WindowFunction::FirstValue
             | WindowFunction::LastValue
-            | WindowFunction::NthValue => self.infer_type(args.first()?),
+            | WindowFunction::NthValue => self.infer_type(args.first()?).map(without_scale),
             WindowFunction::PercentRank | WindowFunction::CumeDist => Some(Type::Real),
             WindowFunction::Ntile => Some(Type::Integer),
             // The remaining functions number or rank rows.

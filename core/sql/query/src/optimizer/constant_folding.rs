@@ -9,14 +9,20 @@
 use crate::executor::{ColumnSlot, PhysicalExpr, SubPlan, evaluate_for_folding};
 use crate::plan::{ColumnId, Expr, ExprRewriter, LogicalPlan, PlanExpr};
 use alloc::boxed::Box;
-use shardlab_sql_value::{Dialect, SqlError, SqlResult, SqlState, Type, Value};
+use shardlab_sql_value::{Dialect, SqlError, SqlResult, SqlState, Type, Value, cast};
 
-/// The value of a literal. Looks through a cast that only gives a string literal its type.
+/// The value of a literal. Looks through a cast that only gives a string its type, or a number the
+/// precision and scale that it already satisfies.
 pub(crate) fn bare_literal(expr: &PlanExpr) -> Option<&Value> {
     match expr {
         Expr::Cast(operand, Type::Text | Type::Varchar(None)) => {
             operand.literal().filter(|value| matches!(value, Value::Text(_)))
         }
+        Expr::Cast(operand, target @ Type::Decimal(Some(_))) => operand.literal().filter(|value| {
+            matches!(value, Value::Numeric(_))
+                && cast(value, *target, Dialect::Postgres)
+                    .is_ok_and(|result| result.is_identical(value))
+        }),
         _ => expr.literal(),
     }
 }

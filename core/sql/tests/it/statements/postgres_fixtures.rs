@@ -83,6 +83,11 @@ fn sqlstates() {
 }
 
 #[test]
+fn using_columns() {
+    check_fixture("using_columns", include_str!("postgres_fixtures/using_columns.sql"));
+}
+
+#[test]
 fn cursors() {
     check_fixture("cursors", include_str!("postgres_fixtures/cursors.sql"));
 }
