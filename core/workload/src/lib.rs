@@ -38,7 +38,9 @@ mod spec;
 mod sql_text;
 mod workloads;
 
-pub use checker::{Diversion, EvidenceGap, TrafficChecker, TrafficInvariant, Writer};
+pub use checker::{
+    Diversion, EvidenceGap, ReadSet, TableScan, TrafficChecker, TrafficInvariant, Writer,
+};
 pub use driver::{ADMIN_CLIENT, Action, Phase, Traffic};
 pub use event::{Access, Effects, Origin, Outcome, RequestCost, TrafficEvent, Unhashed};
 pub use metrics::{RecentError, TrafficMetrics, TxnCounts};

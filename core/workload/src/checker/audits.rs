@@ -35,6 +35,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::{format, rc::Rc, string::String, vec, vec::Vec};
 use shardlab_base::{Time, number::pluralize};
 use shardlab_sql::SqlResult;
+use shardlab_sql::catalog::Catalog;
 use shardlab_sql::parse::find_identifier;
 
 /// The evidence for `consistent-tables` from all workloads of a run.
@@ -45,6 +46,8 @@ pub(super) struct Audits {
     subjects: Vec<Subject>,
     setup_error: Option<Rc<str>>,
     pub(super) diversions: BTreeSet<Diversion>,
+    /// The latest committed catalog, against which the audits' queries are bound.
+    catalog: Rc<Catalog>,
     /// The clients with an open request that consists of several transactions.
     clients_mid_request: BTreeSet<u32>,
     /// The type of each client's latest request.
@@ -95,7 +98,7 @@ impl Audits {
                 if *outcome == Outcome::Committed
                     && let Some(subject) = self.subjects.last_mut()
                 {
-                    subject.on_commit(&self.diversions);
+                    subject.on_commit(&self.diversions, &self.catalog);
                 }
             }
             TrafficEvent::AuditStarted { is_final } => {
@@ -152,6 +155,14 @@ impl Audits {
             Outcome::RolledBack | Outcome::Retrying(_) | Outcome::Unknown(_) => return,
         };
         kinds.insert(Rc::clone(kind));
+    }
+
+    pub(super) fn on_catalog(&mut self, catalog: &Rc<Catalog>) {
+        self.catalog = Rc::clone(catalog);
+        self.invalidate();
+        for position in Vec::from_iter(self.live_subjects()) {
+            self.subjects[position].check_diversions(catalog);
+        }
     }
 
     pub(super) fn on_traffic_write(&mut self) {

@@ -3,7 +3,8 @@
 //! `audits` decides `consistent-tables` from the results of audits, with a `ledger` of the totals
 //! that they may find. `history` decides `isolated-transactions` by searching the recorded reads
 //! and writes for anomalies. Both must allow for what the database is not to blame for:
-//! `foreign_writes` by users, and the `diversion` of writes by parts. `lib.rs` defines the terms.
+//! `foreign_writes` by users, and the `diversion` of writes by parts. `read_set` finds the columns
+//! on which an audit depends, and `lib.rs` defines the terms.
 //!
 //! One instance must observe all workloads that run on a cluster.
 
@@ -14,19 +15,22 @@ mod freshness;
 mod history;
 mod ledger;
 mod projection;
+mod read_set;
 mod subject;
 
 pub use diversion::Diversion;
 pub use foreign_writes::Writer;
+pub use read_set::{ReadSet, TableScan};
 
 use crate::script::Row;
 use crate::{TrafficEvent, Workload};
-use alloc::{format, string::String, vec::Vec};
+use alloc::{format, rc::Rc, string::String, vec::Vec};
 use audits::Audits;
 use foreign_writes::ForeignWrites;
 use history::Histories;
 use shardlab_base::Time;
 use shardlab_sql::SqlResult;
+use shardlab_sql::catalog::Catalog;
 
 /// An invariant that the checker decides.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -128,15 +132,10 @@ impl TrafficChecker {
         self.audits.mentions(name)
     }
 
-    /// Reports a view. Any view may read a table whose writes have been diverted.
-    pub fn on_view(&mut self, view: &str) {
-        let through_view = |diversion: &Diversion| Diversion {
-            table: view.into(),
-            column: None,
-            ..diversion.clone()
-        };
-        let added: Vec<Diversion> = self.audits.diversions.iter().map(through_view).collect();
-        self.audits.diversions.extend(added);
+    /// Reports a committed schema change, which outdates the audits so far and may alter what their
+    /// queries read.
+    pub fn on_catalog(&mut self, catalog: &Rc<Catalog>) {
+        self.audits.on_catalog(catalog);
     }
 
     /// Reports that a cache may answer the workload's point reads of `table` from now on.

@@ -9,6 +9,7 @@ use super::{Diversion, EvidenceGap};
 use crate::Workload;
 use crate::workloads::AuditRound;
 use alloc::{collections::BTreeSet, rc::Rc, string::String, vec::Vec};
+use shardlab_sql::catalog::Catalog;
 
 /// Whether an audit speaks for a subject's tables.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,6 +43,8 @@ pub(super) struct Subject {
     pub(super) committed_kinds: BTreeSet<Rc<str>>,
     /// The kinds of request of which at least one has failed.
     pub(super) failed_kinds: BTreeSet<Rc<str>>,
+    /// The diversions that were in force at some commit of the workload.
+    diversions_at_commits: BTreeSet<Diversion>,
     /// Set once the workload has committed while a part was sending its writes to a place that its
     /// audit does not read. The text explains this to the user.
     pub(super) diversion: Option<&'static str>,
@@ -63,6 +66,7 @@ impl Subject {
             has_changed_rows: false,
             committed_kinds: BTreeSet::new(),
             failed_kinds: BTreeSet::new(),
+            diversions_at_commits: BTreeSet::new(),
             diversion: None,
             failure: None,
             doubt: None,
@@ -117,10 +121,20 @@ impl Subject {
         }
     }
 
-    pub(super) fn on_commit(&mut self, diversions: &BTreeSet<Diversion>) {
+    pub(super) fn on_commit(&mut self, diversions: &BTreeSet<Diversion>, catalog: &Catalog) {
         self.commits += 1;
-        if self.diversion.is_none() {
-            let found = diversions.iter().find(|diversion| diversion.misleads(&self.workload));
+        if self.diversions_at_commits != *diversions {
+            self.diversions_at_commits.clone_from(diversions);
+            self.check_diversions(catalog);
+        }
+    }
+
+    /// Looks for a diversion that misleads the audit under `catalog`. A schema change can reveal
+    /// one even after the last commit, for example by defining a view that the audit reads.
+    pub(super) fn check_diversions(&mut self, catalog: &Catalog) {
+        if self.diversion.is_none() && self.coverage != Coverage::Closed {
+            let mut diversions = self.diversions_at_commits.iter();
+            let found = diversions.find(|diversion| diversion.misleads(&self.workload, catalog));
             self.diversion = found.map(|diversion| diversion.reason);
         }
     }

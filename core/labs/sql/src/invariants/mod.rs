@@ -321,13 +321,9 @@ impl Checkers {
     /// Tells the workload's checker that a part has begun to send writes somewhere else than the
     /// table that the workload names, such as a standby.
     fn divert(&mut self, diversion: Option<Diversion>) {
-        let Some(diversion) = diversion else { return };
-        // Any view may read the table.
-        for view in self.commits.history.current.catalog.views.keys() {
-            let table = view.clone();
-            self.workload.on_diversion(Diversion { table, column: None, ..diversion.clone() });
+        if let Some(diversion) = diversion {
+            self.workload.on_diversion(diversion);
         }
-        self.workload.on_diversion(diversion);
     }
 
     /// Collects the rows of a schema change as its shards stage them, before it commits.
@@ -422,10 +418,7 @@ impl Checkers {
         // To the workload's checker, a schema change is a write from outside the workload.
         let epoch = &self.commits.history.current;
         let author = epoch.author.as_ref().map_or("a schema change", |author| &*author.client);
-        self.workload.invalidate_audits();
-        for view in catalog.views.keys() {
-            self.workload.on_view(view);
-        }
+        self.workload.on_catalog(catalog);
         for table in &epoch.overwritten {
             self.workload.on_write(meta.seq, meta.at, table, Writer::Other(author));
         }
