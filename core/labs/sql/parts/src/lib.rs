@@ -113,6 +113,7 @@ pub use config::{ClusterOptions, MAX_PART_NODES, PartConfig};
 pub use context::{Call, Caller, PartContext, PartId, PartResult};
 pub use host::{Host, Output};
 pub use kind::{BackgroundWork, Deployment, OptionHelp, PartKind};
+pub use migration::migration_source;
 pub use node::{Node, PartEffect, RunsParts};
 pub use observer::{Observation, Observer, Status, Verdict};
 pub use observers::Observers;
@@ -221,6 +222,11 @@ pub trait PartSpec: Debug {
 
     /// The column that the part salts, if its command names one.
     fn salted_column(&self) -> Option<&str> {
+        None
+    }
+
+    /// The column whose values the part copies to a new column of the same table.
+    fn migrated_column(&self) -> Option<&str> {
         None
     }
 

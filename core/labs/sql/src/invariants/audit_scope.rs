@@ -4,77 +4,84 @@
 //! query must therefore read a table that had a row while the workload ran. One is enough, because
 //! another may well watch a table of errors that should stay empty.
 //!
-//! At each audit, the tables that have had a row since the workload started are removed from a copy of
-//! the catalog. A query that still runs on that copy reads none of them. This test leaves views,
-//! partitions and aliases to the SQL engine, whereas they would mislead a search of the query's text.
-//! Whatever happens to the tables after a workload's last audit does not affect its copy.
+//! If the workload is meant to write, its traffic must also have made a write that could have changed
+//! the result of a query: an insert or a delete in a table that the query scans, or an update of a
+//! column in its `ReadSet`. For example, `select * from accounts where balance < 0` says nothing
+//! about a workload that only inserts into `log`, or only updates `accounts.nickname`.
 //!
-//! If the workload is meant to write, the same test is applied to the tables that its traffic has
-//! changed. For example, an audit of `accounts` says nothing about a workload that only inserts into
-//! `log`, however many rows `accounts` has.
+//! A migration's backfill also copies the rows of the set-up, so it counts only once the traffic has
+//! updated the column that it copies.
 //!
-//! A partition has no entry of its own in the catalog. A filled table with partitions is therefore
-//! renamed instead of removed, and keeps only its empty partitions.
+//! The queries are bound at each audit. Whatever happens to the tables after a workload's last audit
+//! therefore does not affect its verdict.
 
 use super::history::Epoch;
+use crate::parts::ColumnRename;
 use alloc::collections::{BTreeMap, BTreeSet};
-use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::{BudgetRef, Time};
-use shardlab_sql::Cluster;
-use shardlab_sql::catalog::{Catalog, Table};
+use shardlab_sql::catalog::Table;
 use shardlab_sql::shard::Change;
 use shardlab_sql::txn::Timestamp;
 use shardlab_sql::value::Row;
-use shardlab_workload::Workload;
+use shardlab_workload::{ReadSet, TableScan, Workload};
 
-/// A set of tables and of their partitions.
-#[derive(Clone, Debug, Default)]
-struct TableSet {
-    /// The leaf partitions of each table, by `Table::created_at`, which survives a rename.
-    leaves: BTreeMap<Timestamp, BTreeSet<String>>,
+/// A leaf partition, or a whole table if it has no partitions.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Relation {
+    /// The table's `created_at`, which survives a rename.
+    table: Timestamp,
+    leaf: Option<String>,
 }
 
-impl TableSet {
-    /// Adds the table and the partitions that hold `rows`, if there are any rows.
-    fn add_rows<'r>(&mut self, table: &Table, rows: impl Iterator<Item = &'r Row>) {
-        for row in rows {
-            let leaves = self.leaves.entry(table.created_at).or_default();
-            // Without partitions, further rows tell nothing new.
-            let Some(leaf) = table.leaf_partition(row) else { return };
-            leaves.insert(leaf.into());
-        }
+impl Relation {
+    fn of_row(table: &Table, row: &Row) -> Self {
+        Self { table: table.created_at, leaf: table.leaf_partition(row).map(String::from) }
     }
 
-    fn add_change(&mut self, change: &Change, epoch: &Epoch) {
-        if let Some(versions) = epoch.tables.get(&*change.table) {
-            self.add_rows(&versions.table, change.before.iter().chain(change.after.row()));
-        }
+    fn is_read_by(&self, scan: &TableScan) -> bool {
+        scan.table.created_at == self.table
+            && self.leaf.as_ref().is_none_or(|leaf| scan.covers_partition(leaf))
     }
+}
 
-    /// A copy of `catalog` in which no query can name a member of this set.
-    fn removed_from(&self, catalog: &Catalog) -> Catalog {
-        let mut rest = catalog.clone();
-        for (name, table) in &catalog.tables {
-            let Some(leaves) = self.leaves.get(&table.created_at) else { continue };
-            rest.tables.remove(name);
-            if !leaves.is_empty() {
-                let mut root = Table { name: format!("removed {name}"), ..Table::clone(table) };
-                Rc::make_mut(&mut root.partitions).remove_containing(leaves);
-                rest.tables.insert(root.name.clone(), Rc::new(root));
+/// A summary of the writes to one relation.
+#[derive(Clone, Debug, Default)]
+struct Writes {
+    has_insert_or_delete: bool,
+    /// The columns whose value an update has changed, by their present names.
+    updated_columns: BTreeSet<String>,
+}
+
+impl Writes {
+    fn add(&mut self, change: &Change, table: &Table) {
+        let (Some(before), Some(after)) = (&change.before, change.after.row()) else {
+            self.has_insert_or_delete = true;
+            return;
+        };
+        for (column, (old, new)) in table.columns.iter().zip(before.iter().zip(after.iter())) {
+            if old != new && !self.updated_columns.contains(&column.name) {
+                self.updated_columns.insert(column.name.clone());
             }
         }
-        rest
     }
+
+    fn may_affect(&self, scan: &TableScan) -> bool {
+        self.has_insert_or_delete || !self.updated_columns.is_disjoint(&scan.columns)
+    }
+}
+
+/// The relations that held the row before and after `change`.
+fn changed_relations(change: &Change, table: &Table) -> impl Iterator<Item = Relation> {
+    change.before.iter().chain(change.after.row()).map(|row| Relation::of_row(table, row))
 }
 
 /// The tables that the latest audit of one workload has read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Scope {
     OnlyEmptyTables,
-    /// The workload is meant to write, but the audit has only seen the rows of the set-up.
+    /// The workload is meant to write, but the audit has only seen the values of the set-up.
     OnlyUnchangedTables,
     Sufficient,
 }
@@ -83,10 +90,10 @@ pub(super) enum Scope {
 #[derive(Clone, Debug, Default)]
 pub(super) struct AuditScopes {
     workload: Option<Rc<Workload>>,
-    /// The tables that have had a row since `workload` started.
-    filled: TableSet,
-    /// The tables that requests or parts have changed since `workload` started.
-    changed: TableSet,
+    /// The relations that have had a row since `workload` started.
+    filled: BTreeSet<Relation>,
+    /// The writes by or on behalf of requests since `workload` started.
+    changed: BTreeMap<Relation, Writes>,
     current: Option<Scope>,
     earlier: Vec<Scope>,
 }
@@ -97,51 +104,89 @@ impl AuditScopes {
         if self.workload.as_ref() != Some(workload) {
             self.workload = Some(Rc::clone(workload));
             self.earlier.extend(self.current.take());
-            self.filled = TableSet::default();
-            self.changed = TableSet::default();
+            self.filled.clear();
+            self.changed.clear();
         }
         self.note_filled_tables(epoch);
     }
 
     pub(super) fn on_write(&mut self, change: &Change, epoch: &Epoch) {
-        self.filled.add_change(change, epoch);
+        if let Some(versions) = epoch.tables.get(&*change.table) {
+            self.filled.extend(changed_relations(change, &versions.table));
+        }
     }
 
     pub(super) fn on_traffic_write(&mut self, change: &Change, epoch: &Epoch) {
-        self.changed.add_change(change, epoch);
+        let Some(versions) = epoch.tables.get(&*change.table) else { return };
+        for relation in changed_relations(change, &versions.table) {
+            self.changed.entry(relation).or_default().add(change, &versions.table);
+        }
+    }
+
+    /// Notes a write by a migration that copies the column `source`.
+    pub(super) fn on_backfill(&mut self, change: &Change, source: &str, epoch: &Epoch) {
+        let Some(versions) = epoch.tables.get(&*change.table) else { return };
+        let copies_traffic = changed_relations(change, &versions.table)
+            .filter_map(|relation| self.changed.get(&relation))
+            .any(|writes| writes.updated_columns.contains(source));
+        if copies_traffic {
+            self.on_traffic_write(change, epoch);
+        }
+    }
+
+    /// Applies those of `renames` that the catalog with this `version` has introduced.
+    pub(super) fn follow_renames(&mut self, renames: &[ColumnRename], version: Timestamp) {
+        for (relation, writes) in &mut self.changed {
+            let new_name = |name: &String| {
+                let rename = renames.iter().find(|rename| {
+                    (rename.table, rename.version, &rename.old) == (relation.table, version, name)
+                });
+                rename.map_or(name, |rename| &rename.new).clone()
+            };
+            writes.updated_columns = writes.updated_columns.iter().map(new_name).collect();
+        }
     }
 
     /// Notes that `queries`, if there are any, have just run on the tables of `epoch`.
-    pub(super) fn on_audit(
-        &mut self,
-        queries: &[String],
-        epoch: &Epoch,
-        budget: BudgetRef,
-        now: Time,
-    ) {
+    pub(super) fn on_audit(&mut self, queries: &[String], epoch: &Epoch) {
         if queries.is_empty() {
             return;
         }
         self.note_filled_tables(epoch);
-        let reads_none_of = |tables: &TableSet| {
-            let mut database = Cluster::unsharded(&tables.removed_from(&epoch.catalog));
-            database.set_budget(budget);
-            database.set_wall_clock(now);
-            queries.iter().all(|sql| database.run(sql).is_ok())
+        let read_sets: Option<Vec<ReadSet>> =
+            queries.iter().map(|sql| ReadSet::of_condition(sql, &epoch.catalog)).collect();
+        // The error of an invalid query is a better explanation than any scope.
+        self.current = Some(read_sets.map_or(Scope::Sufficient, |sets| self.scope_of(&sets)));
+    }
+
+    fn scope_of(&self, read_sets: &[ReadSet]) -> Scope {
+        let scans = || read_sets.iter().flat_map(|read_set| &read_set.scans);
+        let is_filled = |scan| self.filled.iter().any(|relation| relation.is_read_by(scan));
+        let is_changed = |scan| {
+            let mut changed = self.changed.iter();
+            changed.any(|(relation, writes)| relation.is_read_by(scan) && writes.may_affect(scan))
         };
         let should_write = self.workload.as_deref().is_some_and(Workload::has_writing_template);
-        self.current = Some(if reads_none_of(&self.filled) {
+        if !scans().any(is_filled) {
             Scope::OnlyEmptyTables
-        } else if should_write && reads_none_of(&self.changed) {
+        } else if should_write && !scans().any(is_changed) {
             Scope::OnlyUnchangedTables
         } else {
             Scope::Sufficient
-        });
+        }
     }
 
     fn note_filled_tables(&mut self, epoch: &Epoch) {
         for versions in epoch.tables.values() {
-            self.filled.add_rows(&versions.table, versions.rows());
+            for row in versions.rows() {
+                let relation = Relation::of_row(&versions.table, row);
+                let is_partition = relation.leaf.is_some();
+                self.filled.insert(relation);
+                // Without partitions, further rows tell nothing new.
+                if !is_partition {
+                    break;
+                }
+            }
         }
     }
 

@@ -63,7 +63,7 @@ pub use verdicts::SqlInvariant;
 
 use crate::event::StatementOutcome;
 use crate::message::{ShardCall, StatementRequest};
-use crate::parts::{ClientId, Deployment, Observers, PartId, diversion};
+use crate::parts::{ClientId, Deployment, Observers, PartId, diversion, migration_source};
 use crate::service::{AppliedCall, LogOutput};
 use crate::{Process, SqlEvent};
 use alloc::collections::BTreeMap;
@@ -311,7 +311,7 @@ impl Checkers {
             }
             TrafficEvent::AuditFinished { .. } => {
                 let queries = self.workload.pending_user_queries();
-                self.audit_scopes.on_audit(&queries, epoch, self.results.budget, meta.at);
+                self.audit_scopes.on_audit(&queries, epoch);
             }
             _ => {}
         }
@@ -360,7 +360,9 @@ impl Checkers {
             effects.changes.iter().filter(|change| change.before.as_ref() != change.after.row())
         {
             self.workload.on_write(meta.seq, meta.at, &change.table, writer);
-            if self.writes_for_requests(&txn.client) {
+            if let Some(source) = migration_source(&txn.client, &change.table, &self.parts) {
+                self.audit_scopes.on_backfill(change, source, &self.commits.history.current);
+            } else if self.writes_for_requests(&txn.client) {
                 self.has_request_changed_rows |= is_workload;
                 self.workload.on_traffic_write();
                 self.audit_scopes.on_traffic_write(change, &self.commits.history.current);
@@ -419,6 +421,7 @@ impl Checkers {
         let epoch = &self.commits.history.current;
         let author = epoch.author.as_ref().map_or("a schema change", |author| &*author.client);
         self.workload.on_catalog(catalog);
+        self.audit_scopes.follow_renames(&self.commits.history.column_renames, catalog.version);
         for table in &epoch.overwritten {
             self.workload.on_write(meta.seq, meta.at, table, Writer::Other(author));
         }

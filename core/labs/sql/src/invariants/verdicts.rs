@@ -119,10 +119,11 @@ fn empty_tables_gap(cluster: Observed<'_, Process>) -> Option<EvidenceGap> {
     cluster.monitor.audit_scopes.contains(Scope::OnlyEmptyTables).then(|| EvidenceGap::new(reason))
 }
 
-/// Writes that change no audited table cannot violate an audit's condition. The other gaps take
+/// Writes that change nothing that an audit reads cannot violate an audit's condition. The other gaps take
 /// precedence, because they may explain why nothing changed.
 fn ineffective_writes_gap(cluster: Observed<'_, Process>) -> Option<EvidenceGap> {
-    let reason = "the templates write, but no row changed in the audited tables as a result";
+    let reason = "the templates write, but no row changed in the audited tables as a result, \
+                  or only in columns on which no audit depends";
     let scopes = &cluster.monitor.audit_scopes;
     scopes.contains(Scope::OnlyUnchangedTables).then(|| EvidenceGap::new(reason))
 }

@@ -44,12 +44,7 @@ impl FinalTables<'_> {
     ) -> Option<EvidenceGap> {
         let needs_final_state = workload.needs_final_state();
         if needs_final_state {
-            scopes.on_audit(
-                &workload.pending_user_queries(),
-                &self.history.current,
-                self.budget,
-                self.now,
-            );
+            scopes.on_audit(&workload.pending_user_queries(), &self.history.current);
             let mut database = self.load();
             workload.audit_final_state(&mut |sql| {
                 run_read_only(database.as_mut().map_err(|error| error.clone())?, sql)

@@ -25,8 +25,8 @@ mod runner;
 pub(crate) use event::Released;
 
 use super::{Deployment, Observer, Part, PartContext, PartKind, PartSpec};
-use crate::ClusterOptions;
 use crate::kind::{BackgroundWork, option_help};
+use crate::{ClientId, ClusterOptions};
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::rc::Rc;
@@ -196,6 +196,24 @@ struct Migration {
     batch: u64,
 }
 
+/// The table in which every migration records its progress.
+const CHECKPOINT_TABLE: &str = "schema_migrations";
+
+/// If a write to `table` by the session called `client` is the work of a migration among `parts`,
+/// returns the column that the migration copies.
+///
+/// A migration runs on the shared sessions, whose names do not show their user. The only other part
+/// that writes there is a write buffer, which cannot be deployed on a migration's table.
+#[must_use]
+pub fn migration_source<'p>(
+    client: &str,
+    table: &str,
+    parts: &'p [Rc<Deployment>],
+) -> Option<&'p str> {
+    let mut writers = parts.iter().filter(|part| *part.name == *table || table == CHECKPOINT_TABLE);
+    writers.find_map(|part| part.spec.migrated_column()).filter(|_| ClientId::is_shared(client))
+}
+
 const ROW_IDS_HIDDEN: &str = "the column `rowid` hides the row IDs that the backfill needs";
 
 impl Migration {
@@ -326,6 +344,10 @@ impl PartSpec for Migration {
         let holds_values =
             ["buffer", "salt", "copy"].iter().any(|keyword| other.is(keyword, &self.table));
         holds_values.then_some("a migration misses the values that are kept outside its table")
+    }
+
+    fn migrated_column(&self) -> Option<&str> {
+        Some(&self.old)
     }
 
     fn start(self: Rc<Self>, cx: &mut PartContext<'_>) -> Option<Box<dyn Part>> {

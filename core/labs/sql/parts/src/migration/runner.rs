@@ -12,7 +12,7 @@
 
 use super::event::Event;
 use super::rewrite::needs_cast;
-use super::{Migration, Release, Step};
+use super::{CHECKPOINT_TABLE, Migration, Release, Step};
 use crate::bugs::PartBug;
 use crate::shape::literal;
 use crate::{Part, PartContext, PartResult, Payload};
@@ -34,8 +34,7 @@ const DEPLOY_INTERVAL_PERCENT: u32 = 25;
 /// The pause before a retry grows by one tick with each failure, up to this limit.
 const MAX_BACKOFF_TICKS: u64 = 5;
 
-const CREATE_CHECKPOINTS: &str = "create table if not exists schema_migrations \
-                                  (name text primary key, step int, next_shard int)";
+const CHECKPOINT_COLUMNS: &str = "name text primary key, step int, next_shard int";
 
 /// The reason for a statement, which decides what follows its reply.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -85,7 +84,8 @@ pub(super) struct Runner {
 impl Runner {
     pub(super) fn start(spec: Rc<Migration>, cx: &mut PartContext<'_>) -> Self {
         let mut runner = Self { spec, ..Self::default() };
-        runner.run(CLUSTER_TOKEN, Purpose::CreateCheckpoints, CREATE_CHECKPOINTS.into(), cx);
+        let sql = format!("create table if not exists {CHECKPOINT_TABLE} ({CHECKPOINT_COLUMNS})");
+        runner.run(CLUSTER_TOKEN, Purpose::CreateCheckpoints, sql, cx);
         runner
     }
 
@@ -188,7 +188,7 @@ impl Runner {
     fn save_checkpoint(&mut self, cx: &mut PartContext<'_>) {
         let (table, step, shard) = (&self.spec.table, self.step_index, self.next_shard);
         let sql = format!(
-            "insert into schema_migrations as m values ('{table}', {step}, {shard}) \
+            "insert into {CHECKPOINT_TABLE} as m values ('{table}', {step}, {shard}) \
              on conflict (name) do update set step = {step}, next_shard = {shard} \
              where (m.step, m.next_shard) < ({step}, {shard})"
         );
@@ -199,7 +199,7 @@ impl Runner {
     fn load_checkpoint(&mut self, cx: &mut PartContext<'_>) {
         let table = &self.spec.table;
         let sql = format!(
-            "select step, next_shard from schema_migrations where name = '{table}' for update"
+            "select step, next_shard from {CHECKPOINT_TABLE} where name = '{table}' for update"
         );
         self.run(CLUSTER_TOKEN, Purpose::LoadCheckpoint, sql, cx);
     }
