@@ -1,45 +1,27 @@
-//! Sharded SQL on the simulated network: results, diagnostics and random faults.
+//! Sharded SQL on the simulated network: results, and transactions under scripted faults.
 //!
 //! In the scenarios, `ann: run "..."` submits SQL as client `ann`, and `row 1us` is the processing
 //! time per row. `correct-results` compares every result with a single-node reference database.
-//! The cluster option `partial` allows results that omit unresponsive shards. Upper-case words such
-//! as `TOPOLOGY` are placeholders that the tests replace.
-//!
-//! The *gateway* is the node that plans SQL and coordinates commits. `hedge 4ms` repeats a slow
-//! read on another replica. `nemesis` injects random faults: `lose` drops messages, `one-way`
-//! partitions in one direction, `slow` delays a node's links, and `tear` crashes a node with torn
-//! writes. `scale::seeds(n, range)` yields `n` seeds in a quick run and the range in a full one.
+//! The *gateway* is the node that plans SQL and coordinates commits.
 //!
 //! A `Session` is one simulation run, not a SQL session. The metric `result(dan)` is the first
 //! value of Dan's last result, and `shard-reads(bob)` counts Bob's read requests to shards.
 
-use std::cell::Cell;
 use std::fmt::Write as _;
 
-use shardlab_base::{ExecutionBudget, Rng, budget};
 use shardlab_lab_sql::Process;
 use shardlab_lab_sql::clients::TRANSACTION_LOST;
-use shardlab_lab_sql::command;
-use shardlab_lab_sql::dry_run::{run_on_copy, summarize};
 use shardlab_lab_sql::event::{StatementOutcome, StatementResult};
-use shardlab_lab_sql::inspect::SqlClusterView;
 use shardlab_lab_sql::metrics::CompletedStatement;
-use shardlab_lab_sql::statement_view::{CompletionStatus, StatementView};
-use shardlab_lab_sql::view_model;
 use shardlab_runtime::session::Session;
 use shardlab_sql::{Cluster, Settings};
-use shardlab_testkit::{run_to_end, scale};
-use shardlab_testkit_sql::concurrent;
+use shardlab_testkit::run_to_end;
 
 use crate::LABS;
 
 pub(crate) fn completed_statements(session: &Session) -> Vec<CompletedStatement> {
     let view = session.final_lab_views::<Process>().next().expect("a SQL cluster");
     view.lab_metrics().expect("SQL metrics").completed.clone()
-}
-
-fn cluster_view(session: &Session) -> SqlClusterView {
-    view_model::cluster(session, /* cluster index */ 0).expect("a SQL cluster")
 }
 
 const TABLES: &str = "create table users (id int primary key, name text, country text);\
@@ -113,103 +95,7 @@ fn simulated_cluster_matches_in_process_cluster() {
     }
 }
 
-#[test]
-fn sql_errors_have_scenario_spans() {
-    for (line, expected_span, message) in [
-        ("ann: run \"select 1 frm t\"", "t", "the end of the statement"),
-        ("ann: run \"slect 1\"", "slect", "did you mean \"SELECT\"?"),
-        ("ann: run \"select 1\" \"from where\"", "where", ""),
-        ("ann: run \"select (1\"", "1", ""),
-        ("ann: run \"\"", "\"\"", "expected a SQL statement"),
-        ("ann: run 5", "5", ""),
-        ("ann: run", "run", "found end of line"),
-    ] {
-        let text = format!("sql 2 shards\n{line}\nend 1s\n");
-        let errors = Session::open(LABS, &text).diagnostics();
-        let error = errors.first().unwrap_or_else(|| panic!("expected a diagnostic for `{line}`"));
-        let span = &text[error.start as usize..error.end as usize];
-        assert_eq!(span, expected_span, "{line}: {}", error.message);
-        assert!(error.message.contains(message), "{line}: {}", error.message);
-    }
-}
-
-#[test]
-fn view_reports_results_costs_and_completions() {
-    let text = "sql 4 shards\nnode n3 slow 10x\nat 1s ann: run \"create table t (id int primary key, n int);\
-        insert into t select i, i from generate_series(1, 4000) as i\"\n\
-        at 2s ann: run \"select n, null from t where n > 100 order by n limit 60\"\n\
-        at 3s ann: run \"select m from t\"\nat 4s ann: run \"select n from t where id = 5\"\nend 5s\n";
-    let session = run_to_end(LABS, text);
-    let history = completed_statements(&session);
-    // Skip CREATE TABLE and INSERT; `history[2]` is the first SELECT.
-    let views: Vec<StatementView> = history.iter().skip(2).map(StatementView::new).collect();
-    let [scatter_query, failed_query, point_query] = views.as_slice() else {
-        panic!("expected three statements, found {views:?}")
-    };
-
-    assert_eq!((scatter_query.status, scatter_query.row_count), (CompletionStatus::Succeeded, 60));
-    assert_eq!(history[2].cells(/* row */ 0), ["101", "NULL"]);
-    // `seq` identifies the statement. The row range is clipped to the 60 rows that exist.
-    let last_rows = view_model::result_rows(&session, history[2].seq, 58..67);
-    assert_eq!(last_rows, [["159", "NULL"], ["160", "NULL"]]);
-    assert!(history[2].csv().ends_with("159,\n160,\n"));
-    let shard_costs = scatter_query.plan.iter().flat_map(|line| &line.shard_costs);
-    assert!(shard_costs.map(|cost| (cost.index, cost.rows)).eq([
-        (0, 60),
-        (1, 60),
-        (2, 60),
-        (3, 60)
-    ]));
-    let completions_for = |text_before_cursor| {
-        command::completions(text_before_cursor, &cluster_view(&session).tables).candidates
-    };
-    assert_eq!(completions_for("select 1; SEL"), ["select"]);
-    assert_eq!(completions_for("select t.i")[0], "id");
-    assert!(completions_for("select 'i").is_empty() && completions_for("select ").is_empty());
-    let is_numeric = true;
-    assert_eq!(scatter_query.columns[0], ("n".into(), is_numeric));
-    let slowest: Vec<&str> = scatter_query
-        .shards
-        .iter()
-        .filter(|shard| shard.is_slowest)
-        .map(|shard| shard.name.as_str())
-        .collect();
-    assert_eq!(slowest, ["s2"]);
-    let gather_cost = scatter_query.plan.iter().find_map(|line| line.cost).expect("a gather stage");
-    let (transferred_rows, _bytes) = scatter_query.transferred;
-    assert_eq!((gather_cost.rows, transferred_rows), (240, 240), "expected 60 rows per shard");
-    let rows_scanned: u64 = scatter_query
-        .shards
-        .iter()
-        .filter_map(|shard| shard.cost)
-        .map(|cost| cost.rows_scanned)
-        .sum();
-    assert_eq!(rows_scanned, 4_000);
-
-    assert_eq!(failed_query.status, CompletionStatus::Failed);
-    assert!(failed_query.message.contains("line 1: select m from t"), "{}", failed_query.message);
-    assert_eq!(point_query.shards.iter().filter(|shard| shard.cost.is_some()).count(), 1);
-    assert!(
-        point_query.shards.iter().all(|shard| !shard.is_slowest),
-        "a single shard is not marked as slowest"
-    );
-}
-
-#[test]
-fn scenario_line_preserves_sql_except_blank_lines_and_double_quotes() {
-    let sql = "select id -- the key\nfrom t\n\nwhere id = 'a''b'";
-    assert_eq!(command::validate(sql), Ok(1), "expected one statement");
-    let text = format!("sql 2 shards\nat 1s {}\nend 2s\n", command::to_scenario_line("you", sql));
-    let session = run_to_end(LABS, &text);
-    let history = completed_statements(&session);
-    assert_eq!(&*history[0].outcome.text, "select id -- the key\nfrom t\nwhere id = 'a''b'");
-    // Double quotes would end the scenario literal, so backticks replace them.
-    assert_eq!(command::validate("select \"Id\" from t"), Ok(1));
-    assert_eq!(command::to_scenario_line("you", "select \"Id\""), "you: run \"select `Id`\"");
-    assert!(command::validate(" ").is_err());
-}
-
-fn summaries(session: &Session) -> Vec<String> {
+pub(crate) fn summaries(session: &Session) -> Vec<String> {
     let describe =
         |outcome: &StatementOutcome| shardlab_lab_sql::display::describe_outcome(outcome);
     completed_statements(session).iter().map(|statement| describe(&statement.outcome)).collect()
@@ -255,97 +141,6 @@ fn writes_are_atomic_across_crashes() {
     );
 }
 
-/// A continuous workload under random faults.
-const FAULT_SCENARIO: &str = "\
-network  latency 1ms..3ms
-sql      TOPOLOGY, timeout 150ms, row 1us
-at 100ms ann: run \"create table a (id int primary key, k int, n int) shard by hash (k); create table b (id int, k int)\"
-at 200ms ann: run \"insert into a select i, i % 20, 0 from generate_series(1, 200) as i; insert into b select i, i % 20 from generate_series(1, 100) as i\"
-every 70ms  from 500ms until 9s  ann: run \"update a set n = n + 1 where k < 12\"
-every 110ms from 500ms until 9s  bob: run \"insert into b select max(id) + 1, 3 from b\"
-every 130ms from 500ms until 9s  cyd: run \"update a set k = k + 1 where id % 50 = 0\"
-every 230ms from 500ms until 9s  cyd: run \"insert into a (k, n) values (5, 5), (6, 6)\"
-every 30ms  from 500ms until 11s dan: run \"select count(*), sum(n), sum(k) from a\"
-every 40ms  from 500ms until 11s eve: run \"select sum(n) from a where k = 5\"
-every 90ms  from 500ms until 11s eve: run \"select count(*) from a join b on a.k = b.k\"
-nemesis  FAULTS, every 200ms..900ms, lasting 50ms..800ms, from 1s, until 9s
-at 12s   eve: run \"select count(*) from a\"
-end      13s
-expect   correct-results
-expect   statement-timeouts(eve) >= 0
-";
-
-#[test]
-fn results_are_correct_under_faults() {
-    let seeds = scale::seeds(4, 1..=24);
-    let runs = seeds.len() as u64;
-    let fault_mixes = [
-        "crash pause partition lose duplicate reorder slow tear",
-        "crash",
-        "partition one-way lose",
-        "duplicate reorder slow crash",
-    ];
-    let topologies =
-        ["4 shards", "3 shards, 3 replicas, hedge 4ms", "3 shards, 3 replicas, partial"];
-    let (mut answered, mut timed_out) = (0_u64, 0_u64);
-    for seed in seeds {
-        let topology = topologies[(seed % topologies.len() as u64) as usize];
-        let fault_mix = fault_mixes[(seed % fault_mixes.len() as u64) as usize];
-        let text = format!(
-            "seed {seed}\n{}",
-            FAULT_SCENARIO.replace("FAULTS", fault_mix).replace("TOPOLOGY", topology)
-        );
-        let session = run_to_end(LABS, &text);
-        let failures: Vec<_> =
-            session.verdicts().into_iter().filter(|verdict| verdict.holds != Some(true)).collect();
-        assert!(failures.is_empty(), "{text}\n{failures:?}");
-        let lines = summaries(&session);
-        // The leading number of an expectation's measured value. Expectation 0 counts the checked
-        // results. Expectation 1 always holds and exists only to count Eve's timeouts.
-        let measured = |index: usize| {
-            let measured = session.verdicts()[index].measured.replace(',', "");
-            measured.split(' ').next().and_then(|word| word.parse::<u64>().ok()).unwrap_or(0)
-        };
-        answered += measured(0);
-        timed_out += measured(1);
-        // The final query must succeed, with a summary such as "1 row from 4 of 4 shards".
-        assert!(lines.last().is_some_and(|line| line.contains("row from")), "{seed}: {lines:?}");
-    }
-    // Both outcomes must be common, unless a single seed is being replayed.
-    assert!(
-        scale::is_replay() || answered > 300 * runs && timed_out > 10 * runs,
-        "{answered} completed, {timed_out} timed out"
-    );
-    println!("{runs} runs: {answered} statements completed, {timed_out} of Eve's timed out");
-}
-
-/// Additional workload that uses and rebuilds global indexes.
-const RESHARDING: &str = "\
-at 300ms ann: run \"create index by_id on a (id) global; create index by_k on b (k) global\"
-every 60ms  from 500ms until 11s fay: run \"select * from a where id in (50, 100); select count(*) from b where k = 3\"
-every 150ms from 500ms until 11s fay: run \"select n from b join a using (id) where b.id = 50\"
-every 900ms from 1s    until 9s  gus: run \"alter table a shard by ring (n); alter table b add x int default 1\"
-every 900ms from 1.4s  until 9s  gus: run \"alter table a shard by hash (k); alter table b drop x\"
-";
-
-#[test]
-fn global_indexes_and_resharding_survive_faults() {
-    for seed in scale::seeds(2, 1..=2) {
-        let topology = ["4 shards", "3 shards, 3 replicas"][seed as usize % 2];
-        let scenario = FAULT_SCENARIO
-            .replace("FAULTS", "crash pause partition lose duplicate reorder slow")
-            .replace("TOPOLOGY", topology);
-        // Crash the gateway within 60 ms of the first resharding, which starts at 1 s.
-        let crashes =
-            format!("at {}ms crash gateway\nat 1200ms restart gateway\n", 1_000 + seed * 7 % 60);
-        let text = format!("seed {seed}\n{scenario}{RESHARDING}{crashes}");
-        let session = run_to_end(LABS, &text);
-        let verdicts = session.verdicts();
-        assert!(verdicts.iter().all(|verdict| verdict.holds == Some(true)), "{text}\n{verdicts:?}");
-        assert!(summaries(&session).last().is_some_and(|line| line.contains("row from")), "{seed}");
-    }
-}
-
 pub(crate) fn client_results(session: &Session, client: &str) -> Vec<String> {
     let history = completed_statements(session);
     let client_statements = history.iter().filter(|statement| &*statement.outcome.client == client);
@@ -366,7 +161,7 @@ pub(crate) fn client_results(session: &Session, client: &str) -> Vec<String> {
         .collect()
 }
 
-const ACCOUNTS: &str = "at 1s ann: run \"create table accounts (id int primary key, balance int) shard by range (id) at (2, 3, 4); \
+pub(crate) const ACCOUNTS: &str = "at 1s ann: run \"create table accounts (id int primary key, balance int) shard by range (id) at (2, 3, 4); \
     insert into accounts values (1, 100), (2, 100), (3, 100), (4, 100)\"\n";
 
 #[test]
@@ -508,144 +303,6 @@ fn snapshot_survives_shard_but_not_gateway_restart() {
     }
 }
 
-/// Cross-shard bank transfers under faults. Each first rolls back any aborted transaction.
-const TRANSFERS: &str = "\
-network  latency 1ms..3ms
-sql      TOPOLOGY, timeout 150ms, row 1us
-at 100ms ann: run \"create table a (id int primary key, n int); insert into a select i, 100 from generate_series(1, 12) as i\"
-every 90ms  from 500ms until 9s ann: run \"rollback; begin; update a set n = n - 1 where id = 1; update a set n = n + 1 where id = 2; commit\"
-every 110ms from 500ms until 9s bob: run \"rollback; begin isolation level repeatable read; update a set n = n - 2 where id = 2; update a set n = n + 2 where id = 1; commit\"
-every 130ms from 500ms until 9s cyd: run \"rollback; begin isolation level serializable; select sum(n) from a; update a set n = n - 3 where id = 3; update a set n = n + 3 where id = 1; commit\"
-every 170ms from 500ms until 9s eve: run \"update a set n = n + 1 where id in (4, 9)\"
-every 50ms  from 500ms until 9s dan: run \"select sum(n) from a where id < 4\"
-nemesis  FAULTS, every 200ms..900ms, lasting 50ms..500ms, from 1s, until 9s
-at 12s   ann: run \"rollback\"
-at 12s   bob: run \"rollback\"
-at 12s   cyd: run \"rollback\"
-at 13s   dan: run \"select sum(n) from a where id < 4\"
-end      14s
-expect   correct-results
-expect   result(dan) = 300
-";
-
-#[test]
-fn transfers_are_atomic_under_faults() {
-    let seeds = scale::seeds(8, 1..=12);
-    let fault_mixes =
-        ["crash", "partition lose duplicate reorder", "crash pause partition slow", "slow"];
-    let topologies = ["4 shards", "3 shards, 3 replicas"];
-    for seed in seeds {
-        let topology = topologies[(seed % 2) as usize];
-        let fault_mix = fault_mixes[(seed / 2 % 4) as usize];
-        let text = TRANSFERS.replace("FAULTS", fault_mix).replace("TOPOLOGY", topology);
-        let text = format!("seed {seed}\n{text}");
-        let session = run_to_end(LABS, &text);
-        let verdicts = session.verdicts();
-        assert!(verdicts.iter().all(|verdict| verdict.holds == Some(true)), "{text}\n{verdicts:?}");
-    }
-}
-
-/// Generates a scenario of random concurrent transactions under random faults.
-fn random_sessions(seed: u64, uses_prepared_txns: bool) -> String {
-    let rng_stream = 21;
-    let mut rng = Rng::derive(seed, rng_stream);
-    let fault_mixes =
-        ["slow", "crash", "partition lose duplicate reorder", "crash pause partition slow"];
-    let topologies = ["4 shards", "3 shards, 3 replicas", "1 shards, 3 replicas", "2 shards"];
-    let (fault_mix, topology) =
-        (fault_mixes[rng.below(4) as usize], topologies[rng.below(4) as usize]);
-    let has_foreign_keys = rng.bernoulli(500_000); // Parts per million.
-    let rules = concurrent::REFERENTIAL_ACTIONS[rng.below(4) as usize];
-    let tables = match has_foreign_keys {
-        true => format!(
-            "{} {}",
-            concurrent::CREATE_TEST_TABLE,
-            concurrent::CREATE_CHILD_TABLE.replace("RULES", rules)
-        ),
-        false => concurrent::CREATE_TEST_TABLE.to_owned(),
-    };
-    let tables =
-        if seed.is_multiple_of(3) { concurrent::with_global_indexes(&tables) } else { tables };
-    let tables = tables.replace('\n', " ");
-    let mut text = format!(
-        "seed {seed}\nnetwork latency 1ms..3ms\nsql {topology}, timeout 150ms\nat 100ms ann: run \"{tables}\"\n\
-        nemesis {fault_mix}, every 200ms..900ms, lasting 50ms..500ms, from 1s, until 9s\n"
-    );
-    for client in ["ann", "bob", "cyd"] {
-        let (mut time_ms, mut in_transaction) = (500, false);
-        while time_ms < 9_500 {
-            let levels = ["read committed", "repeatable read", "serializable"];
-            let line = match rng.below(12) {
-                4..7 if uses_prepared_txns && in_transaction => {
-                    format!("prepare transaction 'p{}'", rng.below(2))
-                }
-                4..8 if uses_prepared_txns && !in_transaction => format!(
-                    "{} prepared 'p{}'",
-                    ["commit", "rollback"][rng.below(2) as usize],
-                    rng.below(2)
-                ),
-                8 if uses_prepared_txns && !in_transaction => {
-                    "begin isolation level serializable read only deferrable".to_owned()
-                }
-                0..3 if !in_transaction => {
-                    format!("begin isolation level {}", levels[rng.below(3) as usize])
-                }
-                0 => "commit".to_owned(),
-                1 => "rollback".to_owned(),
-                2 if in_transaction => format!("savepoint s{}", rng.below(2)),
-                3 if in_transaction => format!("rollback to s{}", rng.below(2)),
-                _ if has_foreign_keys => concurrent::foreign_key_statement(&mut rng),
-                _ => concurrent::statement(&mut rng),
-            };
-            in_transaction = !matches!(&*line, "commit" | "rollback")
-                && !line.starts_with("prepare")
-                && (in_transaction || line.starts_with("begin"));
-            let _ = writeln!(text, "at {time_ms}ms {client}: run \"{line}\"");
-            time_ms += rng.between(10, 300);
-        }
-        let _ = writeln!(text, "at 12s {client}: run \"rollback\"");
-    }
-    if uses_prepared_txns {
-        text += "every 310ms from 1s until 12s eve: run \"commit prepared 'p0'\"\n\
-            every 430ms from 1s until 12s fay: run \"rollback prepared 'p1'\"\n";
-    }
-    text + "at 13s dan: run \"select * from test\"\nend 14s\nexpect correct-results\n"
-}
-
-#[test]
-fn random_sessions_are_correct_under_faults() {
-    let seeds = scale::seeds(8, 1..=40);
-    let mut failures = Vec::new();
-    // Regression: with seed 441, statements acquired locks that a transaction was still releasing.
-    for seed in seeds.into_iter().chain([441]) {
-        let uses_prepared_txns = seed % 4 == 1;
-        let text = random_sessions(seed, uses_prepared_txns);
-        let session = run_to_end(LABS, &text);
-        let verdicts = session.verdicts();
-        let last = client_results(&session, "dan");
-        let is_answered = last.len() == 1 && !last[0].contains("TimedOut");
-        if !is_answered || verdicts.iter().any(|verdict| verdict.holds != Some(true)) {
-            failures.push(format!("{text}\n{last:?}\n{verdicts:?}"));
-        }
-    }
-    assert!(failures.is_empty(), "{} seeds fail, first: {}", failures.len(), failures[0]);
-}
-
-#[test]
-fn view_shows_blocked_autocommit_statement() {
-    let session = run_to_end(
-        LABS,
-        &format!(
-            "sql 4 shards\n{ACCOUNTS}at 2s ann: run \"begin; update accounts set id = id\"\n\
-        at 3s bob: run \"delete from accounts\"\nend 4s"
-        ),
-    );
-    assert_eq!(
-        cluster_view(&session).open_transaction_descriptions,
-        ["ann is in a transaction", "bob waits for ann"]
-    );
-}
-
 #[test]
 fn gateway_restart_resets_session_options() {
     // `scatter = off` rejects queries that read every shard.
@@ -657,86 +314,4 @@ fn gateway_restart_resets_session_options() {
         ),
     );
     assert_eq!(client_results(&session, "ann").last().map(String::as_str), Some("4"));
-}
-
-thread_local! {
-    static ROWS_PROCESSED: Cell<u32> = const { Cell::new(0) };
-}
-
-/// Interrupts a statement once it exceeds both a time limit and `ROW_THRESHOLD` processed rows. The
-/// closure is a fake clock that advances 1 ms per 1,000 rows. At that rate the time limit always
-/// passes first, so the row threshold alone decides.
-static BUDGET: ExecutionBudget = ExecutionBudget::new(|rows| {
-    ROWS_PROCESSED.set(ROWS_PROCESSED.get() + rows);
-    ROWS_PROCESSED.get() / 1_000
-});
-
-#[test]
-fn dry_run_leaves_cluster_unchanged_and_is_cancelled_over_budget() {
-    let session = run_to_end(
-        LABS,
-        "sql 3 shards, 3 replicas\n\
-        ann: run \"create table t (id int) shard by hash (id); insert into t select * from generate_series(1, 600)\"\n\
-        at 1.5s bob: run \"begin; delete from t where id > 100\"\n\
-        at 2s crash n2\n\
-        end 3s",
-    );
-    // A dry run executes SQL on a copy of the cluster.
-    let try_statement = |client, text| {
-        ROWS_PROCESSED.set(0);
-        let view = session.lab_views::<Process>().next().expect("a SQL cluster");
-        BUDGET.begin();
-        let result = run_on_copy(view, client, text, &BUDGET);
-        let was_interrupted = BUDGET.end();
-        assert_eq!(was_interrupted, ROWS_PROCESSED.get() > budget::ROW_THRESHOLD, "{text}");
-        (result.as_ref().map(summarize), ROWS_PROCESSED.get())
-    };
-    let summary = |client, text| try_statement(client, text).0;
-    // Each row appears once, even if its node is down, and sessions see their own writes.
-    assert_eq!(summary("ann", "select count(*) from t").as_deref(), Some("600"));
-    assert_eq!(summary("bob", "select count(*) from t").as_deref(), Some("100"));
-    assert_eq!(summary("ann", "delete from t where id = 200"), None, "should block on Bob's lock");
-    // `new` is a client that has run nothing yet.
-    assert_eq!(
-        summary("new", "insert into t values (0); select min(id) from t").as_deref(),
-        Some("0")
-    );
-    assert_eq!(
-        summary("new", "select min(id) from t").as_deref(),
-        Some("1"),
-        "a dry run must not modify the cluster"
-    );
-    let (count, rows) = try_statement("ann", "select count(*) from t a, t b where a.id <> b.id");
-    assert_eq!(count.as_deref(), Some("359400"));
-    assert!((200_000..600_000).contains(&rows), "{rows} rows reported");
-    // Expensive on the shards, at the gateway, and across many iterations of a recursive CTE.
-    for expensive_query in [
-        "select count(*) from t a, t b, t c where a.id <> b.id + c.id and c.id < 300",
-        "select count(*) from generate_series(1, 150000000)",
-        "with recursive r (n) as (select 1 union all select n + i from r, generate_series(1, 900) i where (n + i) % 900 = 0) select count(*) from r",
-    ] {
-        let (message, rows) = try_statement("ann", expensive_query);
-        assert_eq!(
-            message.as_deref(),
-            Some("canceling statement due to user request (SQLSTATE 57014)"),
-            "{expensive_query}"
-        );
-        assert!(
-            rows < budget::ROW_THRESHOLD + 500_000,
-            "{expensive_query} was cancelled only after {rows} rows"
-        );
-    }
-}
-
-#[test]
-fn statement_at_end_of_run_warns() {
-    // The statement has no `at`, so it runs at the default time of 1 s.
-    let diagnostics = |end| {
-        Session::open(LABS, &format!("sql 2 shards\nann: run \"select 1\"\nend {end}\n"))
-            .diagnostics()
-    };
-    assert!(
-        matches!(&diagnostics("1s")[..], [warning] if warning.is_warning && warning.message.contains("before this step can complete"))
-    );
-    assert_eq!(diagnostics("2s"), []);
 }
