@@ -10,7 +10,7 @@
 
 use crate::geography::RegionId;
 use crate::takeover::Peers;
-use crate::{ClientId, Node, PartConfig, PartEffect, Payload, Sql};
+use crate::{ClientId, Deployment, Node, PartConfig, PartEffect, Payload, Sql};
 use alloc::collections::VecDeque;
 use alloc::format;
 use alloc::rc::Rc;
@@ -93,6 +93,8 @@ pub struct PartContext<'a> {
     /// The newest catalog that a gateway has sent to this node. It is empty until a statement has
     /// succeeded there.
     pub catalog: &'a Catalog,
+    /// All parts that this node knows of, indexed by `PartId`.
+    pub(super) deployments: &'a [Rc<Deployment>],
     pub(super) peers: &'a Peers,
     pub(super) part: PartId,
     pub(super) actions: &'a mut VecDeque<Action>,

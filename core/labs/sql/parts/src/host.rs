@@ -26,6 +26,7 @@ use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::format;
 use alloc::rc::Rc;
+use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_sql::SqlError;
@@ -161,6 +162,14 @@ impl Host {
         Some(format!("refused the workload: `{part}` lost its state when `clients` crashed").into())
     }
 
+    /// The reason why `new` cannot join a part that has inferred a setting since its deployment.
+    pub fn deployment_refusal(&self, new: &Deployment) -> Option<String> {
+        self.parts.iter().find_map(|(position, state)| {
+            let deployment = self.deployments.get(usize::from(position.part.0))?;
+            Some(deployment.describe_as_conflict(state.conflict(new)?))
+        })
+    }
+
     /// The error for a statement that would move rows whose placement a deployed part relies on.
     pub fn resharding_error(&self, sql: &str) -> Option<SqlError> {
         admission::resharding_error(sql, &self.deployments)
@@ -175,6 +184,7 @@ impl Host {
         let mut cx = PartContext {
             config: &self.config,
             catalog: &self.catalog,
+            deployments: &self.deployments,
             peers: &self.peers,
             part,
             actions: &mut self.actions,
@@ -216,6 +226,7 @@ impl Host {
                 &mut PartContext {
                     config: &self.config,
                     catalog: &self.catalog,
+                    deployments: &self.deployments,
                     peers: &self.peers,
                     part,
                     actions: &mut self.actions,
@@ -285,6 +296,7 @@ impl Host {
             let mut cx = PartContext {
                 config: &self.config,
                 catalog: &self.catalog,
+                deployments: &self.deployments,
                 peers: &self.peers,
                 part: position.part,
                 actions: &mut self.actions,

@@ -168,7 +168,12 @@ impl Deployment {
     /// Explains why the two parts cannot be combined, if either of them objects.
     pub(super) fn describe_conflict(&self, other: &Self) -> Option<String> {
         let reason = self.spec.conflict(other).or_else(|| other.spec.conflict(self))?;
-        Some(alloc::format!("it conflicts with `{}`, because {reason}", other.label()))
+        Some(other.describe_as_conflict(reason))
+    }
+
+    /// Explains that some other part cannot be combined with this one.
+    pub(super) fn describe_as_conflict(&self, reason: &str) -> String {
+        alloc::format!("it conflicts with `{}`, because {reason}", self.label())
     }
 
     #[must_use]

@@ -220,8 +220,8 @@ pub trait PartSpec: Debug {
         Vec::new()
     }
 
-    /// The column that the part salts, if its command names one.
-    fn salted_column(&self) -> Option<&str> {
+    /// The column from which the part counts the age of rows, if it expires them one by one.
+    fn expiry_column(&self) -> Option<&str> {
         None
     }
 
@@ -262,6 +262,11 @@ pub trait Part: DynClone + Debug {
     /// The table on which the part must see every statement, or else results would be wrong.
     /// A prepared statement on that table is refused.
     fn intercepted_table(&self) -> Option<&str> {
+        None
+    }
+
+    /// Like [`PartSpec::conflict`], for a setting that the part has inferred since its deployment.
+    fn conflict(&self, _other: &Deployment) -> Option<&'static str> {
         None
     }
 

@@ -17,10 +17,11 @@ pub use status::TRANSACTION_LOST;
 use crate::config::ClusterConfig;
 use crate::event::StatementOutcome;
 use crate::machine::ProcessContext;
-use crate::parts::{Call, Caller, ClientId, Host, Output};
+use crate::parts::{Call, Caller, ClientId, Deployment, Host, Output};
 use crate::{Message, Process, Request, SqlEvent, Timer};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
+use alloc::string::String;
 use alloc::vec::Vec;
 use pool::{Completion, Pool};
 use scripts::Script;
@@ -114,6 +115,10 @@ impl Clients {
 
     pub(crate) fn part_count(&self) -> usize {
         self.parts.part_count()
+    }
+
+    pub(crate) fn deployment_refusal(&self, new: &Deployment) -> Option<String> {
+        self.parts.deployment_refusal(new)
     }
 
     /// Performs what the parts ask for, until they have nothing left to do.

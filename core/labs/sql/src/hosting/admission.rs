@@ -36,7 +36,11 @@ pub(crate) fn deployment_request(
     if node != config.clients {
         return None;
     }
-    if let Some(reason) = refusal(part, &config.deployments) {
+    let running_part_refusal = || match cluster.machine(config.clients)? {
+        Process::Clients(clients) => clients.deployment_refusal(part),
+        _ => None,
+    };
+    if let Some(reason) = refusal(part, &config.deployments).or_else(running_part_refusal) {
         return Some(refuse(&reason));
     }
     let request = after_recovery(Request::Deploy(Rc::clone(part)), config, cluster);

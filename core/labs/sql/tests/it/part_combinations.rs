@@ -69,6 +69,21 @@ fn the_later_of_two_conflicting_parts_is_refused() {
 }
 
 #[test]
+fn the_later_of_an_expiry_and_the_salting_of_its_inferred_column_is_refused() {
+    const EXPIRY: &str = "expire posts, ttl 1s, column likes";
+    for (expiry_time, alert) in [
+        ("300ms", "`salt posts` cannot work: its counter would be `likes`, and it conflicts with"),
+        ("800ms", "refused `expire posts`: it conflicts with `salt posts`"),
+    ] {
+        let traffic = TRAFFIC.lines().map(str::trim).collect::<Vec<_>>().join("\n");
+        let text = format!("{traffic}\nat 200ms salt posts, key 1\nat {expiry_time} {EXPIRY}\n");
+        let session = run_to_end(LABS, &text);
+        assert_alert(&session, alert);
+        assert_eq!(session.alerts().len(), 1, "{:?}", session.alerts());
+    }
+}
+
+#[test]
 fn dropping_a_salted_table_violates_nothing() {
     check(&format!(
         r#"{TRAFFIC}

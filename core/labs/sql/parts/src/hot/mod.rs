@@ -37,7 +37,7 @@ mod unrecognized;
 pub(super) use keywords::{COPY, DETECT, SALT};
 pub use statement::shard_key;
 
-use super::{Observer, Part, PartContext, PartKind, PartSpec};
+use super::{Deployment, Observer, Part, PartContext, PartKind, PartSpec};
 use crate::ClusterOptions;
 use alloc::boxed::Box;
 use alloc::format;
@@ -127,6 +127,13 @@ impl HotSpec {
         self.keys.is_empty()
     }
 
+    /// The harm of salting the column `counter` while `other` is deployed.
+    fn counter_conflict(&self, counter: &str, other: &Deployment) -> Option<&'static str> {
+        let is_expiry_column =
+            other.name == self.table && other.spec.expiry_column() == Some(counter);
+        is_expiry_column.then_some("rows cannot expire by a column that is spread over sub-keys")
+    }
+
     fn parse(
         mode: Mode,
         table: Rc<str>,
@@ -185,8 +192,8 @@ impl PartSpec for HotSpec {
         None
     }
 
-    fn salted_column(&self) -> Option<&str> {
-        self.counter.as_deref()
+    fn conflict(&self, other: &Deployment) -> Option<&'static str> {
+        self.counter_conflict(self.counter.as_deref()?, other)
     }
 
     fn start(self: Rc<Self>, cx: &mut PartContext<'_>) -> Option<Box<dyn Part>> {

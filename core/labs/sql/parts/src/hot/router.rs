@@ -20,7 +20,7 @@ use super::statement::{Access, TablePair, row_count};
 use super::switch::Phase;
 use super::{HotSpec, Mode, salt};
 use crate::renames::FollowedTable;
-use crate::{Call, Part, PartContext, PartResult, Payload};
+use crate::{Call, Deployment, Part, PartContext, PartResult, Payload};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -218,6 +218,10 @@ impl Part for Router {
                 self.counter = Some(salt::counter(tables).into());
             }
         }
+    }
+
+    fn conflict(&self, other: &Deployment) -> Option<&'static str> {
+        self.spec.counter_conflict(self.counter.as_deref()?, other)
     }
 
     fn intercepted_table(&self) -> Option<&str> {

@@ -16,8 +16,8 @@ use super::job::Job;
 use super::router::{Owner, Router, TICK_TIMER, WINDOW_TIMER};
 use super::statement::{TablePair, key_column, to_key};
 use super::{MAX_HOT_KEYS, Mode, copy, salt};
-use crate::PartContext;
 use crate::bugs::PartBug;
+use crate::{Part, PartContext};
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -105,7 +105,8 @@ impl Router {
     pub(super) fn advance(&mut self, cx: &mut PartContext<'_>) {
         let Some(base) = self.base.table.clone().filter(|_| cx.is_client()) else { return };
         let obstacle = self.spec.mode.obstacle(&base, self.counter.as_deref());
-        if let Some(obstacle) = obstacle.or_else(|| self.key_mismatch()) {
+        let obstacle = obstacle.or_else(|| self.key_mismatch());
+        if let Some(obstacle) = obstacle.or_else(|| self.inferred_counter_conflict(cx)) {
             return self.report(&obstacle, cx);
         }
         let Some(side) = self.spec.mode.side_table(&self.spec.table) else { return };
@@ -119,6 +120,16 @@ impl Router {
             Some(tables) if self.unready.is_empty() => self.prepare_next_key(&tables, cx),
             Some(_) => self.unready.iter().for_each(|node| cx.send(*node, Handshake::Ask)),
         }
+    }
+
+    /// The reason why the counter that the first increment has chosen cannot be salted beside the
+    /// other parts. Admission could not check that, because the command named no counter.
+    fn inferred_counter_conflict(&self, cx: &PartContext<'_>) -> Option<String> {
+        let counter = self.counter.as_ref()?;
+        cx.deployments.iter().find_map(|other| {
+            let conflict = other.describe_as_conflict(self.conflict(other)?);
+            Some(format!("its counter would be `{counter}`, and {conflict}"))
+        })
     }
 
     /// Raises an alert for the first problem that keeps the part from working.

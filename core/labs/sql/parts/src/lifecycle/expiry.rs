@@ -14,9 +14,7 @@ use super::{Cutoff, SESSION, parse_age};
 use crate::bugs::PartBug;
 use crate::kind::{BackgroundWork, option_help};
 use crate::shape::{identifier, literal};
-use crate::{
-    ClusterOptions, Deployment, Observer, Part, PartContext, PartKind, PartResult, PartSpec,
-};
+use crate::{ClusterOptions, Observer, Part, PartContext, PartKind, PartResult, PartSpec};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -110,10 +108,8 @@ impl PartSpec for ExpirySpec {
         (cluster.workers == 0).then(|| "row expiry runs on a worker; add `1 worker`".into())
     }
 
-    fn conflict(&self, other: &Deployment) -> Option<&'static str> {
-        let is_salted =
-            other.is("salt", &self.table) && other.spec.salted_column() == Some(&self.column);
-        is_salted.then_some("rows cannot expire by a column that is spread over sub-keys")
+    fn expiry_column(&self) -> Option<&str> {
+        Some(&self.column)
     }
 
     fn user_statements(&self) -> Vec<&String> {
