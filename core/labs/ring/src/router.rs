@@ -209,8 +209,7 @@ impl Router for RingRouter {
             None => Message::Get { op, key: key.clone() },
             Some(item) => {
                 let id = WriteId { client: ctx.id, started_at: route.started_at, op };
-                let is_retry = route.failed_attempts > 0;
-                Message::Put { id, epoch: self.cluster_map.epoch, item: item.clone(), is_retry }
+                Message::Put { id, epoch: self.cluster_map.epoch, item: item.clone() }
             }
         };
         ctx.send(to, message);
