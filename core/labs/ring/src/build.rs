@@ -182,6 +182,43 @@ impl Setup for Spec {
         };
         builder.request(state.controller, Request::Edit(edit));
     }
+
+    /// The nodes' own requests would arrive one by one and cause a migration each. A command that
+    /// names several nodes therefore also goes to the controller, as one group.
+    fn apply_changes(
+        &self,
+        state: &RingCluster,
+        changes: &[TopologyChange],
+        builder: &mut Builder<'_, Process>,
+    ) {
+        if let [change] = changes {
+            return self.apply_change(state, change, builder);
+        }
+        let mut group = Vec::new();
+        for change in changes {
+            let task = match change {
+                TopologyChange::Join(joining) => {
+                    let node = start_joiner(state, joining, builder);
+                    Some(TopologyTask::Join { node, weight: joining.weight })
+                }
+                TopologyChange::Leave(name) => builder.find(name).map(TopologyTask::Leave),
+                TopologyChange::Weight { node: name, weight } => {
+                    builder.find(name).map(|node| TopologyTask::Weight { node, weight: *weight })
+                }
+                TopologyChange::Split(_)
+                | TopologyChange::Merge(_)
+                | TopologyChange::Move { .. } => {
+                    self.apply_change(state, change, builder);
+                    None
+                }
+            };
+            // A command may name a node twice.
+            group.extend(task.filter(|task| !group.contains(task)));
+        }
+        if let Some(task) = TopologyTask::combining(group) {
+            submit_task(state, task, builder);
+        }
+    }
 }
 
 impl ClusterSyntax for Spec {
@@ -238,26 +275,45 @@ impl InspectionHooks for Spec {
 
 impl MetricHooks for Spec {}
 
-/// Starts a new or stopped node, which then asks to join. A node that is leaving or has left
-/// (retired) needs an explicit task, because the controller does not readmit it automatically.
-/// A node that is still asking to leave is told too, since the controller may not know that yet.
+/// Adds one node. A node that is leaving or has left (retired) needs an explicit task, because the
+/// controller does not readmit it automatically.
 fn join(state: &RingCluster, joining: &JoiningNode, builder: &mut Builder<'_, Process>) {
+    let existing_node = builder.find(&joining.short_name);
+    let is_changing = existing_node.is_some_and(|node| has_requested_changes(node, builder));
+    let node = start_joiner(state, joining, builder);
+    let task = TopologyTask::Join { node, weight: joining.weight };
+    let disk = builder.world().durable(state.controller);
+    let saved_state = disk.and_then(|disk| disk.get::<Process>()?.controller_state.clone());
+    if saved_state.is_some_and(|saved_state| saved_state.is_leaving_or_retired(node)) {
+        submit_task(state, task, builder);
+    } else if is_changing {
+        // The node may be leaving with a group that the controller has not saved yet.
+        builder.request(state.controller, Request::ChangeTopology(task));
+    }
+}
+
+fn has_requested_changes(node: NodeId, builder: &mut Builder<'_, Process>) -> bool {
+    let process = builder.world().machine(node).and_then(|process| process.get::<Process>());
+    matches!(process, Some(Process::Storage(storage)) if storage.has_requested_changes())
+}
+
+/// Starts a new or stopped node, which then asks to join. A node that is still asking to leave is
+/// told too, since the controller may not know that yet.
+fn start_joiner(
+    state: &RingCluster,
+    joining: &JoiningNode,
+    builder: &mut Builder<'_, Process>,
+) -> NodeId {
     let JoiningNode { short_name, name, weight } = joining;
     if let Some(node) = builder.find(short_name) {
         if builder.world().power(node) == PowerState::Down {
             builder.start(node);
         }
-        let process = builder.world().machine(node).and_then(|process| process.get::<Process>());
-        if matches!(process, Some(Process::Storage(storage)) if storage.has_requested_changes()) {
+        if has_requested_changes(node, builder) {
             let task = TopologyTask::Join { node, weight: *weight };
             builder.request(node, Request::ChangeTopology(task));
         }
-        let disk = builder.world().durable(state.controller);
-        let saved_state = disk.and_then(|disk| disk.get::<Process>()?.controller_state.clone());
-        if saved_state.is_some_and(|saved_state| saved_state.is_leaving_or_retired(node)) {
-            submit_task(state, TopologyTask::Join { node, weight: *weight }, builder);
-        }
-        return;
+        return node;
     }
     let node = builder.register_node(short_name, Role::Storage);
     let initial_map = &state.cluster_map.ownership;
@@ -270,6 +326,7 @@ fn join(state: &RingCluster, joining: &JoiningNode, builder: &mut Builder<'_, Pr
     let member = Member::new(node, short_name.clone(), *weight, failure_domain);
     builder.install(node, state.storage_config(member, cluster_map));
     builder.start(node);
+    node
 }
 
 /// Queues the `task` for a node on its behalf, if that node is down.

@@ -84,17 +84,27 @@ impl ControllerState {
     ) -> Self {
         let mut persistent = existing.cloned().unwrap_or_else(|| Self::initial(initial_map));
         persistent.readmit(&task);
-        if !persistent.tasks.contains(&task) && persistent.tasks.len() < MAX_TASKS {
+        if !persistent.repeats_latest_change(&task) && persistent.tasks.len() < MAX_TASKS {
             persistent.tasks.push_back(task);
         }
         persistent
     }
 
+    /// The changes of the latest task and of the queued ones, in order.
+    fn changes(&self) -> impl DoubleEndedIterator<Item = &TopologyTask> {
+        self.cluster_map.changes().iter().chain(self.tasks.iter().flat_map(TopologyTask::changes))
+    }
+
+    /// Whether an operator's command is already queued, and no later one changes the same node.
+    fn repeats_latest_change(&self, task: &TopologyTask) -> bool {
+        let queued = self.tasks.iter().flat_map(TopologyTask::changes);
+        queued.rev().find(|change| change.node() == task.node()) == Some(task)
+    }
+
     /// Whether the node has left or is due to leave, with no later join queued.
     #[must_use]
     pub fn is_leaving_or_retired(&self, node: NodeId) -> bool {
-        let changes = self.cluster_map.task.iter().chain(&self.tasks);
-        let last = changes.rev().find_map(|task| match task {
+        let last = self.changes().rev().find_map(|task| match task {
             TopologyTask::Leave(target) if *target == node => Some(true),
             TopologyTask::Join { node: target, .. } if *target == node => Some(false),
             _ => None,
@@ -111,8 +121,8 @@ impl ControllerState {
 
     /// An explicit join lets a retired node return.
     fn readmit(&mut self, task: &TopologyTask) {
-        if let TopologyTask::Join { node, .. } = task {
-            self.retired.remove(node);
+        for node in task.joiners() {
+            self.retired.remove(&node);
         }
     }
 }
@@ -235,7 +245,7 @@ impl Controller {
         self.persistent.tasks.iter()
     }
 
-    /// The nodes last reported as blocking `task`.
+    /// The nodes last reported as blocking `task`, which is not a group.
     #[must_use]
     pub fn blockers_of(&self, task: &TopologyTask) -> Option<&[NodeId]> {
         let blocked = self.blocked_tasks.iter().find(|blocked| blocked.task == *task)?;
@@ -279,7 +289,7 @@ impl Controller {
                     | Request::Leave
                     | Request::Weight(_) => return,
                 };
-                self.enqueue(task);
+                self.enqueue_command(task, ctx.now);
                 self.advance(ctx);
             }
         }
@@ -317,7 +327,8 @@ impl Controller {
                 // Detect a restart before sending a map that lists the node as serving.
                 self.record_heartbeat(from, incarnation, first_boot, disk_id, ctx);
                 let is_member = self.persistent.cluster_map.ownership.member(from).is_some();
-                if !is_member && !self.persistent.is_leaving_or_retired(from) {
+                let is_expected = is_member || self.persistent.is_joining(from);
+                if !is_expected && !self.persistent.is_leaving_or_retired(from) {
                     self.enqueue(TopologyTask::Join { node: from, weight });
                 }
                 // A joining node needs the map too: if its disk has old keys, it sends them to
@@ -464,10 +475,10 @@ impl Controller {
         let epoch = cluster_map.epoch + 1;
         let nodes = cluster_map.all_nodes().into_iter();
         self.pending_nodes = nodes.filter(|node| !self.is_unresponsive(*node, ctx.now)).collect();
-        if let Some(task) = &cluster_map.task
-            && *task != TopologyTask::CatchUp
-        {
-            self.persistent.last_change_epochs.insert(task.node(), epoch);
+        for change in cluster_map.changes() {
+            if *change != TopologyTask::CatchUp {
+                self.persistent.last_change_epochs.insert(change.node(), epoch);
+            }
         }
         let draining_map = ClusterMap {
             epoch,
@@ -481,13 +492,13 @@ impl Controller {
 
     /// Moves from `Draining` to `Settled`.
     fn complete_task(&mut self, cluster_map: &ClusterMap, ctx: &mut ProcessContext<'_>) {
-        if let Some(task) = &cluster_map.task {
-            if let TopologyTask::Leave(node) = task {
+        for change in cluster_map.changes() {
+            if let TopologyTask::Leave(node) = change {
                 self.persistent.retired.insert(*node);
             }
             // This join may have been queued behind the leave that retired its node.
-            self.persistent.readmit(task);
-            ctx.trace(RingEvent::TaskCompleted(task.clone()));
+            self.persistent.readmit(change);
+            ctx.trace(RingEvent::TaskCompleted(change.clone()));
         }
         if self.persistent.tasks.is_empty() {
             for liveness in self.liveness.values_mut() {

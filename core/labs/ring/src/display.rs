@@ -95,6 +95,11 @@ pub fn task_text(task: &TopologyTask, nodes: &NodeTable) -> String {
         TopologyTask::RemoveFailed(node) => format!("{} is replaced", nodes.name(*node)),
         TopologyTask::CatchUp => String::from("nodes catch up"),
         TopologyTask::Edit(edit) => edit_text(edit, nodes),
+        TopologyTask::Group(changes) => {
+            let texts: Vec<String> =
+                changes.iter().map(|change| task_text(change, nodes)).collect();
+            texts.join(", ")
+        }
     }
 }
 
@@ -178,7 +183,9 @@ pub fn event(event: &RingEvent, nodes: &NodeTable) -> EventDescription {
                     format!("the replicas of {} are rebuilt", name(*node))
                 }
                 TopologyTask::CatchUp => String::from("recovered nodes have caught up"),
-                TopologyTask::Edit(edit) => format!("done: {}", edit_text(edit, nodes)),
+                TopologyTask::Edit(_) | TopologyTask::Group(_) => {
+                    format!("done: {}", task_text(task, nodes))
+                }
             };
             (TimelineLane::Protocol, "done", text)
         }
@@ -210,6 +217,7 @@ pub fn trigger(event: &RingEvent, emitter: NodeId) -> Option<Trigger> {
             TopologyTask::RemoveFailed(node) => ("replaced", *node),
             TopologyTask::CatchUp => ("repaired", emitter),
             TopologyTask::Edit(_) => ("edited", emitter),
+            TopologyTask::Group(_) => return None,
         },
         RingEvent::TaskStarted(TopologyTask::Join { node, .. }) => ("joining", *node),
         RingEvent::TaskStarted(TopologyTask::Leave(node)) => ("leaving", *node),
@@ -221,7 +229,8 @@ pub fn trigger(event: &RingEvent, emitter: NodeId) -> Option<Trigger> {
             TopologyTask::Weight { .. }
             | TopologyTask::RemoveFailed(_)
             | TopologyTask::CatchUp
-            | TopologyTask::Edit(_),
+            | TopologyTask::Edit(_)
+            | TopologyTask::Group(_),
         )
         | RingEvent::Stored(_)
         | RingEvent::BatchStored(_)
@@ -244,7 +253,8 @@ pub fn marker(event: &RingEvent) -> TimelineMarker {
             TopologyTask::Weight { .. }
             | TopologyTask::RemoveFailed(_)
             | TopologyTask::CatchUp
-            | TopologyTask::Edit(_),
+            | TopologyTask::Edit(_)
+            | TopologyTask::Group(_),
         )
         | RingEvent::StreamStarted { .. }
         | RingEvent::Stored(_)

@@ -8,7 +8,7 @@ use super::build::RingCluster;
 use super::controller::Controller;
 use super::display::task_text;
 use super::machine::{Config, Durable};
-use super::map::{OwnershipMap, TableEdit};
+use super::map::{Member, OwnershipMap, TableEdit};
 use super::storage::Storage;
 use super::{ClusterMap, MigrationPhase, Process, RingMemberStatus, TopologyTask};
 use alloc::collections::BTreeMap;
@@ -85,7 +85,8 @@ fn controller_rows(controller: &Controller, nodes: &NodeTable) -> Vec<Field> {
         }
         None => task_text(task, nodes),
     };
-    let queued: Vec<String> = controller.queued_tasks().map(describe).collect();
+    let queued: Vec<String> =
+        controller.queued_tasks().flat_map(TopologyTask::changes).map(describe).collect();
     if !queued.is_empty() {
         rows.push(row("Queued tasks", queued.join(", ")));
     }
@@ -152,20 +153,23 @@ pub fn pending_reason(
     let Some(Process::Controller(controller)) = cluster.machine(state.controller) else {
         return Some(String::from("the controller is down"));
     };
-    if cluster_map.task.as_ref().is_some_and(matches_goal) {
+    if cluster_map.changes().iter().any(matches_goal) {
         return Some(String::from("the change is in progress"));
     }
-    let Some(task) = controller.queued_tasks().find(|task| matches_goal(task)) else {
+    let Some(task) = controller.queued_tasks().find(|task| task.changes().iter().any(matches_goal))
+    else {
         // No task matches. An edit may have run and been undone by a later one, so it is not
         // reported. A membership change is assumed not to have reached the controller.
         return table_edit_for_goal(goal)
             .is_none()
             .then(|| String::from("the controller has not received the request"));
     };
-    if matches!(task, TopologyTask::Leave(_)) && cluster_map.ownership.members().len() == 1 {
+    let is_leaving = |member: &Member| task.changes().contains(&TopologyTask::Leave(member.node));
+    if cluster_map.ownership.members().iter().all(is_leaving) {
         return Some(String::from("no node would remain to hold the keys"));
     }
-    let blockers = controller.blockers_of(task).unwrap_or_default();
+    let change = task.changes().iter().find(|change| matches_goal(change))?;
+    let blockers = controller.blockers_of(change).unwrap_or_default();
     let blockers: Vec<String> =
         blockers.iter().map(|node| cluster.node_table().name(*node)).collect();
     if blockers.is_empty() {
@@ -216,7 +220,7 @@ fn table_edit_for_goal(goal: &CommandGoal) -> Option<TableEdit> {
     })
 }
 
-/// Current members, plus the joining node if any.
+/// Current members, plus the joining nodes.
 fn members(cluster_map: &ClusterMap) -> BTreeMap<NodeId, MemberView> {
     let nodes: Vec<NodeId> =
         cluster_map.ownership.members().iter().map(|member| member.node).collect();
@@ -228,27 +232,23 @@ fn members(cluster_map: &ClusterMap) -> BTreeMap<NodeId, MemberView> {
         let view = MemberView { status, may_leave: true, weight: member.weight, key_space_ppm };
         members.insert(member.node, view);
     }
-    if let Some(TopologyTask::Join { node: joining, weight }) = &cluster_map.task
-        && !members.contains_key(joining)
-    {
-        let status = member_status(cluster_map, *joining);
-        let member = MemberView { status, may_leave: false, weight: *weight, key_space_ppm: 0 };
-        members.insert(*joining, member);
+    for change in cluster_map.changes() {
+        if let TopologyTask::Join { node, weight } = *change {
+            let status = member_status(cluster_map, node);
+            let member = MemberView { status, may_leave: false, weight, key_space_ppm: 0 };
+            members.entry(node).or_insert(member);
+        }
     }
     members
 }
 
 fn member_status(cluster_map: &ClusterMap, node: NodeId) -> MemberStatus {
-    match (cluster_map.phase, &cluster_map.task) {
-        (MigrationPhase::Streaming, Some(TopologyTask::Join { node: joining, .. }))
-            if *joining == node =>
-        {
-            MemberStatus::Joining
+    let change = cluster_map.changes().iter().find(|change| change.node() == Some(node));
+    match (cluster_map.phase, change) {
+        (MigrationPhase::Streaming, Some(TopologyTask::Join { .. })) => MemberStatus::Joining,
+        (MigrationPhase::Streaming | MigrationPhase::Draining, Some(TopologyTask::Leave(_))) => {
+            MemberStatus::Leaving
         }
-        (
-            MigrationPhase::Streaming | MigrationPhase::Draining,
-            Some(TopologyTask::Leave(leaving)),
-        ) if *leaving == node => MemberStatus::Leaving,
         _ => match cluster_map.ownership.member(node).map(|member| member.status) {
             Some(RingMemberStatus::Serving) => MemberStatus::Serving,
             Some(RingMemberStatus::CatchingUp) => MemberStatus::Behind,

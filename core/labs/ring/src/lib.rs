@@ -25,8 +25,9 @@
 //!   The *table* is the explicit assignment of partitions that some strategies keep.
 //! - A member is *serving* if it takes part in reads and writes. It is *suspected* after missed
 //!   heartbeats, and *catching up* from its return until it has the writes that it missed.
-//! - A *task* is one topology change, such as a join. It is *blocked* while it could leave a key
-//!   without an up-to-date owner, and the nodes that it waits for are its *blockers*.
+//! - A *task* is one topology change, such as a join, or a *group* of changes that share one
+//!   migration. It is *blocked* while it could leave a key without an up-to-date owner, and the
+//!   nodes that it waits for are its *blockers*.
 //! - To *stream* is to copy keys in batches to new or returning owners. An *offer* is the list of
 //!   keys and versions with which a node checks that the owners have what it holds.
 //! - An *incarnation* of a node lasts from one boot to the next crash. A *weight* is a node's

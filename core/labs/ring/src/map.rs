@@ -183,6 +183,21 @@ impl OwnershipMap {
         map
     }
 
+    /// Changes the weights of members in one step. One at a time, a table of slots would hand slots
+    /// back and forth even if the nodes' shares end up unchanged.
+    #[must_use]
+    pub fn with_weights(&self, members: &[Member]) -> Self {
+        let mut map =
+            members.iter().fold(self.clone(), |map, member| map.with_updated_member(member));
+        map.history_hash = StableHasher::of(&(self.history_hash, "weights", members));
+        let nodes: Vec<NodeSpec<'_>> = members.iter().map(placement_node).collect();
+        let placement = Rc::make_mut(&mut map.placement);
+        placement.set_weights_deferred(&nodes);
+        let mut unlimited_budget = u64::MAX;
+        placement.advance_rebuild(&mut unlimited_budget);
+        map
+    }
+
     /// Removes a member and updates placement.
     #[must_use]
     pub fn without_member(&self, node: NodeId) -> Self {
@@ -390,6 +405,9 @@ pub enum TopologyTask {
     /// Brings returning members up to date.
     CatchUp,
     Edit(TableEdit),
+    /// The joins, the leaves or the changes of weight that one command orders for several nodes.
+    /// They share one migration, so that no key moves twice. Groups are not nested.
+    Group(Rc<[Self]>),
 }
 
 tagged!(TopologyTask {
@@ -399,10 +417,33 @@ tagged!(TopologyTask {
     3 RemoveFailed(node),
     4 CatchUp,
     5 Edit(edit),
+    6 Group(changes),
 });
 
 impl TopologyTask {
-    /// The node whose membership or weight the task changes.
+    /// The task that makes all `changes` at once; `None` if there are none.
+    pub(crate) fn combining(mut changes: Vec<Self>) -> Option<Self> {
+        if changes.len() > 1 { Some(Self::Group(changes.into())) } else { changes.pop() }
+    }
+
+    /// The parts of a group, or else the task itself.
+    #[must_use]
+    pub fn changes(&self) -> &[Self] {
+        match self {
+            Self::Group(changes) => changes,
+            _ => core::slice::from_ref(self),
+        }
+    }
+
+    /// The nodes that the task adds.
+    pub(crate) fn joiners(&self) -> impl Iterator<Item = NodeId> {
+        self.changes().iter().filter_map(|change| match change {
+            Self::Join { node, .. } => Some(*node),
+            _ => None,
+        })
+    }
+
+    /// The single node whose membership or weight the task changes.
     #[must_use]
     pub fn node(&self) -> Option<NodeId> {
         match self {
@@ -410,12 +451,25 @@ impl TopologyTask {
             | Self::Leave(node)
             | Self::Weight { node, .. }
             | Self::RemoveFailed(node) => Some(*node),
-            Self::CatchUp | Self::Edit(_) => None,
+            Self::CatchUp | Self::Edit(_) | Self::Group(_) => None,
+        }
+    }
+
+    /// Whether `map` leaves nothing to do for this join, leave or change of weight. True for any
+    /// other kind of task.
+    pub(crate) fn is_reflected_in(&self, map: &OwnershipMap) -> bool {
+        match self {
+            Self::Join { node, .. } => map.member(*node).is_some(),
+            Self::Leave(node) => map.member(*node).is_none(),
+            Self::Weight { node, weight } => {
+                map.member(*node).is_none_or(|member| member.weight == *weight)
+            }
+            Self::Edit(_) | Self::RemoveFailed(_) | Self::CatchUp | Self::Group(_) => true,
         }
     }
 
     pub(crate) fn is_join_of(&self, joiner: NodeId) -> bool {
-        matches!(self, Self::Join { node, .. } if *node == joiner)
+        self.joiners().any(|node| node == joiner)
     }
 }
 
@@ -488,20 +542,19 @@ impl ClusterMap {
         targets
     }
 
-    /// Members of both maps, plus the node that is joining or being removed.
+    /// The changes that the map's task makes.
+    #[must_use]
+    pub fn changes(&self) -> &[TopologyTask] {
+        self.task.as_ref().map_or(&[], TopologyTask::changes)
+    }
+
+    /// Members of both maps, plus the nodes that are joining or being removed.
     #[must_use]
     pub fn all_nodes(&self) -> Vec<NodeId> {
         let next = self.next_ownership.iter().flat_map(OwnershipMap::members);
         let mut nodes: Vec<NodeId> =
             self.ownership.members().iter().chain(next).map(|member| member.node).collect();
-        if let Some(
-            TopologyTask::Leave(node)
-            | TopologyTask::RemoveFailed(node)
-            | TopologyTask::Join { node, .. },
-        ) = &self.task
-        {
-            nodes.push(*node);
-        }
+        nodes.extend(self.changes().iter().filter_map(TopologyTask::node));
         nodes.sort();
         nodes.dedup();
         nodes

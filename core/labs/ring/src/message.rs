@@ -378,8 +378,8 @@ pub enum Request {
     Weight(u32),
     /// To the controller: split, merge or reassign a partition.
     Edit(TableEdit),
-    /// To the controller, on behalf of a node that cannot request the change itself. A storage node
-    /// requests the change after its earlier ones.
+    /// To the controller, on behalf of a node that cannot request the change itself, or of a group.
+    /// A storage node requests the change after its earlier ones.
     ChangeTopology(TopologyTask),
     /// To a client: read up to `count` keys, starting at `from`.
     Scan { from: Key, count: u16 },
@@ -396,7 +396,8 @@ tagged!(Request {
     7 Scan { from, count },
 });
 
-/// Trace events that feed the metrics and the UI.
+/// Trace events that feed the metrics and the UI. A `TopologyTask::Group` is traced as one event
+/// for each of its changes.
 #[derive(Clone, Debug)]
 pub enum RingEvent {
     /// An item became durable.

@@ -85,7 +85,9 @@ impl MetricsCollector for RingMetrics {
                         common.membership.insert(*node, false);
                     }
                     TopologyTask::Edit(_) => self.partition_edits += 1,
-                    TopologyTask::Weight { .. } | TopologyTask::CatchUp => {}
+                    TopologyTask::Weight { .. }
+                    | TopologyTask::CatchUp
+                    | TopologyTask::Group(_) => {}
                 }
             }
             RingEvent::StreamStarted { .. }

@@ -169,41 +169,6 @@ pub(super) fn warn_fixed_membership(scenario: &Scenario, diagnostics: &mut Vec<D
     }
 }
 
-/// Warns if one statement changes several nodes of a store that places keys on simulated nodes.
-/// Each node requests its own migration, so `moved` exceeds what one combined change would move.
-pub(super) fn warn_separate_migrations(scenario: &Scenario, diagnostics: &mut Vec<Diagnostic>) {
-    for statement in &scenario.statements {
-        let (Command::Join { nodes: names, .. }
-        | Command::Leave(names)
-        | Command::Weight { nodes: names, .. }) = &statement.command
-        else {
-            continue;
-        };
-        let is_weight_change = matches!(statement.command, Command::Weight { .. });
-        let migrates_keys = |cluster: &&ClusterSpec| {
-            cluster.lab_spec.lab().key_value().uses_placement
-                && (!is_weight_change || cluster.common.strategy.supports_weights())
-        };
-        let nodes: BTreeSet<&str> =
-            names.iter().flat_map(|name| scenario.resolve_nodes(name)).collect();
-        let changed_nodes = |cluster: &ClusterSpec| {
-            nodes
-                .iter()
-                .filter(|node| may_target(scenario, cluster, &[String::from(**node)]))
-                .count()
-        };
-        let migrations = scenario.clusters.iter().filter(migrates_keys).map(changed_nodes).max();
-        if let Some(count @ 2..) = migrations {
-            let message = format!(
-                "these {count} nodes change the map one at a time, so a key can move up to {count} \
-                 times and `moved` adds up all of its moves; use a `place` analysis to measure one \
-                 combined change, or write one statement per node"
-            );
-            report(diagnostics, SourceLocation::of_statement(statement).warning(message));
-        }
-    }
-}
-
 /// Warns if the scenario removes every member of a consensus group and adds no nodes.
 pub(super) fn warn_if_last_voter_leaves(scenario: &Scenario, diagnostics: &mut Vec<Diagnostic>) {
     // A scenario that also adds nodes is not checked, since a new node may remain as a voter.

@@ -126,7 +126,6 @@ fn check_scenario(
     check::report_unsupported_commands(scenario, diagnostics);
     check::warn_if_last_voter_leaves(scenario, diagnostics);
     check::warn_fixed_membership(scenario, diagnostics);
-    check::warn_separate_migrations(scenario, diagnostics);
     check::report_invalid_node_sets(scenario, lines, diagnostics);
     super::no_effect::check(scenario, lines, diagnostics);
     super::clock::warn_excess_drift(scenario, diagnostics);

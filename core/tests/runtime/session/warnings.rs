@@ -152,20 +152,6 @@ fn placement_analysis_refuses_impossible_changes() {
 }
 
 #[test]
-fn changing_several_simulated_nodes_explains_the_separate_migrations() {
-    let warnings_of = |text: &str| Session::open(LABS, text).diagnostics().to_vec();
-    for change in ["join n5 n6", "leave n1 n2", "weight n1 n2 2"] {
-        let warnings = warnings_of(&format!("ring 4 nodes\nat 1s {change}"));
-        assert!(
-            warnings.len() == 1 && warnings[0].message.contains("one at a time"),
-            "{warnings:?}"
-        );
-    }
-    assert_eq!(warnings_of("place modulo, 4 nodes\nload 100 keys\nat 1s join n5 n6"), []);
-    assert_eq!(warnings_of("ring a: 2 nodes\nring b: 2 nodes\nat 1s join a.n3 b.n3"), []);
-}
-
-#[test]
 fn rejected_group_command_warns_once() {
     // Lines 5 and 6 are rejected: g2 is already a member, and s9 does not exist. Each gets one
     // warning, however many replicas of the controller reject it.

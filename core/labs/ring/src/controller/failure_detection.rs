@@ -26,14 +26,13 @@ impl Controller {
     pub(super) fn send_heartbeats(&self, ctx: &mut ProcessContext<'_>) {
         let cluster_map = &self.persistent.cluster_map;
         let mut nodes = cluster_map.all_nodes();
-        for task in &self.persistent.tasks {
-            let TopologyTask::Join { node, .. } = task else { continue };
-            if self.liveness.get(node).is_some_and(|liveness| liveness.name.is_some()) {
-                nodes.push(*node);
-            } else if cluster_map.ownership.member(*node).is_none() {
+        for node in self.persistent.tasks.iter().flat_map(TopologyTask::joiners) {
+            if self.liveness.get(&node).is_some_and(|liveness| liveness.name.is_some()) {
+                nodes.push(node);
+            } else if cluster_map.ownership.member(node).is_none() {
                 // A controller crash has erased the joiner's name. Without heartbeats it resends
                 // `Hello`, so skip it even if the map still mentions it as having left.
-                nodes.retain(|other| other != node);
+                nodes.retain(|other| *other != node);
             }
         }
         nodes.sort();
@@ -59,13 +58,13 @@ impl Controller {
         }
         // A joining node is not a member either. Its task waits until it sends `Hello` again.
         if cluster_map.phase == MigrationPhase::Streaming
-            && let Some(task @ TopologyTask::Join { node, .. }) = &cluster_map.task
-            && self.is_unresponsive(*node, ctx.now)
+            && let Some(task) = &cluster_map.task
+            && let Some(node) = task.joiners().find(|node| self.is_unresponsive(*node, ctx.now))
         {
             self.requeue(Some(task.clone()));
             self.abort_task(ctx);
-            self.report_blocked(task.clone(), alloc::vec![*node], ctx);
-            self.liveness.remove(node);
+            self.report_blocked(task, &[node], ctx);
+            self.liveness.remove(&node);
         }
         self.advance(ctx);
     }

@@ -8,6 +8,9 @@
 //! For example, n4 asks to join and then crashes. Its join stays queued, and so does a change of
 //! its weight, but a later change of n1's weight runs.
 //!
+//! A command that names several nodes reaches the controller as one `Group`, before the nodes' own
+//! requests, which then count as duplicates. A group runs as a whole, or is blocked as a whole.
+//!
 //! The [crate documentation](crate) defines the terms.
 
 use super::{BlockedTask, Controller, MAX_TASKS, NodeLiveness};
@@ -37,6 +40,26 @@ struct TargetMap {
 }
 
 impl Controller {
+    /// Queues a task that the operator has ordered. Unlike a node's request, a command is never a
+    /// retransmission, so it also counts if it equals a change that a queued one will undo.
+    pub(super) fn enqueue_command(&mut self, task: TopologyTask, now: Time) {
+        if matches!(task, TopologyTask::Group(_)) {
+            // The nodes that have just been started get the usual time to make themselves known.
+            for node in task.joiners() {
+                self.liveness_mut(node, now);
+            }
+        }
+        let latest_change = self.persistent.changes().rfind(|change| change.node() == task.node());
+        let follows_other_change =
+            task.node().is_some() && latest_change.is_some_and(|change| *change != task);
+        let is_pending = self.persistent.changes().any(|change| *change == task);
+        if !(is_pending && follows_other_change) {
+            self.enqueue(task);
+        } else if self.persistent.tasks.len() < MAX_TASKS {
+            self.persistent.tasks.push_back(task);
+        }
+    }
+
     /// Queues a task, unless it is already queued or would change nothing.
     pub(super) fn enqueue(&mut self, task: TopologyTask) {
         let cluster_map = &self.persistent.cluster_map;
@@ -58,10 +81,10 @@ impl Controller {
                 cluster_map.ownership.member(*node).is_none_or(|member| member.weight == *weight)
             }
             TopologyTask::Edit(edit) => cluster_map.ownership.edited(edit).is_none(),
-            TopologyTask::CatchUp => false,
+            // The tasks before a group decide which of its changes are needed.
+            TopologyTask::CatchUp | TopologyTask::Group(_) => false,
         };
-        let is_duplicate =
-            cluster_map.task.as_ref() == Some(&task) || self.persistent.tasks.contains(&task);
+        let is_duplicate = self.persistent.changes().any(|change| *change == task);
         if !redundant && !is_duplicate && self.persistent.tasks.len() < MAX_TASKS {
             self.persistent.tasks.push_back(task);
         }
@@ -88,7 +111,7 @@ impl Controller {
         let recovery = readiness::plan_recovery(&cluster_map.ownership);
         self.all_caught_up = recovery.ready.is_empty() && recovery.waiting.is_empty();
         if !recovery.waiting.is_empty() {
-            self.report_blocked(TopologyTask::CatchUp, recovery.blockers, ctx);
+            self.report_blocked(&TopologyTask::CatchUp, &recovery.blockers, ctx);
         }
         let ready_task = if recovery.ready.is_empty() {
             self.next_task(cluster_map, ctx)
@@ -112,8 +135,10 @@ impl Controller {
             phase: MigrationPhase::Streaming,
             version_floor: cluster_map.version_floor,
         };
-        self.blocked_tasks.retain(|blocked| blocked.task != task);
-        ctx.trace(RingEvent::TaskStarted(task));
+        for change in task.changes() {
+            self.blocked_tasks.retain(|blocked| blocked.task != *change);
+            ctx.trace(RingEvent::TaskStarted(change.clone()));
+        }
         self.publish(streaming_map, ctx);
     }
 
@@ -126,15 +151,23 @@ impl Controller {
         let mut index = 0;
         while let Some(task) = self.persistent.tasks.get(index).cloned() {
             let mut earlier_tasks = self.persistent.tasks.iter().take(index);
-            if task.node().is_some_and(|node| earlier_tasks.any(|other| other.is_join_of(node))) {
-                // A node's other changes would not apply until its blocked join has run.
+            if earlier_tasks.any(|earlier| must_follow(&task, earlier)) {
                 index += 1;
                 continue;
             }
-            let joiner_unreachable =
-                matches!(&task, TopologyTask::Join { node, .. } if !self.can_join(*node, ctx.now));
-            let blockers = if joiner_unreachable {
-                task.node().into_iter().collect()
+            let Some(task) = without_needless_changes(task, &cluster_map.ownership) else {
+                self.persistent.tasks.remove(index);
+                continue;
+            };
+            let absent_joiners: Vec<NodeId> =
+                task.joiners().filter(|node| !self.can_join(*node, ctx.now)).collect();
+            let blockers = if !absent_joiners.is_empty() {
+                if !absent_joiners.iter().any(|node| self.is_unresponsive(*node, ctx.now)) {
+                    // Their registrations are probably on the way.
+                    index += 1;
+                    continue;
+                }
+                absent_joiners
             } else {
                 let Some(TargetMap { ownership: next, lost }) =
                     self.target_map(&task, &cluster_map.ownership)
@@ -153,7 +186,7 @@ impl Controller {
                 }
                 blockers
             };
-            self.report_blocked(task, blockers, ctx);
+            self.report_blocked(&task, &blockers, ctx);
             index += 1;
         }
         None
@@ -195,9 +228,26 @@ impl Controller {
                 return Some(TargetMap { ownership: map.without_failed_members(&lost), lost });
             }
             TopologyTask::Edit(edit) => map.edited(edit)?,
+            TopologyTask::Group(changes) => self.group_target_map(changes, map)?,
             TopologyTask::CatchUp => return None,
         };
         Some(TargetMap { ownership: next, lost: Vec::new() })
+    }
+
+    fn group_target_map(
+        &self,
+        changes: &[TopologyTask],
+        map: &OwnershipMap,
+    ) -> Option<OwnershipMap> {
+        let (mut next, mut reweighted) = (map.clone(), Vec::new());
+        for change in changes {
+            if let TopologyTask::Weight { node, weight } = change {
+                reweighted.push(Member { weight: *weight, ..map.member(*node)?.clone() });
+            } else {
+                next = self.target_map(change, &next)?.ownership;
+            }
+        }
+        Some(if reweighted.is_empty() { next } else { next.with_weights(&reweighted) })
     }
 
     /// The failed members whose removal is queued.
@@ -211,19 +261,41 @@ impl Controller {
 
     pub(super) fn report_blocked(
         &mut self,
-        task: TopologyTask,
-        blockers: Vec<NodeId>,
+        task: &TopologyTask,
+        blockers: &[NodeId],
         ctx: &mut ProcessContext<'_>,
     ) {
-        let blocked = BlockedTask { task, blockers };
-        if self.blocked_tasks.contains(&blocked) {
-            return;
+        for change in task.changes() {
+            let blocked = BlockedTask { task: change.clone(), blockers: blockers.to_vec() };
+            if self.blocked_tasks.contains(&blocked) {
+                continue;
+            }
+            let task = Box::new(change.clone());
+            ctx.trace(RingEvent::TaskBlocked { task, blockers: Rc::from(blockers) });
+            self.blocked_tasks.retain(|earlier| earlier.task != *change);
+            self.blocked_tasks.push(blocked);
         }
-        ctx.trace(RingEvent::TaskBlocked {
-            task: Box::new(blocked.task.clone()),
-            blockers: Rc::from(blocked.blockers.as_slice()),
-        });
-        self.blocked_tasks.retain(|earlier| earlier.task != blocked.task);
-        self.blocked_tasks.push(blocked);
     }
+}
+
+/// Whether `task` must not overtake the blocked task `earlier`.
+fn must_follow(task: &TopologyTask, earlier: &TopologyTask) -> bool {
+    let mut nodes = task.changes().iter().filter_map(TopologyTask::node);
+    match (task, earlier) {
+        // The removal of a failed node may be what a group waits for.
+        (TopologyTask::RemoveFailed(_), TopologyTask::Group(_)) => false,
+        // A node orders its own requests, but a group does not pass through its nodes.
+        (TopologyTask::Group(_), _) | (_, TopologyTask::Group(_)) => {
+            nodes.any(|node| earlier.changes().iter().any(|change| change.node() == Some(node)))
+        }
+        // A node's other changes would not apply until its join has run.
+        _ => nodes.any(|node| earlier.is_join_of(node)),
+    }
+}
+
+/// Reduces a group to the changes that `map` does not reflect yet; `None` if there are none.
+fn without_needless_changes(task: TopologyTask, map: &OwnershipMap) -> Option<TopologyTask> {
+    let TopologyTask::Group(changes) = &task else { return Some(task) };
+    let needed = changes.iter().filter(|change| !change.is_reflected_in(map));
+    TopologyTask::combining(needed.cloned().collect())
 }

@@ -20,7 +20,7 @@ use super::stream::{InFlightBatch, Stream};
 use super::{BATCH_TIMEOUT, RETRANSMIT_INTERVAL, Storage, WritePurpose};
 use crate::bugs::Bug;
 use crate::machine::ProcessContext;
-use crate::map::{MigrationPhase, RingMemberStatus, TopologyTask};
+use crate::map::{MigrationPhase, RingMemberStatus};
 use crate::message::{Batch, Message, RingEvent, Timer, Write};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
@@ -124,8 +124,7 @@ impl Storage {
         }
         let cluster_map = self.cluster_map.clone();
         let next = cluster_map.next_or_current_ownership();
-        let is_joining =
-            matches!(cluster_map.task, Some(TopologyTask::Join { node, .. }) if node == me);
+        let is_joining = cluster_map.changes().iter().any(|change| change.is_join_of(me));
         // A member that is catching up needs only recent versions, and a new owner needs all.
         let min_version = |node: NodeId| match cluster_map.ownership.member(node) {
             Some(member) if member.status == RingMemberStatus::CatchingUp => {

@@ -50,16 +50,8 @@ impl RequestedTasks {
     pub(super) fn prune(&mut self, map: &OwnershipMap, me: NodeId) {
         // A split is finished once applying it fails or changes nothing.
         self.split = self.split.take().filter(|split| map.edited(split).is_some());
-        let member = map.member(me);
-        self.awaits_membership &= member.is_none();
-        let is_done = |task: &TopologyTask| match task {
-            TopologyTask::Join { .. } => member.is_some(),
-            TopologyTask::Leave(_) => member.is_none(),
-            TopologyTask::Weight { weight, .. } => {
-                member.is_none_or(|member| member.weight == *weight)
-            }
-            TopologyTask::Edit(_) | TopologyTask::RemoveFailed(_) | TopologyTask::CatchUp => true,
-        };
+        self.awaits_membership &= map.member(me).is_none();
+        let is_done = |task: &TopologyTask| task.is_reflected_in(map);
         while !self.awaits_membership && self.own_changes.front().is_some_and(is_done) {
             self.own_changes.pop_front();
         }

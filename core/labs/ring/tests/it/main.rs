@@ -3,6 +3,7 @@
 mod controller;
 mod duplicates;
 mod evidence;
+mod groups;
 mod options;
 mod swarm;
 
