@@ -16,7 +16,7 @@ use crate::catalog::{Column, Table};
 use crate::executor::{Executor, PhysicalExpr};
 use crate::plan::{Expr, Function};
 use crate::storage::partition_hash;
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -272,14 +272,6 @@ impl PartitionTree {
             .values_mut()
             .filter(|child| child.parent == old)
             .for_each(|child| child.parent = new.into());
-    }
-
-    /// Removes the partitions that contain one of `leaves`. The others keep their names, so that
-    /// queries of them still run. Their conditions may no longer be right, since those depend on
-    /// the ancestors and, for a default partition, on the siblings.
-    pub fn remove_containing(&mut self, leaves: &BTreeSet<String>) {
-        let old = self.clone();
-        self.partitions.retain(|name, _| !leaves.iter().any(|leaf| old.is_within(leaf, name)));
     }
 
     /// Removes the partition `name` with its descendants, and returns them.
