@@ -19,6 +19,7 @@
 
 use super::reads::ClientRequest;
 use super::{PendingWrite, RETRANSMIT_INTERVAL, Storage, WritePurpose};
+use crate::bugs::Bug;
 use crate::machine::ProcessContext;
 use crate::message::{Message, Timer};
 use alloc::rc::Rc;
@@ -55,6 +56,10 @@ impl Storage {
     /// The request ID of the pending write that will confirm `item`. Starts a write-back if there
     /// is no such write, and returns `None` if the item may be revealed at once.
     fn ensure_replicating(&mut self, item: &Item, ctx: &mut ProcessContext<'_>) -> Option<u32> {
+        // This planted bug answers without asking anybody. A write-back would check its map.
+        if self.config.bugs.contains(&Bug::NoLease) {
+            return None;
+        }
         let id = self.recent_writes.unconfirmed_write(item)?;
         let is_same_attempt =
             |write: &PendingWrite| write.id == id && write.item.version == item.version;
