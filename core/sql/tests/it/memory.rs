@@ -211,7 +211,6 @@ fn a_short_statement_with_a_huge_plan_fails() {
 #[test]
 fn a_plan_and_its_execution_share_one_budget() {
     // The plan holds the constant and execution holds the rows. Either fits, but not both.
-    let constant = "x".repeat(1_200_000);
     for template in [
         // The rows are at the gateway.
         "select repeat('x', ROWS + i) from generate_series(1, 100) i where i::text not in (PLAN)",
@@ -226,6 +225,9 @@ fn a_plan_and_its_execution_share_one_budget() {
             let sql = template.replace("ROWS", row_bytes).replace("PLAN", plan);
             small_cluster(1).run(&sql).err().map(|error| error.state)
         };
+        // RETURNING is held twice: as it was bound, and in the query that evaluates it.
+        let copies = if template.contains("returning") { 2 } else { 1 };
+        let constant = "x".repeat(1_200_000 / copies);
         let large_plan = format!("'a{constant}', 'b{constant}'");
         assert_eq!(state("'a'", "18000"), None, "{template}");
         assert_eq!(state(&large_plan, "1"), None, "{template}");
