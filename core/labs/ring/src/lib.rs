@@ -12,8 +12,7 @@
 //! that its owners have replaced.
 //!
 //! A read asks one owner, which answers under a lease from the controller or after checking its
-//! epoch with the other owners. It waits if it finds a write that is still being replicated. The
-//! controller is a single machine rather than a consensus group.
+//! epoch with the other owners. The controller is a single machine rather than a consensus group.
 //!
 //! The protocol is in [`controller`], [`storage`] and, for clients, [`router`]. Each of these state
 //! machines sees only its own inputs, never another node's state, the simulator or the trace.

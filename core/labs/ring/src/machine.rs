@@ -111,8 +111,10 @@ impl Machine for Process {
                 durable.disk.id = id;
                 (durable.disk.has_booted, durable.disk.corrupted) = (true, false);
             }
-            Write::Item { item, record } => {
-                durable.disk.recent_writes.insert(record);
+            Write::Item { item, records } => {
+                for record in records {
+                    durable.disk.recent_writes.insert(record);
+                }
                 durable.disk.put_if_newer(&item);
             }
             Write::Batch { batch, records } => {

@@ -71,6 +71,8 @@ pub enum Message {
         /// The epoch of the client's map.
         epoch: u32,
         item: Rc<Item>,
+        /// Whether the client has sent this write before, possibly to another owner.
+        is_retry: bool,
     },
     /// Owner to client.
     Response {
@@ -90,6 +92,8 @@ pub enum Message {
         epoch: u32,
         id: WriteId,
         item: Rc<Item>,
+        /// The records of the sender's other pending writes to this key.
+        records: Rc<Vec<WriteRecord>>,
     },
     /// The item is durable.
     ReplicateAck {
@@ -143,9 +147,13 @@ pub enum Message {
         epoch: u32,
         /// A reading of the sender's `VersionClock`.
         version_time: Time,
+        /// The write that waits for this confirmation, or `None` for a read.
+        write: Option<Box<WriteId>>,
     },
     EpochConfirmed {
         request_id: u32,
+        /// The witness's record of that write, if an earlier attempt has reached it.
+        record: Option<Box<WriteRecord>>,
     },
     ClusterMap(SharedClusterMap),
     /// Client to controller.
@@ -186,10 +194,10 @@ pub enum Message {
 
 tagged!(Message {
     0 Get { op, key },
-    1 Put { id, epoch, item },
+    1 Put { id, epoch, item, is_retry },
     2 Response { op, found },
     3 Rejected { op, cluster_map },
-    4 Replicate { request_id, epoch, id, item },
+    4 Replicate { request_id, epoch, id, item, records },
     5 ReplicateAck { request_id },
     6 Batch { request_id, epoch, batch, records },
     7 BatchAck { request_id, epoch, received_at },
@@ -205,8 +213,8 @@ tagged!(Message {
     23 OfferReply { request_id, missing },
     24 Scan { op, epoch, from, count },
     25 ScanReply { op, epoch, rows },
-    26 ConfirmEpoch { request_id, epoch, version_time },
-    27 EpochConfirmed { request_id },
+    26 ConfirmEpoch { request_id, epoch, version_time, write },
+    27 EpochConfirmed { request_id, record },
 });
 
 // Simulated encoded sizes.
@@ -448,7 +456,7 @@ pub enum Write {
     Format(u64),
     Item {
         item: Rc<Item>,
-        record: WriteRecord,
+        records: Vec<WriteRecord>,
     },
     Batch {
         batch: Rc<Batch>,

@@ -209,7 +209,8 @@ impl Router for RingRouter {
             None => Message::Get { op, key: key.clone() },
             Some(item) => {
                 let id = WriteId { client: ctx.id, started_at: route.started_at, op };
-                Message::Put { id, epoch: self.cluster_map.epoch, item: item.clone() }
+                let is_retry = route.failed_attempts > 0;
+                Message::Put { id, epoch: self.cluster_map.epoch, item: item.clone(), is_retry }
             }
         };
         ctx.send(to, message);

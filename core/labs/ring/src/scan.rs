@@ -18,14 +18,7 @@ use shardlab_base::NodeId;
 use shardlab_placement::PlacementMap;
 use shardlab_placement::range::Range;
 use shardlab_runtime::client::{ScanRows, scan};
-use shardlab_storage::{CowMap, Item, Key, Value};
-
-/// One node's part of a scan.
-pub(super) struct LocalScan {
-    pub(super) rows: Rc<ScanRows>,
-    /// The deletes that the scan reveals by omitting their keys.
-    pub(super) tombstones: Vec<Item>,
-}
+use shardlab_storage::{CowMap, Item, Key};
 
 /// The nodes to ask for a scan that starts at key `from`: the owner of its range, or else all
 /// serving members. Empty if so many members are not serving that they could be all the owners of
@@ -49,7 +42,7 @@ pub(super) fn scan_local(
     store: &mut CowMap<Item>,
     from: &Key,
     count: u16,
-) -> LocalScan {
+) -> Rc<ScanRows> {
     let mut next_range_start = None;
     if let Some(range) = range_table(map, from) {
         let following = range.partitions().get(range.find(from.text().as_bytes()) + 1);
@@ -63,17 +56,8 @@ pub(super) fn scan_local(
         first_serving == Some(&me)
     };
     let items = scan::scan_local(store, from, count, next_range_start.as_ref(), &is_responsible);
-    let is_full = items.len() == usize::from(count);
-    let last_key = items.last().filter(|_| is_full).map(|item| &item.key);
-    let end = last_key.or(next_range_start.as_ref());
-    let tombstones = store
-        .iter_in_text_order(from.text())
-        .take_while(|item| end.is_none_or(|end| item.key.text() < end.text()))
-        .filter(|item| item.value == Value::Tombstone && is_responsible(&item.key))
-        .cloned()
-        .collect();
     // The node's ID identifies its part of a scatter-gather scan.
-    LocalScan { rows: ScanRows::new(from, items, next_range_start, [me.0].into()), tombstones }
+    ScanRows::new(from, items, next_range_start, [me.0].into())
 }
 
 /// The range table, if placement is by range and the primary of `from` is serving. A secondary

@@ -73,26 +73,32 @@ impl StorageConfig {
     }
 }
 
-/// Why a node replicates a write.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum WritePurpose {
-    /// The node coordinates the write, and answers the client afterwards.
-    Request,
-    /// The node coordinates the write, and the planted bug `early-ack` has already answered.
-    AnsweredRequest,
-    /// A read is about to reveal the write; see `held_reads`.
-    WriteBack,
-}
-
-/// A write that this node replicates to the other owners.
+/// A write that this node coordinates.
 #[derive(Clone, Debug)]
 struct PendingWrite {
     id: WriteId,
     item: Rc<Item>,
+    /// The records of the writes to the same key that were pending when this one began.
+    earlier_records: Rc<Vec<WriteRecord>>,
     /// The nodes, possibly including this one, on which the write is not yet known to be durable.
     awaiting_acks: Vec<NodeId>,
-    purpose: WritePurpose,
+    /// Only the planted bug `early-ack` answers the client while the write is pending.
+    replied: bool,
     sent_at: Time,
+}
+
+/// A write that another owner coordinates. The fields are those of its `PendingWrite`.
+struct ReplicatedWrite {
+    id: WriteId,
+    item: Rc<Item>,
+    earlier_records: Rc<Vec<WriteRecord>>,
+}
+
+impl PendingWrite {
+    fn replicate_message(&self, request_id: u32, epoch: u32) -> Message {
+        let (item, records) = (self.item.clone(), self.earlier_records.clone());
+        Message::Replicate { request_id, epoch, id: self.id, item, records }
+    }
 }
 
 /// The state of one outgoing stream, for display.
@@ -138,7 +144,7 @@ pub struct Storage {
     min_put_epoch: u32,
     /// Topology changes that this node resends to the controller until the map reflects them.
     requested_tasks: RequestedTasks,
-    /// The writes that this node replicates, by request ID.
+    /// The writes that this node coordinates, by request ID.
     pending_writes: BTreeMap<u32, PendingWrite>,
     /// The last request ID. Starts at random, so that replies to an earlier incarnation do not
     /// match.
@@ -302,24 +308,29 @@ impl Storage {
                 let request = ClientRequest { client: from, op, query, received_at: ctx.now };
                 self.on_request(request, ctx);
             }
-            Message::ConfirmEpoch { request_id, epoch, version_time } => {
+            Message::ConfirmEpoch { request_id, epoch, version_time, write } => {
                 self.version_clock.observe(version_time, ctx.now);
-                self.on_confirm_epoch(from, request_id, epoch, ctx);
+                self.on_confirm_epoch(from, request_id, epoch, write.as_deref(), ctx);
             }
-            Message::EpochConfirmed { request_id } => {
+            Message::EpochConfirmed { request_id, record } => {
+                if let Some(record) = record {
+                    // The record reaches the disk with the retry that waits for this confirmation.
+                    self.recent_writes.insert(*record);
+                }
                 self.on_epoch_confirmed(from, request_id, ctx);
             }
             Message::Put { id, .. }
                 if self.recent_writes.is_expired(id, self.config.client_deadline) => {}
-            Message::Put { id, epoch, item } => {
+            Message::Put { id, epoch, item, is_retry } => {
                 let timestamp = self.version_clock.read(ctx.now);
-                let query = Query::Put(ClientWrite { id, epoch, item, timestamp });
+                let query = Query::Put(ClientWrite { id, epoch, item, timestamp, is_retry });
                 let request =
                     ClientRequest { client: id.client, op: id.op, query, received_at: ctx.now };
                 self.on_request(request, ctx);
             }
-            Message::Replicate { request_id, epoch, id, item } => {
-                self.on_replicate(from, request_id, epoch, id, item, ctx);
+            Message::Replicate { request_id, epoch, id, item, records } => {
+                let write = ReplicatedWrite { id, item, earlier_records: records };
+                self.on_replicate(from, request_id, epoch, write, ctx);
             }
             Message::ReplicateAck { request_id } => {
                 if let Some(write) = self.pending_writes.get_mut(&request_id) {
@@ -595,11 +606,7 @@ impl Storage {
             if ctx.now.since(write.sent_at) >= RETRANSMIT_INTERVAL {
                 write.sent_at = ctx.now;
                 for &node in write.awaiting_acks.iter().filter(|node| **node != me) {
-                    let item = write.item.clone();
-                    ctx.send(
-                        node,
-                        Message::Replicate { request_id: *request_id, epoch, id: write.id, item },
-                    );
+                    ctx.send(node, write.replicate_message(*request_id, epoch));
                 }
             }
         }

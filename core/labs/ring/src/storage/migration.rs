@@ -17,7 +17,7 @@
 //! deletes keys as soon as they are sent.
 
 use super::stream::{InFlightBatch, Stream};
-use super::{BATCH_TIMEOUT, RETRANSMIT_INTERVAL, Storage, WritePurpose};
+use super::{BATCH_TIMEOUT, RETRANSMIT_INTERVAL, Storage};
 use crate::bugs::Bug;
 use crate::machine::ProcessContext;
 use crate::map::{MigrationPhase, RingMemberStatus};
@@ -59,8 +59,6 @@ impl Storage {
 
     /// Replicates each pending write under the new map, or rejects it if `me` no longer serves it.
     pub(super) fn restart_pending_writes(&mut self, me: NodeId, ctx: &mut ProcessContext<'_>) {
-        // The held reads start again under the new map, and repeat the write-backs that they need.
-        self.pending_writes.retain(|_, write| write.purpose != WritePurpose::WriteBack);
         let request_ids: Vec<u32> = self.pending_writes.keys().copied().collect();
         // The writes that get a new version must be stored again, which one batch does for all.
         let mut reversioned = Vec::new();
@@ -94,8 +92,7 @@ impl Storage {
             write.awaiting_acks = self.write_targets(&write.item.key).as_slice().to_vec();
             write.awaiting_acks.retain(|node| *node != me || awaits_local_write);
             for &node in write.awaiting_acks.iter().filter(|node| **node != me) {
-                let (epoch, item) = (self.cluster_map.epoch, write.item.clone());
-                ctx.send(node, Message::Replicate { request_id, epoch, id: write.id, item });
+                ctx.send(node, write.replicate_message(request_id, self.cluster_map.epoch));
             }
             self.pending_writes.insert(request_id, write);
             self.reply_if_replicated(request_id, ctx);
@@ -143,10 +140,7 @@ impl Storage {
                 }
             } else if cluster_map.ownership.stream_sources(key).contains(me) {
                 for &node in cluster_map.stream_targets(key).as_slice() {
-                    // A write-back keeps its version, however old, and the member may have missed it.
-                    let is_needed =
-                        item.version >= min_version(node) || self.recent_writes.contains(item);
-                    if node != me && is_needed {
+                    if node != me && item.version >= min_version(node) {
                         by_target.entry(node).or_default().push(item.clone());
                     }
                 }

@@ -26,7 +26,7 @@ use crate::bugs::Bug;
 use crate::machine::ProcessContext;
 use crate::map::{MigrationPhase, OwnershipMap};
 use crate::message::{Message, WriteId};
-use crate::scan::{LocalScan, scan_local};
+use crate::scan::scan_local;
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -43,6 +43,7 @@ pub(super) struct ClientWrite {
     /// The timestamp for the write's version. It precedes the witnesses' confirmations, and so also
     /// precedes any write that bypasses this node.
     pub(super) timestamp: Time,
+    pub(super) is_retry: bool,
 }
 
 /// The operation that a client asks for.
@@ -91,8 +92,13 @@ impl Storage {
         let request_id = self.next_request_id();
         let epoch = self.cluster_map.epoch;
         let version_time = self.version_clock.read(ctx.now);
+        let write = match &request.query {
+            Query::Put(write) => Some(write.id),
+            Query::Get(_) | Query::Scan { .. } => None,
+        };
         for &witness in &witnesses {
-            ctx.send(witness, Message::ConfirmEpoch { request_id, epoch, version_time });
+            let write = write.map(Box::new);
+            ctx.send(witness, Message::ConfirmEpoch { request_id, epoch, version_time, write });
         }
         self.pending_requests
             .insert(request_id, PendingRequest { request, unconfirmed_witnesses: witnesses });
@@ -111,10 +117,14 @@ impl Storage {
         }
     }
 
-    /// The nodes that must confirm the epoch before `query` is answered; none under a lease.
+    /// The nodes that must confirm the epoch before `query` is answered. A lease makes them
+    /// unnecessary, except for a retry whose record only they may have (see `recent_writes`).
     fn required_witnesses(&self, query: &Query, me: NodeId, now: Time) -> Vec<NodeId> {
         let has_lease = now < self.lease_expires_at && !self.may_have_handed_over(query, me);
-        if has_lease || self.config.bugs.contains(&Bug::NoLease) {
+        let trusts_map = has_lease || self.config.bugs.contains(&Bug::NoLease);
+        let is_unknown_retry = matches!(query, Query::Put(write)
+            if write.is_retry && self.recent_writes.record_of(write.id).is_none());
+        if trusts_map && !is_unknown_retry {
             return Vec::new();
         }
         let serving_owners = |map: &OwnershipMap| -> Vec<NodeId> {
@@ -162,17 +172,14 @@ impl Storage {
                 if self.unsynced.contains(key.position()) {
                     ctx.fence();
                 }
-                let response = Message::Response { op, found: found.clone() };
-                self.respond_to_read(request, response, found.as_deref().into_iter(), ctx);
+                self.respond_to_read(request, Message::Response { op, found }, ctx);
             }
             Query::Put(write) => self.coordinate_write(ctx.id, write, ctx),
             Query::Scan { epoch, from, count } => {
                 let map = &self.cluster_map.ownership;
-                let LocalScan { rows, tombstones } =
-                    scan_local(map, ctx.id, &mut self.items, from, *count);
+                let rows = scan_local(map, ctx.id, &mut self.items, from, *count);
                 ctx.fence();
-                let response = Message::ScanReply { op, epoch: *epoch, rows: rows.clone() };
-                self.respond_to_read(request, response, rows.items.iter().chain(&tombstones), ctx);
+                self.respond_to_read(request, Message::ScanReply { op, epoch: *epoch, rows }, ctx);
             }
         }
     }
@@ -193,12 +200,14 @@ impl Storage {
         from: NodeId,
         request_id: u32,
         epoch: u32,
+        write: Option<&WriteId>,
         ctx: &mut ProcessContext<'_>,
     ) {
         if epoch < self.cluster_map.epoch {
             self.reject(from, request_id, ctx);
         } else if self.highest_peer_epoch <= epoch && self.is_incarnation_in_map(ctx.id) {
-            ctx.send(from, Message::EpochConfirmed { request_id });
+            let record = write.and_then(|id| self.recent_writes.record_of(*id)).map(Box::new);
+            ctx.send(from, Message::EpochConfirmed { request_id, record });
         }
     }
 

@@ -12,9 +12,10 @@
 //! Invariant: a record reaches the disk in the same write as its item, and every batch that copies
 //! a key to another node carries the key's records.
 //!
-//! A retry may also arrive at an owner that the first attempt never reached, and is then executed
-//! as a new write. No client can tell, because such an attempt has been neither acknowledged nor
-//! read (see `held_reads`).
+//! A retry may also arrive at an owner that the first attempt never reached. An owner that has no
+//! record of a retry therefore asks the other serving owners for theirs before it picks a version.
+//! The first coordinator may have failed by then, so each write also carries the records of the
+//! pending writes that it overwrites at its coordinator.
 //!
 //! The table stays small because a client gives up on a write at its deadline. Once a client has
 //! started a write, its writes from more than a deadline earlier can be ignored, and so forgotten.
@@ -24,46 +25,22 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId};
-use shardlab_storage::{Item, Version};
-
-/// One version under which a recent write was stored.
-#[derive(Clone, Copy, Debug)]
-struct Attempt {
-    id: WriteId,
-    /// Whether this version is known to be on all owners. A restart forgets this.
-    is_confirmed: bool,
-}
+use shardlab_storage::Version;
 
 /// The records of the recent writes that a node knows of.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RecentWrites {
     /// Each client's writes are ordered by their start time.
     records_by_client: BTreeMap<NodeId, BTreeMap<WriteId, WriteRecord>>,
-    /// Finds the write that stored an item, by the position of its key and by its version.
-    attempts: BTreeMap<(u64, Version), Attempt>,
 }
 
 impl RecentWrites {
     pub(super) fn version_of(&self, write: WriteId) -> Option<Version> {
-        Some(self.records_by_client.get(&write.client)?.get(&write)?.version)
+        Some(self.record_of(write)?.version)
     }
 
-    /// Whether `item` was stored by a write that may still be retried.
-    pub(super) fn contains(&self, item: &Item) -> bool {
-        self.attempts.contains_key(&(item.key.position(), item.version))
-    }
-
-    /// The write that stored `item`, if it may still be retried and may be missing on an owner.
-    pub(super) fn unconfirmed_write(&self, item: &Item) -> Option<WriteId> {
-        let attempt = self.attempts.get(&(item.key.position(), item.version))?;
-        (!attempt.is_confirmed).then_some(attempt.id)
-    }
-
-    /// Notes that all owners have `item` and its record.
-    pub(super) fn confirm(&mut self, item: &Item) {
-        if let Some(attempt) = self.attempts.get_mut(&(item.key.position(), item.version)) {
-            attempt.is_confirmed = true;
-        }
+    pub(super) fn record_of(&self, write: WriteId) -> Option<WriteRecord> {
+        self.records_by_client.get(&write.client)?.get(&write).copied()
     }
 
     /// Whether the write's client is known to have stopped waiting for it.
@@ -74,10 +51,8 @@ impl RecentWrites {
     }
 
     /// Remembers the highest version of a write, and forgets the client's writes that have expired.
-    /// Returns whether the record is new.
+    /// Returns whether the table changed.
     pub(crate) fn insert(&mut self, record: WriteRecord) -> bool {
-        let attempt = Attempt { id: record.id, is_confirmed: false };
-        self.attempts.entry((record.key_position, record.version)).or_insert(attempt);
         if self.version_of(record.id).is_some_and(|known| known >= record.version) {
             return false;
         }
@@ -86,8 +61,7 @@ impl RecentWrites {
         while let Some(oldest) = records.first_entry()
             && oldest.get().expires_at < record.id.started_at
         {
-            let expired = oldest.remove();
-            self.attempts.remove(&(expired.key_position, expired.version));
+            oldest.remove();
         }
         true
     }

@@ -15,7 +15,7 @@
 
 use super::migration::oldest_resent_version;
 use super::reads::ClientWrite;
-use super::{PendingWrite, RETRANSMIT_INTERVAL, Storage, WritePurpose};
+use super::{PendingWrite, RETRANSMIT_INTERVAL, ReplicatedWrite, Storage};
 use crate::bugs::Bug;
 use crate::machine::ProcessContext;
 use crate::message::{Message, RingEvent, Timer, Write, WriteId, WriteRecord};
@@ -43,10 +43,8 @@ impl Storage {
 
         // Choose the version. A duplicate is ignored while the original is pending.
         let is_new_key = self.items.get(&item.key).is_none();
-        let is_original =
-            |write: &PendingWrite| write.id == id && write.purpose != WritePurpose::WriteBack;
         let item = match self.recent_writes.version_of(id) {
-            Some(_) if self.pending_writes.values().any(is_original) => return,
+            Some(_) if self.pending_writes.values().any(|write| write.id == id) => return,
             Some(version) if self.may_keep_version(&item.key, version) => {
                 Rc::new(Item { version, ..item.clone() })
             }
@@ -68,22 +66,25 @@ impl Storage {
         // Replicate before the local disk write, so that all disks work in parallel.
         let awaiting_acks: Vec<NodeId> = self.write_targets(&item.key).as_slice().to_vec();
         let has_peers = awaiting_acks.len() > 1;
-        for &node in awaiting_acks.iter().filter(|node| **node != me) {
-            let epoch = self.cluster_map.epoch;
-            ctx.send(node, Message::Replicate { request_id, epoch, id, item: item.clone() });
+        let write = PendingWrite {
+            id,
+            item: item.clone(),
+            earlier_records: self.pending_records(&item.key),
+            awaiting_acks,
+            replied: early_ack,
+            sent_at: ctx.now,
+        };
+        for &node in write.awaiting_acks.iter().filter(|node| **node != me) {
+            ctx.send(node, write.replicate_message(request_id, self.cluster_map.epoch));
         }
-        let purpose = if early_ack { WritePurpose::AnsweredRequest } else { WritePurpose::Request };
-        let write =
-            PendingWrite { id, item: item.clone(), awaiting_acks, purpose, sent_at: ctx.now };
         self.pending_writes.insert(request_id, write);
         ctx.set_timer(Timer::Retransmit, RETRANSMIT_INTERVAL);
-        self.persist(Write::Item { item: item.clone(), record }, ctx);
+        self.persist(Write::Item { item: item.clone(), records: alloc::vec![record] }, ctx);
         ctx.trace(RingEvent::Stored(item.clone()));
         if has_peers {
             // Acknowledge to self, so that the local disk write counts like any other replica's.
             ctx.send(me, Message::ReplicateAck { request_id });
         } else {
-            self.recent_writes.confirm(&item);
             // The response follows the disk write, so it is sent only once that is durable.
             if !early_ack {
                 ctx.send(client, Message::Response { op, found: Some(item) });
@@ -98,10 +99,10 @@ impl Storage {
         from: NodeId,
         request_id: u32,
         epoch: u32,
-        id: WriteId,
-        item: Rc<Item>,
+        write: ReplicatedWrite,
         ctx: &mut ProcessContext<'_>,
     ) {
+        let ReplicatedWrite { id, item, earlier_records } = write;
         if epoch < self.cluster_map.epoch {
             return self.reject(from, request_id, ctx);
         }
@@ -120,36 +121,40 @@ impl Storage {
         }
         // Conversely, a retry with a higher version supersedes this node's own attempt. The sender
         // answers the client, which thus learns the version under which its write took effect.
-        let is_superseded =
-            |_: &u32, write: &mut PendingWrite| write.id == id && write.item.version < item.version;
-        let superseded = self.pending_writes.extract_if(.., is_superseded);
-        let superseded: Vec<u32> = superseded.map(|(request_id, _)| request_id).collect();
-        let record = self.write_record(id, &item);
-        let is_new_record = self.recent_writes.insert(record);
+        self.pending_writes.retain(|_, write| write.id != id || write.item.version == item.version);
+        let mut records = earlier_records.to_vec();
+        records.push(self.write_record(id, &item));
+        let mut has_new_record = false;
+        for record in &records {
+            has_new_record |= self.recent_writes.insert(*record);
+        }
         if self.put_if_newer(&item) {
-            self.persist(Write::Item { item: item.clone(), record }, ctx);
+            self.persist(Write::Item { item: item.clone(), records }, ctx);
             ctx.trace(RingEvent::Stored(item));
-        } else if is_new_record {
+        } else if has_new_record {
             // The disk keeps the newer item, but a retry must still find this write's record.
-            self.persist(Write::Item { item, record }, ctx);
+            self.persist(Write::Item { item, records }, ctx);
         } else {
             // The stored version, which the acknowledgement relies on, may not be durable.
             ctx.fence();
         }
         ctx.send(from, Message::ReplicateAck { request_id });
-        self.restart_held_reads(&superseded, ctx);
     }
 
     pub(super) fn reply_if_replicated(&mut self, request_id: u32, ctx: &mut ProcessContext<'_>) {
         if self.pending_writes.get(&request_id).is_some_and(|write| write.awaiting_acks.is_empty())
             && let Some(write) = self.pending_writes.remove(&request_id)
+            && !write.replied
         {
-            self.recent_writes.confirm(&write.item);
-            if write.purpose == WritePurpose::Request {
-                let response = Message::Response { op: write.id.op, found: Some(write.item) };
-                ctx.send(write.id.client, response);
-            }
+            let response = Message::Response { op: write.id.op, found: Some(write.item) };
+            ctx.send(write.id.client, response);
         }
+    }
+
+    /// The records of the pending writes to `key`, which the other owners may not have yet.
+    fn pending_records(&self, key: &Key) -> Rc<Vec<WriteRecord>> {
+        let writes = self.pending_writes.values().filter(|write| write.item.key == *key);
+        Rc::new(writes.map(|write| self.write_record(write.id, &write.item)).collect())
     }
 
     pub(super) fn write_record(&self, id: WriteId, item: &Item) -> WriteRecord {

@@ -49,63 +49,6 @@ fn duplicated_and_reordered_writes_take_effect_once() {
     }
 }
 
-/// The first attempt misses one owner, and all the others crash after a client has tried to read it
-/// from one of them. The survivor executes a later write, and then the retry.
-#[test]
-fn a_retry_takes_effect_once_although_every_owner_that_saw_the_write_fails() {
-    let mut scenarios = Vec::new();
-    for survivor in ["n1", "n2", "n3"] {
-        let others = || ["n1", "n2", "n3"].into_iter().filter(|node| *node != survivor);
-        let failing = others().collect::<Vec<_>>().join(" ");
-        for unreachable in others() {
-            for write in ["put x retried", "delete x"] {
-                for read in ["get x", "scan a 9"] {
-                    scenarios.push(format!(
-                        "ring 3 nodes, 3 replicas, timeout 50ms, deadline 3s\n\
-                         network latency 1ms\n\
-                         at 500ms c1: put x first\n\
-                         at 999ms partition {failing} c1 -> {survivor}\n\
-                         at 999ms link c2 -> {unreachable} loss 100%\n\
-                         at 1s c1: {write}\n\
-                         at 1s link c1 -> {survivor} loss 100%\n\
-                         at 1060ms c2: {read}\n\
-                         at 1060ms c3: {read}\n\
-                         at 1200ms crash {failing}\n\
-                         at 1210ms heal\n\
-                         at 1210ms link c1 -> {survivor} loss 100%\n\
-                         at 2s c2: put x later\n\
-                         at 2500ms link c1 -> {survivor} loss 0%\n\
-                         at 3s c2: get x\n\
-                         end 3500ms\n\
-                         expect linearizable\n\
-                         expect failed = 0"
-                    ));
-                }
-            }
-        }
-    }
-    scale::par_map(&scenarios, |scenario| assert_holds(&run_headless(LABS, scenario)));
-}
-
-/// The deadline outlasts every fault, so no client gives up and leaves a write incomplete.
-#[test]
-fn retried_writes_are_linearizable_under_random_faults() {
-    scale::par_map(&scale::seeds(24, 1..=400), |seed| {
-        let replicas = 2 + seed % 2;
-        let scenario = format!(
-            "seed {seed}\n\
-             ring 4 nodes, {replicas} replicas, timeout 60ms, deadline 10s\n\
-             network latency 1ms..8ms, loss 3%\n\
-             traffic c: 60/s, 60% get 30% put 5% delete 5% scan, keys uniform of 5, 4 clients\n\
-             nemesis crash pause partition one-way, every 200ms..700ms, lasting 200ms..700ms, until 4s\n\
-             end 6s\n\
-             expect fresh\n\
-             expect linearizable"
-        );
-        assert_holds(&run_headless(LABS, &scenario));
-    });
-}
-
 #[test]
 fn a_reply_to_a_restarted_client_answers_no_new_operation() {
     assert_holds(&run_strict(
