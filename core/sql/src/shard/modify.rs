@@ -44,7 +44,7 @@ pub struct Modification {
     /// Recheck concurrently updated rows instead of failing.
     pub(crate) is_read_committed: bool,
     /// The statement runs on this shard alone, so waiting here preserves its lock order.
-    pub(crate) is_single_shard: bool,
+    pub is_single_shard: bool,
     /// Commit in one phase on success.
     pub commit: bool,
 }
