@@ -136,6 +136,9 @@ impl Engine {
         active_statement: &mut ActiveStatement,
     ) -> Result<(), Interruption> {
         let plan = LockPlan::new(self.rules(id), active_statement.statement, filter);
+        if plan.rules.write_policy == WritePolicy::FirstUpdaterWins {
+            self.forget_vanished_versions(id, active_statement);
+        }
         while let Some(key) = self.next_key(active_statement.cursor, filter) {
             self.transactions[id.index()].current_key = key;
             self.visit_row(id, key, plan, active_statement)?;
@@ -145,6 +148,17 @@ impl Engine {
             self.lock_remaining_gaps(id, filter, plan.scan_mode);
         }
         Ok(())
+    }
+
+    /// Under first updater wins, a statement notes the versions in its snapshot when it starts, but
+    /// may wait before it reaches their rows. If a version is gone by then, the scan passes over
+    /// the row, and the access log must show that the statement found it absent.
+    fn forget_vanished_versions(&self, id: TransactionId, active_statement: &mut ActiveStatement) {
+        let cursor = active_statement.cursor;
+        active_statement.read_versions.retain(|seen| {
+            let is_visited = cursor.is_some_and(|cursor| seen.row_id.key <= cursor);
+            is_visited || self.snapshot_version(id, seen.row_id.key).is_some()
+        });
     }
 
     /// The next existing key after `after` that `filter` covers.
