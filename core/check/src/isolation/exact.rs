@@ -247,12 +247,17 @@ impl ExactChecker<'_> {
 
         // A read by key observes the row whatever its value; a scan observes only matching rows.
         let is_observed = statement.keys.is_some() || statement.matches(key, version.value);
-        // Seeing a non-matching version that never committed is still a dirty read if the version
-        // hid a committed one that matches.
+        // Seeing a non-matching version that was never installed is still a dirty read if the
+        // version hid an installed one that matches. The exception is an intermediate version whose
+        // writer went on to install another non-matching one, which gives the same result.
         let hides_match = || {
-            let is_durable = version.is_retained && self.has_committed(version.writer);
-            let earlier = &chain.installed[..chain.installed_before(version.number)];
-            !is_durable && earlier.last().is_some_and(|hidden| statement.matches(key, hidden.value))
+            let is_match = |other: &InstalledVersion| statement.matches(key, other.value);
+            let (earlier, later) = chain.installed.split_at(chain.installed_before(version.number));
+            let writer_installed_mismatch = || {
+                let installed = later.iter().find(|other| other.writer == version.writer);
+                version.is_retained && installed.is_some_and(|installed| !is_match(installed))
+            };
+            earlier.last().is_some_and(is_match) && !writer_installed_mismatch()
         };
         if is_observed || hides_match() {
             self.check_dirty_read(statement.reader, &version, is_final);
