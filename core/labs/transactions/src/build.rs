@@ -266,6 +266,14 @@ impl MetricHooks for Spec {
         }
         if let Some(Config::Replica(config)) = cluster.config(node) {
             metrics.acknowledges_early = config.db_config.early_ack;
+            let is_replica =
+                |node: &NodeId| matches!(cluster.config(*node), Some(Config::Replica(_)));
+            metrics.replica_count = cluster.nodes().filter(is_replica).count();
+            match fault {
+                Fault::Corrupted | Fault::Wiped => _ = metrics.damaged_disks.insert(node),
+                Fault::Started => _ = metrics.damaged_disks.remove(&node),
+                _ => {}
+            }
         }
         if let Some(Config::Clients(config)) = cluster.config(node) {
             metrics.has_workload = true;

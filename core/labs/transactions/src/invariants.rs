@@ -51,6 +51,10 @@ impl DatabaseInvariant {
 fn durability_untested_reason(metrics: &DatabaseMetrics) -> Option<&'static str> {
     if metrics.is_down {
         Some("the database has not recovered from its crash or the loss of its leader")
+    } else if metrics.lacks_intact_majority() {
+        Some(
+            "at least half of the disks are damaged, and no restart has tried to recover from them",
+        )
     } else if metrics.history.epoch_count < 2 {
         // The first boot starts one epoch, and every restart or failover starts another.
         Some("the database never restarted or failed over")

@@ -19,7 +19,7 @@ use super::online_checker::OnlineChecker;
 use super::step::{RowPredicate, SessionStep};
 use super::verdict::{IsolationVerdict, check_history, depends_on_open_transaction};
 use super::workload_metrics::{self, WorkloadMetrics};
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::number::Number;
@@ -67,6 +67,11 @@ pub struct DatabaseMetrics {
     node_epochs: BTreeMap<NodeId, NodeEpoch>,
     /// The primary crashed or stepped down, and no node has opened the database since.
     pub(super) is_down: bool,
+    /// Replicas whose disk was corrupted or wiped, and that have not restarted since. A node reads
+    /// its disk only when it starts, so the database keeps running as if nothing had happened.
+    pub(super) damaged_disks: BTreeSet<NodeId>,
+    /// Zero for an unreplicated database.
+    pub(super) replica_count: usize,
     /// Whether any transaction has committed a write, or begun to.
     has_write_commit: bool,
     /// Whether the database has reopened after such a commit, with a committed row to recover. The
@@ -87,6 +92,12 @@ pub struct DatabaseMetrics {
 impl DatabaseMetrics {
     pub(super) fn on_crash(&mut self, node: NodeId) {
         self.is_down |= self.primary == Some(node);
+    }
+
+    /// Whether the intact disks are too few to form a majority, so that a restart of all replicas
+    /// might not recover.
+    pub(super) fn lacks_intact_majority(&self) -> bool {
+        !self.damaged_disks.is_empty() && 2 * self.damaged_disks.len() >= self.replica_count
     }
 
     /// Records total data loss. Loss is normally detected when the database reopens, but wiped
