@@ -1,9 +1,12 @@
-//! Decides how much a transaction has learned from a write that it rolled back to a savepoint.
+//! Decides how much a transaction has learned from a write that is blind or was undone.
 //!
-//! The engine logs every write as a read of the version that it replaced. After a rollback to a
-//! savepoint, however, the session is left with a row count, which shows only that the row matched.
-//! For example, T1 runs `write x = x + 1` and rolls it back, T2 commits a new value of x, and T1
-//! then writes x again. No update is lost, because T1 would have seen the same results after T2.
+//! The engine logs every write as a read of the version that it replaced. A *blind* write, which
+//! assigns a constant or deletes, does not depend on that version's value. The session receives a
+//! row count, which shows only that the row matched.
+//!
+//! The same is true of an increment that is rolled back to a savepoint. For example, T1 runs
+//! `write x = x + 1` and rolls it back, T2 commits a new value of x, and T1 then writes x again. No
+//! update is lost, because T1 would have seen the same results after T2.
 //!
 //! The exception is an increment whose result the transaction inspects before the rollback, since
 //! that result reveals the old value.
@@ -15,6 +18,12 @@ use shardlab_isolation::{Assignment, Filter, Statement, VersionId};
 
 /// Whether the results or writes of `txn` depend on the values that its `step` examined.
 pub(super) fn step_uses_values(history: &History, txn: u32, step: &StepRecord) -> bool {
+    if matches!(
+        step.outcome.step,
+        SessionStep::Write(_, Assignment::To(_)) | SessionStep::Remove(_)
+    ) {
+        return false;
+    }
     let is_undone = |id: VersionId| {
         let index = history.version_index(txn, id);
         index.is_some_and(|index| history.versions[index].rollback_step.is_some())
@@ -40,6 +49,9 @@ pub(super) fn step_uses_values(history: &History, txn: u32, step: &StepRecord) -
 
 /// Like `step_uses_values`, for a database with workload clients.
 pub(super) fn read_uses_values(txn: &WorkloadTxn, read: LoggedRead<'_>) -> bool {
+    if matches!(read.statement, Statement::Update(_, Assignment::To(_)) | Statement::Delete(_)) {
+        return false;
+    }
     let is_query =
         |read: &LoggedRead<'_>| matches!(read.statement, Statement::Read(_) | Statement::Lock(..));
     if is_query(&read) || !read.last_write.is_some_and(|version| txn.rolled_back(version)) {
