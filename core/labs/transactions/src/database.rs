@@ -133,10 +133,10 @@ impl Database {
             engine.advance_clock_to(Timestamp::from_wall_micros(ctx.wall.0));
             engine.collect_garbage();
         }
-        if !durable.initialized {
+        let initial_write = (!durable.initialized).then(|| {
             let rows = rows.iter().map(|(name, value)| (name.clone(), Some(*value)));
-            ctx.persist(DatabaseWrite::Rows(CommitBatch(rows.collect())));
-        }
+            DatabaseWrite::Rows(CommitBatch(rows.collect()))
+        });
         let database = Self {
             product: db_config.product,
             level: db_config.level,
@@ -160,7 +160,16 @@ impl Database {
             version: committed.version,
             value: Some(committed.value),
         });
-        ctx.trace(DatabaseEvent::Opened(written.collect()));
+        let opened = DatabaseEvent::Opened(written.collect());
+        // `Opened` must precede the events of all transactions. These normally wait for the initial
+        // write, but under the planted bug they do not, so `Opened` cannot wait either.
+        if database.early_ack {
+            ctx.trace(opened);
+            initial_write.into_iter().for_each(|write| ctx.persist(write));
+        } else {
+            initial_write.into_iter().for_each(|write| ctx.persist(write));
+            ctx.trace(opened);
+        }
         database
     }
 
