@@ -8,6 +8,7 @@
 use super::form::Form;
 use super::operations::Function;
 use super::parser::{FormParser, LocatedForm, Notation};
+use super::time_order::TimeOrderValidator;
 use super::{HistoryParseError, log};
 use alloc::format;
 use alloc::string::String;
@@ -82,6 +83,9 @@ pub(super) const NEMESIS: &str = "nemesis";
 /// The fields in which other tools record what an operation returned.
 const RESULT_FIELDS: [&str; 3] = ["result", "output", "return"];
 
+/// The results that agree with the type `ok` of a compare-and-set.
+const SUCCESS_RESULTS: [&str; 4] = ["true", "ok", "done", "success"];
+
 /// The notation of a file of EDN or JSON values, or `None` for a log.
 pub(super) fn notation_of(text: &str) -> Option<Notation> {
     let first_value = text.trim_start_matches(|character: char| {
@@ -103,9 +107,11 @@ pub(super) fn for_each_event(
 ) -> Result<u32, HistoryParseError> {
     let Some(notation) = notation_of(text) else { return log::for_each_event(text, visit) };
     let mut forms = FormParser::new(text, notation);
+    let mut time_order = TimeOrderValidator::default();
     while let Some(LocatedForm { line, form }) = forms.next()? {
         let locate = |message| HistoryParseError { line, message };
         if let Some(event) = event_from_map(line, &form).map_err(locate)? {
+            time_order.validate(&event, form.field("time")).map_err(locate)?;
             visit(event).map_err(locate)?;
         }
     }
@@ -141,7 +147,8 @@ fn event_from_map<'f>(line: u32, map: &'f Form<'f>) -> Result<Option<Event<'f>>,
 }
 
 /// Refuses an event that has the value which it wrote or read anywhere but in `value`. The
-/// operation would seem to write or read nil, so the verdict would be about another history.
+/// operation would seem to write or read nil, so the verdict would be about another history. The
+/// same goes for a compare-and-set that reports its outcome anywhere but in `type`.
 fn validate_value_field(
     map: &Form<'_>,
     kind: EventType,
@@ -165,8 +172,25 @@ fn validate_value_field(
                 None => Ok(()),
             }
         }
+        (EventType::Ok, Some(Function::Cas)) => match unsuccessful_result_field(map) {
+            Some(field) => Err(format!(
+                "the event field `{field}` does not confirm the type `ok`; a `cas` whose \
+                 comparison failed must have the type `fail`"
+            )),
+            None => Ok(()),
+        },
         _ => Ok(()),
     }
+}
+
+/// Finds a field that may say that a compare-and-set failed. Tools report that in many ways, such
+/// as `false`, `0` or the value that was found, so only the known ways to report success pass.
+fn unsuccessful_result_field(map: &Form<'_>) -> Option<&'static str> {
+    let may_report_failure = |result: &Form<'_>| {
+        let is_success = result.name().is_some_and(|name| SUCCESS_RESULTS.contains(&name));
+        *result != Form::Nil && !is_success && Some(result) != map.field("value")
+    };
+    RESULT_FIELDS.into_iter().find(|field| map.field(field).is_some_and(may_report_failure))
 }
 
 /// Finds a field that gives another result than `value` does. A completion often starts as a copy

@@ -16,6 +16,7 @@
 //!   error shows that the value was not the expected one.
 //! - Keys and values are equal if they are in Clojure, so `1`, `1.0`, `"1"` and `:1` all differ.
 //! - The result of a read is in `value`. A history that omits it or has it elsewhere is refused.
+//! - Real-time order is the order of the events. A history whose times contradict it is refused.
 //! - If every operation is invoked with a `[key value]` pair, the keys are independent registers.
 //!
 //! `Format::read` treats a transaction as one opaque operation, which suffices to display it. Use
@@ -27,6 +28,7 @@ mod log;
 mod operations;
 mod parser;
 mod survey;
+mod time_order;
 mod transactions;
 
 pub use transactions::{is_list_append, parse_transactions};

@@ -260,6 +260,63 @@ fn a_read_with_its_result_outside_value_is_refused() {
 }
 
 #[test]
+fn a_successful_cas_whose_result_may_mean_failure_is_refused() {
+    let error_line = |kind: &str, fields: &str| {
+        let text = format!(
+            "{{:process 0, :type :invoke, :f :cas, :value [5 2]}}\n\
+             {{:process 0, :type :{kind}, :f :cas, :value [5 2], {fields}}}"
+        );
+        Format::Jepsen.read(text.as_bytes()).err().map(|error| error.line)
+    };
+    for fields in [":result false", ":output :fail", ":return 0", ":result {:succeeded false}"] {
+        assert_eq!(error_line("ok", fields), Some(2), "{fields}");
+        assert_eq!(error_line("fail", fields), None, "{fields}");
+    }
+    for fields in ["", ":result nil", ":result true", ":output :ok", ":return [5 2]"] {
+        assert_eq!(error_line("ok", fields), None, "{fields}");
+    }
+}
+
+#[test]
+fn times_that_contradict_the_order_of_the_events_are_refused() {
+    // The file lists one operation entirely before the other.
+    for (times, expected_line) in [
+        (["100", "200", "300", "400"], None),
+        (["100", "100", "100", "100"], None),
+        (["300", "400", "nil", "nil"], None),
+        // The second client was overtaken between reading the clock and appending its invocation.
+        (["300", "400", "299", "500"], None),
+        (["300", "400", "100", "200"], Some(4)),
+        (["100", "900", "200", "300"], Some(4)),
+        (["0.3", "0.4", "0.1", "0.2"], Some(4)),
+    ] {
+        let [first_call, first_return, second_call, second_return] = times;
+        let batch = format!(
+            "{{:process 0, :type :invoke, :f :batch, :value [[:r :x nil]], :time {first_call}}}\n\
+             {{:process 0, :type :ok, :f :batch, :value [[:r :x nil]], :time {first_return}}}\n\
+             {{:process 1, :type :invoke, :f :batch, :value [[:w :x 1]], :time {second_call}}}\n\
+             {{:process 1, :type :ok, :f :batch, :value [[:w :x 1]], :time {second_return}}}"
+        );
+        let transactions = batch.replace(":batch", ":txn");
+        for error in [
+            Format::Jepsen.read(batch.as_bytes()).err(),
+            parse_transactions(transactions.as_bytes(), /* is_list_append */ false).err(),
+        ] {
+            assert_eq!(error.map(|error| error.line), expected_line, "{times:?}");
+        }
+    }
+}
+
+#[test]
+fn completions_may_be_listed_out_of_time_order() {
+    let text = "{:process 0, :type :invoke, :f :write, :value 1, :time 10}
+{:process 1, :type :invoke, :f :read, :value nil, :time 30}
+{:process 1, :type :ok, :f :read, :value 1, :time 40}
+{:process 0, :type :ok, :f :write, :value 1, :time 20}";
+    assert_eq!(is_linearizable(text), Ok(true));
+}
+
+#[test]
 fn no_part_of_a_transaction_or_batch_is_ignored() {
     for (completion, expected_line) in [
         (":value [[:r :x 1]]", None),
