@@ -88,7 +88,10 @@ tagged!(ClientEvent {
 #[derive(Clone, Debug)]
 pub enum OpOrigin {
     /// A workload drew the operation at random.
-    Traffic,
+    Traffic {
+        /// The number that follows the traffic's name in the name of its client, as 2 does in `c2`.
+        client_number: u32,
+    },
     /// A statement of the scenario requested the operation.
     Scripted {
         /// Identifies the read mode or consistency level, if the statement chose one. Each lab has

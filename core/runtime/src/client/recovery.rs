@@ -10,14 +10,14 @@
 //!
 //! Whatever was seen to fail must be seen to work again. If a write of `x` by c2 has failed, then
 //! neither a read, nor a write by c1, nor a write of `y` shows that it would now succeed. Random
-//! traffic seldom repeats an operation exactly, so there it is enough that the same client has a
+//! traffic seldom repeats an operation exactly, so there it is enough that the same traffic has a
 //! success of that kind after the deadline. The verdict counts the keys that this leaves open.
 
 use super::invariants::{ClientInvariant, ClientObservations};
-use super::metrics::retries::{AccessKind, Failure, OpClass, RetryTracker};
+use super::metrics::retries::{AccessKind, Failure, OpClass, OpSample, RetryTracker};
 use alloc::collections::BTreeSet;
 use alloc::format;
-use alloc::string::String;
+use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use shardlab_base::number::pluralize;
 use shardlab_base::{Duration, Time};
@@ -55,6 +55,19 @@ impl ClientObservations<'_> {
         } else {
             None
         }
+    }
+
+    /// Whether the operations of `class` are like `op`, and come from the same random traffic. Its
+    /// clients are interchangeable, and some are needed only while the others are waiting.
+    fn is_same_traffic(&self, op: &OpSample, class: &OpClass) -> bool {
+        let name = |client| self.input.nodes.get(client).map_or("", |node| &*node.short_name);
+        let traffic_name = op
+            .client_number
+            .and_then(|number| name(op.class.client).strip_suffix(&number.to_string()));
+        let is_member = traffic_name
+            .and_then(|traffic_name| name(class.client).strip_prefix(traffic_name))
+            .is_some_and(|number| number.parse::<u32>().is_ok());
+        is_member && class.access == op.class.access && class.mode == op.class.mode
     }
 
     /// Whether an operation failed that the outage before `deadline` cannot excuse. It either began
@@ -168,9 +181,9 @@ impl ClientInvariant {
         tracker.failures().find_map(|failure| {
             let gap = self.retry_gap(failure, deadline)?;
             let OpClass { client, access, .. } = &failure.op.class;
-            let is_covered_by_traffic = !failure.op.is_scripted
-                && tracker.has_success_since(deadline, |class| *class == failure.op.class);
-            if is_covered_by_traffic {
+            if tracker
+                .has_success_since(deadline, |class| cluster.is_same_traffic(&failure.op, class))
+            {
                 return None;
             }
             let (client, noun) = (cluster.input.nodes.name(*client), access.noun());

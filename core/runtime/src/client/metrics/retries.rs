@@ -42,7 +42,8 @@ pub(crate) struct OpClass {
 #[derive(Clone, Debug)]
 pub(crate) struct OpSample {
     pub class: OpClass,
-    pub is_scripted: bool,
+    /// See [`OpOrigin::Traffic`]. `None` for a scripted operation.
+    pub client_number: Option<u32>,
     pub started_at: Time,
     /// When the first retry succeeded, which may be before this operation has timed out.
     pub retry_succeeded_at: Option<Time>,
@@ -55,12 +56,12 @@ impl OpSample {
             OpKind::Scan(_) => AccessKind::Scan,
             OpKind::Put | OpKind::Delete | OpKind::Cas | OpKind::Append => AccessKind::Write,
         };
-        let (is_scripted, mode) = match origin {
-            OpOrigin::Traffic => (false, None),
-            OpOrigin::Scripted { mode } => (true, mode.clone()),
+        let (client_number, mode) = match origin {
+            OpOrigin::Traffic { client_number } => (Some(*client_number), None),
+            OpOrigin::Scripted { mode } => (None, mode.clone()),
         };
         let class = OpClass { client, access, mode };
-        Self { class, is_scripted, started_at, retry_succeeded_at: None }
+        Self { class, client_number, started_at, retry_succeeded_at: None }
     }
 
     /// Notes that `success`, an operation on the same key, has succeeded at `now`.
