@@ -81,13 +81,12 @@ pub(super) struct Verdict {
 }
 
 impl Verdict {
-    /// Records a violation. One that follows a foreign write need not be the database's fault, and
+    /// Records a wrong read. One that follows a foreign write need not be the database's fault, and
     /// only leaves a gap.
-    fn report(&mut self, violation: Violation, dataset: &str, foreign: &ForeignWrites) {
-        // Without evidence, the time is unknown, and any foreign write may have come earlier.
-        let last_seq = violation.evidence.last().copied();
-        let earlier_write =
-            foreign.first(dataset).filter(|write| last_seq.is_none_or(|seq| write.seq < seq));
+    fn report_wrong_read(&mut self, violation: Violation, dataset: &str, foreign: &ForeignWrites) {
+        let earlier_write = foreign
+            .first(dataset)
+            .filter(|write| violation.evidence.iter().any(|seq| write.seq < *seq));
         if let Some(write) = earlier_write {
             self.gap.get_or_insert_with(|| write.excuse(&violation.description));
         } else {
@@ -269,7 +268,7 @@ impl Histories {
                     has_unchecked_reads |= !is_first && weakest == Some(&Isolation::ReadCommitted);
                 }
                 if let Some(violation) = self.wrong_read_violation(position) {
-                    verdict.report(violation, phase.dataset, foreign);
+                    verdict.report_wrong_read(violation, phase.dataset, foreign);
                 }
             }
             verdict.gap = verdict.gap.take().or_else(|| self.coverage_gap(&verdict));
@@ -346,19 +345,22 @@ fn check(
 ) {
     let (dataset, level) = (phase.dataset, checker_level(phase.level));
     attempts.sort_by_key(|attempt| attempt.call_time());
-    let mut symbols = SymbolTable::default();
-    let transactions =
-        attempts.iter().map(|attempt| attempt.to_transaction(&mut symbols)).collect();
-    let report = isolation::check(&TxnHistory { transactions, symbols });
+    let report = analyze(&attempts);
     if report.hit_work_limit || report.undecided.contains(&level) {
         let reason = "the isolation checker could not decide within its work limit";
         verdict.gap.get_or_insert(EvidenceGap::new(reason));
     }
-    for anomaly in report.anomalies.iter().filter(|anomaly| violates(anomaly, level)) {
-        verdict.report(explain(anomaly, level, &attempts), dataset, foreign);
-        if verdict.violation.is_some() {
-            return;
+    if let Some(violation) = first_violation(&report, level, &attempts) {
+        match foreign.first(dataset) {
+            None => _ = verdict.violation.get_or_insert(violation),
+            Some(write) => match violation_before(write.seq, level, &attempts) {
+                Some(earlier) => _ = verdict.violation.get_or_insert(earlier),
+                None => _ = verdict.gap.get_or_insert_with(|| write.excuse(&violation.description)),
+            },
         }
+    }
+    if verdict.violation.is_some() {
+        return;
     }
     // Every level allows a lone transaction, and any number of readers of unchanging rows.
     if report.committed_count > 1 && attempts.iter().any(|attempt| attempt.committed_a_write()) {
@@ -376,6 +378,35 @@ fn check(
             .passed
             .push(format!("no violation of {level} in {count} of {dataset}{caveat}{exemptions}"));
     }
+}
+
+/// Runs the isolation checker on `attempts`, which are sorted by their call times.
+fn analyze(attempts: &[&Attempt]) -> IsolationReport {
+    let mut symbols = SymbolTable::default();
+    let transactions =
+        attempts.iter().map(|attempt| attempt.to_transaction(&mut symbols)).collect();
+    isolation::check(&TxnHistory { transactions, symbols })
+}
+
+fn first_violation(
+    report: &IsolationReport,
+    level: Level,
+    attempts: &[&Attempt],
+) -> Option<Violation> {
+    let anomaly = report.anomalies.iter().find(|anomaly| violates(anomaly, level))?;
+    Some(explain(anomaly, level, attempts))
+}
+
+/// A violation that the clients had seen before the event `seq`, at which a foreign write happened.
+///
+/// It is not enough that an anomaly's own transactions ended earlier, because the checker infers the
+/// order of their writes from later reads. For example, every list that is read after a TRUNCATE
+/// contradicts those that were read before it. The earlier history is therefore checked on its own.
+fn violation_before(seq: u32, level: Level, attempts: &[&Attempt]) -> Option<Violation> {
+    let begun = attempts.iter().filter(|attempt| attempt.begin_seq < seq);
+    let earlier: Vec<Attempt> = begun.map(|attempt| attempt.without_reads_after(seq)).collect();
+    let earlier: Vec<&Attempt> = earlier.iter().collect();
+    first_violation(&analyze(&earlier), level, &earlier)
 }
 
 /// Whether each attempt with recorded accesses ended before the next one began.
@@ -416,10 +447,23 @@ fn explain(anomaly: &Anomaly, level: Level, attempts: &[&Attempt]) -> Violation 
     Violation { description: format!("{} violates {level}: {details}", anomaly.name), evidence }
 }
 
+fn is_write(access: &Access) -> bool {
+    matches!(access, Access::Write { .. } | Access::Append { .. })
+}
+
 impl Attempt {
     fn committed_a_write(&self) -> bool {
-        let is_write = |access| matches!(access, &Access::Write { .. } | &Access::Append { .. });
         self.outcome == TxnOutcome::Committed && self.effects.accesses.iter().any(is_write)
+    }
+
+    /// Keeps only the writes of an attempt that was still running at the event `seq`. Others may
+    /// have read those before that event.
+    fn without_reads_after(&self, seq: u32) -> Self {
+        let mut attempt = self.clone();
+        if self.end_seq.is_none_or(|end| end > seq) {
+            Rc::make_mut(&mut attempt.effects).accesses.retain(is_write);
+        }
+        attempt
     }
 
     /// The earliest event at which the attempt may take effect.
