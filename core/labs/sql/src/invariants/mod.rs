@@ -193,6 +193,15 @@ fn latest_request<'c>(
     })
 }
 
+/// The time that `now()` would return in a statement. Gateways supply it from their own clocks, which
+/// may be skewed, and they have stamped the rows by those clocks too.
+fn gateway_wall_clock(cluster: &ClusterView<'_, Process>) -> Time {
+    let config = cluster.nodes().find_map(|node| cluster.config(node));
+    let gateways = config.map_or(&[][..], |config| &config.gateways);
+    let running = gateways.iter().find(|gateway| cluster.running_machine(**gateway).is_some());
+    running.or(gateways.first()).map_or(cluster.now(), |gateway| cluster.wall_clock(*gateway))
+}
+
 impl Checkers {
     /// The committed rows, for the observers of parts.
     pub(crate) fn tables(&self, now: Time) -> CheckedTables<'_> {
@@ -519,7 +528,7 @@ impl Monitor<Process> for Checkers {
             copies: &copies,
             audit: &audit,
             budget: self.results.budget,
-            now: cluster.now(),
+            wall_clock: gateway_wall_clock(cluster),
         };
         self.workload_gap = tables.audit_workload(&mut self.workload, &mut self.audit_scopes);
         self.commits.violations = violations;

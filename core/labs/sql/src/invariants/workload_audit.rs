@@ -24,7 +24,8 @@ pub(super) struct FinalTables<'a> {
     pub(super) copies: &'a ShardCopies,
     pub(super) audit: &'a Audit,
     pub(super) budget: BudgetRef,
-    pub(super) now: Time,
+    /// The value of `now()` in the audit's queries.
+    pub(super) wall_clock: Time,
 }
 
 /// Runs a query as the workload's own audit does, so that it cannot change what the next one reads.
@@ -65,7 +66,7 @@ impl FinalTables<'_> {
     fn load(self) -> SqlResult<Cluster> {
         let mut database = Cluster::unsharded(self.catalog());
         database.set_budget(self.budget);
-        database.set_wall_clock(self.now);
+        database.set_wall_clock(self.wall_clock);
         for (name, table) in &self.catalog().tables {
             let stores = self.copies.values().filter_map(|stores| stores.first());
             let stored = stores.filter_map(|store| store.partition(name));

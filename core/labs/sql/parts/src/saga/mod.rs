@@ -94,7 +94,7 @@ pub(super) const KIND: PartKind = PartKind {
     ],
     invariants: &[InvariantDoc {
         keyword: "atomic-sagas",
-        help: "each saga step and compensation commits once, in order",
+        help: "each saga step and compensation commits once, in order, and together with the saga's progress",
         held: "every saga step took effect once and in order",
         violated: "a saga lost track of its steps ({value})",
     }],
