@@ -191,7 +191,7 @@ pub const INVARIANTS: &[InvariantDoc] = &[
     },
     InvariantDoc {
         keyword: "serializable",
-        help: "the history is equivalent to a serial execution of its committed transactions",
+        help: "the history is conflict-equivalent to a serial execution of its committed transactions",
         held: "transactions behaved as if run one at a time",
         violated: "transactions were not serializable ({value})",
     },

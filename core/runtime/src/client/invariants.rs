@@ -148,6 +148,10 @@ impl ClientInvariant {
                 let failed = sum(|cluster| cluster.client.failed);
                 let keys = match clusters.iter().find_map(|cluster| cluster.input.outage()) {
                     Some(outage) if peak == 0 => String::from(outage),
+                    // Operations also fail without a majority, which these counts do not show.
+                    None if peak == 0 && failed > 0 => {
+                        String::from("every key kept a running copy")
+                    }
                     _ => format!("{} unavailable at peak", pluralize(peak, "key")),
                 };
                 let text = format!("{keys}, {} failed", pluralize(failed, "operation"));

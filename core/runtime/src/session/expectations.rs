@@ -16,11 +16,12 @@
 //! states are withheld from the monitor, so `eventually p99 < 1s within 100ms` is untested instead
 //! of passing on an empty histogram.
 //!
-//! `assertion` evaluates a single state, and `verdict` draws the conclusion.
+//! `assertion` evaluates a single state, `tracker` holds what has been seen so far, and `verdict` draws the conclusion.
 
 mod assertion;
 mod pacing;
 mod query_results;
+mod tracker;
 mod verdict;
 
 use super::metric_source::MetricSource;
@@ -30,16 +31,15 @@ use crate::client;
 use crate::client::recovery::RecoveryWindow;
 use crate::lab::{ErasedCheckInput, InvariantRef, Registry};
 use crate::scenario::{self, Assertion, Expectation, Expected, Scenario};
-use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use assertion::{ResolvedInvariant, evaluate, format_measurement, metric_vacuous_reason, operands};
-use pacing::Pacer;
 use shardlab_base::text::contains_keyword;
 use shardlab_base::{Duration, Time};
 use shardlab_check::{PropertyMonitor, TemporalOperator};
+use tracker::{Severity, Tracker, attribute_to_cluster};
 use verdict::VerdictInput;
 
 /// The interval at which metrics are sampled between events.
@@ -59,20 +59,10 @@ const MESSAGE_METRICS: [&str; 3] = ["messages", "sent-bytes", "lost-messages"];
 pub struct ExpectationChecker {
     /// The labs' implicit expectations, which follow the scenario's own.
     implicit: Rc<[Expectation]>,
-    /// One per expectation; tracks its temporal operator, such as `always`.
-    temporal_monitors: Vec<PropertyMonitor>,
-    /// Like `temporal_monitors`, but these assume that a cluster has recovered unless something
-    /// shows otherwise. They follow only `eventually` expectations. If only the optimistic monitor
-    /// passes, no client tested the recovery in time, and the verdict is untested.
-    optimistic_monitors: Vec<PropertyMonitor>,
-    /// One per expectation.
-    pacers: Vec<Pacer>,
+    /// At least one per expectation, in the order of the expectations.
+    trackers: Vec<Tracker>,
     /// One entry per expectation; `None` for metric assertions.
     resolved_invariants: Rc<[Option<ResolvedInvariant>]>,
-    /// The measurement at the first violation of each `always` expectation, by expectation index.
-    first_violations: BTreeMap<usize, Rc<str>>,
-    /// The indexes of the expectations that have met a `result` which they could not compare.
-    with_incomparable_results: BTreeSet<usize>,
     /// Whether any expectation has an explicit temporal operator.
     follows_clock: bool,
     /// Whether a temporal operator applies to one of the `MESSAGE_METRICS`.
@@ -92,9 +82,10 @@ impl ExpectationChecker {
             .clone()
             .map(|expectation| ResolvedInvariant::new(scenario, expectation))
             .collect();
-        let mut monitors = Vec::new();
-        for (expectation, resolved) in expectations.zip(resolved_invariants.iter()) {
-            monitors.push(PropertyMonitor::new(temporal_operator(expectation, resolved.as_ref())));
+        let mut trackers = Vec::new();
+        for (index, expectation) in expectations.enumerate() {
+            let resolved = resolved_invariants[index].as_ref();
+            trackers.extend(Tracker::for_expectation(index, expectation, resolved));
         }
         let followed_metrics: Vec<&str> = scenario
             .expectations
@@ -104,13 +95,9 @@ impl ExpectationChecker {
             .map(|metric| metric.keyword.as_str())
             .collect();
         Self {
-            pacers: alloc::vec![Pacer::default(); monitors.len()],
-            optimistic_monitors: monitors.clone(),
-            temporal_monitors: monitors,
+            trackers,
             resolved_invariants,
             implicit,
-            first_violations: BTreeMap::new(),
-            with_incomparable_results: BTreeSet::new(),
             follows_clock: scenario.expectations.iter().any(has_temporal_operator),
             follows_messages: followed_metrics.iter().any(|name| MESSAGE_METRICS.contains(name)),
             first_seq: 0,
@@ -122,20 +109,24 @@ impl ExpectationChecker {
     /// `None` stands for a fault that concerns all clusters, such as a change to every link.
     pub fn record_fault(&mut self, scenario: &Scenario, cluster: Option<usize>, at: Time) {
         self.require_next_state();
-        for (index, expectation) in scenario.expectations.iter().enumerate() {
-            if cluster.is_none_or(|cluster| concerns(scenario, &expectation.assertion, cluster)) {
-                for monitors in [&mut self.temporal_monitors, &mut self.optimistic_monitors] {
-                    if let Some(monitor) = monitors.get_mut(index) {
-                        monitor.record_fault(at);
-                    }
-                }
+        for tracker in &mut self.trackers {
+            let Some(expectation) = scenario.expectations.get(tracker.expectation_index) else {
+                continue;
+            };
+            let is_affected = |cluster: usize| {
+                tracker.cluster.is_none_or(|own| own == cluster)
+                    && concerns(scenario, &expectation.assertion, cluster)
+            };
+            if cluster.is_none_or(is_affected) {
+                tracker.monitor.record_fault(at);
+                tracker.optimistic_monitor.record_fault(at);
             }
         }
     }
 
     /// Ensures that `pacing` does not skip the next state.
     pub fn require_next_state(&mut self) {
-        self.pacers.iter_mut().for_each(Pacer::reset);
+        self.trackers.iter_mut().for_each(|tracker| tracker.pacer.reset());
     }
 
     /// Ignores the states before event `seq`. Keys are preloaded one replica at a time, and a
@@ -162,7 +153,7 @@ impl ExpectationChecker {
     pub fn observe(&mut self, source: MetricSource<'_>, seq: u32) {
         if seq >= self.first_seq {
             self.last_seq = seq;
-            for index in 0..self.temporal_monitors.len() {
+            for index in 0..self.trackers.len() {
                 self.observe_expectation(&source, index, seq);
             }
         }
@@ -171,9 +162,9 @@ impl ExpectationChecker {
     /// Samples the assertions from `source.now` to `until`, a gap in which only the clock changes.
     /// `seq` is the event before the gap.
     pub fn observe_gap(&mut self, source: MetricSource<'_>, until: Time, seq: u32) {
-        for index in 0..self.pacers.len() {
-            if self.pacers[index].must_catch_up(until) {
-                self.pacers[index].reset();
+        for index in 0..self.trackers.len() {
+            if self.trackers[index].pacer.must_catch_up(until) {
+                self.trackers[index].pacer.reset();
                 self.observe_expectation(&source, index, seq);
             }
         }
@@ -189,32 +180,38 @@ impl ExpectationChecker {
             let now = Time((last_tick - remaining * stride) * SAMPLE_INTERVAL.0);
             let are_invariants_due = now.0 / INVARIANT_SAMPLE_INTERVAL.0 > invariant_tick;
             invariant_tick = now.0 / INVARIANT_SAMPLE_INTERVAL.0;
-            for (index, expectation) in source.scenario.expectations.iter().enumerate() {
-                let is_due = are_invariants_due || self.resolved_invariants[index].is_none();
-                if is_due && has_temporal_operator(expectation) {
+            for index in 0..self.trackers.len() {
+                let Tracker { expectation_index, resolved, .. } = &self.trackers[index];
+                let is_due = are_invariants_due || resolved.is_none();
+                let expectation = source.scenario.expectations.get(*expectation_index);
+                if is_due && expectation.is_some_and(has_temporal_operator) {
                     self.observe_expectation(&MetricSource { now, ..source }, index, seq);
                 }
             }
         }
     }
 
-    /// Evaluates the expectation at `index` and, if the result counts as evidence, passes it to the
-    /// expectation's monitors.
+    /// Evaluates the assertion of the tracker at `index` and, if the result counts as evidence,
+    /// passes it to the tracker's monitors.
     fn observe_expectation(&mut self, source: &MetricSource<'_>, index: usize, seq: u32) {
-        let monitor = &mut self.temporal_monitors[index];
+        let tracker = &mut self.trackers[index];
+        let Tracker { monitor, optimistic_monitor, pacer, .. } = tracker;
         let operator = monitor.operator();
         // End-of-run expectations are evaluated only in `verdicts`.
         if operator == TemporalOperator::AtEnd || monitor.decision(/* ended */ None).is_some() {
             return;
         }
-        if self.pacers[index].skips(source.now) {
+        if pacer.skips(source.now) {
             return;
         }
         let mut expectations = source.scenario.expectations.iter().chain(&*self.implicit);
-        let Some(Expectation { assertion, .. }) = expectations.nth(index) else { return };
+        let Some(Expectation { assertion, .. }) = expectations.nth(tracker.expectation_index)
+        else {
+            return;
+        };
         let restricted = assertion::restrict_to_worst_cluster(source, assertion);
         let assertion = &*restricted;
-        let resolved = self.resolved_invariants[index].as_ref();
+        let resolved = tracker.resolved.as_deref();
         let has_failed_statement =
             || operands(assertion).any(|metric| source.has_failed_statement(metric));
         let window = recovery_window(monitor);
@@ -223,16 +220,14 @@ impl ExpectationChecker {
             && source.now > monitor.last_fault()
         {
             let deadline = window.map(RecoveryWindow::end);
-            self.pacers[index].schedule_next(source.now, invariant.examined_keys(source), deadline);
+            pacer.schedule_next(source.now, invariant.examined_keys(source), deadline);
         }
         let holds = match resolved.zip(window) {
             Some((invariant, window)) => invariant.has_recovered(source, window),
             None => evaluate(source, assertion, resolved),
         };
         let is_incomparable = holds.is_none() && query_results::is_incomparable(source, assertion);
-        if is_incomparable {
-            self.with_incomparable_results.insert(index);
-        }
+        tracker.had_incomparable_result |= is_incomparable;
         let holds = match holds {
             Some(holds) => holds,
             // A failed statement or an incomparable result does not show that the results are
@@ -241,7 +236,7 @@ impl ExpectationChecker {
                 && (is_incomparable || has_failed_statement()) =>
             {
                 monitor.observe(source.now, seq, /* holds */ false);
-                self.optimistic_monitors[index].observe(source.now, seq, /* holds */ true);
+                optimistic_monitor.observe(source.now, seq, /* holds */ true);
                 return;
             }
             None => return,
@@ -254,19 +249,19 @@ impl ExpectationChecker {
         // Work in flight is no violation, but neither does it show a recovery. The monitor
         // therefore keeps its previous value wherever a false one would decide the verdict.
         if is_in_flight && must_hold_at(monitor, source.now) {
-            self.optimistic_monitors[index].observe(source.now, seq, /* holds */ true);
+            optimistic_monitor.observe(source.now, seq, /* holds */ true);
             return;
         }
         if operator == TemporalOperator::Always && !holds {
             let measured = format_measurement(source, assertion, resolved);
-            self.first_violations.entry(index).or_insert_with(|| measured.into());
+            tracker.first_violation.get_or_insert_with(|| measured.into());
         }
         monitor.observe(source.now, seq, holds);
         if let Some(deadline) = window.map(RecoveryWindow::end) {
             let may_hold = holds
                 || is_in_flight
                 || resolved.is_some_and(|invariant| invariant.may_have_recovered(source, deadline));
-            self.optimistic_monitors[index].observe(source.now, seq, may_hold);
+            optimistic_monitor.observe(source.now, seq, may_hold);
         }
     }
 
@@ -347,29 +342,36 @@ impl ExpectationChecker {
         let end_seq = (ended && truncated.is_none()).then_some(self.last_seq);
         let expectations = source.scenario.expectations.iter().chain(&*self.implicit);
         let mut verdicts = Vec::new();
-        for (index, (expectation, monitor)) in expectations.zip(&self.temporal_monitors).enumerate()
-        {
+        let groups =
+            self.trackers.chunk_by(|left, right| left.expectation_index == right.expectation_index);
+        for (index, (expectation, trackers)) in expectations.zip(groups).enumerate() {
             let is_explicit = index < source.scenario.expectations.len();
-            if !is_explicit && end_seq.is_none() && monitor.decision(/* ended */ None).is_none() {
+            let is_open = |tracker: &Tracker| tracker.monitor.decision(/* ended */ None).is_none();
+            if !is_explicit && end_seq.is_none() && trackers.iter().all(is_open) {
                 continue;
             }
             let restricted = assertion::restrict_to_worst_cluster(source, &expectation.assertion);
-            let input = VerdictInput {
-                source,
-                expectation,
-                assertion: &restricted,
-                resolved: self.resolved_invariants[index].as_ref(),
-                monitor,
-                optimistic_monitor: &self.optimistic_monitors[index],
-                first_violation: self.first_violations.get(&index).map(|measured| &**measured),
-                had_incomparable_result: self.with_incomparable_results.contains(&index),
-                end_seq,
-                truncated,
+            let verdict_of = |tracker: &Tracker| {
+                let input = VerdictInput {
+                    source,
+                    expectation,
+                    assertion: &restricted,
+                    resolved: tracker.resolved.as_deref(),
+                    monitor: &tracker.monitor,
+                    optimistic_monitor: &tracker.optimistic_monitor,
+                    first_violation: tracker.first_violation.as_deref(),
+                    had_incomparable_result: tracker.had_incomparable_result,
+                    end_seq,
+                    truncated,
+                };
+                match tracker.cluster.and_then(|cluster| source.scenario.cluster(cluster)) {
+                    Some(cluster) => attribute_to_cluster(input.verdict(), &cluster.name),
+                    None => input.verdict(),
+                }
             };
-            let verdict = input.verdict();
-            if is_explicit || !verdict.is_untested() {
-                verdicts.push(verdict);
-            }
+            // Of several maxima the last is chosen, so reversing selects the first such cluster.
+            let worst = trackers.iter().rev().map(verdict_of).max_by_key(Severity::of);
+            verdicts.extend(worst.filter(|verdict| is_explicit || !verdict.is_untested()));
         }
         verdicts
     }

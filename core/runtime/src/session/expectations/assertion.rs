@@ -64,6 +64,11 @@ impl ResolvedInvariant {
         })
     }
 
+    /// The same invariant in one of its clusters.
+    pub(super) fn in_cluster(&self, cluster: usize) -> Self {
+        Self { cluster_ids: Vec::from([cluster]), ..self.clone() }
+    }
+
     /// The state to check in each targeted cluster. `source.monitors` holds each cluster's
     /// lab-specific invariant state, and is unrelated to the temporal monitors.
     pub(super) fn inputs<'s>(

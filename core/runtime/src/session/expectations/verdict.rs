@@ -37,7 +37,7 @@ pub(super) struct VerdictInput<'a> {
     /// The asserted invariant; `None` if the assertion compares a metric.
     pub(super) resolved: Option<&'a ResolvedInvariant>,
     pub(super) monitor: &'a PropertyMonitor,
-    /// See `ExpectationChecker::optimistic_monitors`.
+    /// See `Tracker::optimistic_monitor`.
     pub(super) optimistic_monitor: &'a PropertyMonitor,
     /// The measurement at the first violation of an `always` expectation.
     pub(super) first_violation: Option<&'a str>,

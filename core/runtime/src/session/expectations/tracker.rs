@@ -1,0 +1,100 @@
+//! The state that follows an expectation through a run, and its division among clusters.
+//!
+//! An expectation normally has one [`Tracker`]. A deadline, however, counts from the last fault,
+//! and the clusters of a scenario are independent. For example, if a's leader crashes at 5 s and
+//! b's at 12 s, `eventually available within 1s` must not give cluster a until 13 s. An invariant
+//! with a deadline therefore has one tracker for each cluster, and the worst of their verdicts counts.
+
+use super::assertion::ResolvedInvariant;
+use super::pacing::Pacer;
+use super::temporal_operator;
+use crate::scenario::Expectation;
+use crate::session::view_model::{Verdict, VerdictBasis};
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_check::{PropertyMonitor, TemporalOperator};
+
+/// Follows one expectation, in all of its clusters or in one of them.
+#[derive(Clone, Debug)]
+pub(super) struct Tracker {
+    /// The expectation's position among the scenario's own and the implicit ones.
+    pub(super) expectation_index: usize,
+    /// The only cluster that this tracker follows, if the expectation has been divided.
+    pub(super) cluster: Option<usize>,
+    /// `None` for a metric assertion.
+    pub(super) resolved: Option<Rc<ResolvedInvariant>>,
+    /// Tracks the temporal operator, such as `always`.
+    pub(super) monitor: PropertyMonitor,
+    /// Like `monitor`, but assumes that a cluster has recovered unless something shows otherwise.
+    /// It follows only `eventually` expectations. If only this monitor passes, no client tested the
+    /// recovery in time, and the verdict is untested.
+    pub(super) optimistic_monitor: PropertyMonitor,
+    pub(super) pacer: Pacer,
+    /// The measurement at the first violation of an `always` expectation.
+    pub(super) first_violation: Option<Rc<str>>,
+    /// Whether a state was skipped because a query's result could not be compared.
+    pub(super) had_incomparable_result: bool,
+}
+
+impl Tracker {
+    /// The trackers that together follow `expectation`.
+    pub(super) fn for_expectation(
+        expectation_index: usize,
+        expectation: &Expectation,
+        resolved: Option<&ResolvedInvariant>,
+    ) -> Vec<Self> {
+        let operator = temporal_operator(expectation, resolved);
+        let tracker = |cluster, resolved: Option<ResolvedInvariant>| Self {
+            expectation_index,
+            cluster,
+            resolved: resolved.map(Rc::new),
+            monitor: PropertyMonitor::new(operator),
+            optimistic_monitor: PropertyMonitor::new(operator),
+            pacer: Pacer::default(),
+            first_violation: None,
+            had_incomparable_result: false,
+        };
+        let has_deadline = matches!(operator, TemporalOperator::Eventually(Some(_)));
+        match resolved {
+            Some(all) if has_deadline && all.cluster_ids.len() > 1 => {
+                let clusters = all.cluster_ids.iter();
+                clusters.map(|id| tracker(Some(*id), Some(all.in_cluster(*id)))).collect()
+            }
+            _ => Vec::from([tracker(None, resolved.cloned())]),
+        }
+    }
+}
+
+/// How strongly one cluster's verdict speaks against the assertion, weakest first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Severity {
+    Satisfied,
+    Undecided,
+    Untested,
+    Violated,
+}
+
+impl Severity {
+    pub(super) fn of(verdict: &Verdict) -> Self {
+        match verdict.holds {
+            None => Self::Undecided,
+            Some(_) if verdict.basis == VerdictBasis::Vacuous => Self::Untested,
+            Some(holds) if holds == verdict.negated => Self::Violated,
+            Some(_) => Self::Satisfied,
+        }
+    }
+}
+
+/// Makes a verdict say that its measurement is that of the cluster called `name`.
+pub(super) fn attribute_to_cluster(verdict: Verdict, name: &str) -> Verdict {
+    let prefix = match Severity::of(&verdict) {
+        Severity::Satisfied => format!("Satisfied in every cluster. Cluster {name}"),
+        Severity::Undecided | Severity::Untested | Severity::Violated => format!("Cluster {name}"),
+    };
+    Verdict {
+        reason: format!("{prefix}: {}", verdict.reason),
+        measured: format!("{} in cluster {name}", verdict.measured),
+        ..verdict
+    }
+}
