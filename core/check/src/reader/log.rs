@@ -53,8 +53,12 @@ fn logged_message(line: &str) -> Option<&str> {
 fn is_event(message: &str) -> bool {
     let mut fields = message.split_whitespace();
     let (process, kind) = (fields.next().unwrap_or_default(), fields.next().unwrap_or(":"));
-    let Some(kind) = kind.strip_prefix(':') else { return false };
-    process.parse::<u64>().is_ok() || EventType::parse(kind).is_ok()
+    let (has_process, name) = (process.parse::<u64>().is_ok(), kind.strip_prefix(':'));
+    match name {
+        Some(name) => has_process || EventType::parse(name).is_ok(),
+        // Without the colon, either field alone could be ordinary text.
+        None => has_process && EventType::parse(kind).is_ok(),
+    }
 }
 
 /// Parses a message for which `is_event` holds, and visits the event unless it is the nemesis's.
@@ -80,6 +84,20 @@ fn read_event(
     let (function, value) = (next_field("an operation")?, next_field("a value")?);
     // The error is free text, so only its presence is noted.
     let has_error = !fields.rest().trim().is_empty();
+    // An invocation has no error, and that of a success is a keyword or a structure. Other text is
+    // probably a part of the value, and dropping it could make different values equal.
+    let may_be_error = match kind {
+        EventType::Invoke => false,
+        EventType::Ok => fields.rest().trim_start().starts_with([':', '[', '{']),
+        _ => true,
+    };
+    if has_error && !may_be_error {
+        return Err(format!(
+            "expected end of line after the value, found `{}`; quote a text that contains spaces, \
+             and write a key and its value as `[key value]`",
+            fields.rest().trim()
+        ));
+    }
     let function = function.name();
     visit(Event { line, process, kind, function, key: None, value: &value, has_error })
 }

@@ -253,11 +253,12 @@ impl OperationReader {
         if event.kind != EventType::Ok {
             return has_same_function;
         }
-        // A completion may omit its key or leave its value nil. Only a put or CAS is held to the
+        // A completion may omit its key or leave its value nil. Only a write is held to the
         // arguments of its call; the value of a read, for example, is its result.
         let has_same_key = access.key.is_none() || self.key_of(access) == key;
         let repeats_arguments =
-            matches!(access.function, Function::Put | Function::Cas) && *access.value != Form::Nil;
+            matches!(access.function, Function::Put | Function::Append | Function::Cas)
+                && *access.value != Form::Nil;
         has_same_function
             && has_same_key
             && (!repeats_arguments || self.input(key, access) == Ok(input))
@@ -307,12 +308,17 @@ impl OperationReader {
         // Early versions of Jepsen put a keyword such as `:timed-out` in place of the value.
         let names_error = matches!(access.value, Form::Keyword(_) | Form::Identifier(_))
             && self.input(key, access) != Ok(input);
+        let names_timeout = access
+            .value
+            .name()
+            .is_some_and(|name| name.contains("timeout") || name.contains("timed-out"));
         match access.function {
             Function::Get => Output::Failed,
             _ if event.has_error => Output::Failed,
             // Those versions also reported timeouts as failures, although a write that has timed
             // out may still take effect.
-            _ if names_error => Output::Unknown,
+            _ if names_error && names_timeout => Output::Unknown,
+            _ if names_error => Output::Failed,
             // The etcd client names every error, so its other failures are failed comparisons.
             // Jepsen itself promises no such thing: a client may fail a `cas` that never ran.
             Function::Cas if self.format == Format::Etcd => Output::Mismatch,

@@ -446,3 +446,36 @@ fn transactions_are_recognized_in_every_syntax() {
         assert!(parse_transactions(text.as_bytes(), has_lists).is_ok(), "{text}");
     }
 }
+
+#[test]
+fn no_part_of_a_logged_event_is_ignored() {
+    for (log, expected_line) in [
+        ("0 :invoke :write x 1\n0 :ok :write x 1", Some(1)),
+        ("0 :invoke :read nil\n0 :ok :read hello world", Some(2)),
+        ("0 :invoke :write 1\n0 :ok :write 1 :slow", None),
+        ("0 :invoke :write 1\n0 :info :write 1 connection reset", None),
+    ] {
+        let error = Format::Jepsen.read(log.as_bytes()).err();
+        assert_eq!(error.map(|error| error.line), expected_line, "{log}");
+    }
+    let without_colons = "0 :invoke :write 1\n0 :ok :write 1\n1 invoke read nil\n1 ok read 2";
+    assert_eq!(is_linearizable(without_colons), Ok(false));
+}
+
+#[test]
+fn a_failed_write_has_no_effect_unless_it_timed_out() {
+    for (error, is_allowed) in [(":not-leader", false), (":timeout", true)] {
+        let text = sequential_edn(&[
+            ["write", "1", "ok", "1"],
+            ["write", "2", "fail", error],
+            ["read", "nil", "ok", "2"],
+        ]);
+        assert_eq!(is_linearizable(&text), Ok(is_allowed), "{error}");
+    }
+}
+
+#[test]
+fn an_append_must_complete_with_the_text_of_its_invocation() {
+    let text = sequential_edn(&[["append", "\"y\"", "ok", "\"z\""]]);
+    assert_eq!(Format::Jepsen.read(text.as_bytes()).err().map(|error| error.line), Some(2));
+}
