@@ -69,6 +69,7 @@ impl RaftMonitor {
                 let raft::RaftEvent::Committed { upto, quorum_members } = event else {
                     return false;
                 };
+                self.check_state_after_empty_entry(meta, cluster);
                 // Only a leader's commit carries the membership whose quorum it counted. The one in
                 // its log takes precedence, because the leader may have forgotten a change.
                 if let Some(counted_members) = quorum_members {
@@ -101,6 +102,22 @@ impl RaftMonitor {
                 false
             }
             ReplicaEvent::StaleReadRejected { .. } | ReplicaEvent::CommandRejected(_) => false,
+        }
+    }
+
+    /// A replica traces its state only after a command. A new leader's empty entry is what typically
+    /// overwrites a committed one, however, so the state after it is read from the replica.
+    fn check_state_after_empty_entry(
+        &mut self,
+        meta: EventMeta,
+        cluster: &ClusterView<'_, Process>,
+    ) {
+        let Some(Process::Replica(replica)) = cluster.machine(meta.node) else { return };
+        let index = replica.applied();
+        let entry = replica.raft().log().get(index);
+        if entry.is_some_and(|entry| !matches!(entry.data, raft::EntryData::Command(_))) {
+            let digest = replica.store().content_checksum();
+            self.checker.on_applied_empty(meta.at, meta.seq, meta.node, index, digest);
         }
     }
 
@@ -219,9 +236,17 @@ impl RaftMonitor {
         let entry_id = raft::EntryId::new(commit_index, term);
         // A node that loses its data gets a new replica ID. Its disk counts toward the quorum only
         // if `members` lists the node under its current replica ID.
+        // An altered message can give a follower another command under the same ID.
+        let committed = replica.raft().log().get(commit_index);
+        let is_altered = |disk: &raft::Durable<Kv>| {
+            let both = disk.log.get(commit_index).zip(committed);
+            both.is_some_and(|(stored, committed)| stored.digest() != committed.digest())
+        };
         let has_entry = |voter: NodeId| {
             cluster.durable(voter).is_some_and(|disk: &raft::Durable<Kv>| {
-                disk.replica == Some(members.replica_of(voter)) && disk.covers(entry_id)
+                disk.replica == Some(members.replica_of(voter))
+                    && disk.covers(entry_id)
+                    && !is_altered(disk)
             })
         };
         self.checker.check_durability(at, seq, node, entry_id, members, has_entry);

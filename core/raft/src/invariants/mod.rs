@@ -271,9 +271,27 @@ impl RaftChecker {
 
     /// Compares a replica's state digest with the first one reported at `index`.
     pub fn on_applied(&mut self, at: Time, seq: u32, node: NodeId, index: Index, digest: u64) {
-        let report = StateReport { index, digest, node, seq };
-        let Some(first) = self.state_digests.lookup_or_record(report) else { return };
-        self.coverage.state_comparisons += u64::from(first.node != node);
+        let first = self.compare_state(at, StateReport { index, digest, node, seq });
+        self.coverage.state_comparisons += u64::from(first.is_some_and(|first| first != node));
+    }
+
+    /// Like `on_applied`, for an entry that is no command. Agreement after such an entry is no
+    /// evidence, because the replicas may never have applied any command.
+    pub fn on_applied_empty(
+        &mut self,
+        at: Time,
+        seq: u32,
+        node: NodeId,
+        index: Index,
+        digest: u64,
+    ) {
+        self.compare_state(at, StateReport { index, digest, node, seq });
+    }
+
+    /// Returns the node that first reported its state at the same index, if any has.
+    fn compare_state(&mut self, at: Time, report: StateReport) -> Option<NodeId> {
+        let StateReport { index, digest, node, seq } = report;
+        let first = self.state_digests.lookup_or_record(report)?;
         if first.digest != digest {
             let message = format!(
                 "after entry {}, the state of {node} differs from that of {}",
@@ -282,6 +300,7 @@ impl RaftChecker {
             let origin = EventOrigin { at, seq, node };
             self.report(RaftInvariant::ReplicaConsistency, origin, Some(first.seq), message);
         }
+        Some(first.node)
     }
 
     /// The state of a node, created on first use. `None` beyond `MAX_NODES`.

@@ -32,15 +32,23 @@ const PAGE_SIZE: usize = 128;
 const MAX_PAGES: usize = 64;
 
 impl DigestHistory {
-    /// Returns the earlier report at the same index, or records this one if its index is the
-    /// highest so far.
+    /// Returns the earlier report at the same index. Otherwise records this one, unless its index
+    /// lies before all that are retained.
     pub(super) fn lookup_or_record(&mut self, report: StateReport) -> Option<StateReport> {
         let newest = self.pages.back().and_then(|page| page.last());
         if newest.is_none_or(|newest| newest.index < report.index) {
             self.push(report);
             return None;
         }
-        self.find(report.index)
+        let earlier = self.find(report.index);
+        // A node that applies several entries in one step may report the last of them first.
+        if earlier.is_none()
+            && let Some(position) = self.pages.iter().rposition(|page| page[0].index < report.index)
+        {
+            let page = Rc::make_mut(&mut self.pages[position]);
+            page.insert(page.partition_point(|other| other.index < report.index), report);
+        }
+        earlier
     }
 
     fn push(&mut self, report: StateReport) {
