@@ -163,9 +163,9 @@ impl Controller {
                 task.joiners().filter(|node| !self.can_join(*node, ctx.now)).collect();
             let blockers = if !absent_joiners.is_empty() {
                 if !absent_joiners.iter().any(|node| self.is_unresponsive(*node, ctx.now)) {
-                    // Their registrations are probably on the way.
-                    index += 1;
-                    continue;
+                    // Their registrations are probably on the way. A later leave must not overtake
+                    // the join, because it may remove the nodes that the joiners replace.
+                    return None;
                 }
                 absent_joiners
             } else {
