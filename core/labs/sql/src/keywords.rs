@@ -331,21 +331,22 @@ const DATABASE_INVARIANTS: &[InvariantDoc] = &[
     workload::INVARIANTS[1],
     InvariantDoc {
         keyword: CORRECT_RESULTS,
-        help: "scripted statements read a fresh enough snapshot and match a single-node database",
+        help: "scripted statements read a fresh enough snapshot and match a single-node database, \
+               and no asynchronous unique index admits a duplicate",
         held: "every result matched a single-node database",
         violated: "a statement returned a wrong result",
     },
     InvariantDoc {
         keyword: ATOMIC_COMMITS,
         help: "shards and clients agree on each transaction's outcome, and the shards hold exactly \
-               the committed rows, without duplicate keys",
+               the committed rows, without duplicates in a primary key or synchronous index",
         held: "every transaction was all or nothing",
         violated: "the shards' data disagreed with a transaction's outcome",
     },
     InvariantDoc {
         keyword: CLEANED_UP,
-        help: "no lock, write intent or shard migration is left at the end of the run, except by \
-               work that is still advancing",
+        help: "no lock, write intent, unfinished write transaction or shard migration is left at the \
+               end of the run, except by work that is still advancing",
         held: "no lock, pending write or migration was left behind",
         violated: "a lock, pending write or migration was left behind",
     },

@@ -73,6 +73,9 @@ struct Script {
     is_running: bool,
     /// The transaction of the open block, unless the latest statement failed.
     open_txn: Option<TxnId>,
+    /// The transaction of the open block, if the latest statement failed. The gateway aborts it,
+    /// except for the work before a savepoint.
+    failed_txn: Option<TxnId>,
 }
 
 /// Follows the progress of all work during the run.
@@ -130,10 +133,14 @@ impl CleanupChecker {
             }
             SqlEvent::Completed(outcome) => {
                 let script = self.scripts.entry(Rc::clone(&outcome.client)).or_default();
-                let txn = outcome.trace.txn.or(script.open_txn);
-                let is_open =
-                    outcome.in_block && matches!(outcome.result, StatementResult::Done(_));
-                *script = Script { is_running: false, open_txn: txn.filter(|_| is_open) };
+                let txn = outcome.trace.txn.or(script.open_txn).or(script.failed_txn);
+                let block = txn.filter(|_| outcome.in_block);
+                let has_failed = !matches!(outcome.result, StatementResult::Done(_));
+                *script = Script {
+                    is_running: false,
+                    open_txn: block.filter(|_| !has_failed),
+                    failed_txn: block.filter(|_| has_failed),
+                };
                 self.touch(txn, now);
             }
             SqlEvent::CommandReceived { id, command } => {
@@ -273,7 +280,10 @@ impl CleanupChecker {
                 cleanup.leftovers.record(None, Err(description));
             } else if is_overdue && !self.may_outlast_lookahead(&work, owner, config, cluster) {
                 overdue.insert(work, description);
-            } else if is_undisturbed && is_recent(progress) {
+            } else if is_undisturbed
+                && is_recent(progress)
+                && !self.may_await_client(&work, prepared)
+            {
                 cleanup.in_progress += 1;
             } else {
                 cleanup.doubtful.push(description);
@@ -341,6 +351,19 @@ impl CleanupChecker {
                 is_undisturbed && self.scripts.values().any(is_idle_in)
             }
             Work::Prepared(gid) => are_all_idle && prepared.is_undecided(gid),
+            Work::SchemaChange | Work::Migration(_) => false,
+        }
+    }
+
+    /// Whether the work may be waiting for a statement that no client has sent. Recent progress then
+    /// does not show that it is still advancing.
+    fn may_await_client(&self, work: &Work, prepared: &PreparedChecker) -> bool {
+        match work {
+            Work::Txn { txn, .. } => {
+                let mut idle = self.scripts.values().filter(|script| !script.is_running);
+                idle.any(|script| script.failed_txn == Some(*txn))
+            }
+            Work::Prepared(gid) => prepared.is_undecided(gid),
             Work::SchemaChange | Work::Migration(_) => false,
         }
     }

@@ -523,6 +523,12 @@ impl Monitor<Process> for Checkers {
         let mut violations = core::mem::take(&mut settled.violations);
         self.row_locks.check(&settled, &mut violations, &mut audit.damaged_tables);
         self.results.finish(&settled);
+        // The replay notices a duplicate only if a script inserts it without overlapping another.
+        if self.results.violations.count == 0 {
+            for versions in settled.history.current.tables.values() {
+                self.results.violations.record(None, versions.check_async_unique());
+            }
+        }
         let tables = FinalTables {
             history: &settled.history,
             copies: &copies,

@@ -135,7 +135,7 @@ impl Checkers {
             (pluralize(self.commits.count, "commit"), pluralize(audit.compared_shards, "shard"));
         let mut text = format!("{commits} checked, {shards} audited");
         if audit.unavailable_shards > 0 {
-            text += &format!(", {} of them unavailable", audit.unavailable_shards);
+            text += &format!(", {} unavailable", audit.unavailable_shards);
         }
         if self.prepared.checked > 0 {
             let decisions = pluralize(self.prepared.checked, "decision");

@@ -214,12 +214,18 @@ impl TableVersions {
     /// Checks that no snapshot below `limit` has a row on two shards or a duplicate key.
     pub(super) fn check_unique(&self, limit: Timestamp) -> Check {
         self.check_key("row ID", limit, |row| vec![row[row.len() - 1].clone()])?;
-        let mut indexes = self
-            .table
-            .indexes
-            .iter()
-            .filter(|index| index.unique && index.scope != IndexScope::GlobalAsync);
-        indexes.try_for_each(|index| {
+        self.check_indexes(limit, |scope| scope != IndexScope::GlobalAsync)
+    }
+
+    /// Checks that no asynchronous unique index has admitted a duplicate. Such an index can do that
+    /// although every commit is atomic, so this is kept apart from `check_unique`.
+    pub(super) fn check_async_unique(&self) -> Check {
+        self.check_indexes(Timestamp::MAX, |scope| scope == IndexScope::GlobalAsync)
+    }
+
+    fn check_indexes(&self, limit: Timestamp, has_scope: fn(IndexScope) -> bool) -> Check {
+        let indexes = self.table.indexes.iter();
+        indexes.filter(|index| index.unique && has_scope(index.scope)).try_for_each(|index| {
             self.check_key(&format!("{} key", index.name), limit, |row| index.key(row))
         })
     }

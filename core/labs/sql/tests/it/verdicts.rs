@@ -95,7 +95,7 @@ fn an_unavailable_shard_is_audited_on_its_disk() {
         ("1 shard, 3 replicas", "wipe n1 n2\nat 500ms crash n3"),
     ] {
         let scenario = format!("sql {cluster}\n{rows}\nat 500ms {faults}\nend 1s");
-        assert_verdict("atomic-commits", &scenario, Outcome::Held, "1 of them unavailable");
+        assert_verdict("atomic-commits", &scenario, Outcome::Held, "1 unavailable");
     }
 }
 

@@ -14,7 +14,9 @@ mod observer;
 use super::{MILLION, next_option};
 use crate::bugs::PartBug;
 use crate::kind::{BackgroundWork, option_help};
-use crate::{Call, ClusterOptions, Observer, Part, PartContext, PartKind, PartResult, PartSpec};
+use crate::{
+    Call, ClusterOptions, Deployment, Observer, Part, PartContext, PartKind, PartResult, PartSpec,
+};
 use alloc::collections::BTreeMap;
 use alloc::{boxed::Box, rc::Rc, string::String};
 use observer::{RetryEvent, RetryObserver};
@@ -98,6 +100,11 @@ fn parse(_: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<dyn PartSpec
 impl PartSpec for RetrySpec {
     fn misconfiguration(&self, _: &ClusterOptions) -> Option<String> {
         None
+    }
+
+    fn conflict(&self, other: &Deployment) -> Option<&'static str> {
+        let is_policy = other.kind().command == KIND.command;
+        is_policy.then_some("each retry policy would repeat the retries of the other")
     }
 
     fn start(self: Rc<Self>, _: &mut PartContext<'_>) -> Option<Box<dyn Part>> {
