@@ -136,6 +136,12 @@ impl Invariant<Process> for BankInvariant {
         self.violation(input).is_none()
     }
 
+    fn doubt(self, input: BankCheckInput<'_>) -> Option<&'static str> {
+        let has_old_lock = excessive_lock_age(input.monitor.oldest_lock_since, input.now).is_some();
+        (self == Self::LocksReleased && has_old_lock)
+            .then_some("a lock is older than one second, but its recovery time has not passed")
+    }
+
     /// Explains why the run did not really test the invariant; `None` if it did.
     fn vacuous_reason(self, input: BankCheckInput<'_>) -> Option<&'static str> {
         let monitor = input.monitor;
@@ -169,11 +175,7 @@ impl Invariant<Process> for BankInvariant {
             Self::LocksReleased if monitor.has_lock_on_down_shard => {
                 Some("a shard that is down or paused still holds a lock")
             }
-            Self::LocksReleased
-                if excessive_lock_age(monitor.oldest_lock_since, input.now).is_some() =>
-            {
-                Some("a lock is older than one second, but its recovery time has not passed")
-            }
+            Self::LocksReleased if self.doubt(input).is_some() => self.doubt(input),
             Self::LocksReleased if monitor.has_lost_lock => Some("a shard's disk lost a lock"),
             Self::LocksReleased => {
                 (!monitor.atomicity.has_released_lock).then_some("no shard ever released a lock")

@@ -65,8 +65,8 @@ pub struct BankMonitor {
     /// Current totals minus `initial_totals`. The event `imbalance_event` last changed it.
     pub(super) imbalance: Totals,
     pub(super) imbalance_event: u32,
-    /// Set at the end: the imbalance vanishes if the shards that are in doubt about a partly
-    /// applied transfer commit it. They may, because the decision can still be on its way to them.
+    /// Whether the imbalance vanishes if the shards that are in doubt about a partly applied
+    /// transfer commit it. They may, because the decision can still be on its way to them.
     pub(super) is_imbalance_in_doubt: bool,
     /// Acquisition time of the oldest lock on a running shard.
     pub(super) oldest_lock_since: Option<Time>,
@@ -368,6 +368,9 @@ impl BankMonitor {
         if imbalance != self.imbalance {
             (self.imbalance, self.imbalance_event) = (imbalance, seq);
         }
+        let Totals { money, accounts } = self.imbalance;
+        self.is_imbalance_in_doubt =
+            money != 0 && accounts == 0 && ledger.in_doubt_remainder() == -money;
     }
 }
 
@@ -421,9 +424,6 @@ impl Monitor<Process> for BankMonitor {
         }
         self.atomicity.finish(self.last_event, ledger);
         self.check_final_state(cluster, ledger);
-        let Totals { money, accounts } = self.imbalance;
-        self.is_imbalance_in_doubt =
-            money != 0 && accounts == 0 && ledger.in_doubt_remainder() == -money;
         // A crash can lose the event of a write that is nonetheless durable. A write that is still
         // being logged does not count, because nobody has seen it and a crash would undo it.
         if self.overdrawn.is_none()

@@ -25,7 +25,7 @@ use alloc::vec::Vec;
 use shardlab_base::number::pluralize;
 use shardlab_base::{Duration, NodeTable};
 use shardlab_raft::host::GroupId;
-use shardlab_runtime::lab::{CheckInput, Invariant, InvariantKind};
+use shardlab_runtime::lab::{CheckInput, ClusterView, Invariant, InvariantKind};
 use shardlab_sharding::display::{controller_command, group_name};
 
 /// An invariant that a scenario can expect of a sharded store.
@@ -234,6 +234,14 @@ impl Invariant<Process> for ShardInvariant {
             Self::Settled => convergence_failure(input).is_none() || ended_while_settling(input),
             Self::SnapshotConsistency => input.monitor.snapshot_violation().is_none(),
         }
+    }
+
+    /// A new cluster is unsettled until its groups have adopted the first configuration.
+    fn awaits_work_in_flight(self, input: CheckerInput<'_>, _: ClusterView<'_, Process>) -> bool {
+        let configurations = &input.metrics.configurations;
+        let is_starting = configurations.len() == 1
+            && configurations.iter().all(|first| input.now.since(first.at) <= SETTLING_TIME);
+        self == Self::Settled && is_starting
     }
 
     /// Explains why the run did not exercise the invariant; `None` if it did.

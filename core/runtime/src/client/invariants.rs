@@ -58,7 +58,9 @@ impl ClientObservations<'_> {
             Some("no operation was answered")
         } else if client.has_stalled_op(input.now, input.attempt_timeout) {
             Some("the run ended while an operation had long been waiting for its answer")
-        } else if common.ledger.live_key_count() == 0 && input.monitor.outage(input).is_some() {
+        } else if common.ledger.live_key_count() == 0
+            && (input.monitor.outage(input).is_some() || !input.has_running_server())
+        {
             // `input.outage()` ignores an outage while there is no key to serve, so the invariant
             // has held. The lab is asked directly, because such a run is no evidence for it.
             Some("the cluster could not serve at the end, but held no key")

@@ -148,6 +148,8 @@ pub struct ClientMetrics {
     pub(super) freshness: RetryTracker,
     /// Whether a write was acknowledged while no replica had it on disk.
     pub has_unstored_ack: bool,
+    /// Whether a key stopped counting as lost only because it was written again.
+    pub(super) has_overwritten_loss: bool,
     /// The latest invocation time among the `staleness_checked_reads`.
     pub last_checked_read_start: Option<Time>,
     /// Whether any read, even a historical one, covered a key with an acknowledged write.

@@ -170,13 +170,17 @@ impl ClientInvariant {
         }
     }
 
-    /// Describes an operation that failed or was stale, and whose recovery nothing has confirmed.
+    /// Describes an operation that failed, was stale or was lost, and whose recovery nothing has
+    /// confirmed.
     #[must_use]
     pub fn unretried_failure(
         self,
         cluster: &ClientObservations<'_>,
         deadline: Time,
     ) -> Option<String> {
+        if self == Self::Durable && cluster.client.has_overwritten_loss {
+            return Some(String::from("A lost write was overwritten, which is not a recovery"));
+        }
         let tracker = self.retry_tracker(cluster)?;
         tracker.failures().find_map(|failure| {
             let gap = self.retry_gap(failure, deadline)?;

@@ -122,6 +122,11 @@ pub trait Invariant<L: Lab>: Copy + Debug {
     fn awaits_work_in_flight(self, _cluster: Observed<'_, L>, _view: ClusterView<'_, L>) -> bool {
         false
     }
+    /// The reason why the present state, in which the invariant is not violated, does not satisfy
+    /// it either. Such a state confirms neither `always` nor a recovery.
+    fn doubt(self, _cluster: Observed<'_, L>) -> Option<&'static str> {
+        None
+    }
     /// The reason why the run has not exercised the invariant, if it has not.
     fn vacuous_reason(self, cluster: Observed<'_, L>) -> Option<&'static str>;
     /// The particulars of `vacuous_reason`, such as the error that made an audit fail.

@@ -9,8 +9,8 @@ use crate::client;
 use crate::metric::CommonMetrics;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::{Duration, NodeId, NodeTable, Time};
-use shardlab_sim::{Event, Fault, World};
+use shardlab_base::{Duration, NodeId, NodeTable, Role, Time};
+use shardlab_sim::{Event, Fault, PowerState, World};
 
 /// What an invariant speaks of, and how much of a run its checker sees.
 ///
@@ -156,6 +156,15 @@ impl<'p> ErasedCheckInput<'p> {
     /// Whether keys are under-replicated only because the end of the run interrupted replication.
     pub(crate) fn ended_while_replicating(&self) -> bool {
         self.metrics.has_ended && self.is_replicating()
+    }
+
+    /// Whether any node of the cluster that stores keys is running.
+    pub(crate) fn has_running_server(&self) -> bool {
+        (0..).map(NodeId).zip(self.nodes.all()).any(|(node, entry)| {
+            entry.cluster == self.cluster_index
+                && matches!(entry.role, Role::Storage | Role::Replica)
+                && self.world.power(node) == PowerState::Up
+        })
     }
 
     /// The lab's reason why some live key cannot be served now.

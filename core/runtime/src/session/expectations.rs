@@ -226,14 +226,19 @@ impl ExpectationChecker {
             Some((invariant, window)) => invariant.has_recovered(source, window),
             None => evaluate(source, assertion, resolved),
         };
-        let is_incomparable = holds.is_none() && query_results::is_incomparable(source, assertion);
-        tracker.had_incomparable_result |= is_incomparable;
-        let holds = match holds {
+        let doubt = match holds {
+            Some(true) => resolved.and_then(|invariant| invariant.doubt(source)),
+            Some(false) => None,
+            None => query_results::is_incomparable(source, assertion)
+                .then_some("a query returned no number"),
+        };
+        tracker.doubt = doubt.or(tracker.doubt);
+        let holds = match holds.filter(|_| doubt.is_none()) {
             Some(holds) => holds,
-            // A failed statement or an incomparable result does not show that the results are
-            // correct again, but neither is it wrong. The two monitors therefore disagree about it.
+            // A failed statement or a doubtful state does not show a recovery, but neither is it a
+            // violation. The two monitors therefore disagree about it.
             None if matches!(operator, TemporalOperator::Eventually(_))
-                && (is_incomparable || has_failed_statement()) =>
+                && (doubt.is_some() || has_failed_statement()) =>
             {
                 monitor.observe(source.now, seq, /* holds */ false);
                 optimistic_monitor.observe(source.now, seq, /* holds */ true);
@@ -242,6 +247,7 @@ impl ExpectationChecker {
             None => return,
         };
         if !is_evidence(source, operator, assertion, resolved, holds) {
+            tracker.has_held_vacuously |= holds && resolved.is_some();
             return;
         }
         let is_in_flight =
@@ -360,7 +366,8 @@ impl ExpectationChecker {
                     monitor: &tracker.monitor,
                     optimistic_monitor: &tracker.optimistic_monitor,
                     first_violation: tracker.first_violation.as_deref(),
-                    had_incomparable_result: tracker.had_incomparable_result,
+                    doubt: tracker.doubt,
+                    has_held_vacuously: tracker.has_held_vacuously,
                     end_seq,
                     truncated,
                 };

@@ -214,6 +214,10 @@ pub trait DynInvariant: Any + Debug {
     }
     /// See [`Invariant::awaits_work_in_flight`].
     fn awaits_work_in_flight(&self, cluster: &ErasedCheckInput<'_>) -> bool;
+    /// See [`Invariant::doubt`].
+    fn doubt(&self, _cluster: &ErasedCheckInput<'_>) -> Option<&'static str> {
+        None
+    }
     /// The reason why the run has not exercised the invariant, if it has not.
     fn vacuous_reason(&self, cluster: &ErasedCheckInput<'_>) -> Option<&'static str>;
     /// See [`Invariant::vacuous_detail`].
@@ -246,6 +250,10 @@ impl<L: Lab> DynInvariant for Typed<L, L::Invariant> {
     fn awaits_work_in_flight(&self, cluster: &ErasedCheckInput<'_>) -> bool {
         downcast_input::<L>(cluster)
             .is_some_and(|observed| self.0.awaits_work_in_flight(observed, cluster.view()))
+    }
+
+    fn doubt(&self, cluster: &ErasedCheckInput<'_>) -> Option<&'static str> {
+        self.0.doubt(downcast_input::<L>(cluster)?)
     }
 
     fn vacuous_reason(&self, cluster: &ErasedCheckInput<'_>) -> Option<&'static str> {

@@ -149,6 +149,11 @@ impl ResolvedInvariant {
         !waiting.is_empty() && others.iter().all(|cluster| invariant.holds(cluster))
     }
 
+    /// The reason why the state of some cluster neither violates nor satisfies the invariant.
+    pub(super) fn doubt(&self, source: &MetricSource<'_>) -> Option<&'static str> {
+        self.inputs(source).find_map(|cluster| self.invariant.doubt(&cluster))
+    }
+
     /// Whether an earlier violation still counts against the invariant in some cluster.
     pub(super) fn was_violated(&self, source: &MetricSource<'_>) -> bool {
         self.inputs(source).any(|cluster| !self.invariant.holds(&cluster))

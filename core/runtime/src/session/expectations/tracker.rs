@@ -33,8 +33,11 @@ pub(super) struct Tracker {
     pub(super) pacer: Pacer,
     /// The measurement at the first violation of an `always` expectation.
     pub(super) first_violation: Option<Rc<str>>,
-    /// Whether a state was skipped because a query's result could not be compared.
-    pub(super) had_incomparable_result: bool,
+    /// The reason for the latest state that neither satisfied nor violated the assertion.
+    pub(super) doubt: Option<&'static str>,
+    /// Whether a state was withheld from `monitor` although the invariant held in it, because
+    /// nothing had exercised the invariant yet.
+    pub(super) has_held_vacuously: bool,
 }
 
 impl Tracker {
@@ -53,7 +56,8 @@ impl Tracker {
             optimistic_monitor: PropertyMonitor::new(operator),
             pacer: Pacer::default(),
             first_violation: None,
-            had_incomparable_result: false,
+            doubt: None,
+            has_held_vacuously: false,
         };
         let has_deadline = matches!(operator, TemporalOperator::Eventually(Some(_)));
         match resolved {

@@ -41,8 +41,10 @@ pub(super) struct VerdictInput<'a> {
     pub(super) optimistic_monitor: &'a PropertyMonitor,
     /// The measurement at the first violation of an `always` expectation.
     pub(super) first_violation: Option<&'a str>,
-    /// Whether a state was skipped because a query's result could not be compared.
-    pub(super) had_incomparable_result: bool,
+    /// See `Tracker::doubt`.
+    pub(super) doubt: Option<&'static str>,
+    /// See `Tracker::has_held_vacuously`.
+    pub(super) has_held_vacuously: bool,
     /// The sequence number at which the run ended; `None` if it is unfinished or truncated.
     pub(super) end_seq: Option<u32>,
     pub(super) truncated: Option<Truncation>,
@@ -222,7 +224,13 @@ impl VerdictInput<'_> {
             return Some(String::from(problem));
         }
         let gap = match self.monitor.operator() {
-            // The monitor of `sometimes` is only shown states that exercised the assertion.
+            // The monitor of `sometimes` is only shown states that exercised the assertion. The
+            // others do not confirm it, but they do contradict the claim that it never held.
+            TemporalOperator::Sometimes if !decision.holds && self.has_held_vacuously => {
+                self.unexercised_invariant().or_else(|| {
+                    Some(String::from("The invariant held only before anything exercised it"))
+                })
+            }
             TemporalOperator::Sometimes if self.monitor.has_samples() => None,
             TemporalOperator::Sometimes => self.unexercised_invariant(),
             _ if decision.holds => self.unexercised_invariant(),
@@ -244,7 +252,7 @@ impl VerdictInput<'_> {
             .or_else(|| self.unretried_failure(decision))
     }
 
-    /// A failed statement or an incomparable result leaves a gap in a claim about all results.
+    /// A failed statement or a doubtful state leaves a gap in a claim about all states.
     fn skipped_result(&self, decision: Decision) -> Option<String> {
         // A verdict that one state has decided stands, whatever the other states were. Only a
         // verdict about every state, such as a confirmed `always`, suffers from a skipped one.
@@ -254,10 +262,8 @@ impl VerdictInput<'_> {
             TemporalOperator::Eventually(_) => self.unobserved_recovery(decision).is_some(),
             TemporalOperator::AtEnd => false,
         };
-        if covers_all_results && self.had_incomparable_result {
-            return Some(String::from(
-                "A query returned no number, so not every result could be compared",
-            ));
+        if covers_all_results && let Some(doubt) = self.doubt {
+            return Some(format!("Not every state could be judged, because {doubt}"));
         }
         let has_gap = assertion::operands(self.assertion)
             .any(|metric| self.source.has_failed_statement(metric));
