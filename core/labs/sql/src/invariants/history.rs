@@ -231,6 +231,15 @@ impl History {
         derived.check.and(old.map_or(Ok(()), |old| old.check_unique(Timestamp::MAX)))
     }
 
+    /// Checks that no asynchronous unique index has admitted a duplicate in any epoch. A later
+    /// schema change may have dropped the index, or discarded the old versions of the rows.
+    pub(super) fn check_async_unique(&self) -> Check {
+        let epochs = self.past.iter_from(0).map(|epoch| &**epoch).chain([&self.current]);
+        epochs
+            .flat_map(|epoch| epoch.tables.values())
+            .try_for_each(TableVersions::check_async_unique)
+    }
+
     /// Checks that the newest rows of `child` have their parents, unless they are exempt.
     pub(super) fn check_foreign_keys(&self, child: &TableVersions) -> Check {
         let Table { name, created_at, foreign_keys, .. } = &*child.table;

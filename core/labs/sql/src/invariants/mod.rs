@@ -525,9 +525,7 @@ impl Monitor<Process> for Checkers {
         self.results.finish(&settled);
         // The replay notices a duplicate only if a script inserts it without overlapping another.
         if self.results.violations.count == 0 {
-            for versions in settled.history.current.tables.values() {
-                self.results.violations.record(None, versions.check_async_unique());
-            }
+            self.results.violations.record(None, settled.history.check_async_unique());
         }
         let tables = FinalTables {
             history: &settled.history,

@@ -4,8 +4,9 @@
 //! the worker had selected it therefore counts as young.
 //!
 //! A table may reference itself with ON DELETE CASCADE, so that an expired comment takes its
-//! younger replies with it. The shards do not say why they deleted a row, so a young row with such
-//! a reference is left unchecked. The same goes for a cascade that returns through other tables.
+//! younger replies with it. The shards do not say why they deleted a row, so a young row is left
+//! unchecked if the same transaction has deleted its parent. The same goes for a cascade that returns
+//! through other tables.
 //!
 //! `expiry-lag` includes the rows that are still waiting for their deletion. It would otherwise
 //! stay low for as long as the worker is down.
@@ -22,12 +23,14 @@ use crate::{Observation, Observer, Redirected, Status, Tables, Verdict};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::string::String;
+use alloc::vec::Vec;
 use alloc::{format, vec};
+use core::mem::discriminant;
 use shardlab_base::number::{Number, pluralize};
 use shardlab_base::{Duration, Time};
 use shardlab_runtime::lab::EventMeta;
 use shardlab_sql::Value;
-use shardlab_sql::catalog::{Catalog, Table};
+use shardlab_sql::catalog::{Catalog, ForeignKeyConstraint, Table};
 use shardlab_sql::parse::statement::ReferentialAction;
 use shardlab_sql::shard::{Change, RowWrite};
 use shardlab_sql::txn::TxnId;
@@ -50,14 +53,58 @@ fn cascade_targets(catalog: &Catalog, origin: &Table) -> BTreeSet<String> {
     targets
 }
 
-/// Whether deleting a row from one of the tables `parents` can delete this `row` of `table`.
-fn has_cascading_parent(table: &Table, row: &Row, parents: &BTreeSet<String>) -> bool {
-    let is_set = |position: &usize| row.get(*position).is_some_and(|value| !value.is_null());
-    table.foreign_keys.iter().any(|key| {
-        parents.contains(&key.referenced_table)
-            && key.on_delete == ReferentialAction::Cascade
-            && key.columns.iter().all(is_set)
-    })
+/// A row that another row references with ON DELETE CASCADE.
+#[derive(Clone, Debug)]
+struct CascadingParent {
+    table: String,
+    /// The positions of the referenced columns.
+    columns: Vec<usize>,
+    key: Vec<Value>,
+}
+
+impl CascadingParent {
+    /// The rows in the tables `candidates` whose deletion would cascade to this `row` of `table`.
+    fn all_of(table: &Table, row: &Row, candidates: &BTreeSet<String>) -> Vec<Self> {
+        let cascading = table.foreign_keys.iter().filter(|key| {
+            key.on_delete == ReferentialAction::Cascade
+                && candidates.contains(&key.referenced_table)
+        });
+        let parent = |foreign_key: &ForeignKeyConstraint| {
+            let value =
+                |position: &usize| row.get(*position).filter(|value| !value.is_null()).cloned();
+            Some(Self {
+                table: foreign_key.referenced_table.clone(),
+                columns: foreign_key.referenced_columns.clone(),
+                key: foreign_key.columns.iter().map(value).collect::<Option<_>>()?,
+            })
+        };
+        cascading.filter_map(parent).collect()
+    }
+
+    fn may_be_deleted_by(&self, deletion: &Change) -> bool {
+        let Some(row) = &deletion.before else { return false };
+        // Values of different types may match only after a conversion.
+        let may_match = |(position, value): (&usize, &Value)| {
+            row.get(*position)
+                .is_none_or(|stored| stored == value || discriminant(stored) != discriminant(value))
+        };
+        *deletion.table == *self.table && self.columns.iter().zip(&self.key).all(may_match)
+    }
+}
+
+/// The deletion of a row that had not expired. Only a cascade from one of its parents excuses it,
+/// and the parent's shard may report later than the row's.
+#[derive(Clone, Debug)]
+struct EarlyDeletion {
+    parents: Vec<CascadingParent>,
+    violation: Verdict,
+}
+
+/// What one transaction of the worker has deleted from tables in which a cascade can return.
+#[derive(Clone, Debug, Default)]
+struct Batch {
+    deletions: Vec<Rc<Change>>,
+    unexplained: Vec<EarlyDeletion>,
 }
 
 /// A table or partition from which rows expire.
@@ -100,6 +147,8 @@ pub(super) struct ExpiryObserver {
     /// The highest age that a row had reached when the stored rows last changed.
     max_age: Duration,
     violation: Option<Verdict>,
+    /// Only for a table that cascades to itself.
+    batches: BTreeMap<TxnId, Rc<Batch>>,
 }
 
 impl ExpiryObserver {
@@ -115,6 +164,7 @@ impl ExpiryObserver {
             unchecked: 0,
             max_age: Duration::ZERO,
             violation: None,
+            batches: BTreeMap::new(),
         }
     }
 
@@ -158,32 +208,59 @@ impl ExpiryObserver {
     }
 
     /// Checks the age of each row that the worker's `changes` delete from `table`.
-    fn check_deletions(&mut self, meta: EventMeta, table: &Table, changes: &[Rc<Change>]) {
+    fn check_deletions(
+        &mut self,
+        meta: EventMeta,
+        txn: TxnId,
+        table: &Table,
+        changes: &[Rc<Change>],
+    ) {
         let Some(column) = table.column_position(&self.spec.column) else { return };
         let cascade_targets = cascade_targets(&self.catalog, table);
-        let deletions = changes
-            .iter()
-            .filter(|change| *change.table == *table.name && change.after == RowWrite::Delete);
-        for row in deletions.filter_map(|change| change.before.as_ref()) {
+        let deletions = changes.iter().filter(|change| change.after == RowWrite::Delete);
+        let mut early_deletions = Vec::new();
+        let own_deletions = deletions.clone().filter(|change| *change.table == *table.name);
+        for row in own_deletions.filter_map(|change| change.before.as_ref()) {
             let Some(time) = row.get(column) else { continue };
             self.deleted += 1;
             let age = age_of(time, meta.at);
-            let is_young = age < self.spec.ttl;
-            let may_have_cascaded = has_cascading_parent(table, row, &cascade_targets);
-            if is_unreadable_time(time) || (is_young && may_have_cascaded) {
+            if is_unreadable_time(time) {
                 self.unchecked += 1;
-                continue;
-            }
-            self.max_age = self.max_age.max(age);
-            if is_young && self.violation.is_none() {
-                let text = format!(
-                    "a row of {} was only {} old",
-                    table.relation_name(),
-                    Number::time(age.0).format()
-                );
-                self.violation = Some(Verdict::Violated(text, Some(meta.seq)));
+            } else if age >= self.spec.ttl {
+                self.max_age = self.max_age.max(age);
+            } else {
+                let problem = match time {
+                    Value::Null => String::from("had no time, and so should never have expired"),
+                    _ => format!("was only {} old", Number::time(age.0).format()),
+                };
+                let text = format!("a row of {} {problem}", table.relation_name());
+                let violation = Verdict::Violated(text, Some(meta.seq));
+                let parents = CascadingParent::all_of(table, row, &cascade_targets);
+                if parents.is_empty() {
+                    self.max_age = self.max_age.max(age);
+                    self.violation.get_or_insert(violation);
+                } else {
+                    self.unchecked += 1;
+                    early_deletions.push(EarlyDeletion { parents, violation });
+                }
             }
         }
+        if table.foreign_keys.iter().any(|key| cascade_targets.contains(&key.referenced_table)) {
+            let Batch { deletions: known, unexplained } =
+                Rc::make_mut(self.batches.entry(txn).or_default());
+            known.extend(deletions.cloned());
+            unexplained.extend(early_deletions);
+            let is_deleted = |parent: &CascadingParent| {
+                known.iter().any(|deletion| parent.may_be_deleted_by(deletion))
+            };
+            unexplained.retain(|early| !early.parents.iter().any(is_deleted));
+        }
+    }
+
+    /// The first young row that a finished transaction has deleted without any of its parents.
+    fn unexplained_deletion(&self, tables: Tables<'_>) -> Option<&Verdict> {
+        let mut finished = self.batches.iter().filter(|(txn, _)| !tables.is_in_flight(**txn));
+        finished.find_map(|(_, batch)| Some(&batch.unexplained.first()?.violation))
     }
 }
 
@@ -216,11 +293,11 @@ impl Observer for ExpiryObserver {
         }
     }
 
-    fn on_own_commit(&mut self, meta: EventMeta, _: TxnId, changes: &[Rc<Change>]) {
+    fn on_own_commit(&mut self, meta: EventMeta, txn: TxnId, changes: &[Rc<Change>]) {
         let source = self.catalog.table(&self.spec.table);
         let standby = self.standby.as_ref().and_then(|name| self.catalog.table(name));
         for table in source.into_iter().chain(standby) {
-            self.check_deletions(meta, &table, changes);
+            self.check_deletions(meta, txn, &table, changes);
         }
     }
 
@@ -242,8 +319,9 @@ impl Observer for ExpiryObserver {
             .then_some("the table or its time column was renamed or dropped")
     }
 
-    fn verdict(&self, keyword: &str, _: Tables<'_>) -> Option<Verdict> {
-        (keyword == "safe-expiry").then(|| match (&self.violation, self.deleted) {
+    fn verdict(&self, keyword: &str, tables: Tables<'_>) -> Option<Verdict> {
+        let violation = self.violation.as_ref().or_else(|| self.unexplained_deletion(tables));
+        (keyword == "safe-expiry").then(|| match (violation, self.deleted) {
             (Some(violation), _) => violation.clone(),
             (None, 0) => Verdict::Untested("no row was deleted by expiry"),
             (None, count) if count == self.unchecked => {
