@@ -148,7 +148,7 @@ pub struct ClientMetrics {
     pub(super) freshness: RetryTracker,
     /// Whether a write was acknowledged while no replica had it on disk.
     pub has_unstored_ack: bool,
-    /// Whether a key stopped counting as lost only because it was written again.
+    /// Whether a client wrote a key while it was lost. That ends the loss without undoing it.
     pub(super) has_overwritten_loss: bool,
     /// The latest invocation time among the `staleness_checked_reads`.
     pub last_checked_read_start: Option<Time>,
@@ -219,6 +219,7 @@ impl ClientMetrics {
         let (kind, key) = (invocation.kind, &invocation.key);
         self.started_at.get_or_insert(meta.at);
         self.writes += u64::from(!kind.is_read());
+        self.has_overwritten_loss |= !kind.is_read() && ledger.is_lost(key);
         self.has_conditional_writes |= matches!(kind, OpKind::Cas | OpKind::Append);
 
         // From now on, a read may see this write although it is not acknowledged.

@@ -297,10 +297,9 @@ impl ReplicaLedger {
     fn recount_from_logs(&mut self, now: Time) {
         let Some(logs) = &self.logs else { return };
         // A key is lost if its acknowledged version lies beyond the end of every log.
-        let longest_durable_log = logs.last_index.values().copied().max().unwrap_or(0);
         self.lost = match logs.are_all_wiped() {
             true => self.live_keys,
-            false => logs.keys_after(longest_durable_log),
+            false => logs.keys_after(logs.longest_durable_log()),
         };
         // A key is unavailable if that version lies beyond what any running node can serve.
         let running_nodes = logs.last_index.keys().filter(|node| self.usage(**node).running);

@@ -376,7 +376,6 @@ impl ClientMetrics {
             self.check_append(pending, item, now, ledger);
         }
         self.check_repeated_write(&item.key, now, ledger);
-        self.has_overwritten_loss |= ledger.lost() < lost_before;
     }
 
     /// Passes an acknowledged write to the append checker, and any loss that it finds to the ledger.

@@ -38,6 +38,11 @@ pub(super) struct DurableLogs {
 pub(super) const PRELOADED_VERSION: u64 = 1;
 
 impl DurableLogs {
+    /// The highest index that any disk holds.
+    pub(super) fn longest_durable_log(&self) -> u64 {
+        self.last_index.values().copied().max().unwrap_or(0)
+    }
+
     pub(super) fn new(entries: &CowMap<LedgerEntry>) -> Self {
         let mut logs = Self { floor: PRELOADED_VERSION, ..Self::default() };
         logs.rebuild(entries);

@@ -64,6 +64,22 @@ impl ReplicaLedger {
         self.lost.max(self.reported_lost.len().max(self.with_wrong_value.len()) as u64)
     }
 
+    /// Whether `key` is among those that `lost` counts.
+    #[must_use]
+    pub fn is_lost(&self, key: &Key) -> bool {
+        let lacks_copy = |entry: &LedgerEntry| match &self.logs {
+            Some(logs) => {
+                let version = entry.highest_acked_version.0;
+                version > 0 && (logs.are_all_wiped() || version > logs.longest_durable_log())
+            }
+            None => {
+                Self::key_status(&self.node_usage, &self.hints, &self.memory_copies, entry).lost
+            }
+        };
+        self.is_reported_lost(key)
+            || (self.lost > 0 && self.entries.get(key).is_some_and(lacks_copy))
+    }
+
     /// Whether the acknowledged write of `key` is lost although the stored versions suggest
     /// otherwise.
     #[must_use]
