@@ -96,6 +96,7 @@ impl CascadingParent {
 /// and the parent's shard may report later than the row's.
 #[derive(Clone, Debug)]
 struct EarlyDeletion {
+    change: Rc<Change>,
     parents: Vec<CascadingParent>,
     violation: Verdict,
 }
@@ -103,8 +104,35 @@ struct EarlyDeletion {
 /// What one transaction of the worker has deleted from tables in which a cascade can return.
 #[derive(Clone, Debug, Default)]
 struct Batch {
-    deletions: Vec<Rc<Change>>,
+    /// The deletions from which a cascade may rightly start: all that are not `unexplained`.
+    explained: Vec<Rc<Change>>,
     unexplained: Vec<EarlyDeletion>,
+}
+
+impl Batch {
+    /// Adds one shard's `deletions`, which include the `early` ones. A young row is explained only
+    /// by a chain of parents that ends in an explained row, and so never by itself.
+    fn extend<'c>(
+        &mut self,
+        deletions: impl Iterator<Item = &'c Rc<Change>>,
+        early: Vec<EarlyDeletion>,
+    ) {
+        let is_early = |change| early.iter().any(|early| Rc::ptr_eq(&early.change, change));
+        self.explained.extend(deletions.filter(|change| !is_early(change)).cloned());
+        self.unexplained.extend(early);
+        loop {
+            let is_deleted = |parent: &CascadingParent| {
+                self.explained.iter().any(|deletion| parent.may_be_deleted_by(deletion))
+            };
+            let cascaded =
+                self.unexplained.extract_if(.., |early| early.parents.iter().any(is_deleted));
+            let cascaded: Vec<Rc<Change>> = cascaded.map(|early| early.change).collect();
+            if cascaded.is_empty() {
+                return;
+            }
+            self.explained.extend(cascaded);
+        }
+    }
 }
 
 /// A table or partition from which rows expire.
@@ -220,7 +248,8 @@ impl ExpiryObserver {
         let deletions = changes.iter().filter(|change| change.after == RowWrite::Delete);
         let mut early_deletions = Vec::new();
         let own_deletions = deletions.clone().filter(|change| *change.table == *table.name);
-        for row in own_deletions.filter_map(|change| change.before.as_ref()) {
+        for change in own_deletions {
+            let Some(row) = &change.before else { continue };
             let Some(time) = row.get(column) else { continue };
             self.deleted += 1;
             let age = age_of(time, meta.at);
@@ -241,19 +270,16 @@ impl ExpiryObserver {
                     self.violation.get_or_insert(violation);
                 } else {
                     self.unchecked += 1;
-                    early_deletions.push(EarlyDeletion { parents, violation });
+                    early_deletions.push(EarlyDeletion {
+                        change: Rc::clone(change),
+                        parents,
+                        violation,
+                    });
                 }
             }
         }
         if table.foreign_keys.iter().any(|key| cascade_targets.contains(&key.referenced_table)) {
-            let Batch { deletions: known, unexplained } =
-                Rc::make_mut(self.batches.entry(txn).or_default());
-            known.extend(deletions.cloned());
-            unexplained.extend(early_deletions);
-            let is_deleted = |parent: &CascadingParent| {
-                known.iter().any(|deletion| parent.may_be_deleted_by(deletion))
-            };
-            unexplained.retain(|early| !early.parents.iter().any(is_deleted));
+            Rc::make_mut(self.batches.entry(txn).or_default()).extend(deletions, early_deletions);
         }
     }
 
