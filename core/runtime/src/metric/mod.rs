@@ -45,7 +45,7 @@ pub struct CommonMetrics {
     /// The items that a replica stores in the trace event being processed. They are compared with
     /// the clients' writes, to notice a duplicate request that undoes a later write.
     pub stored_writes: Vec<shardlab_storage::Item>,
-    /// The lab's finding about a read that is about to complete.
+    /// The lab's latest finding of this kind, which it makes just before the read completes.
     pub missed_sibling: Option<MissedSibling>,
     /// Sequence number of the trace event for the latest rebalance.
     pub last_rebalance_seq: Option<u32>,
@@ -55,10 +55,10 @@ pub struct CommonMetrics {
     pub first_unavailable_seq: Option<u32>,
 }
 
-/// Reports that a read lacks an acknowledged write which is concurrent with those it returned.
+/// Reports that a read missed an acknowledged write which is concurrent with the newest one it saw.
 ///
 /// A client's result shows only the newest of a key's concurrent values (its *siblings*), so only
-/// the lab's checker can tell that one of the others is missing.
+/// the lab's checker can tell that one of the others is missing, or should have been deleted.
 #[derive(Clone, Copy, Debug)]
 pub struct MissedSibling {
     pub client: NodeId,

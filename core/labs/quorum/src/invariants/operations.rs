@@ -195,7 +195,7 @@ impl QuorumChecker {
         // A write that no coordinator applied, because it was superseded, creates no obligation.
         let Some(first_attempt) = pending.attempts.first() else { return };
         let state = self.key_state(&pending.key);
-        record_read_obligations(state, &pending, version, ack, seq);
+        record_read_obligations(state, &pending, version, ack, at, seq);
         state.acked_writes.retain(|acked| !supersedes(&pending, write, acked));
         // A write whose tombstone has been purged need not be on any disk.
         let is_delete = pending.is_delete();
@@ -348,6 +348,7 @@ fn record_read_obligations(
     pending: &PendingOp,
     version: Version,
     ack: Acknowledgement,
+    acked_at: Time,
     acked_seq: u32,
 ) {
     let (dot, is_delete) = (ack.dot, pending.is_delete());
@@ -365,6 +366,7 @@ fn record_read_obligations(
             max_acked_at_start: pending.max_acked_at_start,
             earlier_values: state.applied_values.clone(),
             quorum,
+            acked_at,
             acked_seq,
         };
         if state.known_writes().any(|write| delete.removes(&write)) {

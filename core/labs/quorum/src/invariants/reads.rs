@@ -62,9 +62,9 @@ impl KeyRead<'_> {
         self.versions.contains(&last.version) || (last.is_delete && !self.has_value)
     }
 
-    /// If this get lacks a value that was acknowledged before it began, and that no write has
-    /// replaced, returns the time of that acknowledgement. Quorum sizes play no part, because this
-    /// serves `fresh`, which judges every read.
+    /// If this get missed a write that was acknowledged before it began, returns the time of that
+    /// acknowledgement. The get either lacks a value that no write has replaced, or includes a deleted
+    /// one. Quorum sizes play no part, because this serves `fresh`, which judges every read.
     fn missed_sibling_at(&self, state: &KeyState) -> Option<Time> {
         // Under last write wins there are no siblings. A preloaded key does not know its mode until
         // it is written, but then has a single value, which the client metrics check themselves.
@@ -78,7 +78,10 @@ impl KeyRead<'_> {
                 && !state.superseded_dots.covers(write.dot)
                 && !self.versions.contains(&write.version)
         });
-        missed.map(|write| write.acked_at).min()
+        let missed_deletes = state.deletes.iter().filter(|delete| {
+            delete.acked_seq < self.started_seq && self.returns_deleted_value(&[delete], state)
+        });
+        missed.map(|write| write.acked_at).chain(missed_deletes.map(|delete| delete.acked_at)).min()
     }
 
     /// Whether the scan found a sibling that hides the write of `version`. A scan that found

@@ -49,6 +49,7 @@ pub(super) struct AckedDelete {
     /// because a value that is applied later appears for the first time.
     pub(super) earlier_values: VersionVector,
     pub(super) quorum: WriteQuorum,
+    pub(super) acked_at: Time,
     /// The trace event of the acknowledgement.
     pub(super) acked_seq: u32,
 }

@@ -319,7 +319,24 @@ pub fn verdict(
         verdict.reason = MissingEvidence::Operations.reason().into();
         return verdict;
     };
-    verdict_of_history(verdict, expectation, reported, trace, run)
+    let mut verdict = verdict_of_history(verdict, expectation, reported, trace, run);
+    let is_confirmed = reported.finding() == Finding::Linearizable && verdict.holds.is_some();
+    if is_confirmed && has_missed_sibling(run, scenario, target_cluster.as_deref()) {
+        verdict.holds = Some(false);
+        verdict.basis = VerdictBasis::Vacuous;
+        verdict.reason = String::from(
+            "A read returned stale siblings, which `fresh` reports. The history records only the \
+             newest sibling, so it cannot show that. This does not count as a pass.",
+        );
+    }
+    verdict
+}
+
+/// Whether a read of the named cluster, or of any if there is no name, had stale siblings.
+fn has_missed_sibling(run: &Run, scenario: &Scenario, cluster_name: Option<&str>) -> bool {
+    scenario.cluster_names().zip(run.metrics.clusters()).any(|(name, metrics)| {
+        cluster_name.is_none_or(|target| target == name) && metrics.common.missed_sibling.is_some()
+    })
 }
 
 /// Completes `verdict` with the result of the history that decides it.
