@@ -155,7 +155,8 @@ pub const INVARIANTS: &[InvariantDoc] = &[
     },
     InvariantDoc {
         keyword: "no-lost-writes",
-        help: "an acknowledged write survives while fewer disks fail than acknowledged it",
+        help: "an acknowledged write is on as many disks as acknowledged it, and survives while \
+               fewer of them fail",
         held: "writes were as durable as their acknowledgements promised",
         violated: "a write was on fewer disks than its acknowledgement promised",
     },

@@ -169,8 +169,8 @@ pub const INVARIANTS: &[InvariantDoc] = &[
     },
     InvariantDoc {
         keyword: "fresh",
-        help: "no read misses a write that was acknowledged before it began; non-concurrent writes \
-               are ordered by real time, regardless of the store's timestamps",
+        help: "no read misses a write that was acknowledged before it began; concurrent writes are \
+               ordered by version, and all others by real time, regardless of the store's timestamps",
         held: "no read returned stale data",
         violated: "clients saw outdated data ({value})",
     },
