@@ -18,7 +18,7 @@ use shardlab_sql::bind::{Binder, Substatement, SubstatementMode};
 use shardlab_sql::catalog::{Catalog, Table};
 use shardlab_sql::parse::ast::{Query, SetKind};
 use shardlab_sql::parse::{parse, statement::Statement};
-use shardlab_sql::plan::{ColumnId, ColumnSet, LogicalOp, LogicalPlan, PlanExpr};
+use shardlab_sql::plan::{ColumnId, ColumnSet, LogicalOp, LogicalPlan, PlanExpr, WindowCall};
 use shardlab_sql::{Dialect, Settings};
 
 /// The scans on which the outcome of one audit query depends.
@@ -202,7 +202,7 @@ impl Walk<'_> {
             LogicalOp::Project(_, outputs) => exprs = self.required_of(&plan.columns, outputs),
             LogicalOp::Window(_, calls) => {
                 let calls = self.required_of(last_outputs(calls.len()), calls);
-                exprs.extend(calls.into_iter().flat_map(|call| call.exprs()));
+                exprs.extend(calls.into_iter().flat_map(WindowCall::exprs));
             }
             LogicalOp::Aggregate(aggregation) => {
                 exprs.extend(&aggregation.keys);
@@ -213,7 +213,7 @@ impl Walk<'_> {
                 }
             }
             LogicalOp::Sort(_, keys) => {
-                keys.iter().for_each(|key| self.required.insert(key.column))
+                keys.iter().for_each(|key| self.required.insert(key.column));
             }
             LogicalOp::DistinctOn(_, keys) => keys.iter().for_each(|id| self.required.insert(*id)),
             _ => plan.for_each_expr(&mut |expr| exprs.push(expr)),

@@ -86,7 +86,7 @@ impl Binder<'_> {
                     }
                     // These two end up as untyped strings, which the comparison below converts.
                     Some(Type::Text) if matches!(common, Type::Char(_)) => {
-                        strip_literal_cast(member)
+                        strip_literal_cast(member);
                     }
                     None if common.is_string() => {}
                     _ => self.coerce(member, common, span)?,

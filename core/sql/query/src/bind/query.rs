@@ -204,7 +204,7 @@ impl Binder<'_> {
             for (expr, data_type) in row.iter().zip(&mut *types) {
                 match expr {
                     Expr::Literal(Value::Text(_)) => {
-                        *data_type = data_type.map(type_beside_untyped)
+                        *data_type = data_type.map(type_beside_untyped);
                     }
                     Expr::Literal(Value::Null) => *data_type = data_type.map(without_scale),
                     _ => {}
