@@ -1,4 +1,5 @@
 -- The merged column of JOIN ... USING, whose side depends on the exact types and their modifiers.
+
 CREATE DOMAIN amount AS numeric;
 CREATE DOMAIN price AS numeric(5,2);
 CREATE TABLE n (i int, big bigint, plain numeric, two numeric(5,2), three numeric(6,3), a amount, p price);
