@@ -5,6 +5,7 @@
 //! the caller lets the engine decide which of them pass.
 
 use alloc::vec::Vec;
+use shardlab_sql::executor::ResourceMeter;
 use shardlab_sql::parse::find_identifier;
 use shardlab_sql::parse::scanner::{Class, Syntax, scan};
 use shardlab_sql::types::DeclaredType;
@@ -30,7 +31,12 @@ pub(crate) fn candidates(check: &str, declared: &DeclaredType) -> Vec<Value> {
         }
         follows_minus = token.text == "-";
     }
-    literals.iter().filter_map(|literal| declared.cast(literal, Dialect::Postgres).ok()).collect()
+    literals
+        .iter()
+        .filter_map(|literal| {
+            declared.cast(literal, Dialect::Postgres, &ResourceMeter::default()).ok()
+        })
+        .collect()
 }
 
 /// A numeric literal, between the integers before and after its integer part. A fraction is

@@ -7,7 +7,7 @@
 use crate::Settings;
 use crate::clock::StoredExpr;
 use crate::constraints::references;
-use crate::executor::{Executor, KeyInterner, PhysicalExpr, evaluate_constant};
+use crate::executor::{Executor, KeyInterner, PhysicalExpr, ResourceMeter, evaluate_constant};
 use crate::partial_index::IndexPredicate;
 use crate::partitions::PartitionTree;
 use crate::sequence::Sequence;
@@ -24,6 +24,7 @@ use shardlab_sql_syntax::ast::{Cte, Expr, Ident, Query};
 use shardlab_sql_syntax::schema::{Deferral, Identity};
 use shardlab_sql_syntax::statement::{IndexScope, ReferentialAction};
 use shardlab_sql_value::logical_time::Timestamp;
+use shardlab_sql_value::memory::MemoryBudget;
 use shardlab_sql_value::{Dialect, Row, SqlError, SqlResult, SqlState, Type, Value};
 
 /// One version of the schema. The last four fields are not part of the schema: the gateway sets
@@ -151,11 +152,11 @@ impl Column {
     }
 
     /// The default in the current transaction, or NULL if it differs in each row.
-    pub fn default_value(&self, settings: &Settings) -> SqlResult<Value> {
+    pub fn default_value(&self, settings: &Settings, memory: &MemoryBudget) -> SqlResult<Value> {
         match &*self.default.resolve(settings)? {
             PhysicalExpr::Literal(value) => Ok(value.clone()),
             _ if self.is_identity => Ok(Value::Null),
-            expr => evaluate_constant(expr, settings.dialect),
+            expr => evaluate_constant(expr, settings.dialect, memory),
         }
     }
 }
@@ -196,16 +197,19 @@ impl Index {
     }
 
     /// Evaluates `key_exprs`. Returns `None` if there are none, or if the predicate excludes `row`.
-    pub(crate) fn computed_key(&self, row: &[Value]) -> SqlResult<Option<Vec<Value>>> {
+    pub(crate) fn computed_key(
+        &self,
+        row: &[Value],
+        meter: &ResourceMeter,
+    ) -> SqlResult<Option<Vec<Value>>> {
         let is_included = match &self.predicate {
-            Some(predicate) => predicate.matches_row(row)?,
+            Some(predicate) => predicate.matches_row(row, meter)?,
             None => true,
         };
         if !is_included || self.key_exprs.is_empty() {
             return Ok(None);
         }
-        let meter = Settings::default().meter();
-        let executor = Executor::scalar(Dialect::Postgres, &meter);
+        let executor = Executor::scalar(Dialect::Postgres, meter);
         let key = self.key_exprs.iter().map(|expr| executor.evaluate(expr, row));
         key.collect::<SqlResult<_>>().map(Some)
     }
@@ -214,7 +218,9 @@ impl Index {
     /// false because a write or CREATE INDEX that would cause one fails beforehand.
     #[must_use]
     pub fn includes_row(&self, row: &[Value]) -> bool {
-        self.predicate.as_ref().is_none_or(|predicate| predicate.matches_row(row).unwrap_or(false))
+        self.predicate.as_ref().is_none_or(|predicate| {
+            predicate.matches_row(row, &ResourceMeter::for_accepted_row()).unwrap_or(false)
+        })
     }
 
     /// The index key of `row`. Rows outside a partial index get NULLs, so they never conflict. So
@@ -222,7 +228,8 @@ impl Index {
     #[must_use]
     pub fn key(&self, row: &[Value]) -> Vec<Value> {
         if !self.key_exprs.is_empty() {
-            return self.computed_key(row).ok().flatten().unwrap_or_else(|| [Value::Null].into());
+            let key = self.computed_key(row, &ResourceMeter::for_accepted_row());
+            return key.ok().flatten().unwrap_or_else(|| [Value::Null].into());
         }
         let is_indexed = self.includes_row(row);
         self.columns

@@ -6,7 +6,7 @@
 
 use crate::Settings;
 use crate::catalog::{Check, Column, Index, Table};
-use crate::executor::{ColumnSlot, Executor, PhysicalExpr};
+use crate::executor::{ColumnSlot, Executor, PhysicalExpr, ResourceMeter};
 use alloc::format;
 use alloc::vec::Vec;
 use shardlab_sql_value::memory::{
@@ -24,7 +24,7 @@ impl Table {
         memory: &MemoryBudget,
     ) -> SqlResult<Vec<Value>> {
         let default_value = |column: &Column| {
-            let value = column.default_value(settings)?;
+            let value = column.default_value(settings, memory)?;
             memory.charge(value_bytes(&value)).map(|()| value)
         };
         self.columns.iter().map(default_value).collect()
@@ -82,13 +82,13 @@ impl Table {
         // Generated columns come second, because they read the converted values of the others.
         let is_supplied = |position: &usize| self.columns[*position].generated.is_none();
         for position in (0..self.columns.len()).filter(is_supplied) {
-            row[position] = self.coerce_value(position, &row[position], dialect)?;
+            row[position] = self.coerce_value(position, &row[position], dialect, &meter)?;
             memory.charge(value_bytes(&row[position]))?;
         }
         for (position, column) in self.columns.iter().enumerate() {
             if let Some(expr) = &column.generated {
                 row[position] =
-                    self.coerce_value(position, &executor.evaluate(expr, &row)?, dialect)?;
+                    self.coerce_value(position, &executor.evaluate(expr, &row)?, dialect, &meter)?;
                 memory.charge(value_bytes(&row[position]))?;
             }
         }
@@ -102,23 +102,32 @@ impl Table {
         }
 
         self.check_has_partition(&row)?;
-        self.check_partition_bounds(&row, &executor)?;
-        self.checks.iter().try_for_each(|check| self.enforce_check(check, &row, settings))?;
+        let row_meter = ResourceMeter::for_new_row(memory);
+        self.check_partition_bounds(&row, &Executor::scalar(dialect, &row_meter))?;
+        self.checks
+            .iter()
+            .try_for_each(|check| self.enforce_check(check, &row, settings, memory))?;
 
         // Every shard stores a copy of a reference table's row and of its index entries.
         let copies = if self.is_reference() { settings.shards as u64 } else { 1 };
         // The columns were charged above, which leaves the row itself and one value, its row ID.
         memory.charge(ROW_BYTES + VALUE_BYTES + copies * WRITE_BYTES)?;
         for index in &self.indexes {
-            memory.charge(copies * self.index_entry_bytes(index, &row)?)?;
+            memory.charge(copies * self.index_entry_bytes(index, &row, memory)?)?;
         }
         Ok(row.into())
     }
 
     /// The memory that `row` adds to `index`. This evaluates the index's expressions, and so raises
     /// their errors before anything is written.
-    pub fn index_entry_bytes(&self, index: &Index, row: &[Value]) -> SqlResult<u64> {
-        let computed_key = index.computed_key(row)?.unwrap_or_default();
+    pub fn index_entry_bytes(
+        &self,
+        index: &Index,
+        row: &[Value],
+        memory: &MemoryBudget,
+    ) -> SqlResult<u64> {
+        let meter = ResourceMeter::for_new_row(memory);
+        let computed_key = index.computed_key(row, &meter)?.unwrap_or_default();
         // The entry of a global index is a row of a table with the same columns.
         let global_entry_values = index.backing_table.as_ref().map_or(0, |_| self.columns.len());
         let other_values = (index.columns.len() + global_entry_values) as u64;
@@ -131,6 +140,7 @@ impl Table {
         position: usize,
         value: &Value,
         dialect: Dialect,
+        meter: &ResourceMeter,
     ) -> SqlResult<Value> {
         self.check_not_null(position, value)?;
         let column = &self.columns[position];
@@ -142,7 +152,7 @@ impl Table {
         } else {
             column
                 .refinement
-                .convert(value, column.data_type, CastContext::Assignment)
+                .convert(value, column.data_type, CastContext::Assignment, meter)
                 .map_err(|error| error.with_context(&column.name))
         }
     }
@@ -159,13 +169,16 @@ impl Table {
         Err(SqlError::new(SqlState::NotNullViolation, message))
     }
 
+    /// Fails if the condition of `check` is false for `row`.
     pub fn enforce_check(
         &self,
         check: &Check,
         row: &[Value],
         settings: &Settings,
+        memory: &MemoryBudget,
     ) -> SqlResult<()> {
-        let (meter, condition) = (settings.meter(), check.condition.resolve(settings)?);
+        let meter = settings.meter_within(memory);
+        let condition = check.condition.resolve(settings)?;
         let truth =
             Executor::scalar(settings.dialect, &meter).evaluate_predicate(&condition, row)?;
         // Unlike WHERE, a constraint accepts NULL.

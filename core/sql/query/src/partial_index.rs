@@ -13,7 +13,7 @@ use crate::executor::{Executor, PhysicalExpr, ResourceMeter};
 use crate::optimizer::compile_scalar;
 use crate::plan::{ColumnId, ColumnSet, Expr, PlanExpr};
 use alloc::vec::Vec;
-use shardlab_sql_value::{Dialect, SqlResult, Value, limits};
+use shardlab_sql_value::{Dialect, SqlResult, Value};
 
 /// The WHERE clause of a partial index, compiled for the rows of its table.
 #[derive(Clone, Debug, PartialEq)]
@@ -47,15 +47,8 @@ impl IndexPredicate {
     }
 
     /// Whether the predicate is true for `row`, as opposed to false or NULL.
-    pub fn matches_row(&self, row: &[Value]) -> SqlResult<bool> {
-        let meter = ResourceMeter::new(limits::DEFAULT_WORK_LIMIT);
-        let executor = Executor {
-            dialect: self.dialect,
-            store: None,
-            stage_outputs: &[],
-            outer: None,
-            meter: &meter,
-        };
+    pub fn matches_row(&self, row: &[Value], meter: &ResourceMeter) -> SqlResult<bool> {
+        let executor = Executor::scalar(self.dialect, meter);
         Ok(executor.evaluate_predicate(&self.condition, row)? == Some(true))
     }
 

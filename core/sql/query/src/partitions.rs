@@ -11,9 +11,8 @@
 //! ways, which must agree: `route` walks down the tree with the values of one row, and `condition`
 //! builds an expression that the planner can use as a filter.
 
-use crate::Settings;
 use crate::catalog::{Column, Table};
-use crate::executor::{Executor, PhysicalExpr};
+use crate::executor::{Executor, PhysicalExpr, ResourceMeter};
 use crate::plan::{Expr, Function};
 use crate::storage::partition_hash;
 use alloc::collections::BTreeMap;
@@ -294,7 +293,7 @@ impl Table {
         if self.partitions.partitions.is_empty() {
             return None;
         }
-        let meter = Settings::default().meter();
+        let meter = ResourceMeter::for_accepted_row();
         let executor = Executor::scalar(Dialect::Postgres, &meter);
         self.partitions.route(row, &executor).ok()
     }

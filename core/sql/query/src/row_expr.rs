@@ -4,7 +4,7 @@
 use crate::Settings;
 use crate::bind::Binder;
 use crate::catalog::{Catalog, Table};
-use crate::executor::{Executor, PhysicalExpr};
+use crate::executor::{Executor, PhysicalExpr, ResourceMeter};
 use shardlab_sql_syntax::ast::Expr;
 use shardlab_sql_value::{Dialect, SqlResult, Value};
 
@@ -23,15 +23,15 @@ impl Table {
         expr: &PhysicalExpr,
         row: &[Value],
     ) -> SqlResult<Value> {
-        let meter = Settings::default().meter();
+        let meter = ResourceMeter::for_accepted_row();
         let value = Executor::scalar(Dialect::Postgres, &meter).evaluate(expr, row)?;
-        self.coerce_value(position, &value, Dialect::Postgres)
+        self.coerce_value(position, &value, Dialect::Postgres, &meter)
     }
 
     /// Whether `row` belongs to the declarative partition `name` or to one of its descendants.
     #[must_use]
     pub fn is_in_partition(&self, row: &[Value], name: &str) -> bool {
-        let meter = Settings::default().meter();
+        let meter = ResourceMeter::for_accepted_row();
         let leaf = self.partitions.route(row, &Executor::scalar(Dialect::Postgres, &meter));
         leaf.is_ok_and(|leaf| self.partitions.is_within(leaf, name))
     }

@@ -33,11 +33,6 @@ pub struct Settings {
 }
 
 impl Settings {
-    /// A meter that enforces the work limit, with a fresh memory budget.
-    pub fn meter(&self) -> ResourceMeter {
-        self.meter_within(&MemoryBudget::new(self.memory_limit))
-    }
-
     /// A meter for one step of a statement that already holds the memory charged to `memory`.
     pub fn meter_within(&self, memory: &MemoryBudget) -> ResourceMeter {
         ResourceMeter::new(self.work_limit).with_budget(self.budget).with_memory(memory.clone())

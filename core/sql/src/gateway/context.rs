@@ -7,9 +7,14 @@
 use super::Gateway;
 use super::connections::session::Session;
 use crate::metadata::GatewayReport;
+use alloc::vec::Vec;
 use shardlab_sql_query::Settings;
 use shardlab_sql_query::bind::Binder;
+use shardlab_sql_query::bind::ResultColumn;
+use shardlab_sql_query::catalog::{Catalog, View};
+use shardlab_sql_query::executor::ResourceMeter;
 use shardlab_sql_value::SqlResult;
+use shardlab_sql_value::SqlState;
 use shardlab_sql_value::memory::MemoryBudget;
 
 /// A gateway together with its executing session. A context lasts for one step of a job, so
@@ -35,6 +40,26 @@ impl<'g> SessionContext<'g> {
     /// the statement.
     pub(super) fn binder(&self) -> Binder<'_> {
         Binder::new(&self.gateway.catalog, &self.settings()).charging(&self.session.memory)
+    }
+
+    /// A meter for an expression that the gateway evaluates within the statement's budget.
+    pub(super) fn meter(&self) -> ResourceMeter {
+        self.settings().meter_within(&self.session.memory)
+    }
+
+    /// Binds `view` against `catalog`, and returns its columns. `None` if the view is invalid there.
+    /// Running out of memory says nothing about the view, so it fails the statement instead.
+    pub(super) fn rebind_view(
+        &self,
+        view: &View,
+        catalog: &Catalog,
+    ) -> SqlResult<Option<Vec<ResultColumn>>> {
+        let binder = Binder::new(catalog, &self.settings()).within(&self.session.memory);
+        match binder.view_columns(view) {
+            Ok(columns) => Ok(Some(columns)),
+            Err(error) if error.state == SqlState::OutOfMemory => Err(error),
+            Err(_) => Ok(None),
+        }
     }
 
     /// Gives the session a new memory budget, of which only its open cursors take a part.

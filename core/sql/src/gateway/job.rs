@@ -448,7 +448,9 @@ impl Job {
             let keeps_plan = cx.gateway.settings.keep_explain_trees;
             self.plan = keeps_plan.then(|| Rc::new(read.explain_tree().clone()));
         }
-        cx.session.txn.certify_reads(core::mem::take(&mut read.predicate_locks));
+        cx.session
+            .txn
+            .certify_reads(core::mem::take(&mut read.predicate_locks), &cx.session.memory)?;
         Ok(cx.push_down_or_lock(read, next))
     }
 
@@ -462,7 +464,9 @@ impl Job {
     ) -> SqlResult<JobState> {
         // Subqueries in RETURNING and DO UPDATE are planned after the statement's main read.
         if matches!(next, Continuation::Write(_)) && !read.predicate_locks.is_empty() {
-            cx.session.txn.certify_reads(core::mem::take(&mut read.predicate_locks));
+            cx.session
+                .txn
+                .certify_reads(core::mem::take(&mut read.predicate_locks), &cx.session.memory)?;
         }
         read.random_seed.set(cx.gateway.next_random_seed());
         let step = read.advance(input.shards, &cx.session.memory);

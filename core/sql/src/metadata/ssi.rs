@@ -24,7 +24,9 @@ use alloc::vec::Vec;
 use shardlab_sql_query::contents::{ValueVisitor, visit_expr};
 use shardlab_sql_query::executor::{PhysicalExpr, may_satisfy};
 use shardlab_sql_query::optimizer::compile_scalar;
+use shardlab_sql_query::plan::size::NODE_BYTES;
 use shardlab_sql_query::plan::{LogicalOp, LogicalPlan, PlanExpr};
+use shardlab_sql_value::memory::values_bytes;
 use shardlab_sql_value::{Dialect, SqlError, SqlResult, SqlState};
 use shardlab_sql_value::{Row, Value};
 
@@ -195,6 +197,19 @@ impl Structure<'_> {
 }
 
 impl PredicateLock {
+    /// The memory that the lock keeps until the certifier forgets its transaction. That outlasts
+    /// the plan, so the constants in its conditions count too.
+    pub(crate) fn memory_bytes(&self) -> u64 {
+        fn condition_bytes(condition: &PhysicalExpr) -> u64 {
+            let mut bytes = NODE_BYTES;
+            condition.for_each_child(&mut |child| bytes += condition_bytes(child));
+            bytes
+        }
+        let mut bytes = NODE_BYTES + self.conditions.iter().map(condition_bytes).sum::<u64>();
+        self.visit_values(&mut |_table, values| bytes += values_bytes(values));
+        bytes
+    }
+
     pub(crate) fn visit_values(&self, visit: ValueVisitor<'_>) {
         self.conditions.iter().for_each(|condition| visit_expr(condition, visit));
     }

@@ -10,6 +10,7 @@ use shardlab_sql_query::Settings;
 use shardlab_sql_query::catalog::Table;
 use shardlab_sql_query::contents::{ValueVisitor, visit_constants};
 use shardlab_sql_value::Value;
+use shardlab_sql_value::memory::MemoryBudget;
 
 impl MetadataRequest {
     /// Skips the new catalog of a schema change, which has a `visit_values` of its own.
@@ -35,7 +36,7 @@ impl MetadataRequest {
 /// A constant default is a value of future rows, and every shard stores it with the definition.
 fn visit_defaults(table: &Table, visit: ValueVisitor<'_>) {
     for column in &table.columns {
-        if let Ok(value) = column.default_value(&Settings::default()) {
+        if let Ok(value) = column.default_value(&Settings::default(), &MemoryBudget::default()) {
             visit(None, &[value]);
         }
     }

@@ -116,6 +116,57 @@ fn generated_columns_and_index_keys_are_charged_to_the_insert() {
     }
 }
 
+/// Each statement computes only a small value, but needs more than `LIMIT` on the way to it.
+#[test]
+fn constants_and_stored_expressions_are_evaluated_within_the_budget_of_the_statement() {
+    let wasteful = |operand: &str| {
+        let parts = repeated(&format!("repeat('x', 100000 + {operand} + #)"), 90);
+        format!("length(concat({parts}))")
+    };
+    let (of_row, of_value, constant) = (wasteful("a"), wasteful("value"), wasteful("0"));
+    let insert = "insert into u values (1)";
+    let scripts = [
+        format!("select 1 limit {constant}"),
+        format!("create table u (a int, b int default {constant}); {insert}"),
+        format!("create table u (a int check ({of_row} > 0)); {insert}"),
+        format!("alter table t add check ({of_row} > 0)"),
+        format!("create table u (a int); create index on u (({of_row})); {insert}"),
+        format!("create table u (a int); create index on u (a) where {of_row} > 0; {insert}"),
+        format!("create index on t (a) where {of_row} > 0"),
+        format!("create domain d as int check ({of_value} > 0); select a::d from t limit 1"),
+        format!("create domain d as int check ({of_value} > 0); create table u (a d); {insert}"),
+    ];
+    for script in scripts {
+        let error = small_cluster(2).run(&script).err();
+        assert_eq!(error.map(|error| error.state), Some(SqlState::OutOfMemory), "{script}");
+    }
+}
+
+#[test]
+fn domains_that_check_one_another_stop_at_the_work_limit() {
+    let mut cluster = Cluster::new(Settings { work_limit: 10_000, ..Settings::default() });
+    reply(&mut cluster, "create domain d0 as int check (value > 0)");
+    for level in 1..=16 {
+        let cast = format!("value::d{}", level - 1);
+        reply(&mut cluster, &format!("create domain d{level} as int check ({cast} = {cast})"));
+    }
+    let error = cluster.run("select i::d16 from generate_series(1, 2) i").err();
+    assert_eq!(error.map(|error| error.state), Some(SqlState::ConfigurationLimitExceeded));
+}
+
+#[test]
+fn predicate_locks_are_charged_to_the_statement() {
+    let fits = |isolation: &str, length: usize| {
+        let filters =
+            repeated(&format!("(select a from t where b = '#{}')", "x".repeat(length)), 10);
+        small_cluster(1)
+            .run(&format!("begin isolation level {isolation}; select {filters}"))
+            .is_ok()
+    };
+    let mut lengths = (1..=12).map(|step| step * 30_000);
+    assert!(lengths.any(|length| fits("repeatable read", length) && !fits("serializable", length)));
+}
+
 #[test]
 fn memory_that_is_no_longer_used_returns_to_the_budget() {
     // Each of these allocates several times `LIMIT` in total.

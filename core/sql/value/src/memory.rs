@@ -6,9 +6,10 @@
 //! everything whose size a statement controls is charged to one budget, and the statement fails
 //! with SQLSTATE 53200 once the budget is spent:
 //!
-//! - the plan, from binding until its query ends;
+//! - the plan, from binding until its query ends, and the predicate locks that are made from it;
 //! - the rows that operators keep, such as the input of a sort or the groups of an aggregate;
-//! - long values that expressions compute, for as long as something refers to them;
+//! - long values that expressions compute, for as long as something refers to them,
+//!   including those in constants, defaults, constraints and index keys;
 //! - the results of the plan's stages and of open cursors;
 //! - the rows that the statement writes, with their locks and index entries.
 //!
@@ -68,6 +69,12 @@ impl MemoryBudget {
     #[must_use]
     pub fn available(&self) -> u64 {
         self.limit.saturating_sub(self.used())
+    }
+
+    /// A copy of the budget in which at most `bytes` are available.
+    #[must_use]
+    pub fn at_most(&self, bytes: u64) -> Self {
+        Self::with_used(self.limit.min(self.used().saturating_add(bytes)), self.used())
     }
 
     /// Fails unless `bytes` more would fit. Nothing is charged.

@@ -21,6 +21,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_sql::catalog::Table;
 use shardlab_sql::executor::{ColumnSlot, PhysicalExpr};
+use shardlab_sql::memory::MemoryBudget;
 use shardlab_sql::parse::schema::{AlterTableAction as Action, ColumnAction};
 use shardlab_sql::parse::statement::Statement;
 use shardlab_sql::shard::SchemaOp;
@@ -212,11 +213,11 @@ impl SchemaChange {
             match found.map_or(Source::Unpredictable, |traced| traced.source.clone()) {
                 Source::Converted(_) if column.generated.is_some() => Source::Added,
                 Source::Added if column.is_identity => Source::Unpredictable,
-                Source::Added if column.generated.is_none() => {
-                    column.default_value(&self.settings).map_or(Source::Unpredictable, |value| {
+                Source::Added if column.generated.is_none() => column
+                    .default_value(&self.settings, &MemoryBudget::new(self.settings.memory_limit))
+                    .map_or(Source::Unpredictable, |value| {
                         Source::Converted(PhysicalExpr::Literal(value))
-                    })
-                }
+                    }),
                 source => source,
             }
         };

@@ -25,6 +25,7 @@ use alloc::{rc::Rc, vec::Vec};
 use parents::DeferredParent;
 use repair::Checks;
 use shardlab_base::Rng;
+use shardlab_sql::executor::ResourceMeter;
 use shardlab_sql::types::DeclaredType;
 use shardlab_sql::{Cluster, Dialect, Value, catalog};
 
@@ -124,7 +125,11 @@ impl<'a> Population<'a> {
 
     /// Converts a value to a column's type; `None` if it does not fit.
     pub fn cast(&self, table: usize, column: usize, value: &Value) -> Option<Value> {
-        self.tables[table].types.get(column)?.cast(value, Dialect::Postgres).ok()
+        self.tables[table]
+            .types
+            .get(column)?
+            .cast(value, Dialect::Postgres, &ResourceMeter::default())
+            .ok()
     }
 
     fn parse(&self, table: usize, column: usize, text: &str) -> Option<Value> {

@@ -8,8 +8,8 @@
 
 use super::call::argument_count_error;
 use super::call_collector::{CallCollector, CollectedCall, ScalarContext};
-use super::domain::array_of_domain;
 use super::json::reject_json_comparison;
+use super::refinement::array_of_domain;
 use super::{Binder, CteScope, Scope};
 use crate::plan::{Aggregate, AggregateCall, ColumnInfo, ColumnSet, Expr, OrderKey, PlanExpr};
 use alloc::vec::Vec;
@@ -58,7 +58,7 @@ impl Binder<'_> {
         }
         let id = self.add_column(ColumnInfo { name: name.clone(), data_type, source: None });
         if let (Aggregate::ArrayAgg(_), Some(item)) = (bound.function, &bound.argument) {
-            self.set_domain(id, self.domain_of(item).and_then(array_of_domain));
+            self.set_refined_type(id, self.refined_type_of(item).and_then(array_of_domain));
         }
         calls.aggregates.push(CollectedCall { call: bound, column: id });
         Ok(Expr::Column(id))

@@ -6,11 +6,11 @@
 //! also inserts the calls that restore them.
 
 use super::call_collector::CallCollector;
-use super::domain::is_domain;
+use super::refinement::is_domain;
 use super::scope::ScopeRelation;
 use super::{Binder, CteScope, Scope};
 use crate::catalog::Column;
-use crate::executor::{PhysicalExpr, evaluate_constant};
+use crate::executor::{PhysicalExpr, ResourceMeter, evaluate_constant};
 use crate::optimizer::{bare_literal, compile_scalar};
 use crate::plan::{ColumnInfo, Expr, Function, PlanExpr};
 use crate::types::padding::BLANK_PAD;
@@ -99,7 +99,11 @@ impl Binder<'_> {
 
     /// Casts a constant. Unlike `value::cast`, this converts enum labels.
     pub fn cast_value(&self, value: &Value, target: Type) -> SqlResult<Value> {
-        self.catalog.declared_type(target).cast(value, self.dialect)
+        self.catalog.declared_type(target).cast(
+            value,
+            self.dialect,
+            &ResourceMeter::for_new_row(&self.memory),
+        )
     }
 
     /// Fails unless there is an assignment cast from the type of `expr` to that of `column`.
@@ -203,7 +207,8 @@ impl Binder<'_> {
         let eval_bound = |expr: &PlanExpr| {
             let compiled = compile_scalar(expr, &[])
                 .map_err(|_| unsupported("enum_range with variable bounds"))?;
-            declared.cast(&evaluate_constant(&compiled, self.dialect)?, self.dialect)
+            let bound = evaluate_constant(&compiled, self.dialect, &self.memory)?;
+            declared.cast(&bound, self.dialect, &ResourceMeter::for_new_row(&self.memory))
         };
         // NULL means no bound. As a lower bound it needs no special case, because it sorts first.
         let (low, high) = if let [low, high] = args {

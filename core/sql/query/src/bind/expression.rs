@@ -9,8 +9,8 @@
 //! parent module for the parameters `scope`, `ctes` and `calls`.
 
 use super::call_collector::CallCollector;
-use super::domain::is_domain;
 use super::group::is_constant;
+use super::refinement::is_refined;
 use super::subquery::{as_row, select_columns};
 use super::{Binder, CteScope, Scope, row_comparison};
 use crate::optimizer::{fold_constants, is_foldable};
@@ -62,9 +62,9 @@ impl Binder<'_> {
     /// Folds a constant expression. The result gets a cast where a literal alone would have another
     /// type, because that would come from its context or its magnitude. For example,
     /// `1::bigint + 1` becomes `2::bigint`, and `1::numeric(5,2)` becomes `1.00::numeric(5,2)`. A
-    /// cast to a domain is not folded, since the domain would be lost.
+    /// cast to a refined type is not folded, since a literal cannot record the refinement.
     fn fold_keeping_type(&self, expr: PlanExpr) -> PlanExpr {
-        if !is_foldable(&expr) || matches!(&expr, Expr::Convert(_, target) if is_domain(target)) {
+        if !is_foldable(&expr) || matches!(&expr, Expr::Convert(_, target) if is_refined(target)) {
             return expr;
         }
         let data_type = self.infer_type(&expr).unwrap_or(Type::Text);

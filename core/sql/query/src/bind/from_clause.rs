@@ -245,15 +245,16 @@ impl Binder<'_> {
         join: &Join,
     ) -> SqlResult<PlanExpr> {
         let mut sides = [Expr::Column(left), Expr::Column(right)];
-        // Unless both sides have the same domain, it gives way to its base type without modifiers.
-        let loses_domain =
-            sides.each_ref().map(|side| self.domain_of(side) != self.common_domain(&sides));
+        // Unless both sides have the same domain or precision, the plain base type takes its place.
+        let loses_refinement = sides
+            .each_ref()
+            .map(|side| self.refined_type_of(side) != self.common_refined_type(&sides));
         let mut common = self.common_type(sides.iter()).filter(|_| !self.dialect.is_sqlite());
-        if loses_domain.contains(&true) {
+        if loses_refinement.contains(&true) {
             common = common.map(Type::without_precision);
         }
         let [left_needs_cast, right_needs_cast] = [0, 1].map(|side| {
-            common.is_some() && (loses_domain[side] || self.infer_type(&sides[side]) != common)
+            common.is_some() && (loses_refinement[side] || self.infer_type(&sides[side]) != common)
         });
         self.unify_types(&mut sides.each_mut(), join.source.span)?;
         let [left, right] = sides;
@@ -261,9 +262,10 @@ impl Binder<'_> {
             JoinKind::Inner if left_needs_cast && !right_needs_cast => (right, right_needs_cast),
             JoinKind::Inner | JoinKind::Left => (left, left_needs_cast),
             JoinKind::Right => (right, right_needs_cast),
-            JoinKind::Full => {
-                (Expr::Call(Function::Coalesce, vec![left, right]), loses_domain.contains(&true))
-            }
+            JoinKind::Full => (
+                Expr::Call(Function::Coalesce, vec![left, right]),
+                loses_refinement.contains(&true),
+            ),
         };
         // `unify_types` adds no cast between numbers with the same representation. Their types
         // still matter, to overflow checks and to the choice in a further join.

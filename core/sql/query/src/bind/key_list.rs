@@ -28,7 +28,9 @@ impl Binder<'_> {
                 self.coerce_comparison(operand, &mut literal, span)?;
                 coerced.push(match literal {
                     Expr::Literal(value) => value,
-                    cast => evaluate_constant(&compile_scalar(&cast, &[])?, self.dialect)?,
+                    cast => {
+                        evaluate_constant(&compile_scalar(&cast, &[])?, self.dialect, &self.memory)?
+                    }
                 });
             }
             coerced_keys.intern(&coerced);

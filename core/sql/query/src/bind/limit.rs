@@ -77,7 +77,7 @@ impl Binder<'_> {
         let value = if let Ok(constant) = compile_scalar(&bound, &[])
             && !is_volatile(&bound)
         {
-            evaluate_constant(&constant, self.dialect)?
+            evaluate_constant(&constant, self.dialect, &self.memory)?
         } else {
             let feature = format!("a variable {clause}");
             self.bind_read_substatement(expr.span, &feature, start, |binder| {

@@ -35,7 +35,6 @@ mod column_name;
 mod cte;
 mod definition;
 mod dml;
-mod domain;
 mod expression;
 mod from_clause;
 mod group;
@@ -50,6 +49,7 @@ mod quantified;
 mod query;
 mod record;
 mod recursive;
+mod refinement;
 mod row_comparison;
 mod scope;
 mod select;
@@ -114,8 +114,8 @@ pub struct Binder<'c> {
     pub columns: Vec<ColumnInfo>,
     /// The table columns that expressions refer to by name, as opposed to through `*`.
     pub named_columns: Vec<TableColumn>,
-    /// The computed columns whose type is a domain.
-    column_domains: BTreeMap<ColumnId, DeclaredType>,
+    /// The computed columns whose type is refined (see `refinement`).
+    refined_columns: BTreeMap<ColumnId, DeclaredType>,
     /// The name of the first column of each subquery in an expression, by the subquery's span.
     subquery_names: Vec<(Span, String)>,
     /// The occurrences of parameters that have no value, because the statement is only described.
@@ -197,7 +197,7 @@ impl<'c> Binder<'c> {
             calls_sequences: false,
             columns: Vec::new(),
             named_columns: Vec::new(),
-            column_domains: BTreeMap::new(),
+            refined_columns: BTreeMap::new(),
             subquery_names: Vec::new(),
             placeholders: Vec::new(),
             null_extended_columns: ColumnSet::default(),
@@ -316,7 +316,7 @@ impl<'c> Binder<'c> {
         }
         let input_columns = &[];
         let value = compile_scalar(&bound, input_columns)
-            .and_then(|compiled| evaluate_constant(&compiled, self.dialect));
+            .and_then(|compiled| evaluate_constant(&compiled, self.dialect, &self.memory));
         let value = value.map_err(|error| match error.state {
             SqlState::OutOfMemory => error,
             _ => {
@@ -350,7 +350,7 @@ impl<'c> Binder<'c> {
     fn add_computed_column(&mut self, name: &str, expr: &PlanExpr) -> ColumnId {
         let data_type = self.infer_type(expr);
         let id = self.add_column(ColumnInfo { name: name.into(), data_type, source: None });
-        self.set_domain(id, self.domain_of(expr));
+        self.set_refined_type(id, self.refined_type_of(expr));
         id
     }
 

@@ -175,7 +175,10 @@ impl Binder<'_> {
         });
         let columns: Vec<_> = info.map(|info| self.add_column(info)).collect();
         for (position, id) in columns.iter().enumerate() {
-            self.set_domain(*id, self.common_domain(values.iter().map(|row| &row[position])));
+            self.set_refined_type(
+                *id,
+                self.common_refined_type(values.iter().map(|row| &row[position])),
+            );
         }
         let operation = match calls.set_calls.filter(|set_calls| !set_calls.is_empty()) {
             Some(set_calls) => {
@@ -272,7 +275,9 @@ impl Binder<'_> {
         let types = self.set_operation_types(&left, &right, span)?;
         let pairs = left.plan.columns.iter().zip(&right.plan.columns);
         let domains: Vec<_> = pairs
-            .map(|(left, right)| self.common_domain([&Expr::Column(*left), &Expr::Column(*right)]))
+            .map(|(left, right)| {
+                self.common_refined_type([&Expr::Column(*left), &Expr::Column(*right)])
+            })
             .collect();
         left.plan = self.coerce_columns(left.plan, &types, span)?;
         let right = self.coerce_columns(right.plan, &types, span)?;
@@ -284,7 +289,7 @@ impl Binder<'_> {
             inputs.push(right);
             for ((id, data_type), domain) in left.plan.columns.iter().zip(types).zip(domains) {
                 self.columns[*id as usize].data_type = data_type;
-                self.set_domain(*id, domain);
+                self.set_refined_type(*id, domain);
             }
             return Ok(left);
         }
@@ -303,7 +308,7 @@ impl Binder<'_> {
                 source: None,
             }));
         }
-        columns.iter().zip(domains).for_each(|(id, domain)| self.set_domain(*id, domain));
+        columns.iter().zip(domains).for_each(|(id, domain)| self.set_refined_type(*id, domain));
         let operation = LogicalOp::Set(operator, vec![left.plan, right]);
         Ok(BoundQuery { plan: LogicalPlan { operation, columns }, output_names: left.output_names })
     }

@@ -9,6 +9,7 @@ use super::aggregate::AggregateOverload;
 use super::call::argument_count_error;
 use super::call_collector::{CallCollector, CollectedCall};
 use super::coercion::without_scale;
+use super::refinement::is_domain;
 use super::{Binder, CteScope, Scope};
 use crate::plan::{
     Aggregate, ColumnInfo, Expr, PlanExpr, Signature, WindowAggregate, WindowCall, WindowFrame,
@@ -115,7 +116,8 @@ impl Binder<'_> {
             // A function that passes a value on keeps its domain. In `lag(value, offset, default)`,
             // the result is either the first argument or the third.
             let alternatives = args.first().into_iter().chain(args.get(2));
-            self.set_domain(id, self.common_domain(alternatives));
+            // As in PostgreSQL, the result of a function has no precision.
+            self.set_refined_type(id, self.common_refined_type(alternatives).filter(is_domain));
         }
         let call = WindowCall { function, aggregate, args, filter, partition_by, order_by, frame };
         windows.push(CollectedCall { call, column: id });

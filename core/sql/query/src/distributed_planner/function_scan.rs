@@ -35,7 +35,7 @@ impl Planner<'_> {
             &mut exchanges,
         )?;
         // Constant arguments may tell the number of rows. Asking for it generates none of them.
-        let meter = ResourceMeter::new(/* max_rows */ 0);
+        let meter = ResourceMeter::new(/* max_rows */ 0).with_memory(self.memory.clone());
         let row_count = |call| Executor::scalar(self.dialect, &meter).known_row_count(call);
         let estimated_rows =
             calls.iter().filter_map(row_count).max().unwrap_or(DEFAULT_FUNCTION_ROWS);

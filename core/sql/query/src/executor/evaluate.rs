@@ -32,18 +32,14 @@ const FOLDING_MEMORY: u64 = 1 << 20;
 /// A cast may enlarge its operand by this factor, as when it parses the text of an array.
 const MAX_CAST_EXPANSION: u64 = 64;
 
-/// Evaluates an expression that reads no column and has no subquery.
-pub fn evaluate_constant(expr: &PhysicalExpr, dialect: Dialect) -> SqlResult<Value> {
-    evaluate_within(expr, dialect, MemoryBudget::default())
-}
-
-fn evaluate_within(
+/// Evaluates an expression that reads no column and has no subquery, within the room that is left
+/// in `memory`. A caller that keeps the value must charge it.
+pub fn evaluate_constant(
     expr: &PhysicalExpr,
     dialect: Dialect,
-    memory: MemoryBudget,
+    memory: &MemoryBudget,
 ) -> SqlResult<Value> {
-    let meter =
-        ResourceMeter::new(shardlab_sql_value::limits::DEFAULT_WORK_LIMIT).with_memory(memory);
+    let meter = ResourceMeter::default().with_memory(memory.clone());
     Executor::scalar(dialect, &meter).evaluate(expr, &[])
 }
 
@@ -58,7 +54,7 @@ pub(crate) fn evaluate_for_folding(expr: &PhysicalExpr, dialect: Dialect) -> Sql
     }
     let input_bytes = literal_bytes(expr);
     let working_memory = MemoryBudget::new(FOLDING_MEMORY + MAX_CAST_EXPANSION * input_bytes);
-    let value = evaluate_within(expr, dialect, working_memory)?;
+    let value = evaluate_constant(expr, dialect, &working_memory)?;
     // Casting a literal, as in `'{1,2,3}'::int[]`, is only a way to write a typed constant. It is
     // folded even though the parsed value is larger than its text.
     let is_cast = matches!(expr, Expr::Cast(operand, _) | Expr::Convert(operand, _)
@@ -360,7 +356,7 @@ impl Executor<'_> {
             Expr::Convert(operand, target) => {
                 let operand = self.evaluate(operand, row)?;
                 self.require_working_memory([&operand])?;
-                self.charge_value(target.cast(&operand, self.dialect)?)
+                self.charge_value(target.cast(&operand, self.dialect, self.meter)?)
             }
             // `Coerce` is an integer overflow check in PostgreSQL, and type affinity in SQLite.
             Expr::Coerce(operand, data_type) if !self.dialect.is_sqlite() => {

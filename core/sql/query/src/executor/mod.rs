@@ -73,6 +73,7 @@ use alloc::vec::Vec;
 use core::cell::{Cell, RefCell};
 use shardlab_base::BudgetRef;
 use shardlab_sql_syntax::ast::SetOperator;
+use shardlab_sql_value::limits;
 use shardlab_sql_value::memory::{MemoryBudget, ROW_BYTES, row_bytes};
 use shardlab_sql_value::{Dialect, Row, SqlError, SqlResult, SqlState, Value};
 
@@ -237,6 +238,13 @@ pub struct ScannedRow {
     pub row: Row,
 }
 
+impl Default for ResourceMeter {
+    /// A meter with the default limits on work and memory.
+    fn default() -> Self {
+        Self::new(limits::DEFAULT_WORK_LIMIT)
+    }
+}
+
 impl ResourceMeter {
     /// Enables volatile functions.
     pub fn with_random_seed(mut self, seed: u64) -> Self {
@@ -269,6 +277,24 @@ impl ResourceMeter {
             scan_log: None,
             budget: None,
         }
+    }
+
+    /// A meter for the expressions that a table's definition applies to one row, such as its index
+    /// keys. They get the room that is left in the statement's `memory`, but never more than
+    /// `for_accepted_row` allows.
+    #[must_use]
+    pub fn for_new_row(memory: &MemoryBudget) -> Self {
+        Self::default().with_memory(memory.at_most(limits::DEFAULT_MEMORY_LIMIT))
+    }
+
+    /// A meter for evaluating those expressions again outside the statement, as a replica does to
+    /// maintain its indexes.
+    ///
+    /// **Invariant:** an evaluation that succeeded under `for_new_row` also succeeds here, and takes
+    /// no more memory than it did then.
+    #[must_use]
+    pub(crate) fn for_accepted_row() -> Self {
+        Self::default()
     }
 
     #[must_use]
@@ -308,7 +334,7 @@ impl<'r> Executor<'r> {
     }
 
     /// Counts `rows` against the work limit.
-    fn charge_rows(&self, rows: usize) -> SqlResult<()> {
+    pub(crate) fn charge_rows(&self, rows: usize) -> SqlResult<()> {
         match self.meter.remaining_rows.get().checked_sub(rows as u64) {
             Some(remaining) => {
                 let before = self.meter.remaining_rows.replace(remaining);

@@ -7,7 +7,8 @@
 
 use super::{Executor, PhysicalAggregate, PhysicalExpr, PhysicalPlan, ResourceMeter, SubPlan};
 use crate::storage::AccessPath;
-use shardlab_sql_value::{Dialect, Value, limits};
+use shardlab_sql_value::memory::MemoryBudget;
+use shardlab_sql_value::{Dialect, Value};
 
 /// Receives a table name and conditions that all rows read from it satisfy.
 type ScanVisitor<'v> = &'v mut dyn FnMut(&str, &[PhysicalExpr]);
@@ -126,7 +127,10 @@ pub fn has_subquery(expr: &PhysicalExpr) -> bool {
 /// False only if a condition certainly rejects the row. One that cannot be evaluated from the row
 /// alone, or that raises an error, counts as satisfied.
 pub fn may_satisfy(row: &[Value], conditions: &[PhysicalExpr], dialect: Dialect) -> bool {
-    let meter = ResourceMeter::new(limits::DEFAULT_WORK_LIMIT);
+    // No statement pays for this test. Running out of memory only makes its answer cautious.
+    const WORKING_MEMORY: u64 = 1 << 20;
+    let memory = MemoryBudget::new(WORKING_MEMORY);
+    let meter = ResourceMeter::default().with_memory(memory);
     let executor = Executor::scalar(dialect, &meter);
     let rejects = |condition: &PhysicalExpr| {
         !has_subquery(condition)

@@ -23,7 +23,7 @@ use shardlab_sql_syntax::{Node, walk};
 use shardlab_sql_value::memory::{VALUE_BYTES, payload_bytes};
 
 /// An operator, or a node of an expression.
-pub(crate) const NODE_BYTES: u64 = 64;
+pub const NODE_BYTES: u64 = 64;
 /// A node of a syntax tree, which also holds a span and may own names.
 const SYNTAX_NODE_BYTES: u64 = 128;
 /// The description of a column, without the text of its name.

@@ -5,8 +5,7 @@
 //! fractional seconds. An array is converted element by element.
 
 use super::{DeclaredType, Domain, DomainCheck, Refinement, UserType, UserTypeKind};
-use crate::Settings;
-use crate::executor::Executor;
+use crate::executor::{Executor, ResourceMeter};
 use alloc::format;
 use shardlab_sql_value::datetime::calendar::MICROS_PER_SECOND;
 use shardlab_sql_value::{
@@ -15,26 +14,32 @@ use shardlab_sql_value::{
 };
 
 impl DeclaredType {
-    /// Converts `value` as `CAST(value AS type)` does.
-    pub fn cast(&self, value: &Value, dialect: Dialect) -> SqlResult<Value> {
+    /// Converts `value` as `CAST(value AS type)` does. `meter` pays for the constraints of a domain.
+    pub fn cast(&self, value: &Value, dialect: Dialect, meter: &ResourceMeter) -> SqlResult<Value> {
         match &self.refinement {
             Refinement::None => cast(value, self.data_type, dialect),
-            refinement => refinement.convert(value, self.data_type, CastContext::Explicit),
+            refinement => refinement.convert(value, self.data_type, CastContext::Explicit, meter),
         }
     }
 }
 
 impl Refinement {
     /// Converts `value` to `target`, the type that `self` refines.
-    pub fn convert(&self, value: &Value, target: Type, context: CastContext) -> SqlResult<Value> {
+    pub fn convert(
+        &self,
+        value: &Value,
+        target: Type,
+        context: CastContext,
+        meter: &ResourceMeter,
+    ) -> SqlResult<Value> {
         match (self, target.element()) {
             // A domain over an array converts the whole array. `UserArray` reaches this case once
             // the next one has descended to the elements.
             (Self::User(user_type), _) | (Self::UserArray(user_type), None) => {
-                user_type.convert(value, context)
+                user_type.convert(value, context, meter)
             }
             (_, Some(element)) => {
-                map_elements(value, element, |item| self.convert(item, element, context))
+                map_elements(value, element, |item| self.convert(item, element, context, meter))
             }
             (Self::Precision(digits), None) => {
                 Ok(round_seconds(cast(value, target, Dialect::Postgres)?, *digits))
@@ -51,7 +56,12 @@ impl Refinement {
 }
 
 impl UserType {
-    fn convert(&self, value: &Value, context: CastContext) -> SqlResult<Value> {
+    fn convert(
+        &self,
+        value: &Value,
+        context: CastContext,
+        meter: &ResourceMeter,
+    ) -> SqlResult<Value> {
         match (&self.kind, value) {
             (UserTypeKind::Enum(labels), Value::Text(label)) => {
                 labels.find(label).cloned().map(Value::Enum).ok_or_else(|| {
@@ -63,24 +73,30 @@ impl UserType {
             (UserTypeKind::Enum(_), _) => cast(value, self.data_type(), Dialect::Postgres),
             (UserTypeKind::Domain(domain), _) => {
                 let value =
-                    domain.base.refinement.convert(value, domain.base.data_type, context)?;
-                check_constraints(domain, &self.name, &value)?;
+                    domain.base.refinement.convert(value, domain.base.data_type, context, meter)?;
+                check_constraints(domain, &self.name, &value, meter)?;
                 Ok(value)
             }
         }
     }
 }
 
-fn check_constraints(domain: &Domain, name: &str, value: &Value) -> SqlResult<()> {
+fn check_constraints(
+    domain: &Domain,
+    name: &str,
+    value: &Value,
+    meter: &ResourceMeter,
+) -> SqlResult<()> {
     if domain.not_null && value.is_null() {
         return Err(SqlError::new(
             SqlState::NotNullViolation,
             format!("domain {name} does not allow null values"),
         ));
     }
-    let meter = Settings::default().meter();
-    let executor = Executor::scalar(Dialect::Postgres, &meter);
+    let executor = Executor::scalar(Dialect::Postgres, meter);
     for DomainCheck { name: constraint, condition } in &domain.checks {
+        // A constraint can cast to other domains, so the number of checks can grow exponentially.
+        executor.charge_rows(1)?;
         if executor.evaluate_predicate(condition, core::slice::from_ref(value))? == Some(false) {
             let message =
                 format!("value for domain {name} violates check constraint \"{constraint}\"");

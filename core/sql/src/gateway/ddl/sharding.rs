@@ -184,7 +184,7 @@ impl SessionContext<'_> {
             let mut values = Vec::new();
             for (expr, data_type) in list.iter().zip(types.iter().cycle()) {
                 let key_type = self.gateway.catalog.declared_type(*data_type);
-                let value = key_type.cast(&binder.eval_constant(expr)?, dialect);
+                let value = key_type.cast(&binder.eval_constant(expr)?, dialect, &self.meter());
                 values.push(value.map_err(|error| error.with_span(expr.span))?);
             }
             value_lists.push(values);

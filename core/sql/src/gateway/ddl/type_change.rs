@@ -54,7 +54,7 @@ impl SessionContext<'_> {
             for (value, column) in rows.iter().flat_map(|row| row.iter().zip(&table.columns)) {
                 column
                     .refinement
-                    .convert(value, column.data_type, CastContext::Assignment)
+                    .convert(value, column.data_type, CastContext::Assignment, &self.meter())
                     .map_err(|error| error.with_context(&table.name))?;
             }
         }

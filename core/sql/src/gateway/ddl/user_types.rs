@@ -9,7 +9,6 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_sql_query::bind::Binder;
 use shardlab_sql_query::catalog::{Catalog, Table};
 use shardlab_sql_query::types::{Domain, DomainCheck, EnumType, UserType, UserTypeKind};
 use shardlab_sql_syntax::TypeName;
@@ -55,7 +54,7 @@ impl SessionContext<'_> {
             .unwrap_or_default();
         // Views keep their syntax trees, so they still use any old name of a type or label.
         if matches!(statement.action, TypeAction::Alter(..))
-            && let Some(view) = self.view_broken_by(&catalog)
+            && let Some(view) = self.view_broken_by(&catalog)?
         {
             return Err(unsupported(format_args!(
                 "renaming a type or label used by view \"{view}\""
@@ -151,11 +150,14 @@ impl SessionContext<'_> {
     }
 
     /// The name of a view that binds in the current catalog but not in `changed`.
-    fn view_broken_by(&self, changed: &Catalog) -> Option<&String> {
-        self.gateway.catalog.views.iter().find_map(|(name, view)| {
-            let binds = |catalog| Binder::new(catalog, &self.settings()).bind(&view.query).is_ok();
-            (!binds(changed) && binds(&self.gateway.catalog)).then_some(name)
-        })
+    fn view_broken_by(&self, changed: &Catalog) -> SqlResult<Option<&String>> {
+        for (name, view) in &self.gateway.catalog.views {
+            let is_invalid = self.rebind_view(view, changed)?.is_none();
+            if is_invalid && self.rebind_view(view, &self.gateway.catalog)?.is_some() {
+                return Ok(Some(name));
+            }
+        }
+        Ok(None)
     }
 
     /// Fails if anything still uses a dropped type. CASCADE removes dependent domains, but not
@@ -173,7 +175,7 @@ impl SessionContext<'_> {
                     .is_none_or(|domain| !domain.base.refinement.depends_on(dropped.id))
             });
         }
-        match dependent_object(remaining, dropped.id).or_else(|| self.view_broken_by(remaining)) {
+        match dependent_object(remaining, dropped.id).or(self.view_broken_by(remaining)?) {
             None => Ok(()),
             Some(user) if cascade => {
                 Err(unsupported(format_args!("DROP ... CASCADE of a type used by \"{user}\"")))

@@ -102,13 +102,21 @@ impl SessionContext<'_> {
         };
         self.check_view_columns(&create.name, &view)?;
         self.gateway.catalog.views.insert(create.name.text.clone(), Rc::new(view));
-        if is_replaced && let Some(view) = self.affected_views().first() {
+        if is_replaced && let Err(error) = self.require_other_views_unchanged() {
             self.gateway.catalog = (*self.gateway.committed_catalog).clone();
-            return Err(unsupported(format_args!(
-                "replacing a view in a way that alters view \"{view}\""
-            )));
+            return Err(error);
         }
         Ok(self.gateway.change_schema(self.gateway.schema_ops([]), "CREATE VIEW"))
+    }
+
+    /// Refuses a replacement that changes the columns of a view, or makes it too large to bind.
+    fn require_other_views_unchanged(&self) -> SqlResult<()> {
+        match self.affected_views()?.first() {
+            None => Ok(()),
+            Some(view) => Err(unsupported(format_args!(
+                "replacing a view in a way that alters view \"{view}\""
+            ))),
+        }
     }
 
     /// Binds the WHERE clause of a partial index or of an ON CONFLICT target.
@@ -299,7 +307,8 @@ impl SessionContext<'_> {
         if let Some(index) = index.filter(|index| is_built_from_rows(index)) {
             // Fail now if an expression raises an error on an existing row.
             for row in rows {
-                self.session.memory.charge(table.index_entry_bytes(index, row)?)?;
+                let memory = &self.session.memory;
+                memory.charge(table.index_entry_bytes(index, row, memory)?)?;
             }
             table.check_unique(index, rows)?;
             ops.backfill(&table, index, rows);

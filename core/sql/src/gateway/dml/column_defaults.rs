@@ -62,12 +62,20 @@ pub(super) fn check_targets(
 
 /// The replacement for one DEFAULT keyword. A default that differs in each row, such as
 /// `nextval()`, stays an expression. Any other is evaluated now.
-fn default_expr(keyword: &Expr, column: &Column, settings: &Settings) -> SqlResult<Expr> {
+fn default_expr(
+    keyword: &Expr,
+    column: &Column,
+    settings: &Settings,
+    memory: &MemoryBudget,
+) -> SqlResult<Expr> {
     match &column.default_source {
         Some(source) if column.is_identity => {
             Ok(Expr { span: keyword.span, ..Expr::clone(source) })
         }
-        _ => Ok(Expr { kind: ExprKind::Literal(column.default_value(settings)?), ..*keyword }),
+        _ => Ok(Expr {
+            kind: ExprKind::Literal(column.default_value(settings, memory)?),
+            ..*keyword
+        }),
     }
 }
 
@@ -77,9 +85,12 @@ pub(super) fn expand_expr<'e>(
     table: &Table,
     position: usize,
     settings: &Settings,
+    memory: &MemoryBudget,
 ) -> SqlResult<Cow<'e, Expr>> {
     match expr.kind {
-        ExprKind::Default => default_expr(expr, &table.columns[position], settings).map(Cow::Owned),
+        ExprKind::Default => {
+            default_expr(expr, &table.columns[position], settings, memory).map(Cow::Owned)
+        }
         _ => check_writable(&table.columns[position], /* overriding */ None)
             .map(|()| Cow::Borrowed(expr)),
     }
@@ -109,7 +120,7 @@ pub(super) fn expand_values<'q>(
                 column if is_discarded(column, overriding) => {
                     expr.kind = ExprKind::Literal(Value::Null);
                 }
-                column => *expr = default_expr(expr, column, settings)?,
+                column => *expr = default_expr(expr, column, settings, &memory)?,
             }
             memory.charge(match &expr.kind {
                 ExprKind::Literal(value) => value_bytes(value),

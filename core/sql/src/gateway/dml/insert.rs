@@ -176,7 +176,12 @@ impl PendingInsert {
         if self.volatile_columns().next().is_some() {
             for &position in &self.positions {
                 if let Some(value) = row.get(position).filter(|value| !value.is_null()) {
-                    table.coerce_value(position, value, cx.gateway.settings.dialect)?;
+                    table.coerce_value(
+                        position,
+                        value,
+                        cx.gateway.settings.dialect,
+                        &cx.meter(),
+                    )?;
                 }
             }
         }

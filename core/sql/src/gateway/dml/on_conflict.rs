@@ -156,7 +156,13 @@ impl SessionContext<'_> {
             }
             positions.push(position);
             // The keyword DEFAULT stands for the column's default value.
-            values.push(column_defaults::expand_expr(expr, table, position, &self.settings())?);
+            values.push(column_defaults::expand_expr(
+                expr,
+                table,
+                position,
+                &self.settings(),
+                &self.session.memory,
+            )?);
         }
         let binder = self.binder();
         // This target stands for MySQL's ON DUPLICATE KEY UPDATE, which has its own name for the

@@ -74,7 +74,13 @@ impl SessionContext<'_> {
             positions.push(position);
             binder.named_columns.push(TableColumn { table: Rc::clone(&table), position });
             // `expand_expr` replaces the keyword DEFAULT with the column's default value.
-            let expanded = column_defaults::expand_expr(expr, &table, position, &self.settings())?;
+            let expanded = column_defaults::expand_expr(
+                expr,
+                &table,
+                position,
+                &self.settings(),
+                &self.session.memory,
+            )?;
             let value = binder.bind_scalar(&expanded, &scope)?;
             binder.check_assignment(&value, &table.columns[position], expr.span)?;
             exprs.push(value);

@@ -305,7 +305,7 @@ impl WriteExecution {
                 .iter()
                 .flatten()
                 .map(|probed| PredicateLock::on_row(&self.table.name, &probed.row));
-            cx.session.txn.certify_reads(reads.collect());
+            cx.session.txn.certify_reads(reads.collect(), &cx.session.memory)?;
         }
         if self.options.on_conflict.is_none() {
             self.resolve_conflicts(probes, found)?;

@@ -78,7 +78,7 @@ impl SessionContext<'_> {
         }
         let value = self.binder().eval_constant(value)?;
         let key_column = &table.columns[table.sharding.columns[0]];
-        let value = key_column.declared_type().cast(&value, dialect)?;
+        let value = key_column.declared_type().cast(&value, dialect, &self.meter())?;
         Ok(SplitPoint { rule: table.sharding.rule.clone(), value })
     }
 

@@ -26,6 +26,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_sql_query::catalog::TableColumn;
 use shardlab_sql_syntax::statement::{IsolationLevel, TransactionModes};
+use shardlab_sql_value::memory::MemoryBudget;
 use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState};
 
 pub(super) const TXN_ABORTED_MESSAGE: &str =
@@ -202,11 +203,18 @@ impl Transaction {
         }
     }
 
-    /// Queues a report of the predicates read, if the SSI certifier tracks the transaction.
-    pub(crate) fn certify_reads(&mut self, reads: Vec<PredicateLock>) {
+    /// Queues a report of the predicates read, if the SSI certifier tracks the transaction. The
+    /// locks are charged to `memory`, the budget of the statement that takes them.
+    pub(crate) fn certify_reads(
+        &mut self,
+        reads: Vec<PredicateLock>,
+        memory: &MemoryBudget,
+    ) -> SqlResult<()> {
         if let Some(txn) = self.id.filter(|_| self.is_certified) {
+            memory.charge(reads.iter().map(PredicateLock::memory_bytes).sum())?;
             self.notifications.push(MetadataRequest::Certify { txn, reads, writes: Vec::new() });
         }
+        Ok(())
     }
 
     /// Queues a report of the written rows' before and after images, if the SSI certifier tracks

@@ -45,7 +45,7 @@ impl SchemaEdit<'_, '_> {
                 _ => self.alter_definition(name, action, is_only_action)?,
             }
         }
-        if let Some(view) = self.cx.affected_views().first() {
+        if let Some(view) = self.cx.affected_views()?.first() {
             let message = format!("cannot alter the columns used by view \"{view}\"");
             return Err(SqlError::at(SqlState::FeatureNotSupported, name.span, message)
                 .hint("drop that view first"));
@@ -150,8 +150,8 @@ impl SchemaEdit<'_, '_> {
         if column.is_identity || column.generated.is_some() {
             return None;
         }
-        let default = column.default_value(settings).ok()?;
-        table.coerce_value(position, &default, settings.dialect).ok()
+        let default = column.default_value(settings, &self.cx.session.memory).ok()?;
+        table.coerce_value(position, &default, settings.dialect, &self.cx.meter()).ok()
     }
 
     /// Adds a column to the catalog but marks it as absent on the shards, so that it can be added

@@ -315,9 +315,9 @@ impl SchemaEdit<'_, '_> {
     }
 
     fn validate_check(&mut self, table: &Table, check: &Check) -> SqlResult<()> {
-        self.read(table)
-            .iter()
-            .try_for_each(|row| table.enforce_check(check, row, &self.cx.settings()))
+        self.read(table).iter().try_for_each(|row| {
+            table.enforce_check(check, row, &self.cx.settings(), &self.cx.session.memory)
+        })
     }
 
     fn validate_foreign_key(&mut self, child: &Table, key: &ForeignKeyConstraint) -> SqlResult<()> {

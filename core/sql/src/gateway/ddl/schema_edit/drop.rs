@@ -101,7 +101,7 @@ impl SchemaEdit<'_, '_> {
         })?;
         // SQLite keeps a view whose table is gone. Dropping a view can break further ones.
         while !self.cx.gateway.settings.dialect.is_sqlite()
-            && let Some(view) = self.cx.affected_views().pop()
+            && let Some(view) = self.cx.affected_views()?.pop()
         {
             require_cascade(cascade, "view", &view)?;
             self.cx.gateway.catalog.views.remove(&view);

@@ -39,8 +39,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_sql_query::bind::Binder;
-use shardlab_sql_query::catalog::{Catalog, Table};
+use shardlab_sql_query::catalog::Table;
 use shardlab_sql_query::storage::row_id;
 use shardlab_sql_syntax::ast::Query;
 use shardlab_sql_syntax::statement::Statement;
@@ -118,15 +117,15 @@ struct SchemaEdit<'e, 'g> {
 impl SessionContext<'_> {
     /// The views that the edit has invalidated, or whose columns it has changed. This can happen
     /// because views are bound on every use.
-    pub(super) fn affected_views(&self) -> Vec<String> {
+    pub(super) fn affected_views(&self) -> SqlResult<Vec<String>> {
         let Gateway { catalog, committed_catalog, .. } = &*self.gateway;
-        let settings = &self.settings();
-        let affected = catalog.views.iter().filter(|(_, view)| {
-            let columns =
-                |catalog: &Catalog| Binder::new(catalog, settings).view_columns(view).ok();
-            columns(catalog) != columns(committed_catalog)
-        });
-        affected.map(|(name, _)| name.clone()).collect()
+        let mut affected = Vec::new();
+        for (name, view) in &catalog.views {
+            if self.rebind_view(view, catalog)? != self.rebind_view(view, committed_catalog)? {
+                affected.push(name.clone());
+            }
+        }
+        Ok(affected)
     }
 
     /// Plans a scan of all columns and the row ID.

@@ -195,7 +195,7 @@ impl SchemaEdit<'_, '_> {
     pub(super) fn next_default(&mut self, column: &Column) -> SqlResult<Value> {
         if !has_call(&column.default.expr) {
             let settings = self.cx.settings();
-            let meter = settings.meter().with_random_seed(self.cx.gateway.next_random_seed());
+            let meter = self.cx.meter().with_random_seed(self.cx.gateway.next_random_seed());
             return Executor::scalar(settings.dialect, &meter)
                 .evaluate(&*column.default.resolve(&settings)?, &[]);
         }

@@ -131,3 +131,14 @@ SELECT coalesce(NULL::numeric(5,2), '2.345'), nullif(1.005::numeric(5,2), 1), 1.
 -- 2.345 1.01 1.0
 SELECT 1000.00::numeric(5,2);
 -- ERROR 22003
+SELECT * FROM (SELECT '24 hours'::interval(3) a) x JOIN (SELECT '1 day'::interval a) y USING (a);
+-- 1 day
+SELECT * FROM (SELECT '24 hours'::interval a) x JOIN (SELECT '1 day'::interval(3) a) y USING (a);
+-- 24:00:00
+SELECT * FROM (SELECT '24 hours'::interval(3) a) x JOIN (SELECT '1 day'::interval(3) a) y USING (a);
+-- 24:00:00
+CREATE TABLE rounded AS SELECT '00:00:01.24'::time(1) t;
+INSERT INTO rounded VALUES ('00:00:02.26');
+SELECT t FROM rounded ORDER BY t;
+-- 00:00:01.2
+-- 00:00:02.3
