@@ -102,6 +102,19 @@ fn a_cache_is_invalidated_by_hidden_writes_and_refuses_prepared_ones() {
 }
 
 #[test]
+fn the_statements_of_workers_are_unchecked_by_the_detector() {
+    let scenario = "sql 2 shards, 1 worker
+at 0s ann: run \"create table t (id int primary key, created_at timestamptz default now())\"
+at 100ms ann: run \"insert into t (id) values (2)\"
+at 200ms expire t, ttl 300ms
+at 200ms detect t, window 400ms
+workload 300/s, from 250ms, \"select id from t where id = 1\"
+end 2s";
+    let verdict = verdict_on(LABS, "accurate-detection", scenario);
+    assert!(verdict.reason.contains("unchecked"), "{}", verdict.reason);
+}
+
+#[test]
 fn verdicts_count_the_unchecked_statements() {
     // Without the point read, no read would be checked, and `exact-counters` would be untested.
     let scans = "at 900ms workload 1 client, 3 transactions, \"select sum(likes) from posts\"

@@ -28,8 +28,8 @@ pub(super) struct DetectionChecker {
     windows: u64,
     /// The windows that differed from the exact counts within the error bound.
     inexact_windows: u64,
-    /// The statements on the table that name no single key, or that its sharding hid from the
-    /// detector.
+    /// The statements on the table that name no single key, that its sharding hid from the
+    /// detector, or that workers sent.
     uncounted: u64,
     violation: Option<Verdict>,
 }

@@ -63,7 +63,8 @@ pub(super) fn whole_number(value: &Value) -> Option<i64> {
 pub(super) enum HotEvent {
     /// The detector has counted a request for `key`, which is stored on `shard`.
     Counted { shard: usize, key: Value },
-    /// A statement may have used any key, so the detector has not counted it.
+    /// The detector has not counted a statement, because it may have used any key or came from a
+    /// worker.
     Uncounted,
     /// A detection window has ended with these hot keys, hottest first.
     WindowClosed(Vec<HotKey>),

@@ -127,8 +127,12 @@ impl Router {
             }),
             Mode::Copy => access.is_point_read(),
         };
-        if !cx.is_client() || !self.spec.detects_keys() {
+        if !self.spec.detects_keys() {
             return;
+        }
+        // Only `clients` runs a detector, so a key that workers overload goes unnoticed.
+        if !cx.is_client() {
+            return cx.trace(HotEvent::Uncounted);
         }
         // The detector needs the one shard that the request reaches, which follows from the key
         // only if the part supports the table's sharding.
