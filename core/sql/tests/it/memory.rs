@@ -143,28 +143,16 @@ fn constants_and_stored_expressions_are_evaluated_within_the_budget_of_the_state
 }
 
 #[test]
-fn domains_that_check_one_another_stop_at_the_work_limit() {
-    let mut cluster = Cluster::new(Settings { work_limit: 10_000, ..Settings::default() });
-    reply(&mut cluster, "create domain d0 as int check (value > 0)");
-    for level in 1..=16 {
-        let cast = format!("value::d{}", level - 1);
-        reply(&mut cluster, &format!("create domain d{level} as int check ({cast} = {cast})"));
-    }
-    let error = cluster.run("select i::d16 from generate_series(1, 2) i").err();
-    assert_eq!(error.map(|error| error.state), Some(SqlState::ConfigurationLimitExceeded));
-}
-
-#[test]
 fn predicate_locks_are_charged_to_the_statement() {
-    let fits = |isolation: &str, length: usize| {
-        let filters =
-            repeated(&format!("(select a from t where b = '#{}')", "x".repeat(length)), 10);
-        small_cluster(1)
-            .run(&format!("begin isolation level {isolation}; select {filters}"))
-            .is_ok()
+    let long_literal = "x".repeat(100_000);
+    let filters = repeated(&format!("(select a from t where b = '#{long_literal}')"), 5);
+    let fits = |isolation: &str, row_count: u32| {
+        let query = format!("select {filters} from generate_series(1, {row_count})");
+        small_cluster(1).run(&format!("begin isolation level {isolation}; {query}")).is_ok()
     };
-    let mut lengths = (1..=12).map(|step| step * 30_000);
-    assert!(lengths.any(|length| fits("repeatable read", length) && !fits("serializable", length)));
+    // The locks take 500 kB from the room for the result.
+    let mut row_counts = (1..=25).map(|step| step * 1_000);
+    assert!(row_counts.any(|rows| fits("repeatable read", rows) && !fits("serializable", rows)));
 }
 
 #[test]

@@ -334,7 +334,7 @@ impl<'r> Executor<'r> {
     }
 
     /// Counts `rows` against the work limit.
-    pub(crate) fn charge_rows(&self, rows: usize) -> SqlResult<()> {
+    fn charge_rows(&self, rows: usize) -> SqlResult<()> {
         match self.meter.remaining_rows.get().checked_sub(rows as u64) {
             Some(remaining) => {
                 let before = self.meter.remaining_rows.replace(remaining);

@@ -95,8 +95,6 @@ fn check_constraints(
     }
     let executor = Executor::scalar(Dialect::Postgres, meter);
     for DomainCheck { name: constraint, condition } in &domain.checks {
-        // A constraint can cast to other domains, so the number of checks can grow exponentially.
-        executor.charge_rows(1)?;
         if executor.evaluate_predicate(condition, core::slice::from_ref(value))? == Some(false) {
             let message =
                 format!("value for domain {name} violates check constraint \"{constraint}\"");

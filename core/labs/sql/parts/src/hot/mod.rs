@@ -197,9 +197,9 @@ impl PartSpec for HotSpec {
     }
 
     fn start(self: Rc<Self>, cx: &mut PartContext<'_>) -> Option<Box<dyn Part>> {
-        // Only `clients` detects keys, but every node must allow for sub-keys and copies.
-        let has_role = cx.is_client() || self.mode != Mode::Detect;
-        has_role.then(|| Box::new(router::Router::start(self, cx)) as _)
+        // Only `clients` detects keys, but every node must allow for sub-keys and copies, and report
+        // the statements that the detector does not see.
+        Some(Box::new(router::Router::start(self, cx)))
     }
 
     fn observer(self: Rc<Self>) -> Box<dyn Observer> {
