@@ -20,6 +20,7 @@ use shardlab_base::number::Number;
 use shardlab_base::{NodeId, NodeTable};
 use shardlab_raft::Role;
 use shardlab_raft::host::{EnvelopeSummary, GroupId};
+use shardlab_runtime::lab::Trigger;
 
 #[must_use]
 pub fn message<S: Service>(message: &ShardingMessage<S>, nodes: &NodeTable) -> String {
@@ -147,7 +148,7 @@ pub fn event<S: Service>(event: &ShardingEvent<S>, nodes: &NodeTable) -> EventDe
 pub fn trigger<S: Service>(
     event: &ShardingEvent<S>,
     node: NodeId,
-) -> Option<(&'static str, NodeId)> {
+) -> Option<Trigger> {
     let keyword = match event {
         ShardingEvent::RoleChanged { role: Role::Leader, .. } => "leader",
         ShardingEvent::MigrationStarted(_) => "shard-sent",
@@ -165,7 +166,7 @@ pub fn trigger<S: Service>(
         },
         ShardingEvent::RoleChanged { .. } | ShardingEvent::ReplicaRemoved(_) => return None,
     };
-    Some((keyword, node))
+    Some(Trigger { keyword, node })
 }
 
 /// The event's timeline marker.

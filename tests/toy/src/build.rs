@@ -9,7 +9,7 @@ use alloc::vec::Vec;
 use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::{Duration, NodeId, Role};
 use shardlab_placement::Strategy;
-use shardlab_runtime::lab::ClusterView;
+use shardlab_runtime::lab::{ClusterView, ParsedCluster, AddressedCommand};
 use shardlab_runtime::lab::hooks::{ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks};
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoMode, Setup};
 use shardlab_runtime::lab::{Capabilities, LabInfo};
@@ -87,7 +87,7 @@ impl Setup for Spec {
 
 impl ClusterSyntax for Spec {
     /// Parses the options after `toy a:`.
-    fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
+    fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<ParsedCluster<Self>> {
         // The strategy is unused: this lab stores no keys.
         let mut common = CommonConfig::new(Strategy::Directory);
         let mut spec = Self { hold_time: DEFAULT_HOLD_TIME };
@@ -97,16 +97,16 @@ impl ClusterSyntax for Spec {
                 break;
             }
         }
-        Ok((spec, common))
+        Ok(ParsedCluster { spec, common })
     }
 }
 
 impl CommandHooks for Spec {
     /// Parses the arguments of `hold n2 500ms`: the nodes that it addresses, and the command
     /// itself.
-    fn parse_command(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Vec<String>, Duration)> {
-        let nodes = reader.names("a node name")?;
-        Ok((nodes, reader.duration("a hold time")?))
+    fn parse_command(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<AddressedCommand<Duration>> {
+        let targets = reader.names("a node name")?;
+        Ok(AddressedCommand { targets, command: reader.duration("a hold time")? })
     }
 
     /// The request that an addressed node receives when the command is due.

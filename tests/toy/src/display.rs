@@ -7,6 +7,7 @@ use alloc::format;
 use alloc::string::String;
 use shardlab_base::description::{EventDescription, TimelineLane, TimelineMarker};
 use shardlab_base::{NodeId, NodeTable};
+use shardlab_runtime::lab::Trigger;
 
 #[must_use]
 pub fn message(message: &Message, _: &NodeTable) -> String {
@@ -42,9 +43,9 @@ pub fn event(event: &TokenEvent, nodes: &NodeTable) -> EventDescription {
 
 /// The keyword by which a scenario's `when` statement waits for this event, and the node concerned.
 #[must_use]
-pub fn trigger(event: &TokenEvent, node: NodeId) -> Option<(&'static str, NodeId)> {
+pub fn trigger(event: &TokenEvent, node: NodeId) -> Option<Trigger> {
     match event {
-        TokenEvent::Passed(_) => Some(("passed", node)),
+        TokenEvent::Passed(_) => Some(Trigger::new("passed", node)),
         TokenEvent::Acquired(_) => None,
     }
 }

@@ -5,6 +5,7 @@ use super::machine::{Config, TokenState};
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::NodeTable;
+use shardlab_runtime::lab::Field;
 
 fn describe_token(has_token: bool) -> String {
     String::from(if has_token { "holds the token" } else { "no token" })
@@ -12,8 +13,8 @@ fn describe_token(has_token: bool) -> String {
 
 /// Label-value pairs for the node inspector.
 #[must_use]
-pub fn state_fields(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
-    Vec::from([(String::from("State"), describe_token(process.has_token()))])
+pub fn state_fields(process: &Process, _: &NodeTable) -> Vec<Field> {
+    Vec::from([Field::new("State", describe_token(process.has_token()))])
 }
 
 #[must_use]

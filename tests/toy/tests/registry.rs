@@ -11,6 +11,7 @@ use shardlab::lab::Registry;
 use shardlab::labs::{ids, quorum, raft, ring};
 use shardlab::scenario::complete;
 use shardlab::session::{EventView, Session, VerdictBasis, search_reference};
+use shardlab_runtime::lab::Field;
 
 static LABS: Registry =
     Registry::new(&[&shardlab_lab_toy::LAB, &ring::LAB, &raft::LAB, &quorum::LAB, &ids::LAB]);
@@ -119,8 +120,8 @@ fn events_metrics_and_node_state_are_reported() {
             .any(|metric| metric.name == "passes" && metric.formatted == count)
     );
     let nodes = session.snapshot().nodes;
-    assert!(nodes[0].state.contains(&("State".into(), "holds the token".into())));
-    assert!(nodes[1].state.contains(&("State".into(), "no token".into())));
+    assert!(nodes[0].state.contains(&Field::new("State", "holds the token".into())));
+    assert!(nodes[1].state.contains(&Field::new("State", "no token".into())));
 }
 
 #[test]

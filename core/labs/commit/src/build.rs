@@ -9,7 +9,7 @@
 use super::bugs::Bug;
 use super::clients;
 use super::clock::TimestampSource;
-use super::command::{self, AddressedCommand, BankCommand};
+use super::command::{self, BankCommand};
 use super::escrow::SHARED_ACCOUNT;
 use super::invariants::BankMonitor;
 use super::machine::ProcessConfig;
@@ -28,7 +28,7 @@ use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::text::{KeywordDoc, ReferenceSection};
 use shardlab_base::{NodeId, Role};
 use shardlab_placement::Strategy;
-use shardlab_runtime::lab::ClusterView;
+use shardlab_runtime::lab::{ClusterView, ParsedCluster, AddressedCommand};
 use shardlab_runtime::lab::hooks::Transmission;
 use shardlab_runtime::lab::hooks::{ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks};
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoMode, ScenarioActivity, Setup};
@@ -228,7 +228,7 @@ impl Setup for Spec {
 }
 
 impl ClusterSyntax for Spec {
-    fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
+    fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<ParsedCluster<Self>> {
         // The placement strategy is required but unused: accounts are placed by ID.
         let (mut spec, mut common) = (Self::default(), CommonConfig::new(Strategy::Directory));
         while reader.peek().is_some() {
@@ -242,7 +242,7 @@ impl ClusterSyntax for Spec {
         }
         // Only nodes named `n1`, `n2` and so on count, not `coordinator`, `oracle` or `c`.
         common.nodes = spec.numbered_node_count();
-        Ok((spec, common))
+        Ok(ParsedCluster { spec, common })
     }
 
     fn reference_sections() -> Vec<ReferenceSection> {
@@ -268,9 +268,8 @@ impl CommandHooks for Spec {
     fn parse_command(
         keyword: &str,
         reader: &mut Reader<'_, '_>,
-    ) -> ParseResult<(Vec<String>, BankCommand)> {
-        let AddressedCommand { targets, command } = command::parse(keyword, reader)?;
-        Ok((targets, command))
+    ) -> ParseResult<AddressedCommand<BankCommand>> {
+        command::parse(keyword, reader)
     }
 
     fn command_request(

@@ -6,6 +6,7 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::text::reader::{ParseResult, Reader};
+use shardlab_runtime::lab::AddressedCommand;
 
 /// An action that a scenario asks a bank to perform.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -62,24 +63,13 @@ fn parse_pay(reader: &mut Reader<'_, '_>) -> ParseResult<Rc<[Leg]>> {
     Ok(legs.into())
 }
 
-/// A command together with the nodes that it addresses.
-#[derive(Clone, Debug)]
-pub struct AddressedCommand {
-    /// The names of the target nodes. If empty, the command is offered to all nodes.
-    pub targets: Vec<String>,
-    pub command: BankCommand,
-}
-
 /// Parses the arguments of the command that begins with `keyword`.
-pub fn parse(keyword: &str, reader: &mut Reader<'_, '_>) -> ParseResult<AddressedCommand> {
+pub fn parse(keyword: &str, reader: &mut Reader<'_, '_>) -> ParseResult<AddressedCommand<BankCommand>> {
     if keyword == "pay" {
-        return Ok(AddressedCommand {
-            targets: Vec::new(),
-            command: BankCommand::Pay(parse_pay(reader)?),
-        });
+        return Ok(AddressedCommand::untargeted(BankCommand::Pay(parse_pay(reader)?)));
     }
     if keyword == "audit" {
-        return Ok(AddressedCommand { targets: Vec::new(), command: BankCommand::Audit });
+        return Ok(AddressedCommand::untargeted(BankCommand::Audit));
     }
     // The remaining keyword is `resolve`.
     let shard = reader.word("a shard name")?;

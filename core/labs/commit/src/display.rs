@@ -11,6 +11,7 @@ use alloc::vec::Vec;
 use shardlab_base::description::{EventDescription, TimelineLane, TimelineMarker};
 use shardlab_base::{NodeId, NodeTable};
 use shardlab_raft as raft;
+use shardlab_runtime::lab::Trigger;
 
 /// Names an attempt by its client and its number, as in `transfer 2.7`.
 #[must_use]
@@ -277,7 +278,7 @@ pub fn event(event: &BankEvent, nodes: &NodeTable) -> EventDescription {
 
 /// The keyword by which a scenario's `when` statement reacts to the event, and the node concerned.
 #[must_use]
-pub fn trigger(event: &BankEvent, node: NodeId) -> Option<(&'static str, NodeId)> {
+pub fn trigger(event: &BankEvent, node: NodeId) -> Option<Trigger> {
     let keyword = match event.kind {
         BankEventKind::Prepared => "prepared",
         BankEventKind::InDoubt => "in-doubt",
@@ -288,7 +289,7 @@ pub fn trigger(event: &BankEvent, node: NodeId) -> Option<(&'static str, NodeId)
         BankEventKind::AuditCompleted(_) => "audited",
         _ => return None,
     };
-    Some((keyword, node))
+    Some(Trigger { keyword, node })
 }
 
 /// Whether and how the page's timeline marks the event. `LabelledWithNode` names the node in the

@@ -16,7 +16,7 @@ use alloc::vec::Vec;
 use serde::Serialize;
 use shardlab_base::number::pluralize;
 use shardlab_base::{Duration, NodeId, NodeTable};
-use shardlab_runtime::lab::LabView;
+use shardlab_runtime::lab::{LabView, Field};
 
 fn describe_accounts(state: &DurableState) -> String {
     format!("{}, total balance {}", pluralize(state.accounts.len(), "account"), state.total_balance)
@@ -24,9 +24,9 @@ fn describe_accounts(state: &DurableState) -> String {
 
 /// Label-value pairs for the node inspector.
 #[must_use]
-pub fn state_fields(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
+pub fn state_fields(process: &Process, _: &NodeTable) -> Vec<Field> {
     let mut rows = Vec::new();
-    let mut row = |label: &str, value: String| rows.push((String::from(label), value));
+    let mut row = |label: &str, value: String| rows.push(Field::new(label, value));
     let node = match process {
         Process::Clients(clients) => {
             row("Awaiting response", pluralize(clients.waiting_count(), "client"));

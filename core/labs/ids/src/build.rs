@@ -16,7 +16,7 @@ use shardlab_base::{NodeId, Role};
 use shardlab_placement::Strategy;
 use shardlab_runtime::lab::hooks::{ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks};
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoCommand, NoMode, Setup};
-use shardlab_runtime::lab::{Capabilities, ClusterView, LabInfo};
+use shardlab_runtime::lab::{Capabilities, ClusterView, LabInfo, ParsedCluster};
 use shardlab_sim::Fault;
 
 pub(crate) const INFO: LabInfo = LabInfo {
@@ -63,11 +63,11 @@ impl Setup for Spec {
 }
 
 impl ClusterSyntax for Spec {
-    fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
+    fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<ParsedCluster<Self>> {
         let spec = Self::parse(reader)?;
         // The strategy is unused: this lab places no keys.
         let common = CommonConfig { nodes: spec.nodes, ..CommonConfig::new(Strategy::Directory) };
-        Ok((spec, common))
+        Ok(ParsedCluster { spec, common })
     }
 
     /// Checks the limit that this cluster shares with the scenario's other ID clusters.

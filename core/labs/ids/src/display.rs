@@ -9,6 +9,7 @@ use alloc::format;
 use alloc::string::String;
 use shardlab_base::description::{EventDescription, TimelineLane, TimelineMarker};
 use shardlab_base::{NodeId, NodeTable};
+use shardlab_runtime::lab::Trigger;
 
 #[must_use]
 pub fn message(message: &Message, _: &NodeTable) -> String {
@@ -69,13 +70,13 @@ pub fn event(event: &GeneratorEvent, _: &NodeTable) -> EventDescription {
 
 /// The event's name in a scenario's `when` statement, and the node it concerns.
 #[must_use]
-pub fn trigger(event: &GeneratorEvent, node: NodeId) -> Option<(&'static str, NodeId)> {
+pub fn trigger(event: &GeneratorEvent, node: NodeId) -> Option<Trigger> {
     match event {
-        GeneratorEvent::Stalled(StallReason::SequenceExhausted) => Some(("exhausted", node)),
+        GeneratorEvent::Stalled(StallReason::SequenceExhausted) => Some(Trigger::new("exhausted", node)),
         GeneratorEvent::Stalled(StallReason::ClockRegressed | StallReason::FieldOverflow) => {
-            Some(("id-rejected", node))
+            Some(Trigger::new("id-rejected", node))
         }
-        GeneratorEvent::Stalled(StallReason::WaitingForClock) => Some(("waiting", node)),
+        GeneratorEvent::Stalled(StallReason::WaitingForClock) => Some(Trigger::new("waiting", node)),
         GeneratorEvent::Generated(_) => None,
     }
 }

@@ -9,19 +9,18 @@ use serde::Serialize;
 use shardlab_base::NodeTable;
 use shardlab_base::machine::Machine;
 use shardlab_base::number::pluralize;
-use shardlab_runtime::lab::LabView;
+use shardlab_runtime::lab::{LabView, Field};
 
 /// Label-value pairs for the node inspector.
 #[must_use]
-pub fn state_fields(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
-    let field = |label: &str, value: String| (String::from(label), value);
+pub fn state_fields(process: &Process, _: &NodeTable) -> Vec<Field> {
     let mut fields = alloc::vec![
-        field("Scheme", String::from(process.scheme().name())),
-        field("Issued", pluralize(process.issued(), "id")),
-        field("Deferred requests", process.deferred().to_string()),
+        Field::new("Scheme", String::from(process.scheme().name())),
+        Field::new("Issued", pluralize(process.issued(), "id")),
+        Field::new("Deferred requests", process.deferred().to_string()),
     ];
     if let Some(id) = process.last_id() {
-        fields.push(field("Last ID", process.scheme().format(id)));
+        fields.push(Field::new("Last ID", process.scheme().format(id)));
     }
     fields
 }

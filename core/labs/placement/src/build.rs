@@ -22,7 +22,7 @@ use shardlab_runtime::lab::hooks::{
     ClusterSyntax, CommandHooks, CommandKind, InspectionHooks, MetricHooks,
 };
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoMode, Setup, TopologyChange};
-use shardlab_runtime::lab::{AnalysisHooks, Capabilities, LabInfo, LabKind, Precomputation};
+use shardlab_runtime::lab::{AnalysisHooks, Capabilities, LabInfo, LabKind, Precomputation, ParsedCluster, AddressedCommand, RequestProgress};
 use shardlab_runtime::lab::{ClusterSpec, ClusterView, KeyLocation, ScriptEvent, strategy};
 use shardlab_runtime::scenario::Scenario;
 use shardlab_runtime::session::key_source::Files;
@@ -117,7 +117,7 @@ fn placement_change(change: &TopologyChange) -> PlacementChange {
 
 impl ClusterSyntax for Spec {
     /// Parses the text after `place a:`, such as `ring, 10 nodes, scans of 5%`.
-    fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
+    fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<ParsedCluster<Self>> {
         let Some(token) = reader.next_token() else {
             return reader.fail(String::from(
                 "expected a placement strategy, found end of line; for \
@@ -133,14 +133,14 @@ impl ClusterSyntax for Spec {
         strategy::parse_options(reader, &mut common, simulates_storage_nodes, |reader, _| {
             spec.parse_option(reader)
         })?;
-        Ok((spec, common))
+        Ok(ParsedCluster { spec, common })
     }
 }
 
 impl CommandHooks for Spec {
     /// Parses `explain`, the lab's only command. It is addressed to no node, so the list is empty.
-    fn parse_command(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Vec<String>, Explain)> {
-        Ok((Vec::new(), Explain::parse(reader)?))
+    fn parse_command(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<AddressedCommand<Explain>> {
+        Ok(AddressedCommand::untargeted(Explain::parse(reader)?))
     }
 
     fn kind(_: &Explain) -> CommandKind {
@@ -176,8 +176,9 @@ impl AnalysisHooks<Process> for Hooks {
     }
 
     /// Keys placed so far, and keys in total.
-    fn precompute_progress(&self, analyzer: &Process) -> Option<(usize, usize)> {
-        Some((analyzer.pending_keys_placed()?, analyzer.keys().len()))
+    fn precompute_progress(&self, analyzer: &Process) -> Option<RequestProgress> {
+        let placed_keys = analyzer.pending_keys_placed()?;
+Some(RequestProgress { placed_keys, total_keys: analyzer.keys().len() })
     }
 }
 

@@ -12,6 +12,7 @@ use shardlab_base::description::{EventDescription, TimelineLane, TimelineMarker}
 use shardlab_base::number::pluralize;
 use shardlab_base::number::{DisplayUnit, Number};
 use shardlab_base::{NodeId, NodeTable};
+use shardlab_runtime::lab::Trigger;
 
 #[must_use]
 pub fn message(message: &Message, _: &NodeTable) -> String {
@@ -106,7 +107,7 @@ pub fn event(event: &AnalyzerEvent, _: &NodeTable) -> EventDescription {
 
 /// No event of this lab can fire a scenario's `when <node> <event>` statement.
 #[must_use]
-pub fn trigger(event: &AnalyzerEvent, _: NodeId) -> Option<(&'static str, NodeId)> {
+pub fn trigger(event: &AnalyzerEvent, _: NodeId) -> Option<Trigger> {
     match event {
         AnalyzerEvent::Analyzed(_) | AnalyzerEvent::Refused { .. } => None,
     }

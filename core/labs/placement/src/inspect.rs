@@ -7,14 +7,14 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use shardlab_base::NodeTable;
 use shardlab_base::machine::Machine;
+use shardlab_runtime::lab::Field;
 
 /// Label-value pairs for the node inspector.
 #[must_use]
-pub fn state_fields(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
-    let line = |label: &str, value: String| (String::from(label), value);
-    let mut lines = alloc::vec![line("Keys", process.keys().len().to_string())];
+pub fn state_fields(process: &Process, _: &NodeTable) -> Vec<Field> {
+    let mut lines = alloc::vec![Field::new("Keys", process.keys().len().to_string())];
     if let Some(report) = process.report() {
-        lines.push(line("Latest result", describe_report(report)));
+        lines.push(Field::new("Latest result", describe_report(report)));
     }
     lines
 }

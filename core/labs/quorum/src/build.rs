@@ -26,7 +26,7 @@ use shardlab_runtime::lab::hooks::{
     ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks, Transmission,
 };
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, ScenarioActivity, Setup};
-use shardlab_runtime::lab::{Capabilities, LabInfo, LabKind};
+use shardlab_runtime::lab::{Capabilities, LabInfo, LabKind, ParsedCluster, AddressedCommand};
 use shardlab_runtime::lab::{ClusterView, KeyLocation};
 use shardlab_sim::Fault;
 use shardlab_storage::Key;
@@ -115,7 +115,7 @@ impl Setup for Spec {
 }
 
 impl ClusterSyntax for Spec {
-    fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
+    fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<ParsedCluster<Self>> {
         // `Layout` always builds this ring, so the strategy reported to the runtime must be the
         // same.
         let (mut spec, mut common) = (Self::default(), CommonConfig::new(Strategy::ring(VNODES)));
@@ -123,7 +123,7 @@ impl ClusterSyntax for Spec {
             .parse_options(reader, |reader, common| spec.parse_option(reader, &mut common.nodes))?;
         spec.validate(reader, common.nodes)?;
         common.replicas = spec.replicas;
-        Ok((spec, common))
+        Ok(ParsedCluster { spec, common })
     }
 
     fn parse_mode(reader: &mut Reader<'_, '_>) -> ParseResult<ConsistencyLevel> {
@@ -174,8 +174,9 @@ impl CommandHooks for Spec {
     fn parse_command(
         _: &str,
         reader: &mut Reader<'_, '_>,
-    ) -> ParseResult<(Vec<String>, RepairCommand)> {
-        Ok((reader.names("node names, such as `n1 n2`")?, RepairCommand))
+    ) -> ParseResult<AddressedCommand<RepairCommand>> {
+        let targets = reader.names("node names, such as `n1 n2`")?;
+Ok(AddressedCommand { targets, command: RepairCommand })
     }
 
     fn command_request(

@@ -270,13 +270,13 @@ pub fn event(event: &QuorumEvent, nodes: &NodeTable) -> EventDescription {
 #[must_use]
 pub fn trigger(event: &QuorumEvent, node: NodeId) -> Option<Trigger> {
     Some(match event {
-        QuorumEvent::HintStored { replica, .. } => ("hinted", *replica),
-        QuorumEvent::HintDelivered { replica, .. } => ("hint-delivered", *replica),
-        QuorumEvent::PeerMarked { peer, is_down: true } => ("marked-down", *peer),
-        QuorumEvent::Siblings { .. } => ("siblings", node),
-        QuorumEvent::ReadRepair { .. } => ("read-repair", node),
-        QuorumEvent::QuorumFailed { .. } => ("quorum-failed", node),
-        QuorumEvent::TombstonePurged(_) => ("tombstone-purged", node),
+        QuorumEvent::HintStored { replica, .. } => Trigger::new("hinted", *replica),
+        QuorumEvent::HintDelivered { replica, .. } => Trigger::new("hint-delivered", *replica),
+        QuorumEvent::PeerMarked { peer, is_down: true } => Trigger::new("marked-down", *peer),
+        QuorumEvent::Siblings { .. } => Trigger::new("siblings", node),
+        QuorumEvent::ReadRepair { .. } => Trigger::new("read-repair", node),
+        QuorumEvent::QuorumFailed { .. } => Trigger::new("quorum-failed", node),
+        QuorumEvent::TombstonePurged(_) => Trigger::new("tombstone-purged", node),
         QuorumEvent::ReadInvoked { .. }
         | QuorumEvent::WriteInvoked(_)
         | QuorumEvent::TombstoneVersionRaised { .. }

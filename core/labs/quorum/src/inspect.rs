@@ -22,17 +22,16 @@ use shardlab_storage::{CowMap, Key};
 /// Label-value pairs for the node inspector.
 #[must_use]
 pub fn state_rows(process: &Process, nodes: &NodeTable) -> Vec<Field> {
-    let row = |label: &str, value: String| (String::from(label), value);
     match process {
         Process::Node(node) => {
             let suspects = node_names(node.suspects(), nodes);
             let suspects = if suspects.is_empty() { String::from("none") } else { suspects };
             let mut rows = Vec::from([
-                row("Stored", pluralize(node.records().len(), "record")),
-                row("Suspected down", suspects),
+                Field::new("Stored", pluralize(node.records().len(), "record")),
+                Field::new("Suspected down", suspects),
             ]);
             for hint in node.hints().iter().take(MAX_LISTED_HINTS) {
-                rows.push((
+                rows.push(Field::new(
                     format!("Hint for {}", nodes.name(hint.target)),
                     format_record(&hint.payload),
                 ));
@@ -40,7 +39,7 @@ pub fn state_rows(process: &Process, nodes: &NodeTable) -> Vec<Field> {
             rows
         }
         Process::Client(client) => {
-            Vec::from([row("Pending operations", format!("{}", client.pending_batch_count()))])
+            Vec::from([Field::new("Pending operations", format!("{}", client.pending_batch_count()))])
         }
     }
 }

@@ -32,10 +32,7 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::hash::StableHasher;
 use shardlab_base::{Duration, NodeId, Time};
-use shardlab_runtime::client::{
-    self, Booted, ClientCommand, ClientTimer, InFlightOp, Op, OpKind, Outcome, ResponseAction,
-    Router, ScanCursor,
-};
+use shardlab_runtime::client::{self, Booted, ClientCommand, ClientTimer, InFlightOp, Op, OpKind, Outcome, ResponseAction, Router, ScanCursor, OpResponse};
 use shardlab_storage::{CowMap, Item, Key, Keyed, Value, Version};
 
 /// The shared client's timeouts, together with this lab's settings.
@@ -449,7 +446,7 @@ impl Router for QuorumRouter {
         message: Message,
         in_flight: &mut BTreeMap<u32, InFlightOp<Self>>,
         ctx: &mut ProcessContext<'_>,
-    ) -> Option<(u32, ResponseAction<[Outcome; 1]>)> {
+    ) -> Option<OpResponse<[Outcome; 1]>> {
         match message {
             Message::GetReply { op, cells, .. } if in_flight.get(&op)?.route_state.needs_read => {
                 let operation = in_flight.get_mut(&op)?;
@@ -463,7 +460,7 @@ impl Router for QuorumRouter {
                 let request = operation.first_op().filter(|request| request.kind == OpKind::Get)?;
                 self.trace_local_quorum(op, &request.key, operation.route_state.level, from, ctx);
                 let outcome = self.complete_read(op, request.key.clone(), &cells, copies, ctx);
-                Some((op, ResponseAction::Complete([outcome])))
+                Some(OpResponse::new(op, ResponseAction::Complete([outcome])))
             }
             Message::PutReply { op, copies, hints } => {
                 let operation = in_flight.get(&op)?;
@@ -476,18 +473,18 @@ impl Router for QuorumRouter {
                 let (version, value) = (cell.version, cell.value.clone());
                 self.observe(&key, &context, version, /* read_since_write */ false);
                 let written = Outcome::Written(Rc::new(Item { key, version, value }));
-                Some((op, ResponseAction::Complete([written])))
+                Some(OpResponse::new(op, ResponseAction::Complete([written])))
             }
             Message::ScanReply { op, rows } => {
                 let scan = in_flight.get_mut(&op)?.route_state.scan.as_mut()?;
                 // A scan fetches rows in rounds. Ignore a reply to an earlier round; otherwise
                 // start the next round or complete the scan.
                 scan.add_response(&rows)?;
-                Some((op, scan.finish_round(&rows)))
+                Some(OpResponse::new(op, scan.finish_round(&rows)))
             }
             Message::Failed { op, .. } => {
                 in_flight.get(&op)?;
-                Some((op, ResponseAction::RetryAfter(RETRY_DELAY)))
+                Some(OpResponse::new(op, ResponseAction::RetryAfter(RETRY_DELAY)))
             }
             // Addressed to storage nodes only.
             Message::Get { .. }

@@ -13,7 +13,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::{NodeId, Role};
-use shardlab_runtime::lab::{ClusterView, CommandKind, CommonConfig, ReferencedNodes};
+use shardlab_runtime::lab::{ClusterView, CommandKind, CommonConfig, ReferencedNodes, AddressedCommand};
 use shardlab_runtime::scenario::MessageTarget;
 use shardlab_runtime::scenario::parse_command::parse_message_target;
 
@@ -34,35 +34,36 @@ pub enum RaftCommand {
     EditMessage { arrival_rank: u32, mutation: MessageMutation },
 }
 
-/// Parses the arguments after `keyword`. Returns the target nodes (empty means all nodes) and the
-/// command.
+/// Parses the arguments after `keyword`.
 pub(super) fn parse(
     keyword: &str,
     reader: &mut Reader<'_, '_>,
-) -> ParseResult<(Vec<String>, RaftCommand)> {
+) -> ParseResult<AddressedCommand<RaftCommand>> {
+    let read_targets = |reader: &mut Reader<'_, '_>| reader.names("node names, such as `n1 n2`");
     Ok(match keyword {
         "members" => {
             let voters = reader.names("node names, such as `n1 n2 n3`")?;
             reader.accept(",");
             let has_learners = reader.accept("learners") || reader.accept("learner");
             let learners = if has_learners { reader.names("learner names")? } else { Vec::new() };
-            (Vec::new(), RaftCommand::ChangeMembers { voters, learners })
+            AddressedCommand::untargeted(RaftCommand::ChangeMembers { voters, learners })
         }
         "transfer" => {
             reader.accept("leader");
             reader.accept("to");
             let name = String::from(reader.word("a node name")?);
-            (Vec::new(), RaftCommand::Transfer(name))
+            AddressedCommand::untargeted(RaftCommand::Transfer(name))
         }
-        "learner" => (reader.names("node names, such as `n1 n2`")?, RaftCommand::AddLearners),
+        "learner" => AddressedCommand { targets: read_targets(reader)?, command: RaftCommand::AddLearners },
         "edit" => {
             let MessageTarget { from, to, arrival_rank } = parse_message_target(reader, keyword)?;
             let mutation = MessageMutation::parse(reader)?;
-            (Vec::from([from, to]), RaftCommand::EditMessage { arrival_rank, mutation })
+            let command = RaftCommand::EditMessage { arrival_rank, mutation };
+AddressedCommand { targets: Vec::from([from, to]), command }
         }
-        "campaign" => (reader.names("node names, such as `n1 n2`")?, RaftCommand::Campaign),
+        "campaign" => AddressedCommand { targets: read_targets(reader)?, command: RaftCommand::Campaign },
         // The runtime passes only the keywords of `keywords::COMMANDS`, which leaves `snapshot`.
-        _ => (reader.names("node names, such as `n1 n2`")?, RaftCommand::Compact),
+        _ => AddressedCommand { targets: read_targets(reader)?, command: RaftCommand::Compact },
     })
 }
 

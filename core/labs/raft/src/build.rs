@@ -22,7 +22,7 @@ use shardlab_base::{Duration, NodeId, Role};
 use shardlab_placement::Strategy;
 use shardlab_raft::config::RaftConfigError;
 use shardlab_raft::{self as raft, Membership};
-use shardlab_runtime::lab::ScenarioActivity;
+use shardlab_runtime::lab::{ScenarioActivity, ParsedCluster, AddressedCommand};
 use shardlab_runtime::lab::hooks::{
     ClusterSyntax, CommandHooks, CommandKind, DriftRange, InspectionHooks, MetricHooks,
     ReferencedNodes,
@@ -148,7 +148,7 @@ impl Setup for Spec {
 }
 
 impl ClusterSyntax for Spec {
-    fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
+    fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<ParsedCluster<Self>> {
         // Every replica holds every key, so the placement strategy is only a placeholder.
         let mut common = CommonConfig::new(Strategy::ring(/* vnodes */ 128));
         let mut spec = Self::default();
@@ -156,7 +156,7 @@ impl ClusterSyntax for Spec {
             .parse_options(reader, |reader, common| spec.parse_option(reader, &mut common.nodes))?;
         spec.validate(reader)?;
         common.replicas = common.nodes;
-        Ok((spec, common))
+        Ok(ParsedCluster { spec, common })
     }
 
     fn parse_mode(reader: &mut Reader<'_, '_>) -> ParseResult<ReadMode> {
@@ -198,7 +198,7 @@ impl CommandHooks for Spec {
     fn parse_command(
         keyword: &str,
         reader: &mut Reader<'_, '_>,
-    ) -> ParseResult<(Vec<String>, admin::RaftCommand)> {
+    ) -> ParseResult<AddressedCommand<admin::RaftCommand>> {
         admin::parse(keyword, reader)
     }
 

@@ -147,7 +147,7 @@ pub fn event(event: &ReplicaEvent, nodes: &NodeTable) -> EventDescription {
 pub fn trigger(event: &ReplicaEvent, node: NodeId) -> Option<Trigger> {
     match event {
         ReplicaEvent::Raft(event) => {
-            raft::display::event_keyword(event).map(|keyword| (keyword, node))
+            raft::display::event_keyword(event).map(|keyword| Trigger { keyword, node })
         }
         ReplicaEvent::Applied { .. }
         | ReplicaEvent::Restored { .. }

@@ -360,15 +360,11 @@ pub fn state_fields(process: &Process, nodes: &NodeTable) -> Vec<Field> {
             let target =
                 target.map_or_else(|| String::from("any replica"), |node| nodes.name(node));
             alloc::vec![
-                field("Target", target),
-                field("Pending operations", client.pending_batch_count().to_string()),
+                Field::new("Target", target),
+                Field::new("Pending operations", client.pending_batch_count().to_string()),
             ]
         }
     }
-}
-
-fn field(label: &str, value: String) -> Field {
-    (String::from(label), value)
 }
 
 fn replica_fields(replica: &Replica, nodes: &NodeTable) -> Vec<Field> {
@@ -376,25 +372,25 @@ fn replica_fields(replica: &Replica, nodes: &NodeTable) -> Vec<Field> {
     let name =
         |node: Option<NodeId>| node.map_or_else(|| String::from("none"), |node| nodes.name(node));
     let mut fields = alloc::vec![
-        field("Role", String::from(raft.role().name())),
-        field("Term", raft.term().0.to_string()),
-        field("Voted for", name(raft.vote())),
-        field("Leader", name(raft.leader())),
-        field("Log", format!("{} to {}", raft.log().base().index.0 + 1, raft.log().last().index.0)),
-        field("Committed", raft.commit_index().0.to_string()),
-        field("Applied", replica.applied().0.to_string()),
-        field("Members", format_membership(raft.members(), nodes)),
-        field("Stored", pluralize(replica.store().items().count(), "key")),
-        field("Client sessions", replica.store().session_count().to_string()),
+        Field::new("Role", String::from(raft.role().name())),
+        Field::new("Term", raft.term().0.to_string()),
+        Field::new("Voted for", name(raft.vote())),
+        Field::new("Leader", name(raft.leader())),
+        Field::new("Log", format!("{} to {}", raft.log().base().index.0 + 1, raft.log().last().index.0)),
+        Field::new("Committed", raft.commit_index().0.to_string()),
+        Field::new("Applied", replica.applied().0.to_string()),
+        Field::new("Members", format_membership(raft.members(), nodes)),
+        Field::new("Stored", pluralize(replica.store().items().count(), "key")),
+        Field::new("Client sessions", replica.store().session_count().to_string()),
     ];
     if raft.needs_readmission() {
         let text =
             "lost acknowledged data; neither votes nor counts toward a quorum until readmitted";
-        fields.push(field("Excluded", String::from(text)));
+        fields.push(Field::new("Excluded", String::from(text)));
     }
     for (node, progress) in raft.progress() {
         let text = format!("matchIndex {}, nextIndex {}", progress.matched.0, progress.next.0);
-        fields.push((format!("Progress of {}", nodes.name(*node)), text));
+        fields.push(Field::new(format!("Progress of {}", nodes.name(*node)), text));
     }
     fields
 }

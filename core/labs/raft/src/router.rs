@@ -20,9 +20,7 @@ use alloc::rc::Rc;
 use shardlab_base::{Duration, NodeId, Rng};
 use shardlab_raft::Index;
 use shardlab_runtime::client::workload::Workload;
-use shardlab_runtime::client::{
-    self, Booted, ClientCommand, ClientTimer, InFlightOp, Op, ResponseAction, Router, ValueCache,
-};
+use shardlab_runtime::client::{self, Booted, ClientCommand, ClientTimer, InFlightOp, Op, ResponseAction, Router, ValueCache, OpResponse};
 use shardlab_storage::{Key, Value};
 
 /// The shared client's timeouts, together with this lab's settings.
@@ -193,7 +191,7 @@ impl Router for LeaderRouter {
         message: Message,
         in_flight: &mut BTreeMap<u32, InFlightOp<Self>>,
         _: &mut ProcessContext<'_>,
-    ) -> Option<(u32, ResponseAction<CommandResult>)> {
+    ) -> Option<OpResponse<CommandResult>> {
         match message {
             Message::ClientReply { op, session, outcomes, index } => {
                 // Ignore replies to requests that are no longer in flight.
@@ -201,7 +199,7 @@ impl Router for LeaderRouter {
                     return None;
                 }
                 self.last_seen_index = self.last_seen_index.max(index);
-                Some((op, ResponseAction::Complete(outcomes)))
+                Some(OpResponse::new(op, ResponseAction::Complete(outcomes)))
             }
             Message::NotLeader { op, leader } => {
                 let pending = &mut in_flight.get_mut(&op)?.route_state;
@@ -212,7 +210,7 @@ impl Router for LeaderRouter {
                 let retry_now =
                     hint.is_some() && !pending.redirects.is_multiple_of(REDIRECTS_PER_BACKOFF);
                 // `Redirect` carries the delay, if any, before the request is resent.
-                Some((op, ResponseAction::Redirect((!retry_now).then_some(REDIRECT_BACKOFF))))
+                Some(OpResponse::new(op, ResponseAction::Redirect((!retry_now).then_some(REDIRECT_BACKOFF))))
             }
             Message::Raft(_)
             | Message::ClientRequest(_)

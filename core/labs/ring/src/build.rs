@@ -23,7 +23,7 @@ use shardlab_runtime::lab::hooks::{ClusterSyntax, CommandHooks, InspectionHooks,
 use shardlab_runtime::lab::setup::{
     Builder, CommonConfig, JoiningNode, NoCommand, NoMode, ScenarioActivity, Setup, TopologyChange,
 };
-use shardlab_runtime::lab::{Capabilities, LabInfo, LabKind};
+use shardlab_runtime::lab::{Capabilities, LabInfo, LabKind, ParsedCluster};
 use shardlab_runtime::lab::{ClusterView, CommandGoal, KeyLocation, strategy};
 use shardlab_sim::PowerState;
 use shardlab_storage::Key;
@@ -227,7 +227,7 @@ impl ClusterSyntax for Spec {
         strategy::from_keyword(keyword).is_some()
     }
 
-    fn parse(keyword: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
+    fn parse(keyword: &str, reader: &mut Reader<'_, '_>) -> ParseResult<ParsedCluster<Self>> {
         let Some(strategy) = strategy::from_keyword(keyword) else {
             return reader.fail(format!("unknown cluster type `{keyword}`"));
         };
@@ -245,7 +245,7 @@ impl ClusterSyntax for Spec {
         strategy::parse_options(reader, &mut common, is_simulated, |reader, common| {
             Ok(spec.parse_option(reader)? || common.parse_timeout(reader)?)
         })?;
-        Ok((spec, common))
+        Ok(ParsedCluster { spec, common })
     }
 }
 

@@ -211,20 +211,20 @@ pub fn event(event: &RingEvent, nodes: &NodeTable) -> EventDescription {
 pub fn trigger(event: &RingEvent, emitter: NodeId) -> Option<Trigger> {
     Some(match event {
         RingEvent::TaskCompleted(task) => match task {
-            TopologyTask::Join { node, .. } => ("joined", *node),
-            TopologyTask::Leave(node) => ("left", *node),
-            TopologyTask::Weight { node, .. } => ("weighted", *node),
-            TopologyTask::RemoveFailed(node) => ("replaced", *node),
-            TopologyTask::CatchUp => ("repaired", emitter),
-            TopologyTask::Edit(_) => ("edited", emitter),
+            TopologyTask::Join { node, .. } => Trigger::new("joined", *node),
+            TopologyTask::Leave(node) => Trigger::new("left", *node),
+            TopologyTask::Weight { node, .. } => Trigger::new("weighted", *node),
+            TopologyTask::RemoveFailed(node) => Trigger::new("replaced", *node),
+            TopologyTask::CatchUp => Trigger::new("repaired", emitter),
+            TopologyTask::Edit(_) => Trigger::new("edited", emitter),
             TopologyTask::Group(_) => return None,
         },
-        RingEvent::TaskStarted(TopologyTask::Join { node, .. }) => ("joining", *node),
-        RingEvent::TaskStarted(TopologyTask::Leave(node)) => ("leaving", *node),
-        RingEvent::StreamStarted { .. } => ("streaming", emitter),
-        RingEvent::Suspected(node) => ("suspected", *node),
-        RingEvent::Recovered(node) => ("reachable", *node),
-        RingEvent::TaskBlocked { task, .. } => ("deferred", task.node().unwrap_or(emitter)),
+        RingEvent::TaskStarted(TopologyTask::Join { node, .. }) => Trigger::new("joining", *node),
+        RingEvent::TaskStarted(TopologyTask::Leave(node)) => Trigger::new("leaving", *node),
+        RingEvent::StreamStarted { .. } => Trigger::new("streaming", emitter),
+        RingEvent::Suspected(node) => Trigger::new("suspected", *node),
+        RingEvent::Recovered(node) => Trigger::new("reachable", *node),
+        RingEvent::TaskBlocked { task, .. } => Trigger::new("deferred", task.node().unwrap_or(emitter)),
         RingEvent::TaskStarted(
             TopologyTask::Weight { .. }
             | TopologyTask::RemoveFailed(_)

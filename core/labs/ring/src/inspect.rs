@@ -42,28 +42,24 @@ pub fn state_rows(process: &Process, nodes: &NodeTable) -> Vec<Field> {
         Process::Storage(storage) => storage_rows(storage, nodes),
         Process::Controller(controller) => controller_rows(controller, nodes),
         Process::Client(client) => Vec::from([
-            row("Cluster map", format!("epoch {}", client.router().cluster_map().epoch)),
-            row("In flight", pluralize(client.pending_batch_count(), "request")),
+            Field::new("Cluster map", format!("epoch {}", client.router().cluster_map().epoch)),
+            Field::new("In flight", pluralize(client.pending_batch_count(), "request")),
         ]),
     }
-}
-
-fn row(label: &str, value: String) -> Field {
-    (String::from(label), value)
 }
 
 fn storage_rows(storage: &Storage, nodes: &NodeTable) -> Vec<Field> {
     let cluster_map = storage.cluster_map();
     let mut rows = Vec::from([
-        row("Cluster map", format!("epoch {}", cluster_map.epoch)),
-        row("Topology", describe_topology_change(cluster_map, nodes)),
-        row("Stored", pluralize(storage.key_count(), "key")),
-        row("Pending writes", storage.pending_writes().to_string()),
+        Field::new("Cluster map", format!("epoch {}", cluster_map.epoch)),
+        Field::new("Topology", describe_topology_change(cluster_map, nodes)),
+        Field::new("Stored", pluralize(storage.key_count(), "key")),
+        Field::new("Pending writes", storage.pending_writes().to_string()),
     ]);
     for progress in storage.stream_progress() {
         let acked = pluralize(progress.acked_keys, "key");
         let text = format!("{acked} acknowledged, {} unsent", progress.unsent_keys);
-        rows.push((format!("Stream to {}", nodes.name(progress.to)), text));
+        rows.push(Field::new(format!("Stream to {}", nodes.name(progress.to)), text));
     }
     rows
 }
@@ -73,10 +69,10 @@ fn controller_rows(controller: &Controller, nodes: &NodeTable) -> Vec<Field> {
     let members = cluster_map.ownership.members().iter();
     let suspects = members.filter(|member| member.status == RingMemberStatus::Suspected);
     let mut rows = Vec::from([
-        row("Map epoch", cluster_map.epoch.to_string()),
-        row("Topology", describe_topology_change(cluster_map, nodes)),
-        row("Waiting for", names_or_none(controller.pending_nodes().iter().copied(), nodes)),
-        row("Suspected", names_or_none(suspects.map(|member| member.node), nodes)),
+        Field::new("Map epoch", cluster_map.epoch.to_string()),
+        Field::new("Topology", describe_topology_change(cluster_map, nodes)),
+        Field::new("Waiting for", names_or_none(controller.pending_nodes().iter().copied(), nodes)),
+        Field::new("Suspected", names_or_none(suspects.map(|member| member.node), nodes)),
     ]);
     let describe = |task: &TopologyTask| match controller.blockers_of(task) {
         Some(blockers) => {
@@ -88,7 +84,7 @@ fn controller_rows(controller: &Controller, nodes: &NodeTable) -> Vec<Field> {
     let queued: Vec<String> =
         controller.queued_tasks().flat_map(TopologyTask::changes).map(describe).collect();
     if !queued.is_empty() {
-        rows.push(row("Queued tasks", queued.join(", ")));
+        rows.push(Field::new("Queued tasks", queued.join(", ")));
     }
     rows
 }

@@ -21,9 +21,7 @@ use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use shardlab_base::{Duration, NodeId, Time};
-use shardlab_runtime::client::{
-    self, Booted, ClientCommand, ClientTimer, InFlightOp, Op, ResponseAction, Router, ScanCursor,
-};
+use shardlab_runtime::client::{self, Booted, ClientCommand, ClientTimer, InFlightOp, Op, ResponseAction, Router, ScanCursor, OpResponse};
 use shardlab_storage::{Item, Value};
 
 /// The shared client's timeouts, together with this lab's settings.
@@ -223,7 +221,7 @@ impl Router for RingRouter {
         message: Message,
         in_flight: &mut BTreeMap<u32, InFlightOp<Self>>,
         _: &mut ProcessContext<'_>,
-    ) -> Option<(u32, ResponseAction<[Outcome; 1]>)> {
+    ) -> Option<OpResponse<[Outcome; 1]>> {
         match message {
             Message::Response { op, found } => {
                 let outcome = match (in_flight.get(&op)?.first_op()?.kind, found) {
@@ -234,24 +232,24 @@ impl Router for RingRouter {
                     // A write's response must carry the stored item; ignore one that does not.
                     (_, None) => return None,
                 };
-                Some((op, ResponseAction::Complete([outcome])))
+                Some(OpResponse::new(op, ResponseAction::Complete([outcome])))
             }
             Message::ScanReply { op, epoch, rows } => {
                 let route = &mut in_flight.get_mut(&op)?.route_state;
                 let scan = route.scan.as_mut().filter(|_| epoch == route.last_epoch)?;
                 if epoch != self.cluster_map.epoch {
                     // The map changed during this round, so repeat the round without delay.
-                    return Some((op, ResponseAction::Redirect(/* backoff */ None)));
+                    return Some(OpResponse::new(op, ResponseAction::Redirect(/* backoff */ None)));
                 }
                 scan.add_response(&rows)?;
                 let complete = scan_targets(&self.cluster_map.ownership, &scan.from)
                     .iter()
                     .all(|node| scan.has_responded(node.0));
-                complete.then(|| (op, scan.finish_round(&rows)))
+                complete.then(|| OpResponse::new(op, scan.finish_round(&rows)))
             }
             Message::Rejected { op, cluster_map } => {
                 self.adopt_if_newer(cluster_map);
-                Some((op, self.on_rejected(from, in_flight.get_mut(&op)?)?))
+                Some(OpResponse::new(op, self.on_rejected(from, in_flight.get_mut(&op)?)?))
             }
             Message::ClusterMap(cluster_map) => {
                 self.adopt_if_newer(cluster_map);

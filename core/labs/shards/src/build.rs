@@ -30,7 +30,7 @@ use shardlab_runtime::lab::hooks::{
 use shardlab_runtime::lab::setup::{
     Builder, CommonConfig, ScenarioActivity, Setup, TopologyChange,
 };
-use shardlab_runtime::lab::{Capabilities, ClusterView, KeyLocation, LabInfo, LabKind};
+use shardlab_runtime::lab::{Capabilities, ClusterView, KeyLocation, LabInfo, LabKind, ParsedCluster, AddressedCommand};
 use shardlab_sharding::build::{
     ClusterLayout, MAX_READMISSION_TIME, failure_domains, parse_group_or_controller, place_groups,
 };
@@ -136,13 +136,13 @@ impl Setup for Spec {
 }
 
 impl ClusterSyntax for Spec {
-    fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
+    fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<ParsedCluster<Self>> {
         let (mut spec, mut common) = (Self::default(), CommonConfig::new(Strategy::Directory));
         common.parse_options(reader, |reader, _| spec.parse_option(reader))?;
         spec.validate(reader)?;
         // The ledger treats each group as one holder, so every shard has one copy.
         (common.nodes, common.replicas) = (spec.machines + spec.controllers, 1);
-        Ok((spec, common))
+        Ok(ParsedCluster { spec, common })
     }
 
     fn parse_mode(reader: &mut Reader<'_, '_>) -> ParseResult<Duration> {
@@ -175,9 +175,8 @@ impl CommandHooks for Spec {
     fn parse_command(
         keyword: &str,
         reader: &mut Reader<'_, '_>,
-    ) -> ParseResult<(Vec<String>, ShardAdminCommand)> {
-        // The empty list of target nodes means all nodes.
-        Ok((Vec::new(), admin::parse(keyword, reader)?))
+    ) -> ParseResult<AddressedCommand<ShardAdminCommand>> {
+        Ok(AddressedCommand::untargeted(admin::parse(keyword, reader)?))
     }
 
     fn command_request(

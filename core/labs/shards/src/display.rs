@@ -21,6 +21,7 @@ use shardlab_runtime::client::display::format_outcome;
 use shardlab_runtime::client::{Op, OpKind, Outcome};
 use shardlab_sharding::display as shared;
 use shardlab_sharding::display::{controller_command, group_name, move_cause};
+use shardlab_runtime::lab::Trigger;
 
 /// Explains why the planner takes no action.
 #[must_use]
@@ -249,7 +250,7 @@ pub(crate) fn describe_output(id: GroupId, output: &KvOutput) -> EventDescriptio
 
 /// The name by which a scenario's `when` statement refers to this event, and the event's node.
 #[must_use]
-pub fn trigger(event: &ShardEvent, node: NodeId) -> Option<(&'static str, NodeId)> {
+pub fn trigger(event: &ShardEvent, node: NodeId) -> Option<Trigger> {
     let ShardEvent::Sharding(event) = event else { return None };
     shared::trigger(event, node)
 }

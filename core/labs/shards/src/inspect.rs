@@ -20,22 +20,22 @@ use shardlab_base::number::pluralize;
 use shardlab_base::{Duration, NodeId, NodeTable, Role as NodeRole, Time};
 use shardlab_raft::Role;
 use shardlab_raft::host::{Durable, GroupId, GroupReplica};
-use shardlab_runtime::lab::LabView;
+use shardlab_runtime::lab::{LabView, Field};
 use shardlab_sharding::display::{config_change, group_name};
 
 /// Label-value rows that describe a node.
 #[must_use]
-pub fn state_rows(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
+pub fn state_rows(process: &Process, _: &NodeTable) -> Vec<Field> {
     match process {
         Process::Server(server) => {
             let replicas = server.replicas();
-            replicas.map(|(id, replica)| (group_name(id), describe_replica(id, replica))).collect()
+            replicas.map(|(id, replica)| Field::new(group_name(id), describe_replica(id, replica))).collect()
         }
         Process::Client(client) => {
             let epoch = client.router().configuration().epoch;
             Vec::from([
-                (String::from("Configuration"), alloc::format!("{epoch}")),
-                (String::from("Pending"), pluralize(client.pending_batch_count(), "operation")),
+                Field::new("Configuration", alloc::format!("{epoch}")),
+                Field::new("Pending", pluralize(client.pending_batch_count(), "operation")),
             ])
         }
     }

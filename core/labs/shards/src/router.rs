@@ -26,10 +26,7 @@ use alloc::rc::Rc;
 use shardlab_base::{Duration, NodeId, Rng, Time};
 use shardlab_raft::host::GroupId;
 use shardlab_runtime::client::workload::Workload;
-use shardlab_runtime::client::{
-    self, Booted, ClientCommand, ClientTimer, InFlightOp, Op, OpKind, Outcome, ResponseAction,
-    Router, ScanCursor, ScanRows, ValueCache,
-};
+use shardlab_runtime::client::{self, Booted, ClientCommand, ClientTimer, InFlightOp, Op, OpKind, Outcome, ResponseAction, Router, ScanCursor, ScanRows, ValueCache, OpResponse};
 use shardlab_storage::Key;
 
 /// The runtime's client settings, together with those of this router.
@@ -489,15 +486,15 @@ impl Router for ShardRouter {
         message: Message,
         in_flight: &mut BTreeMap<u32, InFlightOp<Self>>,
         ctx: &mut ProcessContext<'_>,
-    ) -> Option<(u32, ResponseAction<[Outcome; 1]>)> {
+    ) -> Option<OpResponse<[Outcome; 1]>> {
         match message {
             Message::Response { op, outcome: Outcome::Rows(rows) } => {
                 let pending = &mut in_flight.get_mut(&op)?.route_state;
-                Some((op, self.on_scan_response(pending, &rows, from)?))
+                Some(OpResponse::new(op, self.on_scan_response(pending, &rows, from)?))
             }
             Message::Response { op, outcome } => {
                 self.on_response(&in_flight.get(&op)?.route_state.request.operation.key, from);
-                Some((op, ResponseAction::Complete([outcome])))
+                Some(OpResponse::new(op, ResponseAction::Complete([outcome])))
             }
             Message::NotLeader { op, group, leader } => {
                 let pending = &mut in_flight.get_mut(&op)?.route_state;
@@ -506,7 +503,7 @@ impl Router for ShardRouter {
                     return None;
                 }
                 let delay = self.on_not_leader(pending, group, leader, ctx.now);
-                Some((op, ResponseAction::Redirect(delay)))
+                Some(OpResponse::new(op, ResponseAction::Redirect(delay)))
             }
             Message::NotServed { op, epoch, hint } => {
                 let pending = &mut in_flight.get_mut(&op)?.route_state;
@@ -514,7 +511,7 @@ impl Router for ShardRouter {
                 self.refresh_config(ctx);
                 let has_alternative = self.follow_hint(pending, Rejection { epoch, hint }, ctx.now);
                 pending.redirects += u32::from(has_alternative);
-                Some((op, ResponseAction::Redirect(pending.retry_delay(has_alternative))))
+                Some(OpResponse::new(op, ResponseAction::Redirect(pending.retry_delay(has_alternative))))
             }
             Message::Sharding(ShardingMessage::Configurations(list)) => {
                 if let Some(latest) = list.last()

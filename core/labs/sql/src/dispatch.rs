@@ -17,7 +17,7 @@ use alloc::vec;
 use alloc::vec::Vec;
 use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::{Duration, NodeId};
-use shardlab_runtime::lab::ClusterView;
+use shardlab_runtime::lab::{ClusterView, AddressedCommand};
 use shardlab_runtime::lab::hooks::{CommandHooks, ReferencedNodes};
 use shardlab_runtime::lab::setup::CommonConfig;
 use shardlab_sharding::admin::{self, ShardAdminCommand};
@@ -88,7 +88,7 @@ impl CommandHooks for Spec {
     fn parse_command(
         keyword: &str,
         reader: &mut Reader<'_, '_>,
-    ) -> ParseResult<(Vec<String>, Command)> {
+    ) -> ParseResult<AddressedCommand<Command>> {
         let command = match keyword {
             "run" => Command::Run(command::parse_command(reader)?),
             "workload" => Command::Workload(TrafficSpec::parse(reader)?.map(Rc::new)),
@@ -97,8 +97,8 @@ impl CommandHooks for Spec {
             }
             _ => Command::Admin(admin::parse(keyword, reader)?),
         };
-        // An empty target list means all nodes, among which `command_request` selects.
-        Ok((Vec::new(), command))
+        // The command is offered to all nodes, among which `command_request` selects.
+        Ok(AddressedCommand::untargeted(command))
     }
 
     fn unsupported_command(&self, command: &Command) -> Option<String> {

@@ -25,6 +25,7 @@ use shardlab_sql::metadata::MetadataRequest;
 use shardlab_sql::shard::{ShardRequest, ShardResponse};
 use shardlab_sql::txn::Outcome;
 use shardlab_workload::TrafficEvent;
+use shardlab_runtime::lab::Trigger;
 
 const MAX_SQL_CHARS: usize = 90;
 
@@ -340,11 +341,11 @@ pub fn event(event: &SqlEvent, nodes: &NodeTable) -> EventDescription {
 
 /// The keyword by which a scenario's `when` statement reacts to this event, and the node concerned.
 #[must_use]
-pub fn trigger(event: &SqlEvent, node: NodeId) -> Option<(&'static str, NodeId)> {
+pub fn trigger(event: &SqlEvent, node: NodeId) -> Option<Trigger> {
     match event {
         SqlEvent::Sharding(event) => sharding::trigger(event, node),
         SqlEvent::Resharding { progress, .. } => {
-            (progress.phase == ReshardPhase::CutOver).then_some(("cut-over", node))
+            (progress.phase == ReshardPhase::CutOver).then_some(Trigger::new("cut-over", node))
         }
         SqlEvent::Started { .. }
         | SqlEvent::Workload(_)
@@ -357,14 +358,14 @@ pub fn trigger(event: &SqlEvent, node: NodeId) -> Option<(&'static str, NodeId)>
         | SqlEvent::CommandReceived { .. }
         | SqlEvent::CommandDeferred(_)
         | SqlEvent::PartError(_) => None,
-        SqlEvent::Part(_, payload) => is_trigger(payload.kind()).then(|| (payload.kind(), node)),
+        SqlEvent::Part(_, payload) => is_trigger(payload.kind()).then(|| Trigger::new(payload.kind(), node)),
         SqlEvent::Completed(outcome) => match outcome.result {
             StatementResult::Done(_) | StatementResult::Partial { .. } => {
-                Some(("statement-completed", node))
+                Some(Trigger::new("statement-completed", node))
             }
             StatementResult::Error(_) => None,
             StatementResult::TimedOut(_) | StatementResult::Unknown(_) => {
-                Some(("statement-timed-out", node))
+                Some(Trigger::new("statement-timed-out", node))
             }
         },
     }

@@ -16,7 +16,7 @@ use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::text::{KeywordDoc, ReferenceSection};
 use shardlab_base::{NodeId, Role};
 use shardlab_placement::Strategy;
-use shardlab_runtime::lab::ScenarioActivity;
+use shardlab_runtime::lab::{ScenarioActivity, ParsedCluster};
 use shardlab_runtime::lab::hooks::{ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks};
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoCommand, NoMode, Setup};
 use shardlab_runtime::lab::{Capabilities, ClusterView, LabInfo};
@@ -93,13 +93,14 @@ impl Setup for Spec {
 }
 
 impl ClusterSyntax for Spec {
-    fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
+    fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<ParsedCluster<Self>> {
         let mut spec = Self::parse(reader)?;
         while reader.accept(",") {
             spec.parse_option(reader)?;
         }
         // The strategy is unused: this lab places no keys.
-        Ok((spec, CommonConfig { nodes: 1, ..CommonConfig::new(Strategy::Directory) }))
+        let common = CommonConfig { nodes: 1, ..CommonConfig::new(Strategy::Directory) };
+Ok(ParsedCluster { spec, common })
     }
 
     /// Editor completions, given the words typed after `engine`, of which the first may be `name:`.

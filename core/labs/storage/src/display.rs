@@ -12,6 +12,7 @@ use shardlab_base::description::{EventDescription, TimelineLane, TimelineMarker}
 use shardlab_base::number::{Number, pluralize};
 use shardlab_base::{NodeId, NodeTable};
 use shardlab_storage::disk::{BackgroundEvent, StorageResponse};
+use shardlab_runtime::lab::Trigger;
 
 #[must_use]
 pub fn message(message: &Message, _: &NodeTable) -> String {
@@ -120,7 +121,7 @@ pub fn event(event: &EngineEvent, _: &NodeTable) -> EventDescription {
 
 /// The keyword by which a scenario's `when` statement reacts to the event, and the node concerned.
 #[must_use]
-pub fn trigger(event: &EngineEvent, node: NodeId) -> Option<(&'static str, NodeId)> {
+pub fn trigger(event: &EngineEvent, node: NodeId) -> Option<Trigger> {
     let EngineEvent::Background { event, .. } = event else { return None };
     let keyword = match event {
         BackgroundEvent::WritesStalled => "stalled",
@@ -131,7 +132,7 @@ pub fn trigger(event: &EngineEvent, node: NodeId) -> Option<(&'static str, NodeI
         | BackgroundEvent::CompactionStarted { .. }
         | BackgroundEvent::CheckpointStarted { .. } => return None,
     };
-    Some((keyword, node))
+    Some(Trigger { keyword, node })
 }
 
 /// Whether the timeline marks the event. `LabelledWithNode` labels the marker with the node's name.

@@ -15,7 +15,7 @@ use alloc::vec::Vec;
 use serde::Serialize;
 use shardlab_base::number::Number;
 use shardlab_base::{NodeTable, Time};
-use shardlab_runtime::lab::{LabView, MetricsCollector};
+use shardlab_runtime::lab::{LabView, MetricsCollector, Field};
 use shardlab_storage::disk::btree::page::PageKind;
 use shardlab_storage::disk::entry::ENTRY_HEADER_BYTES;
 use shardlab_storage::disk::files::{Block, BlockAddr, PAGE_FILE};
@@ -36,22 +36,21 @@ fn format_bytes(count: u64) -> String {
 
 /// Label-value pairs for the node inspector.
 #[must_use]
-pub fn state_fields(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
+pub fn state_fields(process: &Process, _: &NodeTable) -> Vec<Field> {
     let (workers, busy) = (process.worker_count(), process.busy_worker_count());
-    let line = |label: &str, value: String| (String::from(label), value);
     let mut rows = Vec::from([
-        line("Busy workers", format!("{busy} of {workers}")),
-        line("Disk usage", format_bytes(process.files().bytes())),
+        Field::new("Busy workers", format!("{busy} of {workers}")),
+        Field::new("Disk usage", format_bytes(process.files().bytes())),
     ]);
     match process.engine() {
         DiskEngine::Lsm(lsm) => {
-            rows.push(line("Memtable", format_bytes(lsm.memtable().bytes)));
+            rows.push(Field::new("Memtable", format_bytes(lsm.memtable().bytes)));
             let runs_by_level = &lsm.levels().runs_by_level;
-            rows.push(line("Levels", runs_by_level.len().to_string()));
+            rows.push(Field::new("Levels", runs_by_level.len().to_string()));
         }
         DiskEngine::Btree(tree) => {
-            rows.push(line("Pages", tree.page_count().to_string()));
-            rows.push(line("Dirty pages", tree.pool().dirty_pages.to_string()));
+            rows.push(Field::new("Pages", tree.page_count().to_string()));
+            rows.push(Field::new("Dirty pages", tree.pool().dirty_pages.to_string()));
         }
     }
     rows

@@ -24,7 +24,7 @@ use shardlab_base::text::{KeywordDoc, ReferenceSection};
 use shardlab_base::{Duration, NodeId, Role};
 use shardlab_placement::Strategy;
 use shardlab_raft::{self as raft, Membership, Role as RaftRole};
-use shardlab_runtime::lab::ClusterView;
+use shardlab_runtime::lab::{ClusterView, ParsedCluster, AddressedCommand};
 use shardlab_runtime::lab::hooks::{ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks};
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoMode, ScenarioActivity, Setup};
 use shardlab_runtime::lab::{Capabilities, LabInfo};
@@ -151,7 +151,7 @@ impl Setup for Spec {
 }
 
 impl ClusterSyntax for Spec {
-    fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
+    fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<ParsedCluster<Self>> {
         let mut spec = Self::default();
         while reader.peek().is_some() {
             spec.parse_option(reader)?;
@@ -167,7 +167,7 @@ impl ClusterSyntax for Spec {
         // `CommonConfig` requires a placement strategy, which this unsharded database ignores.
         let common =
             CommonConfig { nodes: spec.replicas, ..CommonConfig::new(Strategy::Directory) };
-        Ok((spec, common))
+        Ok(ParsedCluster { spec, common })
     }
 
     fn completions(preceding: &[&str]) -> Vec<KeywordDoc> {
@@ -209,11 +209,11 @@ impl CommandHooks for Spec {
     fn parse_command(
         keyword: &str,
         reader: &mut Reader<'_, '_>,
-    ) -> ParseResult<(Vec<String>, SessionCommand)> {
+    ) -> ParseResult<AddressedCommand<SessionCommand>> {
         let step = step::parse(keyword, reader)?;
-        // The empty list of target nodes offers the command to all; `command_request` picks the one
+        // The command is offered to all nodes, and `command_request` picks the one
         // that hosts the sessions. `set_session` fills in the session name.
-        Ok((Vec::new(), SessionCommand { session: Arc::default(), step }))
+        Ok(AddressedCommand::untargeted(SessionCommand { session: Arc::default(), step }))
     }
 
     fn session(command: &SessionCommand) -> Option<&str> {

@@ -18,6 +18,7 @@ use shardlab_base::number::pluralize;
 use shardlab_base::{NodeId, NodeTable};
 use shardlab_isolation::Assignment;
 use shardlab_raft as raft;
+use shardlab_runtime::lab::Trigger;
 
 /// Larger write sets are shown as a row count.
 const MAX_LISTED_WRITES: usize = 8;
@@ -283,10 +284,10 @@ pub fn event(event: &DatabaseEvent, nodes: &NodeTable) -> EventDescription {
 
 /// The keyword by which a scenario's `when` statement can react to this event, and its node.
 #[must_use]
-pub fn trigger(event: &DatabaseEvent, node: NodeId) -> Option<(&'static str, NodeId)> {
+pub fn trigger(event: &DatabaseEvent, node: NodeId) -> Option<Trigger> {
     match event {
         DatabaseEvent::Raft(event) => {
-            raft::display::event_keyword(event).map(|keyword| (keyword, node))
+            raft::display::event_keyword(event).map(|keyword| Trigger { keyword, node })
         }
         DatabaseEvent::Opened(_)
         | DatabaseEvent::WorkloadCommitted(_)
@@ -296,7 +297,7 @@ pub fn trigger(event: &DatabaseEvent, node: NodeId) -> Option<(&'static str, Nod
         | DatabaseEvent::Wounded(_)
         | DatabaseEvent::CommitRecovered(..) => None,
         DatabaseEvent::StepExecuted(outcome) => match event_kind(outcome) {
-            kind @ ("blocked" | "committed" | "aborted") => Some((kind, node)),
+            kind @ ("blocked" | "committed" | "aborted") => Some(Trigger::new(kind, node)),
             _ => None,
         },
     }

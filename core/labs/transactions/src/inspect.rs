@@ -22,7 +22,7 @@ use serde::Serialize;
 use shardlab_base::{NodeId, NodeTable, Time};
 use shardlab_check::isolation::weakest;
 pub use shardlab_raft::Role;
-use shardlab_runtime::lab::{ClusterView, LabView};
+use shardlab_runtime::lab::{ClusterView, LabView, Field};
 
 fn format_rows<'r>(rows: impl Iterator<Item = (&'r Arc<str>, i64)>) -> String {
     let rows: Vec<String> = rows.map(|(name, value)| format!("{name} = {value}")).collect();
@@ -31,39 +31,39 @@ fn format_rows<'r>(rows: impl Iterator<Item = (&'r Arc<str>, i64)>) -> String {
 
 /// A node's state as label-value pairs.
 #[must_use]
-pub fn describe_state(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
+pub fn describe_state(process: &Process, _: &NodeTable) -> Vec<Field> {
     let mut lines = Vec::new();
     let database = match process {
         Process::Database(database) => &**database,
         Process::Replica(replica) => {
             let raft = replica.raft();
             let role = format!("{}, term {}", raft.role().name(), raft.term().0);
-            lines.push((String::from("Role"), role));
+            lines.push(Field::new("Role", role));
             // Only the leader runs a database with sessions; other replicas hold just the rows.
             let Some(database) = replica.database() else {
                 let rows = replica.table().rows.iter().map(|(name, value)| (name, *value));
-                lines.push((String::from("Committed"), format_rows(rows)));
+                lines.push(Field::new("Committed", format_rows(rows)));
                 return lines;
             };
             database
         }
         Process::SessionClients(clients) => {
             let waiting = clients.pending_steps().to_string();
-            return Vec::from([(String::from("Unacknowledged steps"), waiting)]);
+            return Vec::from([Field::new("Unacknowledged steps", waiting)]);
         }
         Process::Clients(clients) => {
             let waiting = clients.waiting_count().to_string();
-            return Vec::from([(String::from("Clients awaiting a response"), waiting)]);
+            return Vec::from([Field::new("Clients awaiting a response", waiting)]);
         }
     };
-    lines.push((String::from("Committed"), format_rows(database.committed_rows())));
+    lines.push(Field::new("Committed", format_rows(database.committed_rows())));
     for SessionStatus { name, is_in_transaction, blocked_step } in database.sessions() {
         let activity = match blocked_step {
             Some(step) => format!("blocked at \"{}\"", step.text()),
             None if is_in_transaction => String::from("idle in transaction"),
             None => String::from("idle"),
         };
-        lines.push((String::from(name), activity));
+        lines.push(Field::new(name, activity));
     }
     lines
 }

@@ -16,7 +16,7 @@
 //! workload. The terms are defined in [`super`].
 
 use super::router::{
-    Booted, ClientCommand, ClientTimer, Config, MessageOf, ResponseAction, Router, RouterContext,
+    Booted, ClientCommand, ClientTimer, Config, MessageOf, OpResponse, ResponseAction, Router, RouterContext,
 };
 use super::workload::{ClientSlot, Workload, WritePattern};
 use super::{ClientEvent, Invocation, NodeEvent, Op, OpKind, OpOrigin, Outcome, Reply};
@@ -287,7 +287,7 @@ impl<R: Router> Client<R> {
         message: MessageOf<R>,
         ctx: &mut RouterContext<'_, R>,
     ) {
-        let Some((op_id, action)) =
+        let Some(OpResponse { op_id, action }) =
             self.router.handle_message(from, message, &mut self.in_flight, ctx)
         else {
             return;

@@ -43,7 +43,7 @@ pub enum ClientCommand<R: Router> {
     Other,
 }
 
-/// The next step for an operation after a response.
+/// The next step for an operation after a response. `A` is [`Router::Outcomes`].
 #[derive(Clone, Debug)]
 pub enum ResponseAction<A> {
     /// Ends the operation with these outcomes.
@@ -54,6 +54,20 @@ pub enum ResponseAction<A> {
     RetryAfter(Duration),
     /// Sends the next phase of the operation.
     Continue,
+}
+
+/// A router's interpretation of a response: the operation that it answers, and what to do next.
+#[derive(Clone, Debug)]
+pub struct OpResponse<A> {
+    pub op_id: u32,
+    pub action: ResponseAction<A>,
+}
+
+impl<A> OpResponse<A> {
+    #[must_use]
+    pub fn new(op_id: u32, action: ResponseAction<A>) -> Self {
+        Self { op_id, action }
+    }
 }
 
 /// The router of a client that has just started.
@@ -148,14 +162,15 @@ pub trait Router: Clone + Debug + Sized {
         ctx: &mut RouterContext<'_, Self>,
     );
 
-    /// Returns the ID of the affected operation, if any, and its next step.
+    /// Interprets a message. Returns `None` if the client has nothing to do, as after a late
+    /// response to an operation that has already ended.
     fn handle_message(
         &mut self,
         from: NodeId,
         message: MessageOf<Self>,
         in_flight: &mut BTreeMap<u32, InFlightOp<Self>>,
         ctx: &mut RouterContext<'_, Self>,
-    ) -> Option<(u32, ResponseAction<Self::Outcomes>)>;
+    ) -> Option<OpResponse<Self::Outcomes>>;
 
     /// Called after a timeout, before the operation is resent.
     fn before_retry(&mut self, operation: &mut InFlightOp<Self>, ctx: &mut RouterContext<'_, Self>);

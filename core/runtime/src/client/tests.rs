@@ -9,7 +9,7 @@
 //!
 //! A *batch* is the operations of one request. Its messages and timers use the first one's ID.
 
-use super::router::{Booted, ClientCommand, ClientTimer, Config, ResponseAction, Router, Timeouts};
+use super::router::{Booted, ClientCommand, ClientTimer, Config, ResponseAction, Router, Timeouts, OpResponse};
 use super::{Client, ClientEvent, InFlightOp, NodeEvent, Op, OpKind, Outcome, Reply};
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -161,20 +161,20 @@ impl<const SERIAL: bool> Router for TestRouter<SERIAL> {
         message: Message,
         in_flight: &mut BTreeMap<u32, InFlightOp<Self>>,
         _: &mut Context<'_, Process<SERIAL>>,
-    ) -> Option<(u32, ResponseAction<Vec<Outcome>>)> {
+    ) -> Option<OpResponse<Vec<Outcome>>> {
         Some(match message {
             Message::Request(_) => return None,
             Message::Absent(op) => {
                 let count = in_flight.get(&op)?.ops.len();
-                (op, ResponseAction::Complete(alloc::vec![Outcome::Absent; count]))
+                OpResponse::new(op, ResponseAction::Complete(alloc::vec![Outcome::Absent; count]))
             }
             Message::Redirect { op, immediate } => {
                 in_flight.get(&op)?;
-                (op, ResponseAction::Redirect((!immediate).then_some(BACKOFF)))
+                OpResponse::new(op, ResponseAction::Redirect((!immediate).then_some(BACKOFF)))
             }
             Message::Failed(op) => {
                 in_flight.get(&op)?;
-                (op, ResponseAction::RetryAfter(BACKOFF))
+                OpResponse::new(op, ResponseAction::RetryAfter(BACKOFF))
             }
         })
     }

@@ -38,8 +38,15 @@ pub trait AnalysisHooks<L: Lab> {
     /// when the result is complete.
     fn precompute_request(&self, process: &mut L, request: &L::Request, budget: &mut u64) -> bool;
 
-    /// The progress of `precompute_request`, as (work done, total work); `None` between requests.
-    fn precompute_progress(&self, process: &L) -> Option<(usize, usize)>;
+    /// The progress of `precompute_request`; `None` between requests.
+    fn precompute_progress(&self, process: &L) -> Option<RequestProgress>;
+}
+
+/// How far a node has come with a request that places its keys again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct RequestProgress {
+    pub placed_keys: usize,
+    pub total_keys: usize,
 }
 
 /// Work that one lab must finish before a run starts, together with its results so far.

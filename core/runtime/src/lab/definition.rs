@@ -18,6 +18,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt::Debug;
 use core::hash::Hash;
+use serde::{Serialize, Serializer};
 use shardlab_base::description::{EventDescription, TimelineMarker};
 use shardlab_base::machine::Machine;
 use shardlab_base::text::{CommandDoc, InvariantDoc, KeywordDoc, MetricDoc};
@@ -77,11 +78,41 @@ pub struct Formatters<L: Lab> {
     pub marker: fn(&L::Event) -> TimelineMarker,
 }
 
-/// A label and its value.
-pub type Field = (String, String);
+/// One row of a node's state in the inspector, such as `Role` with the value `leader`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Field {
+    pub label: String,
+    pub value: String,
+}
 
-/// A `when` keyword and the node that it refers to.
-pub type Trigger = (&'static str, NodeId);
+impl Field {
+    #[must_use]
+    pub fn new(label: impl Into<String>, value: String) -> Self {
+        Self { label: label.into(), value }
+    }
+}
+
+/// JavaScript receives a field as the array `[label, value]`.
+impl Serialize for Field {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        (&self.label, &self.value).serialize(serializer)
+    }
+}
+
+/// An event as a `when` statement names it, such as `n4 joined`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Trigger {
+    pub keyword: &'static str,
+    /// The node that the event is about, which need not be the one that reported it.
+    pub node: NodeId,
+}
+
+impl Trigger {
+    #[must_use]
+    pub fn new(keyword: &'static str, node: NodeId) -> Self {
+        Self { keyword, node }
+    }
+}
 
 /// Observes the events of one cluster and records invariant violations.
 pub trait Monitor<L: Lab>: Clone + Debug + Default {

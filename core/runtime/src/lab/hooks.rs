@@ -40,6 +40,15 @@ impl<'c> ReferencedNodes<'c> {
     }
 }
 
+/// The contents of a cluster statement after its keyword and name.
+#[derive(Clone, Debug)]
+pub struct ParsedCluster<S> {
+    /// The lab's own options.
+    pub spec: S,
+    /// The options that all labs share.
+    pub common: CommonConfig,
+}
+
 /// Parses, validates and documents the cluster statement and operation modes.
 pub trait ClusterSyntax: Setup {
     /// Whether a statement that starts with `keyword` declares a cluster of this lab.
@@ -47,9 +56,8 @@ pub trait ClusterSyntax: Setup {
         Self::Process::INFO.cluster_keywords.iter().any(|(known, _)| *known == keyword)
     }
 
-    /// Parses the cluster statement after its keyword and name, into the lab's own options and
-    /// those that all labs share.
-    fn parse(keyword: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)>;
+    /// Parses the cluster statement after its keyword and name.
+    fn parse(keyword: &str, reader: &mut Reader<'_, '_>) -> ParseResult<ParsedCluster<Self>>;
 
     /// Parses one of `KeyValueInfo::operation_modes`.
     fn parse_mode(reader: &mut Reader<'_, '_>) -> ParseResult<Self::Mode> {
@@ -113,13 +121,29 @@ pub enum CommandKind {
     },
 }
 
+/// One of a lab's own commands, with the nodes that it addresses.
+#[derive(Clone, Debug)]
+pub struct AddressedCommand<C> {
+    /// The names of nodes or node sets. Their meaning depends on the [`CommandKind`].
+    pub targets: Vec<String>,
+    pub command: C,
+}
+
+impl<C> AddressedCommand<C> {
+    /// A command that names no targets. As a request, it is offered to every node of the cluster.
+    #[must_use]
+    pub fn untargeted(command: C) -> Self {
+        Self { targets: Vec::new(), command }
+    }
+}
+
 /// Parses, analyzes and dispatches a lab's own scenario commands.
 pub trait CommandHooks: Setup {
-    /// Parses a command after its keyword. Also returns its target nodes; empty means all nodes.
+    /// Parses a command after its keyword.
     fn parse_command(
         keyword: &str,
         reader: &mut Reader<'_, '_>,
-    ) -> ParseResult<(Vec<String>, Self::Command)> {
+    ) -> ParseResult<AddressedCommand<Self::Command>> {
         reader.fail(alloc::format!("unknown command `{keyword}`"))
     }
 

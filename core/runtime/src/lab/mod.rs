@@ -40,7 +40,7 @@ pub mod shared_keywords;
 pub mod strategy;
 
 pub use admin::{AdminCommand, CommandGoal};
-pub use analysis::{AnalysisHooks, Precomputation};
+pub use analysis::{AnalysisHooks, Precomputation, RequestProgress};
 pub use cluster_view::{ClusterView, LabView};
 pub use declarations::{DeclarationInfo, Declarations};
 pub use definition::{
@@ -49,7 +49,7 @@ pub use definition::{
 pub use erased::*;
 pub use explanation::{ExplanationStep, TraceView};
 pub use hooks::{
-    ClusterSyntax, CommandHooks, CommandKind, DriftRange, InspectionHooks, MetricHooks,
+    AddressedCommand, ParsedCluster, ClusterSyntax, CommandHooks, CommandKind, DriftRange, InspectionHooks, MetricHooks,
     ReferencedNodes,
 };
 pub use invariants::{

@@ -8,7 +8,7 @@
 //! The terms are defined in the crate root and in [`super`].
 
 use super::{
-    ClusterSyntax, CommandHooks, CommonConfig, DeclarationInfo, Invariant, InvariantRef, Lab,
+    ClusterSyntax, CommandHooks, AddressedCommand, ParsedCluster, DeclarationInfo, Invariant, InvariantRef, Lab,
     LabCommand, LabInfo, LabMetrics, MetricsCollector, OperationMode, Precomputation, Spec,
 };
 use crate::client;
@@ -48,7 +48,7 @@ pub(crate) struct ParsedCommand {
 /// monomorphized in that crate.
 pub struct Registration {
     pub(crate) info: &'static LabInfo,
-    pub(crate) parse_cluster: Parser<(Spec, CommonConfig)>,
+    pub(crate) parse_cluster: Parser<ParsedCluster<Spec>>,
     /// Editor completions after the given words of a cluster statement.
     pub(crate) completions: fn(&[&str]) -> Vec<KeywordDoc>,
     /// Whether a keyword starts one of this lab's cluster statements.
@@ -81,13 +81,15 @@ impl Registration {
         Self {
             info: L::INFO,
             parse_cluster: |keyword, reader| {
-                L::Spec::parse(keyword, reader).map(|(spec, common)| (Spec::new::<L>(spec), common))
+                let ParsedCluster { spec, common } = L::Spec::parse(keyword, reader)?;
+Ok(ParsedCluster { spec: Spec::new::<L>(spec), common })
             },
             completions: L::Spec::completions,
             declares_cluster: L::Spec::declares_cluster,
             parse_command: |keyword, reader| {
-                let (target_nodes, command) = L::Spec::parse_command(keyword, reader)?;
-                Ok(ParsedCommand { keyword, target_nodes, command: LabCommand::new::<L>(command) })
+                let AddressedCommand { targets, command } = L::Spec::parse_command(keyword, reader)?;
+                let command = LabCommand::new::<L>(command);
+Ok(ParsedCommand { keyword, target_nodes: targets, command })
             },
             parse_mode: |reader| L::Spec::parse_mode(reader).map(OperationMode::new::<L>),
             reference_sections: L::Spec::reference_sections,

@@ -10,6 +10,7 @@
 //! are equal. The mean is always exact.
 
 use alloc::vec::Vec;
+use serde::{Serialize, Serializer};
 use shardlab_base::Duration;
 
 /// A distribution of durations. Those below 64 µs have a bucket each, and so are exact.
@@ -20,6 +21,20 @@ pub struct Histogram {
     total: u64,
     sum_micros: u64,
     max_micros: u64,
+}
+
+/// One step of a cumulative distribution function: `count` samples are at most `latency`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct CdfPoint {
+    pub latency: Duration,
+    pub count: u64,
+}
+
+/// JavaScript receives a point as the array `[latency, count]`.
+impl Serialize for CdfPoint {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        (self.latency, self.count).serialize(serializer)
+    }
 }
 
 const SUB_BUCKET_BITS: u32 = 5;
@@ -65,7 +80,9 @@ impl Histogram {
     /// Adds all samples of `other`.
     pub fn merge(&mut self, other: &Self) {
         self.counts.resize(self.counts.len().max(other.counts.len()), 0);
-        self.counts.iter_mut().zip(&other.counts).for_each(|(count, more)| *count += more);
+        for (count, other_count) in self.counts.iter_mut().zip(&other.counts) {
+*count += other_count;
+}
         self.total += other.total;
         self.sum_micros += other.sum_micros;
         self.max_micros = self.max_micros.max(other.max_micros);
@@ -89,14 +106,14 @@ impl Histogram {
         Duration(self.sum_micros.checked_div(self.total).unwrap_or(0))
     }
 
-    /// The points of the cumulative distribution: the upper bound of each non-empty bucket, with
-    /// the number of samples up to that bound.
-    pub fn cumulative_counts(&self) -> impl Iterator<Item = (Duration, u64)> {
+    /// The cumulative distribution, with a point at the upper bound of each non-empty bucket.
+    pub fn cumulative_counts(&self) -> impl Iterator<Item = CdfPoint> {
         let mut cumulative = 0;
         let buckets = self.counts.iter().enumerate().filter(|(_, count)| **count > 0);
         buckets.map(move |(index, count)| {
             cumulative += u64::from(*count);
-            (Duration(bucket_upper_bound(index).min(self.max_micros)), cumulative)
+            let latency = Duration(bucket_upper_bound(index).min(self.max_micros));
+CdfPoint { latency, count: cumulative }
         })
     }
 
@@ -104,14 +121,8 @@ impl Histogram {
     #[must_use]
     pub fn quantile(&self, per_mille: u64) -> Duration {
         let rank = (self.total * per_mille).div_ceil(1_000).max(1);
-        let mut cumulative = 0;
-        for (index, count) in self.counts.iter().enumerate() {
-            cumulative += u64::from(*count);
-            if cumulative >= rank {
-                return Duration(bucket_upper_bound(index).min(self.max_micros));
-            }
-        }
-        Duration::ZERO
+let point = self.cumulative_counts().find(|point| point.count >= rank);
+point.map_or(Duration::ZERO, |point| point.latency)
     }
 }
 

@@ -4,7 +4,7 @@
 //! number of clusters, and the lab parses the options.
 
 use super::ast::{ClusterSpec, Scenario};
-use crate::lab::LabInfo;
+use crate::lab::{LabInfo, ParsedCluster};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -38,13 +38,9 @@ pub(super) fn parse_cluster(
         };
         return reader.fail(message);
     }
-    // `lab_spec` holds the lab-specific options, and `common` those that all labs share.
-    // `check_shared_limits` enforces limits that span the lab's clusters.
-    let (lab_spec, common) = (lab.parse_cluster)(keyword, reader)?;
-    lab_spec.check_shared_limits(
-        reader,
-        &Vec::from_iter(existing_clusters().map(|other| &other.lab_spec)),
-    )?;
+    let ParsedCluster { spec: lab_spec, common } = (lab.parse_cluster)(keyword, reader)?;
+    let other_specs = Vec::from_iter(existing_clusters().map(|other| &other.lab_spec));
+    lab_spec.check_shared_limits(reader, &other_specs)?;
     scenario.add_cluster(ClusterSpec { name, lab_spec, common });
     Ok(())
 }

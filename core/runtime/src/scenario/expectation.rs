@@ -66,12 +66,12 @@ fn parse_assertion(labs: Registry, reader: &mut Reader<'_, '_>) -> ParseResult<A
     let Some(first) = reader.next_token() else {
         return reader.expected_next("an invariant or a comparison, such as `lost = 0`");
     };
-    let (word, subject) = split_keyword_and_subject(first.raw);
+    let Term { word, subject } = Term::split(first.raw);
     let word = aliases::resolve(aliases::INVARIANTS, word);
     // A keyword that names both an invariant and a metric means the metric if it is compared.
     let has_comparison = reader.peek().is_some_and(|token| token.raw != "within");
     if find_invariant(labs, word).is_some() && !has_comparison {
-        return Ok(Assertion::Invariant(String::from(word), subject));
+        return Ok(Assertion::Invariant(String::from(word), subject.map(String::from)));
     }
     let metric = parse_metric(labs, reader, first)?;
     let comparison = parse_comparison(labs, reader, &metric.keyword)?;
@@ -200,10 +200,10 @@ pub(super) fn parse_metric(
     reader: &mut Reader<'_, '_>,
     token: Token<'_>,
 ) -> ParseResult<MetricName> {
-    let (word, mut subject) = split_keyword_and_subject(token.raw);
+    let Term { word, mut subject } = Term::split(token.raw);
     let mut name = String::from(word);
     while let Some(next) = reader.peek() {
-        let (word, next_subject) = split_keyword_and_subject(next.raw);
+        let Term { word, subject: next_subject } = Term::split(next.raw);
         let word = if word == "p99.9" { "p999" } else { word };
         let extended_name = format!("{name}-{word}");
         if !is_metric(labs, &extended_name) && !is_metric_prefix(labs, &extended_name) {
@@ -215,7 +215,7 @@ pub(super) fn parse_metric(
     }
     if is_metric(labs, &name) {
         let word = String::from(aliases::resolve(aliases::METRICS, &name));
-        return Ok(MetricName { keyword: word, subject });
+        return Ok(MetricName { keyword: word, subject: subject.map(String::from) });
     }
     if find_invariant(labs, aliases::resolve(aliases::INVARIANTS, &name)).is_some() {
         return reader.fail(format!(
@@ -232,7 +232,7 @@ pub(super) fn parse_metric(
 
 /// Every word that names a metric, including legacy aliases.
 fn metric_names(labs: Registry) -> impl Iterator<Item = &'static str> {
-    let legacy_names = aliases::METRICS.iter().map(|(alias, _)| *alias);
+    let legacy_names = aliases::METRICS.iter().map(|alias| alias.spelling);
     metrics(labs).map(|metric| metric.keyword).chain(legacy_names)
 }
 
@@ -246,10 +246,17 @@ fn is_metric_prefix(labs: Registry, prefix: &str) -> bool {
         .any(|name| name.strip_prefix(prefix).is_some_and(|rest| rest.starts_with('-')))
 }
 
-/// Splits `moved(b)` into keyword and subject.
-fn split_keyword_and_subject(raw: &str) -> (&str, Option<String>) {
-    match raw.strip_suffix(')').and_then(|raw| raw.split_once('(')) {
-        Some((word, subject)) => (word, Some(String::from(subject))),
-        None => (raw, None),
+/// A word with an optional subject in parentheses, such as `moved(b)`.
+struct Term<'t> {
+    word: &'t str,
+    subject: Option<&'t str>,
+}
+
+impl<'t> Term<'t> {
+    fn split(raw: &'t str) -> Self {
+        match raw.strip_suffix(')').and_then(|raw| raw.split_once('(')) {
+            Some((word, subject)) => Self { word, subject: Some(subject) },
+            None => Self { word: raw, subject: None },
+        }
     }
 }

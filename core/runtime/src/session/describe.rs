@@ -7,7 +7,7 @@
 
 use super::view_model::{EventCategory, EventView, TimelineLane};
 use crate::client::display;
-use crate::lab::{Process, ScriptEvent, TraceEvent};
+use crate::lab::{Process, ScriptEvent, TraceEvent, Trigger};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -23,21 +23,11 @@ use shardlab_sim::{
 /// The `slowdown_percent` of a link or node that runs at normal speed.
 pub(super) const NORMAL_SPEED_PERCENT: u32 = 100;
 
-/// An event as a `when` statement names it, such as `n1 crashed`.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct TriggerEvent {
-    pub(super) keyword: &'static str,
-    pub(super) node: NodeId,
-}
-
 /// Returns `None` if no `when` statement can match the event.
-pub(super) fn trigger(event: &Event<Process>) -> Option<TriggerEvent> {
-    let of_this_node = |keyword: &'static str| Some(TriggerEvent { keyword, node: event.node });
+pub(super) fn trigger(event: &Event<Process>) -> Option<Trigger> {
+    let of_this_node = |keyword: &'static str| Some(Trigger { keyword, node: event.node });
     match &event.kind {
-        SimEventKind::Traced(traced) => {
-            let (keyword, node) = traced.trigger(event.node)?;
-            Some(TriggerEvent { keyword, node })
-        }
+        SimEventKind::Traced(traced) => traced.trigger(event.node),
         SimEventKind::Fault(Fault::Crashed) => of_this_node("crashed"),
         SimEventKind::Fault(Fault::Halted) => of_this_node("halted"),
         SimEventKind::Fault(Fault::Started) => of_this_node("started"),

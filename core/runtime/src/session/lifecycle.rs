@@ -154,7 +154,7 @@ impl Session {
         let preparation =
             self.timeline.frontier().prepare_progress().or_else(|| self.view.prepare_progress());
         let (done, total) = match preparation {
-            Some((placed_keys, total_keys)) => (placed_keys as u64, total_keys as u64),
+            Some(request) => (request.placed_keys as u64, request.total_keys as u64),
             None => (self.frontier_time().min(target).0, target.0),
         };
         Some(Progress {

@@ -23,9 +23,7 @@ use super::execute::execute;
 use super::expectations::ExpectationChecker;
 use super::script::{PendingTrigger, ScheduledStatement, Script};
 use crate::lab::metrics::RunMetrics;
-use crate::lab::{
-    ClusterMonitor, ClusterState, CommandKind, Process, Request, ScriptEvent, TraceEvent,
-};
+use crate::lab::{ClusterMonitor, ClusterState, CommandKind, Process, Request, ScriptEvent, TraceEvent, RequestProgress};
 use crate::scenario::Command;
 use alloc::collections::VecDeque;
 use alloc::format;
@@ -456,7 +454,7 @@ impl Run {
 
     /// For the request being prepared, the number of keys placed so far and the total to place.
     #[must_use]
-    pub fn prepare_progress(&self) -> Option<(usize, usize)> {
+    pub fn prepare_progress(&self) -> Option<RequestProgress> {
         let (node, _) = self.deferred_requests.front()?;
         self.world.machine(*node)?.precompute_progress()
     }

@@ -12,7 +12,7 @@ use super::view_model::{
     MessagePathView, NetworkPartitionView, NodeSnapshot, RingKeyView, RingPointView, Role,
     Snapshot,
 };
-use crate::lab::{PlacementView, Process};
+use crate::lab::{PlacementView, Process, Field};
 use crate::metric::ledger::KeyHolders;
 use crate::scenario::ClusterSpec;
 use alloc::collections::BTreeMap;
@@ -202,7 +202,7 @@ fn utilization(busy_time: Duration, now: Time) -> u32 {
 }
 
 /// The machine's state as `(label, value)`, or its disk contents if it is down.
-fn node_state_fields(run: &Run, node: NodeId) -> Vec<(String, String)> {
+fn node_state_fields(run: &Run, node: NodeId) -> Vec<Field> {
     if let Some(machine) = run.world.machine(node) {
         return machine.state_fields(&run.nodes);
     }
@@ -210,9 +210,9 @@ fn node_state_fields(run: &Run, node: NodeId) -> Vec<(String, String)> {
     let on_disk = run.world.config(node).and_then(|config| config.describe_disk(durable));
     let used = run.world.disk(node).capacity.map(|size| {
         let used = Process::disk_bytes(durable);
-        (String::from("Disk usage"), format!("{used} B of {size} B"))
+        Field::new("Disk usage", format!("{used} B of {size} B"))
     });
-    on_disk.map(|text| (String::from("On disk"), text)).into_iter().chain(used).collect()
+    on_disk.map(|text| Field::new("On disk", text)).into_iter().chain(used).collect()
 }
 
 /// The next `MAX_LISTED_MESSAGES` messages to arrive, in order of arrival.

@@ -4,7 +4,8 @@
 //! sizes. The [crate root](crate) and the [`session`](crate::session) module define *frontier*,
 //! *lane*, *verdict* and `seq`.
 
-pub use crate::lab::{MemberStatus, StreamView};
+pub use crate::lab::{Field, MemberStatus, StreamView};
+pub use crate::metric::histogram::CdfPoint;
 use alloc::string::String;
 use alloc::vec::Vec;
 use serde::Serialize;
@@ -107,8 +108,8 @@ pub struct NodeSnapshot {
     pub has_slow_links: bool,
     /// Short status badges, such as `2 hints`.
     pub badges: Vec<String>,
-    /// Internal state as `(label, value)`.
-    pub state: Vec<(String, String)>,
+    /// Internal state, for the inspector.
+    pub state: Vec<Field>,
 }
 
 pub use shardlab_sim::PowerState;
@@ -373,7 +374,7 @@ pub struct LatencyView {
     /// Operations pending past the timeout, plus those queued behind them.
     pub overdue: u64,
     /// Cumulative distribution: each latency, with the number of operations at or below it.
-    pub cdf: Vec<(Duration, u64)>,
+    pub cdf: Vec<CdfPoint>,
     /// The client's request timeout, but only if retries put p99 just above it. p99 then reflects
     /// that setting rather than the speed of the servers.
     pub timeout_dominating_p99: Option<Duration>,

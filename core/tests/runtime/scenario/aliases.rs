@@ -1,7 +1,7 @@
 //! Legacy keyword spellings parse to the same scenario as their canonical names.
 
 use shardlab::LABS;
-use shardlab::scenario::aliases::{self, AliasTable};
+use shardlab::scenario::aliases::{self, Alias, AliasTable};
 use shardlab::scenario::{Command, keywords, parse, vary};
 
 /// A dump of the parsed scenario without source text or positions.
@@ -31,7 +31,7 @@ fn aliases_parse_like_canonical_names() {
         (aliases::INVARIANTS, "expect $"),
         (aliases::METRICS, "expect $ = 0\nexpect $ = $"),
     ] {
-        for (alias, canonical) in table {
+        for Alias { spelling: alias, canonical } in table {
             assert_equivalent(&format!("raft 3 nodes\n{statement}"), alias, canonical);
         }
     }
@@ -41,7 +41,8 @@ fn aliases_parse_like_canonical_names() {
 fn metric_aliases_parse_as_separate_words() {
     // A hyphenated metric may also be written with spaces. `not-begun` is the exception, because
     // the `not` in `expect not begun` would negate the expectation.
-    for (alias, canonical) in aliases::METRICS.iter().filter(|(alias, _)| *alias != "not-begun") {
+    let metric_aliases = aliases::METRICS.iter().filter(|alias| alias.spelling != "not-begun");
+    for Alias { spelling: alias, canonical } in metric_aliases {
         assert_equivalent("raft 3 nodes\nexpect $ = 0", &alias.replace('-', " "), canonical);
     }
 }

@@ -60,8 +60,8 @@ fn leave_waits_for_crashed_node_unless_data_is_replicated() {
     let nodes = session.snapshot().nodes;
     let controller =
         nodes.iter().find(|node| node.name == "controller").expect("ring should have a controller");
-    let next_change = controller.state.iter().find(|(label, _)| label == "Queued tasks");
-    assert_eq!(next_change.map(|(_, value)| &**value), Some("n2 leaves (blocked by n2)"));
+    let next_change = controller.state.iter().find(|field| field.label == "Queued tasks");
+    assert_eq!(next_change.map(|field| &*field.value), Some("n2 leaves (blocked by n2)"));
     // With replication, other replicas supply the data.
     let replicated =
         text.replace("ring 3 nodes", "ring 4 nodes, 2 replicas").replace("at 8s restart n2\n", "");

@@ -303,7 +303,7 @@ fn crashed_replica_shows_disk_contents() {
     let mut session = run_to_end("end 3s\nraft 3 nodes\nat 1s c1: put x 1\nat 2s crash n1\n");
     session.seek(session.end());
     let state = session.snapshot().nodes.swap_remove(0).state;
-    let (_label, disk_summary) = &state[0];
+    let disk_summary = &state[0].value;
     assert!(disk_summary.ends_with(" entries") && !disk_summary.starts_with('0'), "{state:?}");
 }
 

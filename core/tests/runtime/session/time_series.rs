@@ -43,7 +43,7 @@ fn charts_agree_with_metrics() {
     let views = session.latencies();
     assert_eq!(views.len(), 2);
     for view in views {
-        let completed = view.cdf.last().map_or(0, |(_, count)| *count);
+        let completed = view.cdf.last().map_or(0, |point| point.count);
         let failed: u64 = view.failed.iter().map(|count| u64::from(*count)).sum();
         let name = &view.name;
         assert!(completed > 500);
@@ -51,8 +51,8 @@ fn charts_agree_with_metrics() {
             (completed + failed) as i64 * METRIC_SCALE,
             metric_value(format!("operations({name})"))
         );
-        let p99_point = view.cdf.iter().find(|(_, count)| *count * 1_000 >= completed * 990);
-        let p99 = p99_point.map(|(latency, _)| *latency);
+        let p99_point = view.cdf.iter().find(|point| point.count * 1_000 >= completed * 990);
+        let p99 = p99_point.map(|point| point.latency);
         // Duration metrics are in millionths of a second.
         assert_eq!(p99.map(|latency| latency.0 as i64), Some(metric_value(format!("p99({name})"))));
     }
@@ -146,7 +146,7 @@ traffic  c: 300/s, 50% get 50% put, 4 clients
     let cells = || loads[0].nodes.iter().flat_map(|(_, cells)| cells);
     let completed: u64 = cells().map(|cell| u64::from(cell.completed)).sum();
     let total_latency: u64 = cells().map(|cell| cell.total_latency.0).sum();
-    let cdf_total = session.latencies()[0].cdf.last().map_or(0, |(_, count)| *count);
+    let cdf_total = session.latencies()[0].cdf.last().map_or(0, |point| point.count);
     assert!(completed > 500);
     assert_eq!(completed, cdf_total);
     assert!(

@@ -36,7 +36,7 @@ use alloc::{format, vec};
 use serde::Serialize;
 use shardlab_base::NodeTable;
 use shardlab_base::number::pluralize;
-use shardlab_runtime::lab::LabView;
+use shardlab_runtime::lab::{LabView, Field};
 use shardlab_sharding::configuration::CONTROLLER;
 use shardlab_sharding::display::group_name;
 
@@ -129,26 +129,26 @@ fn describe_open_transaction(OpenTransaction { client, blockers }: &OpenTransact
 
 /// A node's state as label-value pairs.
 #[must_use]
-pub fn describe_state(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
+pub fn describe_state(process: &Process, _: &NodeTable) -> Vec<Field> {
     match process {
         Process::Gateway(gateway) => {
             let TaskCounts { statements, background } = gateway.task_counts();
             vec![
-                ("In flight".into(), pluralize(statements, "statement")),
-                ("Background".into(), pluralize(background, "task")),
+                Field::new("In flight", pluralize(statements, "statement")),
+                Field::new("Background", pluralize(background, "task")),
             ]
         }
         Process::Clients(clients) => {
-            vec![("Queued".into(), pluralize(clients.queued_statements(), "statement"))]
+            vec![Field::new("Queued", pluralize(clients.queued_statements(), "statement"))]
         }
         Process::Server(server) => describe_server(server),
     }
 }
 
 /// The pending requests, followed by a label and a line for each hosted replica.
-fn describe_server(server: &SqlServer) -> Vec<(String, String)> {
+fn describe_server(server: &SqlServer) -> Vec<Field> {
     let mut lines =
-        vec![("Pending".into(), pluralize(server.handler.pending_requests(), "request"))];
+        vec![Field::new("Pending", pluralize(server.handler.pending_requests(), "request"))];
     for (group, replica) in server.replicas() {
         let (raft, store) = (replica.node(), &replica.state().store);
         let role = format!("{} in term {}", raft.role().name(), raft.term().0);
@@ -157,7 +157,7 @@ fn describe_server(server: &SqlServer) -> Vec<(String, String)> {
             0 => role,
             count => format!("{role}; {} in {}", pluralize(rows, "row"), pluralize(count, "shard")),
         };
-        lines.push((group_name(group), text));
+        lines.push(Field::new(group_name(group), text));
     }
     lines
 }

@@ -9,7 +9,7 @@
 
 use super::{ClusterMonitor, Message, Request, Timer, TraceEvent, Typed};
 use crate::client::Reply;
-use crate::lab::{AdminCommand, Field, InspectionHooks, Lab};
+use crate::lab::{AdminCommand, Field, InspectionHooks, Lab, RequestProgress};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -144,8 +144,8 @@ pub trait DynProcess: Any + Debug + DynClone {
     /// render in between. Simulated time does not advance. Deducts the units of work done from
     /// `budget`, and returns true when none are left to do.
     fn precompute_request(&mut self, request: &Request, budget: &mut u64) -> bool;
-    /// Completed and total units of that work.
-    fn precompute_progress(&self) -> Option<(usize, usize)>;
+    /// The progress of that work; `None` between requests.
+    fn precompute_progress(&self) -> Option<RequestProgress>;
     /// Decides which node a scenario means by `leader`: the one with the highest rank. The rank is
     /// the term in which the node leads or, with several Raft groups, how many of them it leads.
     fn leader_rank(&self) -> Option<u32>;
@@ -178,7 +178,7 @@ impl<L: Lab> DynProcess for Typed<L, L> {
         analysis.precompute_request(&mut self.0, request, budget)
     }
 
-    fn precompute_progress(&self) -> Option<(usize, usize)> {
+    fn precompute_progress(&self) -> Option<RequestProgress> {
         L::ANALYSIS?.precompute_progress(&self.0)
     }
 

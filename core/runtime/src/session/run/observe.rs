@@ -10,9 +10,9 @@
 //! millisecond, so that simulated time advances and the run ends.
 
 use super::{ExecutionId, Run, TriggerState};
-use crate::lab::{ClusterMonitor, Process, ScriptEvent, TraceEvent};
+use crate::lab::{ClusterMonitor, Process, ScriptEvent, TraceEvent, Trigger};
 use crate::scenario::When;
-use crate::session::describe::{TriggerEvent, trigger};
+use crate::session::describe::trigger;
 use crate::session::metric_source::MetricSource;
 use crate::session::script::{MAX_REPEATS, PendingTrigger, Script};
 use alloc::vec::Vec;
@@ -144,7 +144,7 @@ impl Run {
             fired = self.fire_triggers(script, now, trigger_event);
         }
         if observation.violated_invariant {
-            let violation = TriggerEvent { keyword: "violated", node };
+            let violation = Trigger { keyword: "violated", node };
             fired.extend(self.fire_triggers(script, now, violation));
         }
         if observation.affects_expectations {
@@ -231,7 +231,7 @@ impl Run {
         &mut self,
         script: &Script,
         at: Time,
-        event: TriggerEvent,
+        event: Trigger,
     ) -> Vec<PendingTrigger> {
         let mut fired = Vec::new();
         for (trigger, statement_index) in (0..).zip(&script.triggers) {

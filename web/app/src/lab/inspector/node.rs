@@ -30,7 +30,8 @@ pub fn NodePanel(player: Player, name: String) -> impl IntoView {
     });
     let state_rows = Memo::new(move |_| {
         node_snapshot.with(|node_snapshot| {
-            node_snapshot.as_ref().map(|node| node.state.clone()).unwrap_or_default()
+            let fields = node_snapshot.iter().flat_map(|node| &node.state);
+fields.map(|field| (field.label.clone(), field.value.clone())).collect::<Vec<_>>()
         })
     });
     let lab_details = Memo::new(move |_| {

@@ -214,11 +214,11 @@ fn rate_plot(
 /// µs, because the axis is logarithmic.
 fn latency_cdf(latencies: &[LatencyView]) -> Plot {
     let line = |(palette_index, stats): (usize, &LatencyView)| {
-        let total = stats.cdf.last().map_or(1, |(_, count)| *count) as f64;
+        let total = stats.cdf.last().map_or(1, |point| point.count) as f64;
         let points = stats
             .cdf
             .iter()
-            .map(|(time, count)| (time.0.max(1) as f64, Some(*count as f64 / total)));
+            .map(|point| (point.latency.0.max(1) as f64, Some(point.count as f64 / total)));
         PlotSeries { name: stats.name.clone(), palette_index, points: points.collect() }
     };
     Plot {

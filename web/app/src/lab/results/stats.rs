@@ -18,16 +18,16 @@ pub(super) fn request_stats_by_cluster(
     latencies.iter().map(|stats| request_stats(stats, stale_reads(&stats.name))).collect()
 }
 
-/// The CDF consists of (latency, cumulative count) steps, so its last step holds the total.
+/// The counts of the CDF are cumulative, so its last point holds the total.
 pub(super) fn completed_count(stats: &LatencyView) -> u64 {
-    stats.cdf.last().map_or(0, |(_, count)| *count)
+    stats.cdf.last().map_or(0, |point| point.count)
 }
 
 /// The latency at a quantile, in microseconds.
 fn latency_quantile(stats: &LatencyView, per_mille: u64) -> f64 {
     let total = completed_count(stats);
-    let step = stats.cdf.iter().find(|(_, count)| count * 1_000 >= total * per_mille);
-    step.map_or(0.0, |(latency, _)| latency.0 as f64)
+    let step = stats.cdf.iter().find(|point| point.count * 1_000 >= total * per_mille);
+    step.map_or(0.0, |point| point.latency.0 as f64)
 }
 
 fn request_stats(stats: &LatencyView, stale_reads: u64) -> RequestStats {
