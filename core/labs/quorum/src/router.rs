@@ -479,7 +479,9 @@ impl Router for QuorumRouter {
                 let scan = in_flight.get_mut(&op)?.route_state.scan.as_mut()?;
                 // A scan fetches rows in rounds. Ignore a reply to an earlier round; otherwise
                 // start the next round or complete the scan.
-                scan.add_response(&rows)?;
+                if !scan.add_response(&rows) {
+return None;
+}
                 Some(OpResponse::new(op, scan.finish_round(&rows)))
             }
             Message::Failed { op, .. } => {

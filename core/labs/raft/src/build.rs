@@ -55,7 +55,7 @@ pub(crate) const INFO: LabInfo = LabInfo {
     examples: keywords::EXAMPLES,
     invariants: keywords::INVARIANTS,
     // `expect agreement` checks all of this lab's other invariants.
-    combined_invariant: "agreement",
+    combined_invariant: Some("agreement"),
     metrics: keywords::METRICS,
     suggested_expectation: keywords::SUGGESTED_EXPECTATION,
     commands: keywords::COMMANDS,

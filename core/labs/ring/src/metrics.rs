@@ -47,7 +47,7 @@ impl MetricsCollector for RingMetrics {
                 // A catch-up only brings returning members up to date; its keys are not "moved".
                 let is_migration = self.latest_task != Some(TopologyTask::CatchUp);
                 for item in &batch.items {
-                    common.ledger.record_transfer(batch.from, node, item, is_migration, at);
+                    common.ledger.record_transfer(node, item, is_migration, at);
                     common.stored_writes.push(Item::clone(item));
                 }
                 let streamed_keys = Rc::make_mut(&mut self.streamed_keys);

@@ -241,7 +241,9 @@ impl Router for RingRouter {
                     // The map changed during this round, so repeat the round without delay.
                     return Some(OpResponse::new(op, ResponseAction::Redirect(/* backoff */ None)));
                 }
-                scan.add_response(&rows)?;
+                if !scan.add_response(&rows) {
+return None;
+}
                 let complete = scan_targets(&self.cluster_map.ownership, &scan.from)
                     .iter()
                     .all(|node| scan.has_responded(node.0));

@@ -225,7 +225,9 @@ impl ShardRouter {
         responder: NodeId,
     ) -> Option<ResponseAction<[Outcome; 1]>> {
         let scan = pending.scan.as_mut()?;
-        scan.add_response(rows)?;
+        if !scan.add_response(rows) {
+return None;
+}
         let mut covered_shards = rows.partitions.iter().map(|index| ShardId(*index as u16));
         for shard in covered_shards.clone() {
             self.confirm_owner(shard, responder);

@@ -190,11 +190,16 @@ impl<R: Router> Client<R> {
         };
         let key = workload.keys.key(key_number);
         let op = self.router.generate_op(kind, key, workload, &mut self.write_count, ctx.rng);
-        let (op, follow_up) = match write_pattern {
-            WritePattern::ReadModifyWrite => (Op::get(op.key.clone()), Some(Box::new(op))),
-            WritePattern::Blind | WritePattern::Inserts => (op, None),
+        let queued = match write_pattern {
+            WritePattern::ReadModifyWrite => {
+                let read = Op::get(op.key.clone());
+                QueuedOp::generated(read, Some(Box::new(op)), ctx.now)
+            }
+            WritePattern::Blind | WritePattern::Inserts => {
+                QueuedOp::generated(op, /* follow_up */ None, ctx.now)
+            }
         };
-        self.submit(QueuedOp::generated(op, follow_up, ctx.now), ctx);
+        self.submit(queued, ctx);
     }
 
     /// Starts the operation, queues it if too many are in flight, or else rejects it.
@@ -366,7 +371,7 @@ impl<R: Router> Client<R> {
         let outcome = |index: usize| outcomes.get(index).cloned().unwrap_or(Outcome::Unknown);
         let gave_up = outcomes.is_empty();
         // A read-modify-write skips its write if the client gave up on the read.
-        let follow_up = follow_up.filter(|_| !gave_up);
+        let follow_up = if gave_up { None } else { follow_up };
 
         let is_closed_loop = self.workload.as_ref().is_some_and(|workload| workload.closed_loop);
         let ends_workload_op = request_id.is_none() && follow_up.is_none();
@@ -375,13 +380,15 @@ impl<R: Router> Client<R> {
         }
 
         // The reply to a batch carries only its first outcome; the trace records them all.
-        let reply = request_id.map(|id| (id, Reply::Completed(outcome(0))));
+        let reply = |ctx: &mut RouterContext<'_, R>| {
+            if let Some(id) = request_id {
+                ctx.reply(id, Reply::Completed(outcome(0)));
+            }
+        };
         // The router chooses whether to reply before or after tracing the completion. The order
         // affects only the hash of the trace, which tests pin.
-        let (early_reply, late_reply) =
-            if R::TRACE_BEFORE_REPLY { (None, reply) } else { (reply, None) };
-        if let Some((id, reply)) = early_reply {
-            ctx.reply(id, reply);
+        if !R::TRACE_BEFORE_REPLY {
+reply(ctx);
         }
         let mut next_id = op_id;
         for (index, batch_op) in ops.as_ref().iter().enumerate() {
@@ -390,8 +397,8 @@ impl<R: Router> Client<R> {
             ctx.trace(NodeEvent::Client(ClientEvent::Completed { op: next_id, outcome }));
             next_id = next_id.wrapping_add(1);
         }
-        if let Some((id, reply)) = late_reply {
-            ctx.reply(id, reply);
+        if R::TRACE_BEFORE_REPLY {
+reply(ctx);
         }
 
         match follow_up {

@@ -152,16 +152,17 @@ impl ScanCursor {
         self.responded.clear();
     }
 
-    /// Merges a response into the current round. Returns `None`, and ignores the response, if it
+    /// Merges a response into the current round. Returns false, and ignores the response, if it
     /// belongs to an earlier round.
-    pub fn add_response(&mut self, rows: &ScanRows) -> Option<()> {
+    #[must_use]
+    pub fn add_response(&mut self, rows: &ScanRows) -> bool {
         if rows.from != self.from {
-            return None;
+            return false;
         }
         merge(&mut self.round_items, &rows.items, self.remaining_rows);
         self.responded.extend_from_slice(&rows.partitions);
         self.responded.sort();
-        Some(())
+        true
     }
 
     /// Starts the next round, or completes the scan. `A` is the client's result type, a list

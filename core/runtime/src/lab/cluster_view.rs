@@ -107,7 +107,7 @@ impl<'w, L: Lab> ClusterView<'w, L> {
     /// Like `machine`, but also `None` while the node is paused.
     #[must_use]
     pub fn running_machine(&self, node: NodeId) -> Option<&'w L> {
-        self.machine(node).filter(|_| self.world.power(node) == PowerState::Up)
+        if self.world.power(node) == PowerState::Up { self.machine(node) } else { None }
     }
 
     #[must_use]

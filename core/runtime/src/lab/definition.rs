@@ -211,8 +211,8 @@ pub struct LabInfo {
     pub invariants: &'static [InvariantDoc],
     /// The invariants that are checked even if no `expect` mentions them.
     pub implicit_invariants: &'static [&'static str],
-    /// The invariant that is the conjunction of all the others; empty if there is none.
-    pub combined_invariant: &'static str,
+    /// The invariant that is the conjunction of all the others, if there is one.
+    pub combined_invariant: Option<&'static str>,
     /// Metrics that `expect` can compare.
     pub metrics: &'static [MetricDoc],
     /// An `expect` line to suggest when a scenario has none.
@@ -251,7 +251,7 @@ impl LabInfo {
         events: &[],
         invariants: &[],
         implicit_invariants: &[],
-        combined_invariant: "",
+        combined_invariant: None,
         metrics: &[],
         suggested_expectation: "",
         faults: &[],
@@ -313,7 +313,7 @@ impl LabInfo {
     /// The invariants that `invariant` combines; empty unless it is the combined one.
     pub fn conjuncts(&self, invariant: &str) -> impl Iterator<Item = &'static str> + use<> {
         let combined = self.combined_invariant;
-        let all = if invariant == combined { self.invariants } else { &[] };
-        all.iter().map(|conjunct| conjunct.keyword).filter(move |name| *name != combined)
+        let all = if Some(invariant) == combined { self.invariants } else { &[] };
+        all.iter().map(|conjunct| conjunct.keyword).filter(move |name| Some(*name) != combined)
     }
 }

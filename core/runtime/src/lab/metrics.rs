@@ -292,7 +292,7 @@ impl ClusterMetrics {
             self.common.first_unavailable_seq = Some(event.seq);
         }
         let bucket = self.common.series.bucket_mut(now);
-        bucket.peak_unavailable_keys = unavailable.min(u64::from(u32::MAX)) as u32;
+        bucket.unavailable_keys = unavailable.min(u64::from(u32::MAX)) as u32;
         true
     }
 

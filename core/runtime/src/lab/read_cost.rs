@@ -248,7 +248,8 @@ impl ReadCost {
         if op <= *max_op_id
             && let Some(call) = calls.iter_mut().rev().find(|call| call.op == op)
         {
-            (call.is_read, call.answered) = (is_read, false);
+            call.is_read = is_read;
+call.answered = false;
         } else {
             forget_old_calls(calls);
             *max_op_id = op.max(*max_op_id);

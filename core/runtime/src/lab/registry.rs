@@ -102,7 +102,10 @@ Ok(ParsedCommand { keyword, target_nodes: targets, command })
             aggregate_metric: |keyword, clusters, now| {
                 let lab_metrics = clusters.iter().filter_map(|metrics| metrics.get::<L>());
                 // `aggregate` requires at least one cluster of this lab.
-                lab_metrics.clone().next()?;
+                let has_cluster = lab_metrics.clone().next().is_some();
+                if !has_cluster {
+                    return None;
+                }
                 L::Metrics::aggregate(keyword, &lab_metrics, now)
             },
             plan_precomputation: |scenario, files, previous| {

@@ -47,7 +47,8 @@ pub const fn concat<T: Copy, const N: usize>(mut tables: &[&[T]]) -> [T; N] {
     while let [table, rest @ ..] = tables {
         let (target, tail) = unfilled.split_at_mut(table.len());
         target.copy_from_slice(table);
-        (tables, unfilled) = (rest, tail);
+        tables = rest;
+unfilled = tail;
     }
     all
 }

@@ -122,15 +122,10 @@ fn parse_keyword_option(
     }
     match (&mut config.strategy, reader.peek_text()) {
         (Strategy::ManualRing { points }, _) if is_explicit_point => {
-            let name = Rc::<str>::from(reader.word("a node name")?);
-            reader.accept("at");
-            let position_ppm = reader.fraction("a ring position")?;
-            let mut updated = points.to_vec();
-            updated.push((name, ring_position(position_ppm)));
-            if updated.len() > MAX_VALUES {
-                return reader.fail(format!("too many ring points; the limit is {MAX_VALUES}"));
-            }
-            *points = updated.into();
+let name = Rc::<str>::from(reader.word("a node name")?);
+reader.accept("at");
+let position = ring_position(reader.fraction("a ring position")?);
+*points = append_limited(reader, points, (name, position), "ring points")?;
         }
         (
             strategy @ (Strategy::Ring {
@@ -155,6 +150,41 @@ fn parse_keyword_option(
             *hash_space = HashSpace::CassandraRandom;
         }
         (Strategy::Range { splits, .. }, "split") => {
+*splits = parse_split_points(reader)?;
+        }
+        (Strategy::Range { split_threshold: max_keys, .. }, "at") => {
+            // Parses `at most 1000 keys`, the size above which a range splits.
+            reader.next_token();
+            reader.accept("most");
+            *max_keys = Some(reader.count("a key count", 2, 1_000_000)? as u32);
+            reader.accept("keys");
+        }
+        (Strategy::List { values }, _) if !starts_with_digit(reader) => {
+let value = Rc::<str>::from(reader.text("a list value, such as `eu`")?);
+            if !reader.accept("on") {
+                return reader.expected_next("`on` and a node name, as in `eu on n1`");
+            }
+            let node = Rc::<str>::from(reader.word("a node name")?);
+*values = append_limited(reader, values, (value, node), "list values")?;
+        }
+        (Strategy::Layered { levels }, _) if !starts_with_digit(reader) => {
+*levels = append_level(reader, levels)?;
+        }
+        _ => return Ok(false),
+    }
+    Ok(true)
+}
+
+/// A copy of `list` with one more entry; fails beyond `MAX_VALUES`. `plural` names the entries.
+fn append_limited<T: Clone>(reader: &mut Reader<'_, '_>, list: &[T], entry: T, plural: &str) -> ParseResult<Rc<[T]>> {
+    if list.len() >= MAX_VALUES {
+        return reader.fail(format!("too many {plural}; the limit is {MAX_VALUES}"));
+    }
+    Ok(list.iter().cloned().chain([entry]).collect())
+}
+
+/// Parses `split at "g" "p"`.
+fn parse_split_points(reader: &mut Reader<'_, '_>) -> ParseResult<Rc<[Rc<str>]>> {
             reader.next_token();
             reader.accept("at");
             let mut parsed: Vec<Rc<str>> = Vec::new();
@@ -165,29 +195,11 @@ fn parse_keyword_option(
                         .fail(format!("too many split points; the limit is {MAX_VALUES}"));
                 }
             }
-            *splits = parsed.into();
-        }
-        (Strategy::Range { split_threshold: max_keys, .. }, "at") => {
-            // Parses `at most 1000 keys`, the size above which a range splits.
-            reader.next_token();
-            reader.accept("most");
-            *max_keys = Some(reader.count("a key count", 2, 1_000_000)? as u32);
-            reader.accept("keys");
-        }
-        (Strategy::List { values }, _) if !starts_with_digit(reader) => {
-            let value = Rc::<str>::from(reader.text("a list value, such as `eu`")?);
-            if !reader.accept("on") {
-                return reader.expected_next("`on` and a node name, as in `eu on n1`");
-            }
-            let node = Rc::<str>::from(reader.word("a node name")?);
-            let mut updated = values.to_vec();
-            updated.push((value, node));
-            if updated.len() > MAX_VALUES {
-                return reader.fail(format!("too many list values; the limit is {MAX_VALUES}"));
-            }
-            *values = updated.into();
-        }
-        (Strategy::Layered { levels }, _) if !starts_with_digit(reader) => {
+            Ok(parsed.into())
+}
+
+/// Parses a partitioning level, and returns `levels` with the new one below them.
+fn append_level(reader: &mut Reader<'_, '_>, levels: &[PartitionLevel]) -> ParseResult<Rc<[PartitionLevel]>> {
             let level = parse_level(reader, levels.len() as u32)?;
             let mut updated = levels.to_vec();
             updated.push(level);
@@ -199,11 +211,7 @@ fn parse_keyword_option(
                     "too many partitions across all levels; the limit is {MAX_PARTITIONS}"
                 ));
             }
-            *levels = updated.into();
-        }
-        _ => return Ok(false),
-    }
-    Ok(true)
+            Ok(updated.into())
 }
 
 /// Scales a position from parts per million to the 64-bit hash space. 100 % is its last point.

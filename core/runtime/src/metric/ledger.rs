@@ -111,8 +111,6 @@ pub struct ReplicaLedger {
     logs: Option<DurableLogs>,
     entries: CowMap<LedgerEntry>,
     node_usage: BTreeMap<NodeId, NodeUsage>,
-    /// The data streamed over each link, keyed by sender and receiver.
-    transfers: BTreeMap<(NodeId, NodeId), TransferStats>,
     /// Number of live keys, of which `unavailable` counts a subset.
     live_keys: u64,
     /// Whether any key has ever been live.
@@ -134,7 +132,7 @@ pub struct ReplicaLedger {
     moved_share: u128,
     /// Number of placement changes started.
     rebalance_epoch: u32,
-    /// The sum of `transfers`: all data moved between nodes.
+    /// All data streamed between nodes.
     total_transferred: TransferStats,
     hints: HintedVersions,
     memory_copies: MemoryCopies,
@@ -143,7 +141,8 @@ pub struct ReplicaLedger {
 }
 
 impl ReplicaLedger {
-    /// Takes the ledger's fields separately, so that a caller can hold `entry` mutably.
+    /// Whether a key is live, lost or unavailable, in a store without a replicated log. Takes the
+    /// ledger's fields separately, so that a caller can hold `entry` mutably.
     fn key_status(
         node_usage: &BTreeMap<NodeId, NodeUsage>,
         hints: &HintedVersions,
@@ -252,7 +251,8 @@ impl ReplicaLedger {
             }
         }
         self.live_keys = keys;
-        (self.lost, self.unavailable) = (lost, unavailable.len() as u64);
+        self.lost = lost;
+self.unavailable = unavailable.len() as u64;
         self.unavailability.set(&unavailable, now);
     }
 
@@ -297,10 +297,7 @@ impl ReplicaLedger {
     fn recount_from_logs(&mut self, now: Time) {
         let Some(logs) = &self.logs else { return };
         // A key is lost if its acknowledged version lies beyond the end of every log.
-        self.lost = match logs.are_all_wiped() {
-            true => self.live_keys,
-            false => logs.keys_after(logs.longest_durable_log()),
-        };
+        self.lost = if logs.are_all_wiped() { self.live_keys } else { logs.keys_after(logs.longest_durable_log()) };
         // A key is unavailable if that version lies beyond what any running node can serve.
         let running_nodes = logs.last_index.keys().filter(|node| self.usage(**node).running);
         let longest_served_log = running_nodes.filter_map(|node| logs.served_index(*node)).max();

@@ -18,8 +18,9 @@ pub struct SeriesBucket {
     pub failed: u32,
     /// Operations with a wrong result. They are included in `failed` and in the latency totals.
     pub wrong_results: u32,
-    /// Peak number of unavailable keys.
-    pub peak_unavailable_keys: u32,
+    /// The number of keys that were unavailable after the latest event, even one of an earlier
+    /// bucket.
+    pub unavailable_keys: u32,
     /// Bytes streamed between nodes.
     pub moved_bytes: u64,
     /// The total latency of the answered operations, in microseconds.
@@ -64,9 +65,9 @@ impl Series {
         while self.buckets.len() <= index {
             // Gauges carry over; counters start at zero.
             let last = self.buckets.last().copied().unwrap_or_default();
-            let SeriesBucket { peak_unavailable_keys, committed_entries, max_log_len, .. } = last;
+            let SeriesBucket { unavailable_keys, committed_entries, max_log_len, .. } = last;
             self.buckets.push(SeriesBucket {
-                peak_unavailable_keys,
+                unavailable_keys,
                 committed_entries,
                 max_log_len,
                 ..SeriesBucket::default()

@@ -136,7 +136,8 @@ impl WriteHistory {
         if previous.is_some_and(|write| write.version == item.version && write.acked_at == now) {
             // A batch that writes a key twice gives both writes one version, and the last one wins.
             let write = &mut Rc::make_mut(&mut history.writes)[index - 1];
-            (write.is_tombstone, write.value_digest) = (is_tombstone, value_digest);
+            write.is_tombstone = is_tombstone;
+write.value_digest = value_digest;
             return;
         }
         // If a newer version was acknowledged first, older ones have been stale since then.
@@ -161,7 +162,8 @@ impl WriteHistory {
     /// the read is fresh. An unacknowledged `found` is compared by version only.
     #[must_use]
     pub fn stale_since(&self, found: &Item, newest: LatestAck, read_start: Time) -> Option<Time> {
-        let (key, is_older_version) = (&found.key, found.version < newest.version);
+        let key = &found.key;
+let is_older_version = found.version < newest.version;
         // A key without history was only preloaded, at time zero.
         let Some(history) = self.keys.get(key) else {
             return is_older_version.then_some(Time::ZERO);

@@ -116,12 +116,13 @@ impl Interleavings {
                 && let Some(name) = line.split_once(':').map(|(name, _)| name.trim())
                 && !name.contains(' ')
             {
-                let session = names.iter().position(|known| *known == name).unwrap_or_else(|| {
+                let step = String::from(line.trim());
+                if let Some(session) = names.iter().position(|known| *known == name) {
+                    sessions[session].push(step);
+                } else {
                     names.push(name);
-                    sessions.push(Vec::new());
-                    names.len() - 1
-                });
-                sessions[session].push(String::from(line.trim()));
+                    sessions.push(Vec::from([step]));
+                }
                 continue;
             }
             let is_caption =

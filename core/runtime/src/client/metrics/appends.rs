@@ -135,16 +135,20 @@ impl AppendChecker {
     ) {
         let result = text_of(&item.value);
         let base = result.strip_suffix(suffix).unwrap_or(&result);
-        let previous = self.newest.get(&item.key.position());
-        let previous = previous.filter(|_| !others.possible.can_produce(base));
-        let dropped = previous.and_then(|previous| {
-            // The writes of a batch share one version, which leaves their order open.
-            let is_later = started_at > previous.acked_at || item.version > previous.version;
-            let is_dropped =
-                is_later && !previous.is_preserved_in(base, Some(suffix), &item.key, others);
-            let write = DroppedWrite { acked_at: previous.acked_at, dropped_at: now };
-            previous.dropped.or(is_dropped.then_some(write))
-        });
+        let dropped = match self.newest.get(&item.key.position()) {
+            None => None,
+            // An unacknowledged put or delete may have replaced all earlier writes.
+            Some(_) if others.possible.can_produce(base) => None,
+            // An append cannot bring back a write that an earlier one has dropped.
+            Some(previous) if previous.dropped.is_some() => previous.dropped,
+            Some(previous) => {
+                // The writes of a batch share one version, which leaves their order open.
+                let is_later = started_at > previous.acked_at || item.version > previous.version;
+                let is_dropped =
+                    is_later && !previous.is_preserved_in(base, Some(suffix), &item.key, others);
+                is_dropped.then_some(DroppedWrite { acked_at: previous.acked_at, dropped_at: now })
+            }
+        };
         self.record(item, dropped, started_at, now);
     }
 

@@ -397,8 +397,10 @@ impl<L: Lab> DynCommand for Typed<L, <L::Spec as Setup>::Command> {
         node: NodeId,
     ) -> Option<Request> {
         let cluster = ClusterView::<L>::new(world, nodes, nodes.get(node)?.cluster);
-        // Return early for a node of another lab, which has no settings of lab `L`.
-        cluster.config(node)?;
+        let is_of_this_lab = cluster.config(node).is_some();
+        if !is_of_this_lab {
+            return None;
+        }
         let erased_state = cluster_states.get_mut(cluster.cluster_index())?;
         let state = Typed::<L, _>::downcast_mut(&mut *erased_state.0)?;
         L::Spec::command_request(&self.0, state, cluster, node).map(Request::new::<L>)

@@ -8,7 +8,6 @@ use super::entry::LedgerEntry;
 use super::{
     KeyHolders, LatestAck, NodeUsage, ReplicaLedger, SiblingStatus, TransferStats, WHOLE_SHARE,
 };
-use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use shardlab_base::{NodeId, Time};
 use shardlab_placement::Owners;
@@ -129,12 +128,6 @@ impl ReplicaLedger {
     #[must_use]
     pub fn total_transferred(&self) -> TransferStats {
         self.total_transferred
-    }
-
-    /// Data streamed per `(source, destination)`.
-    #[must_use]
-    pub fn transfers(&self) -> &BTreeMap<(NodeId, NodeId), TransferStats> {
-        &self.transfers
     }
 
     #[must_use]

@@ -35,7 +35,8 @@ impl ReplicaLedger {
             let version = purged.map_or(Version(0), |copy| copy.version);
             // The ledger still takes the key for live if the delete was never acknowledged.
             if entry.is_live() && version >= entry.highest_acked_version {
-                (entry.highest_acked_version, entry.is_tombstone) = (version, true);
+                entry.highest_acked_version = version;
+entry.is_tombstone = true;
             }
         });
         self.drop_key(node, key, now);
@@ -67,7 +68,8 @@ impl ReplicaLedger {
         });
         if is_revived {
             self.update_entry(&item.key, now, |entry, _| {
-                (entry.highest_acked_version, entry.is_tombstone) = (item.version, false);
+                entry.highest_acked_version = item.version;
+entry.is_tombstone = false;
             });
         }
     }

@@ -18,19 +18,14 @@ impl ReplicaLedger {
     /// once per rebalance, and only if it has an acknowledged write and is new to `to`.
     pub fn record_transfer(
         &mut self,
-        from: NodeId,
         to: NodeId,
         item: &Item,
         is_rebalance: bool,
         now: Time,
     ) {
         let is_new = self.record_replica(to, item, now);
-        let bytes = item.bytes();
-        let transfer = self.transfers.entry((from, to)).or_default();
-        transfer.keys += 1;
-        transfer.bytes += bytes;
         self.total_transferred.keys += 1;
-        self.total_transferred.bytes += bytes;
+        self.total_transferred.bytes += item.bytes();
         if is_new && is_rebalance {
             self.count_move(&item.key);
         }
