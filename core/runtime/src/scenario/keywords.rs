@@ -120,7 +120,7 @@ pub const OPERATIONS: &[KeywordDoc] = &[
     ("append", "append to a key's value"),
 ];
 
-/// The faults that a `nemesis` can inject. Their order affects the random choices of `mix`.
+/// The faults that a `nemesis` can inject.
 pub const NEMESIS_FAULTS: &[KeywordDoc] = &[
     ("crash", "crash a node and restart it later"),
     ("blackout", "crash all nodes and restart them later"),

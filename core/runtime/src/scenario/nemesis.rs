@@ -11,10 +11,12 @@
 //! This file parses and expands the statement. `targets` finds out what the clusters tolerate,
 //! `schedule` draws the faults, and `warnings` reports those that can have no effect.
 
+mod fault_kind;
 mod schedule;
 mod targets;
 mod warnings;
 
+pub use fault_kind::FaultKind;
 pub(super) use warnings::check_faults;
 
 use super::aliases;
@@ -36,8 +38,7 @@ use targets::NemesisTargets;
 /// A parsed `nemesis` statement.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NemesisSpec {
-    /// Fault keywords.
-    pub faults: Vec<&'static str>,
+    pub faults: Vec<FaultKind>,
     /// The time from the start of one fault to the start of the next.
     pub interval_range: DurationRange,
     /// How long a fault lasts.
@@ -57,9 +58,6 @@ pub struct DurationRange {
 
 /// Limit on the faults that one nemesis generates.
 const MAX_FAULTS: usize = 2_000;
-
-/// Keyword for a random subset of fault kinds.
-const MIX: &str = "mix";
 
 /// Reads `nemesis crash partition, every 500ms..2s, lasting 200ms..3s, from 1s, until 20s`.
 pub(super) fn parse_nemesis(reader: &mut Reader<'_, '_>) -> ParseResult<Command> {
@@ -107,8 +105,8 @@ pub(super) fn parse_nemesis(reader: &mut Reader<'_, '_>) -> ParseResult<Command>
             raw => {
                 reader.next_token();
                 let canonical = aliases::resolve(aliases::FAULTS, raw);
-                match NEMESIS_FAULTS.iter().find(|(word, _)| *word == canonical) {
-                    Some((word, _)) => spec.faults.push(word),
+                match FaultKind::from_keyword(canonical) {
+                    Some(kind) => spec.faults.push(kind),
                     None => return reader.fail_unknown_keyword("fault", token, NEMESIS_FAULTS),
                 }
             }

@@ -10,12 +10,11 @@
 //! a `wipe`, a `wipe` of n2 is skipped, but a `crash` of n2 is not. Crashes and partitions may make
 //! the cluster unavailable, but must never make it incorrect.
 //!
-//! `NEMESIS_FAULTS` describes each fault keyword. A disk *lies* if it acknowledges writes before
-//! they are durable.
+//! [`FaultKind`] describes the faults. A disk *lies* if it acknowledges writes before they are
+//! durable.
 
 use super::targets::NemesisTargets;
-use super::{DurationRange, MAX_FAULTS, MIX, NemesisSpec};
-use crate::scenario::keywords::NEMESIS_FAULTS;
+use super::{DurationRange, FaultKind, MAX_FAULTS, NemesisSpec};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -39,8 +38,7 @@ const MAX_JOINS: usize = 2;
 /// A fault that has been drawn, and that is skipped if it conflicts with the schedule so far.
 #[derive(Clone, Copy, Debug)]
 struct Fault {
-    /// A keyword of `NEMESIS_FAULTS`.
-    kind: &'static str,
+    kind: FaultKind,
     at: Time,
     /// The time of the recovery, for the kinds of fault that have one.
     end: Time,
@@ -148,7 +146,7 @@ impl FaultSchedule {
     /// How many disks may be lost at once. If faults can change the membership, that is at most a
     /// minority of the smallest one.
     fn max_lost_disks(&self, targets: &NemesisTargets) -> usize {
-        if !targets.supports("members") {
+        if !targets.supports(FaultKind::Members) {
             return targets.tolerated_disk_losses;
         }
         let largest_minority = self.min_members.saturating_sub(1) / 2;
@@ -209,7 +207,7 @@ pub(super) fn generate_schedule(
         at += random_duration(&mut rng, spec.interval_range).max(MIN_FAULT_INTERVAL);
     }
     // Restore the original membership at the end.
-    if faults.contains(&"members") {
+    if faults.contains(&FaultKind::Members) {
         schedule.push(spec.until, format!("members {}", targets.numbered_nodes().join(" ")));
     }
     let mut commands = schedule.commands;
@@ -225,25 +223,28 @@ fn random_duration(rng: &mut Rng, range: DurationRange) -> Duration {
 }
 
 /// The named fault kinds. The keyword `mix` adds a nonempty random subset of the other ones.
-fn select_faults(spec: &NemesisSpec, targets: &NemesisTargets, rng: &mut Rng) -> Vec<&'static str> {
-    let mut faults: Vec<&'static str> =
-        spec.faults.iter().copied().filter(|keyword| *keyword != MIX).collect();
-    if !spec.faults.contains(&MIX) {
+fn select_faults(spec: &NemesisSpec, targets: &NemesisTargets, rng: &mut Rng) -> Vec<FaultKind> {
+    let mut faults: Vec<FaultKind> =
+        spec.faults.iter().copied().filter(|kind| *kind != FaultKind::Mix).collect();
+    if !spec.faults.contains(&FaultKind::Mix) {
         return faults;
     }
-    let all_faults = NEMESIS_FAULTS.iter().map(|(keyword, _)| *keyword);
-    let candidates: Vec<&'static str> = all_faults
-        .filter(|keyword| *keyword != MIX && targets.supports(keyword) && !faults.contains(keyword))
+    let candidates: Vec<FaultKind> = FaultKind::ALL.into_iter()
+        .filter(|kind| *kind != FaultKind::Mix && targets.supports(*kind) && !faults.contains(kind))
         .collect();
     // Each schedule draws its own probability, 15% to 70%, of including a fault kind.
     let inclusion_ppm = rng.between(150_000, 700_000) as u32;
     let explicit_count = faults.len();
-    faults.extend(candidates.iter().copied().filter(|_| rng.bernoulli(inclusion_ppm)));
+    for kind in &candidates {
+if rng.bernoulli(inclusion_ppm) {
+faults.push(*kind);
+}
+}
     // If the draws included no kind at all, pick one.
     if faults.len() == explicit_count
-        && let Some(keyword) = candidates.get(rng.below(candidates.len().max(1) as u64) as usize)
+        && let Some(kind) = candidates.get(rng.below(candidates.len().max(1) as u64) as usize)
     {
-        faults.push(keyword);
+        faults.push(*kind);
     }
     faults
 }
@@ -252,21 +253,21 @@ fn select_faults(spec: &NemesisSpec, targets: &NemesisTargets, rng: &mut Rng) ->
 /// kind of fault cannot be aimed or conflicts with an earlier one.
 fn add_leader_fault(fault: Fault, schedule: &mut FaultSchedule, rng: &mut Rng) -> bool {
     let Fault { kind, at, end, .. } = fault;
-    let is_partition = matches!(kind, "partition" | "one-way");
+    let is_partition = matches!(kind, FaultKind::Partition | FaultKind::OneWay);
     if schedule.leader_fault_until > at || (is_partition && schedule.partitioned_until > at) {
         return false;
     }
     // The schedule cannot know which node will lead, so any lying disk may be the leader's.
-    if kind == "crash" && schedule.nodes.iter().any(|node| node.unsynced_until > at) {
+    if kind == FaultKind::Crash && schedule.nodes.iter().any(|node| node.unsynced_until > at) {
         return false;
     }
     // `restart leader` and `resume leader` refer to the node that was stopped, not its successor.
     // `a | b` blocks messages in both directions, and `a -> b` only from `a` to `b`.
     let [fault_command, recovery_command] = match kind {
-        "crash" => [String::from("crash leader"), String::from("restart leader")],
-        "pause" => [String::from("pause leader"), String::from("resume leader")],
-        "partition" => [String::from("partition leader | others"), String::from("heal")],
-        "one-way" => {
+        FaultKind::Crash => [String::from("crash leader"), String::from("restart leader")],
+        FaultKind::Pause => [String::from("pause leader"), String::from("resume leader")],
+        FaultKind::Partition => [String::from("partition leader | others"), String::from("heal")],
+        FaultKind::OneWay => {
             let outbound = rng.bernoulli(50 * PERCENT);
             let partition_command =
                 if outbound { "partition leader -> others" } else { "partition others -> leader" };
@@ -286,14 +287,16 @@ fn add_leader_fault(fault: Fault, schedule: &mut FaultSchedule, rng: &mut Rng) -
 /// Adds a fault on the node that was drawn, unless it conflicts with an earlier one.
 fn add_fault(fault: Fault, targets: &NemesisTargets, schedule: &mut FaultSchedule, rng: &mut Rng) {
     match fault.kind {
-        "crash" | "pause" | "tear" | "full" | "wipe" | "corrupt" | "lie" | "blackout" => {
+        FaultKind::Crash | FaultKind::Pause | FaultKind::Tear | FaultKind::Full | FaultKind::Wipe | FaultKind::Corrupt | FaultKind::Lie | FaultKind::Blackout => {
             add_node_fault(fault, targets, schedule, rng);
         }
-        "partition" | "one-way" | "lose" | "duplicate" | "reorder" | "slow" | "replay" => {
+        FaultKind::Partition | FaultKind::OneWay | FaultKind::Lose | FaultKind::Duplicate | FaultKind::Reorder | FaultKind::Slow | FaultKind::Replay => {
             add_network_fault(fault, targets, schedule, rng);
         }
-        "skew" | "jump" => add_clock_fault(fault, targets, schedule, rng),
-        _ => add_admin_command(fault, targets, schedule, rng),
+        FaultKind::Skew | FaultKind::Jump => add_clock_fault(fault, targets, schedule, rng),
+        FaultKind::Transfer | FaultKind::Campaign | FaultKind::Snapshot | FaultKind::Members | FaultKind::Join | FaultKind::Leave => add_admin_command(fault, targets, schedule, rng),
+        // `select_faults` has replaced it with other kinds.
+        FaultKind::Mix => {}
     }
 }
 
@@ -311,15 +314,14 @@ fn add_node_fault(
     let is_up = schedule.nodes[node_index].down_until <= at;
     let may_crash = schedule.nodes[node_index].may_crash(at);
     match kind {
-        "crash" if may_crash => schedule.add_outage(fault, node, "crash", "restart"),
-        "pause" if is_up => schedule.add_outage(fault, node, "pause", "resume"),
-        // A crash in which each in-flight write is lost, completed or torn.
-        "tear" if may_crash => {
+        FaultKind::Crash if may_crash => schedule.add_outage(fault, node, "crash", "restart"),
+        FaultKind::Pause if is_up => schedule.add_outage(fault, node, "pause", "resume"),
+        FaultKind::Tear if may_crash => {
             schedule.push(at, format!("tear {node}"));
             schedule.add_outage(fault, node, "crash", "restart");
         }
         // The first failed write halts the node, so restart it once space is available.
-        "full" if may_crash => {
+        FaultKind::Full if may_crash => {
             // Recovery restores the disk's original capacity; `none` means unlimited.
             let size = targets.disk_sizes[node_index]
                 .map_or(String::from("none"), |size| format!("{size}B"));
@@ -329,14 +331,14 @@ fn add_node_fault(
             schedule.nodes[node_index].down_until = end;
         }
         // Corruption is detected on restart, and then loses the disk just as a wipe does.
-        "wipe" | "corrupt"
+        FaultKind::Wipe | FaultKind::Corrupt
             if may_crash && schedule.tolerates_disk_loss(targets, node_index, at) =>
         {
-            schedule.add_outage(fault, node, kind, "restart");
+            schedule.add_outage(fault, node, kind.keyword(), "restart");
             schedule.mark_disk_lost(targets, node_index, end);
         }
         // No leader fault may be in progress, because its `restart leader` could crash this node.
-        "lie"
+        FaultKind::Lie
             if may_crash
                 && schedule.leader_fault_until <= at
                 && schedule.tolerates_disk_loss(targets, node_index, at) =>
@@ -348,7 +350,7 @@ fn add_node_fault(
             schedule.nodes[node_index].unsynced_until = end + lag + SYNC_MARGIN;
             schedule.nodes[node_index].down_until = end;
         }
-        "blackout" if schedule.nodes.iter().all(|node| node.may_crash(at)) => {
+        FaultKind::Blackout if schedule.nodes.iter().all(|node| node.may_crash(at)) => {
             let all_nodes = nodes.join(" ");
             schedule.push(at, format!("crash {all_nodes}"));
             schedule.push(end, format!("restart {all_nodes}"));
@@ -356,6 +358,7 @@ fn add_node_fault(
                 node.down_until = end;
             }
         }
+        // A guard above has found a conflict, so the fault is skipped.
         _ => {}
     }
 }
@@ -373,7 +376,7 @@ fn add_network_fault(
     let node = &nodes[node_index];
     match kind {
         // The victim goes on the left, and each other node joins it with a probability of 40 %.
-        "partition" | "one-way" if schedule.partitioned_until <= at && nodes.len() > 1 => {
+        FaultKind::Partition | FaultKind::OneWay if schedule.partitioned_until <= at && nodes.len() > 1 => {
             let mut left: Vec<&str> = Vec::new();
             let mut right: Vec<&str> = Vec::new();
             for (other, name) in nodes.iter().enumerate() {
@@ -383,29 +386,27 @@ fn add_network_fault(
             if right.is_empty() {
                 right.extend(left.pop());
             }
-            let separator = if kind == "partition" { "|" } else { "->" };
+            let separator = if kind == FaultKind::Partition { "|" } else { "->" };
             schedule
                 .push(at, format!("partition {} {separator} {}", left.join(" "), right.join(" ")));
             schedule.push(end, String::from("heal"));
             schedule.partitioned_until = end;
         }
         // Drops, duplicates or reorders a percentage of all messages.
-        "lose" | "duplicate" | "reorder" if schedule.link_fault_until <= at => {
+        FaultKind::Lose | FaultKind::Duplicate | FaultKind::Reorder if schedule.link_fault_until <= at => {
             let percent = rng.between(5, 30);
-            schedule.push(at, format!("{kind} {percent}%"));
-            schedule.push(end, format!("{kind} 0%"));
+            schedule.push(at, format!("{} {percent}%", kind.keyword()));
+            schedule.push(end, format!("{} 0%", kind.keyword()));
             schedule.link_fault_until = end;
-            if kind == "lose" {
+            if kind == FaultKind::Lose {
                 schedule.lossy_until = end;
             }
         }
-        // Multiplies the latency of the node's links.
-        "slow" => {
+        FaultKind::Slow => {
             schedule.push(at, format!("slow {node} {}x", rng.between(5, 50)));
             schedule.push(end, format!("slow {node} 1x"));
         }
-        // Delivers a delayed duplicate of one message.
-        "replay" if nodes.len() > 1 => {
+        FaultKind::Replay if nodes.len() > 1 => {
             // Step 1 to n - 1 places on from the sender, which reaches any node but itself.
             let other = (node_index as u64 + rng.between(1, nodes.len() as u64 - 1)) as usize;
             let to = &nodes[other % nodes.len()];
@@ -424,7 +425,7 @@ fn add_clock_fault(
     rng: &mut Rng,
 ) {
     let node = &targets.nodes[fault.node_index];
-    let offset = if fault.kind == "skew" {
+    let offset = if fault.kind == FaultKind::Skew {
         format!("{}ms", rng.between(1, 200))
     } else {
         format!("{}s", rng.between(1, 60))
@@ -445,10 +446,10 @@ fn add_admin_command(
     let node = &nodes[node_index];
     match kind {
         // A named server, such as a coordinator, is not a member of the consensus group.
-        "transfer" | "campaign" | "snapshot" if node_index >= targets.numbered_nodes().len() => {}
-        "transfer" => schedule.push(at, format!("transfer leader to {node}")),
-        "campaign" => schedule.push(at, format!("campaign {node}")),
-        "members" => {
+        FaultKind::Transfer | FaultKind::Campaign | FaultKind::Snapshot if node_index >= targets.numbered_nodes().len() => {}
+        FaultKind::Transfer => schedule.push(at, format!("transfer leader to {node}")),
+        FaultKind::Campaign => schedule.push(at, format!("campaign {node}")),
+        FaultKind::Members => {
             let members: Vec<usize> = (0..targets.numbered_nodes().len())
                 .filter(|other| *other == node_index || rng.bernoulli(70 * PERCENT))
                 .collect();
@@ -463,14 +464,14 @@ fn add_admin_command(
                 schedule.min_members = schedule.min_members.min(members.len());
             }
         }
-        "snapshot" => schedule.push(at, format!("snapshot {node}")),
-        "join" if schedule.join_count < MAX_JOINS => {
+        FaultKind::Snapshot => schedule.push(at, format!("snapshot {node}")),
+        FaultKind::Join if schedule.join_count < MAX_JOINS => {
             schedule.join_count += 1;
             let added = format!("n{}", targets.numbered_nodes().len() + schedule.join_count);
             schedule.push(at, format!("join {added}"));
             schedule.added_nodes.push(added);
         }
-        "leave" => {
+        FaultKind::Leave => {
             if let Some(added) = schedule.added_nodes.pop() {
                 schedule.push(at, format!("leave {added}"));
             }

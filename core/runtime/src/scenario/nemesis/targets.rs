@@ -4,10 +4,8 @@
 //! crashes the second node of each. This module therefore merges the clusters' properties into one
 //! description. Only *active* clusters count, which are those that hold keys, have a built-in
 //! workload or elect a leader.
-//!
-//! The fault keyword `MIX` stands for a random subset of all fault kinds.
 
-use super::{MIX, NemesisSpec};
+use super::{FaultKind, NemesisSpec};
 use crate::client::OpKind;
 use crate::lab::ScenarioActivity;
 use crate::scenario::ast::{Command, Scenario, Statement, When};
@@ -24,8 +22,8 @@ pub(super) struct NemesisTargets {
     /// Names of the initial nodes: `n1`, `n2`, ..., then the named servers.
     pub(super) nodes: Vec<String>,
     numbered_node_count: usize,
-    /// The supported subset of `LAB_SPECIFIC_FAULTS`.
-    pub(super) lab_faults: Vec<&'static str>,
+    /// The lab-specific faults that some cluster supports.
+    lab_faults: Vec<FaultKind>,
     pub(super) supports_join: bool,
     /// How many disks may be lost at once: the minimum over all clusters, or `usize::MAX` if none
     /// sets a limit.
@@ -54,7 +52,7 @@ impl NemesisTargets {
             .collect();
         let nodes: Vec<String> = numbered_nodes.chain(named_servers).collect();
 
-        let is_supported = |fault: &&str| labs().any(|lab| lab.faults.contains(fault));
+        let is_supported = |fault: &FaultKind| labs().any(|lab| lab.faults.contains(&fault.keyword()));
         let tolerances = clusters().filter_map(|cluster| {
             cluster.lab_spec.capabilities().tolerated_disk_losses(&cluster.common)
         });
@@ -66,7 +64,7 @@ impl NemesisTargets {
         });
         Self {
             numbered_node_count: node_count as usize,
-            lab_faults: LAB_SPECIFIC_FAULTS.iter().copied().filter(is_supported).collect(),
+            lab_faults: FaultKind::ALL.into_iter().filter(is_supported).collect(),
             supports_join: labs().any(|lab| lab.supports_join),
             tolerated_disk_losses: tolerances.min().map_or(usize::MAX, |count| count as usize),
             repair_time: repair_times.min().flatten(),
@@ -85,10 +83,10 @@ impl NemesisTargets {
     }
 
     /// Whether some cluster can carry out this kind of fault.
-    pub(super) fn supports(&self, fault: &str) -> bool {
+    pub(super) fn supports(&self, fault: FaultKind) -> bool {
         match fault {
-            "join" | "leave" => self.supports_join,
-            _ => !LAB_SPECIFIC_FAULTS.contains(&fault) || self.lab_faults.contains(&fault),
+            FaultKind::Join | FaultKind::Leave => self.supports_join,
+            _ => !fault.is_lab_specific() || self.lab_faults.contains(&fault),
         }
     }
 }
@@ -139,7 +137,7 @@ fn activity(scenario: &Scenario) -> ScenarioActivity {
             | Command::Merge { .. }
             | Command::Move { .. } => activity.migrates_keys = true,
             Command::Nemesis(spec) => {
-                let moves_data = |fault: &&str| matches!(*fault, "join" | "leave" | MIX);
+                let moves_data = |fault: &FaultKind| matches!(*fault, FaultKind::Join | FaultKind::Leave | FaultKind::Mix);
                 activity.migrates_keys |= spec.faults.iter().any(moves_data);
             }
             _ => {}
@@ -166,14 +164,6 @@ fn may_crash(scenario: &Scenario) -> bool {
         }
         _ => false,
     };
-    faults().any(|fault| CRASHING_FAULTS.contains(fault))
+    faults().any(|fault| fault.may_crash_node())
         || scenario.statements.iter().any(crashes_explicitly)
 }
-
-/// Faults that can stop a node. `tear` is a crash that leaves a write partly done, `full` fills a
-/// disk, and `blackout` crashes all nodes.
-const CRASHING_FAULTS: [&str; 7] = ["crash", "tear", "full", "wipe", "corrupt", "blackout", MIX];
-
-/// Faults that only some kinds of cluster support: leadership transfers, membership changes, and
-/// forced Raft snapshots and elections.
-const LAB_SPECIFIC_FAULTS: [&str; 4] = ["transfer", "members", "snapshot", "campaign"];

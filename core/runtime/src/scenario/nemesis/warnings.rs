@@ -3,7 +3,7 @@
 //! that never reads its wall clock.
 
 use super::targets::NemesisTargets;
-use super::{MIX, NemesisSpec};
+use super::{FaultKind, NemesisSpec};
 use crate::scenario::ast::{Command, Scenario};
 use crate::scenario::diagnostics::{SourceLocation, report};
 use alloc::format;
@@ -29,40 +29,38 @@ pub(in crate::scenario) fn check_faults(
             continue;
         }
         for fault in &spec.faults {
-            let Some(reason) = targets.no_effect_reason(spec, fault) else { continue };
-            let message = format!("fault `{fault}` has no effect: {reason}");
-            report(diagnostics, SourceLocation::of_word(lines, statement, fault).warning(message));
+            let Some(reason) = targets.no_effect_reason(spec, *fault) else { continue };
+let keyword = fault.keyword();
+            let message = format!("fault `{keyword}` has no effect: {reason}");
+            report(diagnostics, SourceLocation::of_word(lines, statement, keyword).warning(message));
         }
     }
 }
 
 impl NemesisTargets {
     /// Returns `None` unless the fault certainly has no effect.
-    fn no_effect_reason(&self, spec: &NemesisSpec, fault: &str) -> Option<&'static str> {
+    fn no_effect_reason(&self, spec: &NemesisSpec, fault: FaultKind) -> Option<&'static str> {
         let is_single_node = self.nodes.len() == 1;
-        let includes = |fault: &str| spec.faults.contains(&fault);
-        // `jump` steps the wall clock, `lie` makes fsync return early, `one-way` is an asymmetric
-        // partition, `replay` delivers a late duplicate message, `transfer` moves leadership, and
-        // `members` changes the membership. `MIX` enables a random subset of all faults.
+        let includes = |fault: FaultKind| spec.faults.contains(&fault);
         match fault {
-            "skew" | "jump" if !self.uses_wall_clock => Some(
+            FaultKind::Skew | FaultKind::Jump if !self.uses_wall_clock => Some(
                 "no node depends on its wall clock; timeouts and leases use the monotonic \
                  clock",
             ),
-            "wipe" | "corrupt" | "lie" if self.tolerated_disk_losses == 0 => {
+            FaultKind::Wipe | FaultKind::Corrupt | FaultKind::Lie if self.tolerated_disk_losses == 0 => {
                 Some("the cluster tolerates no disk loss, so the fault is never injected")
             }
-            "lie" if !self.any_node_may_crash => {
+            FaultKind::Lie if !self.any_node_may_crash => {
                 Some("unsynced writes are only lost in a crash, and no node crashes")
             }
-            "partition" | "one-way" | "replay" if is_single_node => {
+            FaultKind::Partition | FaultKind::OneWay | FaultKind::Replay if is_single_node => {
                 Some("a single-node cluster has no links between nodes")
             }
-            "transfer" | "members" if is_single_node && self.supports(fault) => {
+            FaultKind::Transfer | FaultKind::Members if is_single_node && self.supports(fault) => {
                 Some("a single-node cluster has no other members")
             }
-            "leave" if !self.supports_join => Some("cluster membership is fixed"),
-            "leave" if !includes("join") && !includes(MIX) => {
+            FaultKind::Leave if !self.supports_join => Some("cluster membership is fixed"),
+            FaultKind::Leave if !includes(FaultKind::Join) && !includes(FaultKind::Mix) => {
                 Some("it only removes nodes added by the `join` fault, which is not enabled")
             }
             _ => None,
