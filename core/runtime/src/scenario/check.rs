@@ -13,6 +13,7 @@ mod names;
 pub use names::{LEADER, known_names, leader_qualifier, referenced_names};
 
 use super::ast::{ClusterSpec, Command, Scenario, Statement, When};
+use super::cost::key_replica_count;
 use super::diagnostics::{SourceLocation, report, starts_with_keyword};
 use super::no_effect::may_target;
 use super::parse::MAX_DIAGNOSTICS;
@@ -40,11 +41,8 @@ pub(super) fn drop_loads_if_too_large(
     lines: &[Line<'_>],
     diagnostics: &mut Vec<Diagnostic>,
 ) {
-    let keys: u64 = scenario.loads.iter().map(|load| u64::from(load.count)).sum();
-    // A placement analysis stores no values, so it counts as zero replicas.
-    let replicas_per_key =
-        |cluster: &ClusterSpec| u64::from(cluster.lab_spec.preloaded_replicas(&cluster.common));
-    let total_replicas = keys * scenario.clusters.iter().map(replicas_per_key).sum::<u64>();
+    let clusters = scenario.clusters.iter();
+    let total_replicas: u64 = clusters.map(|cluster| key_replica_count(scenario, cluster)).sum();
     if total_replicas <= MAX_KEY_REPLICAS {
         return;
     }

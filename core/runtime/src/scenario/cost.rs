@@ -116,7 +116,9 @@ fn placement_cost(cluster: &ClusterSpec) -> Option<PlacementCost> {
     cluster.lab_spec.capabilities().placement_cost(&cluster.common)
 }
 
-fn key_replica_count(scenario: &Scenario, cluster: &ClusterSpec) -> u64 {
+/// The copies of loaded keys that the runtime writes to the cluster's disks. A placement analysis
+/// stores no values, so it has none.
+pub(super) fn key_replica_count(scenario: &Scenario, cluster: &ClusterSpec) -> u64 {
     key_count(scenario, cluster)
         .saturating_mul(cluster.lab_spec.preloaded_replicas(&cluster.common).into())
 }
