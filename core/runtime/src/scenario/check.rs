@@ -235,6 +235,7 @@ pub(super) fn check_names_and_timing(
     let mut subjects = known.clone();
     subjects.extend(object_names(scenario));
     check_expectations(scenario, lines, &subjects, diagnostics);
+    report_unknown_load_targets(scenario, lines, diagnostics);
     for statement in &scenario.statements {
         warn_if_too_late(scenario, statement, diagnostics);
         if has_only_analyses && needs_machines(&statement.command) {
@@ -243,6 +244,19 @@ pub(super) fn check_names_and_timing(
             report(diagnostics, SourceLocation::of_statement(statement).warning(message));
         }
         report_unknown_names(statement, lines, &known, diagnostics);
+    }
+}
+
+/// Reports a `load a: ...` if there is no cluster `a`, in which case it would load nothing.
+fn report_unknown_load_targets(scenario: &Scenario, lines: &[Line<'_>], diagnostics: &mut Vec<Diagnostic>) {
+    for line in lines.iter().filter(|line| starts_with_keyword(line, "load")) {
+        if let [_, name, colon, ..] = &line.tokens[..]
+            && colon.raw == ":"
+            && !scenario.cluster_names().any(|cluster| cluster == name.raw)
+        {
+            let message = format!("unknown cluster `{}`", name.raw);
+            report(diagnostics, SourceLocation::of_token(line, *name).error(message));
+        }
     }
 }
 
