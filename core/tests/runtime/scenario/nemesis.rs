@@ -41,6 +41,14 @@ fn expansion_replaces_continuation_lines() {
 }
 
 #[test]
+fn full_disk_regains_the_capacity_of_its_node_set() {
+    let text = "ring 2 nodes\ngroup both: n1 n2\ndisk both size 64kB\nnemesis full, every 1s\n";
+    let expanded_source = expand_source(LABS, text).expect("scenario should have a nemesis");
+    assert!(expanded_source.contains("size 64000B"), "{expanded_source}");
+    assert!(!expanded_source.contains("size none"), "{expanded_source}");
+}
+
+#[test]
 fn full_disk_regains_original_capacity() {
     let text = "seed 3\ndisk n2 size 64kB\nring 2 nodes\nnemesis full, every 1s\nend 30s\n";
     let expanded_source = expand_source(LABS, text).expect("scenario should have a nemesis");

@@ -99,9 +99,11 @@ fn initial_disk_sizes(scenario: &Scenario, nodes: &[String]) -> Vec<Option<u64>>
             && let Command::Disk(names, change) = &statement.command
             && let Some(capacity) = change.capacity
         {
+            let named_nodes: Vec<&str> =
+                names.iter().flat_map(|name| scenario.resolve_nodes(name)).collect();
             for (size, node) in sizes.iter_mut().zip(nodes) {
                 // A statement without names applies to all nodes.
-                if names.is_empty() || names.contains(node) {
+                if names.is_empty() || named_nodes.contains(&node.as_str()) {
                     *size = capacity;
                 }
             }
