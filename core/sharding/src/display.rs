@@ -145,10 +145,7 @@ pub fn event<S: Service>(event: &ShardingEvent<S>, nodes: &NodeTable) -> EventDe
 
 /// The name by which a scenario's `when` statement refers to this event, and the event's node.
 #[must_use]
-pub fn trigger<S: Service>(
-    event: &ShardingEvent<S>,
-    node: NodeId,
-) -> Option<Trigger> {
+pub fn trigger<S: Service>(event: &ShardingEvent<S>, node: NodeId) -> Option<Trigger> {
     let keyword = match event {
         ShardingEvent::RoleChanged { role: Role::Leader, .. } => "leader",
         ShardingEvent::MigrationStarted(_) => "shard-sent",

@@ -4,14 +4,13 @@
 use super::machine::Config;
 use super::{Process, Request, Spec, bugs, keywords};
 use alloc::format;
-use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::{Duration, NodeId, Role};
 use shardlab_placement::Strategy;
-use shardlab_runtime::lab::{ClusterView, ParsedCluster, AddressedCommand};
 use shardlab_runtime::lab::hooks::{ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks};
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoMode, Setup};
+use shardlab_runtime::lab::{AddressedCommand, ClusterView, ParsedCluster};
 use shardlab_runtime::lab::{Capabilities, LabInfo};
 
 /// The handle through which the runtime reaches a ring once it is built.
@@ -104,7 +103,10 @@ impl ClusterSyntax for Spec {
 impl CommandHooks for Spec {
     /// Parses the arguments of `hold n2 500ms`: the nodes that it addresses, and the command
     /// itself.
-    fn parse_command(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<AddressedCommand<Duration>> {
+    fn parse_command(
+        _: &str,
+        reader: &mut Reader<'_, '_>,
+    ) -> ParseResult<AddressedCommand<Duration>> {
         let targets = reader.names("a node name")?;
         Ok(AddressedCommand { targets, command: reader.duration("a hold time")? })
     }

@@ -28,10 +28,10 @@ use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::text::{KeywordDoc, ReferenceSection};
 use shardlab_base::{NodeId, Role};
 use shardlab_placement::Strategy;
-use shardlab_runtime::lab::{ClusterView, ParsedCluster, AddressedCommand};
 use shardlab_runtime::lab::hooks::Transmission;
 use shardlab_runtime::lab::hooks::{ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks};
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoMode, ScenarioActivity, Setup};
+use shardlab_runtime::lab::{AddressedCommand, ClusterView, ParsedCluster};
 use shardlab_runtime::lab::{Capabilities, LabInfo};
 use shardlab_sim::Fault;
 

@@ -64,7 +64,10 @@ fn parse_pay(reader: &mut Reader<'_, '_>) -> ParseResult<Rc<[Leg]>> {
 }
 
 /// Parses the arguments of the command that begins with `keyword`.
-pub fn parse(keyword: &str, reader: &mut Reader<'_, '_>) -> ParseResult<AddressedCommand<BankCommand>> {
+pub fn parse(
+    keyword: &str,
+    reader: &mut Reader<'_, '_>,
+) -> ParseResult<AddressedCommand<BankCommand>> {
     if keyword == "pay" {
         return Ok(AddressedCommand::untargeted(BankCommand::Pay(parse_pay(reader)?)));
     }

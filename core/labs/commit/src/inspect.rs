@@ -16,7 +16,7 @@ use alloc::vec::Vec;
 use serde::Serialize;
 use shardlab_base::number::pluralize;
 use shardlab_base::{Duration, NodeId, NodeTable};
-use shardlab_runtime::lab::{LabView, Field};
+use shardlab_runtime::lab::{Field, LabView};
 
 fn describe_accounts(state: &DurableState) -> String {
     format!("{}, total balance {}", pluralize(state.accounts.len(), "account"), state.total_balance)

@@ -72,11 +72,15 @@ pub fn event(event: &GeneratorEvent, _: &NodeTable) -> EventDescription {
 #[must_use]
 pub fn trigger(event: &GeneratorEvent, node: NodeId) -> Option<Trigger> {
     match event {
-        GeneratorEvent::Stalled(StallReason::SequenceExhausted) => Some(Trigger::new("exhausted", node)),
+        GeneratorEvent::Stalled(StallReason::SequenceExhausted) => {
+            Some(Trigger::new("exhausted", node))
+        }
         GeneratorEvent::Stalled(StallReason::ClockRegressed | StallReason::FieldOverflow) => {
             Some(Trigger::new("id-rejected", node))
         }
-        GeneratorEvent::Stalled(StallReason::WaitingForClock) => Some(Trigger::new("waiting", node)),
+        GeneratorEvent::Stalled(StallReason::WaitingForClock) => {
+            Some(Trigger::new("waiting", node))
+        }
         GeneratorEvent::Generated(_) => None,
     }
 }

@@ -9,7 +9,7 @@ use serde::Serialize;
 use shardlab_base::NodeTable;
 use shardlab_base::machine::Machine;
 use shardlab_base::number::pluralize;
-use shardlab_runtime::lab::{LabView, Field};
+use shardlab_runtime::lab::{Field, LabView};
 
 /// Label-value pairs for the node inspector.
 #[must_use]

@@ -22,7 +22,10 @@ use shardlab_runtime::lab::hooks::{
     ClusterSyntax, CommandHooks, CommandKind, InspectionHooks, MetricHooks,
 };
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoMode, Setup, TopologyChange};
-use shardlab_runtime::lab::{AnalysisHooks, Capabilities, LabInfo, LabKind, Precomputation, ParsedCluster, AddressedCommand, RequestProgress};
+use shardlab_runtime::lab::{
+    AddressedCommand, AnalysisHooks, Capabilities, LabInfo, LabKind, ParsedCluster, Precomputation,
+    RequestProgress,
+};
 use shardlab_runtime::lab::{ClusterSpec, ClusterView, KeyLocation, ScriptEvent, strategy};
 use shardlab_runtime::scenario::Scenario;
 use shardlab_runtime::session::key_source::Files;
@@ -139,7 +142,10 @@ impl ClusterSyntax for Spec {
 
 impl CommandHooks for Spec {
     /// Parses `explain`, the lab's only command. It is addressed to no node, so the list is empty.
-    fn parse_command(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<AddressedCommand<Explain>> {
+    fn parse_command(
+        _: &str,
+        reader: &mut Reader<'_, '_>,
+    ) -> ParseResult<AddressedCommand<Explain>> {
         Ok(AddressedCommand::untargeted(Explain::parse(reader)?))
     }
 
@@ -178,7 +184,7 @@ impl AnalysisHooks<Process> for Hooks {
     /// Keys placed so far, and keys in total.
     fn precompute_progress(&self, analyzer: &Process) -> Option<RequestProgress> {
         let placed_keys = analyzer.pending_keys_placed()?;
-Some(RequestProgress { placed_keys, total_keys: analyzer.keys().len() })
+        Some(RequestProgress { placed_keys, total_keys: analyzer.keys().len() })
     }
 }
 

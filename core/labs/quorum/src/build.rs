@@ -26,7 +26,7 @@ use shardlab_runtime::lab::hooks::{
     ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks, Transmission,
 };
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, ScenarioActivity, Setup};
-use shardlab_runtime::lab::{Capabilities, LabInfo, LabKind, ParsedCluster, AddressedCommand};
+use shardlab_runtime::lab::{AddressedCommand, Capabilities, LabInfo, LabKind, ParsedCluster};
 use shardlab_runtime::lab::{ClusterView, KeyLocation};
 use shardlab_sim::Fault;
 use shardlab_storage::Key;
@@ -176,7 +176,7 @@ impl CommandHooks for Spec {
         reader: &mut Reader<'_, '_>,
     ) -> ParseResult<AddressedCommand<RepairCommand>> {
         let targets = reader.names("node names, such as `n1 n2`")?;
-Ok(AddressedCommand { targets, command: RepairCommand })
+        Ok(AddressedCommand { targets, command: RepairCommand })
     }
 
     fn command_request(

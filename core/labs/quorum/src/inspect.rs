@@ -38,9 +38,10 @@ pub fn state_rows(process: &Process, nodes: &NodeTable) -> Vec<Field> {
             }
             rows
         }
-        Process::Client(client) => {
-            Vec::from([Field::new("Pending operations", format!("{}", client.pending_batch_count()))])
-        }
+        Process::Client(client) => Vec::from([Field::new(
+            "Pending operations",
+            format!("{}", client.pending_batch_count()),
+        )]),
     }
 }
 

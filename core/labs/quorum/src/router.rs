@@ -32,7 +32,10 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::hash::StableHasher;
 use shardlab_base::{Duration, NodeId, Time};
-use shardlab_runtime::client::{self, Booted, ClientCommand, ClientTimer, InFlightOp, Op, OpKind, Outcome, ResponseAction, Router, ScanCursor, OpResponse};
+use shardlab_runtime::client::{
+    self, Booted, ClientCommand, ClientTimer, InFlightOp, Op, OpKind, OpResponse, Outcome,
+    ResponseAction, Router, ScanCursor,
+};
 use shardlab_storage::{CowMap, Item, Key, Keyed, Value, Version};
 
 /// The shared client's timeouts, together with this lab's settings.
@@ -480,8 +483,8 @@ impl Router for QuorumRouter {
                 // A scan fetches rows in rounds. Ignore a reply to an earlier round; otherwise
                 // start the next round or complete the scan.
                 if !scan.add_response(&rows) {
-return None;
-}
+                    return None;
+                }
                 Some(OpResponse::new(op, scan.finish_round(&rows)))
             }
             Message::Failed { op, .. } => {

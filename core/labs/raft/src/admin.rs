@@ -13,7 +13,9 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::{NodeId, Role};
-use shardlab_runtime::lab::{ClusterView, CommandKind, CommonConfig, ReferencedNodes, AddressedCommand};
+use shardlab_runtime::lab::{
+    AddressedCommand, ClusterView, CommandKind, CommonConfig, ReferencedNodes,
+};
 use shardlab_runtime::scenario::MessageTarget;
 use shardlab_runtime::scenario::parse_command::parse_message_target;
 
@@ -54,14 +56,18 @@ pub(super) fn parse(
             let name = String::from(reader.word("a node name")?);
             AddressedCommand::untargeted(RaftCommand::Transfer(name))
         }
-        "learner" => AddressedCommand { targets: read_targets(reader)?, command: RaftCommand::AddLearners },
+        "learner" => {
+            AddressedCommand { targets: read_targets(reader)?, command: RaftCommand::AddLearners }
+        }
         "edit" => {
             let MessageTarget { from, to, arrival_rank } = parse_message_target(reader, keyword)?;
             let mutation = MessageMutation::parse(reader)?;
             let command = RaftCommand::EditMessage { arrival_rank, mutation };
-AddressedCommand { targets: Vec::from([from, to]), command }
+            AddressedCommand { targets: Vec::from([from, to]), command }
         }
-        "campaign" => AddressedCommand { targets: read_targets(reader)?, command: RaftCommand::Campaign },
+        "campaign" => {
+            AddressedCommand { targets: read_targets(reader)?, command: RaftCommand::Campaign }
+        }
         // The runtime passes only the keywords of `keywords::COMMANDS`, which leaves `snapshot`.
         _ => AddressedCommand { targets: read_targets(reader)?, command: RaftCommand::Compact },
     })

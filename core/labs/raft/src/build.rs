@@ -22,12 +22,12 @@ use shardlab_base::{Duration, NodeId, Role};
 use shardlab_placement::Strategy;
 use shardlab_raft::config::RaftConfigError;
 use shardlab_raft::{self as raft, Membership};
-use shardlab_runtime::lab::{ScenarioActivity, ParsedCluster, AddressedCommand};
 use shardlab_runtime::lab::hooks::{
     ClusterSyntax, CommandHooks, CommandKind, DriftRange, InspectionHooks, MetricHooks,
     ReferencedNodes,
 };
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, Setup, TopologyChange};
+use shardlab_runtime::lab::{AddressedCommand, ParsedCluster, ScenarioActivity};
 use shardlab_runtime::lab::{Bug as AnyBug, ClusterView, CommandGoal, ExplanationStep, TraceView};
 use shardlab_runtime::lab::{Capabilities, LabInfo, LabKind};
 use shardlab_sim::PowerState;

@@ -376,7 +376,10 @@ fn replica_fields(replica: &Replica, nodes: &NodeTable) -> Vec<Field> {
         Field::new("Term", raft.term().0.to_string()),
         Field::new("Voted for", name(raft.vote())),
         Field::new("Leader", name(raft.leader())),
-        Field::new("Log", format!("{} to {}", raft.log().base().index.0 + 1, raft.log().last().index.0)),
+        Field::new(
+            "Log",
+            format!("{} to {}", raft.log().base().index.0 + 1, raft.log().last().index.0)
+        ),
         Field::new("Committed", raft.commit_index().0.to_string()),
         Field::new("Applied", replica.applied().0.to_string()),
         Field::new("Members", format_membership(raft.members(), nodes)),

@@ -20,7 +20,10 @@ use alloc::rc::Rc;
 use shardlab_base::{Duration, NodeId, Rng};
 use shardlab_raft::Index;
 use shardlab_runtime::client::workload::Workload;
-use shardlab_runtime::client::{self, Booted, ClientCommand, ClientTimer, InFlightOp, Op, ResponseAction, Router, ValueCache, OpResponse};
+use shardlab_runtime::client::{
+    self, Booted, ClientCommand, ClientTimer, InFlightOp, Op, OpResponse, ResponseAction, Router,
+    ValueCache,
+};
 use shardlab_storage::{Key, Value};
 
 /// The shared client's timeouts, together with this lab's settings.
@@ -210,7 +213,10 @@ impl Router for LeaderRouter {
                 let retry_now =
                     hint.is_some() && !pending.redirects.is_multiple_of(REDIRECTS_PER_BACKOFF);
                 // `Redirect` carries the delay, if any, before the request is resent.
-                Some(OpResponse::new(op, ResponseAction::Redirect((!retry_now).then_some(REDIRECT_BACKOFF))))
+                Some(OpResponse::new(
+                    op,
+                    ResponseAction::Redirect((!retry_now).then_some(REDIRECT_BACKOFF)),
+                ))
             }
             Message::Raft(_)
             | Message::ClientRequest(_)

@@ -224,7 +224,9 @@ pub fn trigger(event: &RingEvent, emitter: NodeId) -> Option<Trigger> {
         RingEvent::StreamStarted { .. } => Trigger::new("streaming", emitter),
         RingEvent::Suspected(node) => Trigger::new("suspected", *node),
         RingEvent::Recovered(node) => Trigger::new("reachable", *node),
-        RingEvent::TaskBlocked { task, .. } => Trigger::new("deferred", task.node().unwrap_or(emitter)),
+        RingEvent::TaskBlocked { task, .. } => {
+            Trigger::new("deferred", task.node().unwrap_or(emitter))
+        }
         RingEvent::TaskStarted(
             TopologyTask::Weight { .. }
             | TopologyTask::RemoveFailed(_)

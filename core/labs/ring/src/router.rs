@@ -21,7 +21,10 @@ use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use shardlab_base::{Duration, NodeId, Time};
-use shardlab_runtime::client::{self, Booted, ClientCommand, ClientTimer, InFlightOp, Op, ResponseAction, Router, ScanCursor, OpResponse};
+use shardlab_runtime::client::{
+    self, Booted, ClientCommand, ClientTimer, InFlightOp, Op, OpResponse, ResponseAction, Router,
+    ScanCursor,
+};
 use shardlab_storage::{Item, Value};
 
 /// The shared client's timeouts, together with this lab's settings.
@@ -242,8 +245,8 @@ impl Router for RingRouter {
                     return Some(OpResponse::new(op, ResponseAction::Redirect(/* backoff */ None)));
                 }
                 if !scan.add_response(&rows) {
-return None;
-}
+                    return None;
+                }
                 let complete = scan_targets(&self.cluster_map.ownership, &scan.from)
                     .iter()
                     .all(|node| scan.has_responded(node.0));

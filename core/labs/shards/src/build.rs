@@ -30,7 +30,9 @@ use shardlab_runtime::lab::hooks::{
 use shardlab_runtime::lab::setup::{
     Builder, CommonConfig, ScenarioActivity, Setup, TopologyChange,
 };
-use shardlab_runtime::lab::{Capabilities, ClusterView, KeyLocation, LabInfo, LabKind, ParsedCluster, AddressedCommand};
+use shardlab_runtime::lab::{
+    AddressedCommand, Capabilities, ClusterView, KeyLocation, LabInfo, LabKind, ParsedCluster,
+};
 use shardlab_sharding::build::{
     ClusterLayout, MAX_READMISSION_TIME, failure_domains, parse_group_or_controller, place_groups,
 };

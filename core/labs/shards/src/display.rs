@@ -19,9 +19,9 @@ use shardlab_base::{NodeId, NodeTable};
 use shardlab_raft::host::GroupId;
 use shardlab_runtime::client::display::format_outcome;
 use shardlab_runtime::client::{Op, OpKind, Outcome};
+use shardlab_runtime::lab::Trigger;
 use shardlab_sharding::display as shared;
 use shardlab_sharding::display::{controller_command, group_name, move_cause};
-use shardlab_runtime::lab::Trigger;
 
 /// Explains why the planner takes no action.
 #[must_use]

@@ -20,7 +20,7 @@ use shardlab_base::number::pluralize;
 use shardlab_base::{Duration, NodeId, NodeTable, Role as NodeRole, Time};
 use shardlab_raft::Role;
 use shardlab_raft::host::{Durable, GroupId, GroupReplica};
-use shardlab_runtime::lab::{LabView, Field};
+use shardlab_runtime::lab::{Field, LabView};
 use shardlab_sharding::display::{config_change, group_name};
 
 /// Label-value rows that describe a node.
@@ -29,7 +29,9 @@ pub fn state_rows(process: &Process, _: &NodeTable) -> Vec<Field> {
     match process {
         Process::Server(server) => {
             let replicas = server.replicas();
-            replicas.map(|(id, replica)| Field::new(group_name(id), describe_replica(id, replica))).collect()
+            replicas
+                .map(|(id, replica)| Field::new(group_name(id), describe_replica(id, replica)))
+                .collect()
         }
         Process::Client(client) => {
             let epoch = client.router().configuration().epoch;

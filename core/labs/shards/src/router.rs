@@ -26,7 +26,10 @@ use alloc::rc::Rc;
 use shardlab_base::{Duration, NodeId, Rng, Time};
 use shardlab_raft::host::GroupId;
 use shardlab_runtime::client::workload::Workload;
-use shardlab_runtime::client::{self, Booted, ClientCommand, ClientTimer, InFlightOp, Op, OpKind, Outcome, ResponseAction, Router, ScanCursor, ScanRows, ValueCache, OpResponse};
+use shardlab_runtime::client::{
+    self, Booted, ClientCommand, ClientTimer, InFlightOp, Op, OpKind, OpResponse, Outcome,
+    ResponseAction, Router, ScanCursor, ScanRows, ValueCache,
+};
 use shardlab_storage::Key;
 
 /// The runtime's client settings, together with those of this router.
@@ -226,8 +229,8 @@ impl ShardRouter {
     ) -> Option<ResponseAction<[Outcome; 1]>> {
         let scan = pending.scan.as_mut()?;
         if !scan.add_response(rows) {
-return None;
-}
+            return None;
+        }
         let mut covered_shards = rows.partitions.iter().map(|index| ShardId(*index as u16));
         for shard in covered_shards.clone() {
             self.confirm_owner(shard, responder);
@@ -513,7 +516,10 @@ impl Router for ShardRouter {
                 self.refresh_config(ctx);
                 let has_alternative = self.follow_hint(pending, Rejection { epoch, hint }, ctx.now);
                 pending.redirects += u32::from(has_alternative);
-                Some(OpResponse::new(op, ResponseAction::Redirect(pending.retry_delay(has_alternative))))
+                Some(OpResponse::new(
+                    op,
+                    ResponseAction::Redirect(pending.retry_delay(has_alternative)),
+                ))
             }
             Message::Sharding(ShardingMessage::Configurations(list)) => {
                 if let Some(latest) = list.last()

@@ -20,7 +20,7 @@ use shardlab_base::{Duration, NodeId, Role};
 use shardlab_placement::Strategy;
 use shardlab_runtime::lab::hooks::{ClusterSyntax, InspectionHooks};
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoMode, Setup, TopologyChange};
-use shardlab_runtime::lab::{Capabilities, LabInfo, ScenarioActivity, ParsedCluster};
+use shardlab_runtime::lab::{Capabilities, LabInfo, ParsedCluster, ScenarioActivity};
 use shardlab_sharding::build::{
     ClusterLayout, MAX_READMISSION_TIME, failure_domains, parse_group_or_controller, place_groups,
 };
@@ -268,8 +268,9 @@ impl ClusterSyntax for Spec {
     fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<ParsedCluster<Self>> {
         let spec = Self::parse_options(reader)?;
         // The SQL engine places rows itself, so the strategy is unused.
-        let common = CommonConfig { nodes: spec.machines(), ..CommonConfig::new(Strategy::Directory) };
-Ok(ParsedCluster { spec, common })
+        let common =
+            CommonConfig { nodes: spec.machines(), ..CommonConfig::new(Strategy::Directory) };
+        Ok(ParsedCluster { spec, common })
     }
 }
 

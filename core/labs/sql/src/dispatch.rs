@@ -17,9 +17,9 @@ use alloc::vec;
 use alloc::vec::Vec;
 use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::{Duration, NodeId};
-use shardlab_runtime::lab::{ClusterView, AddressedCommand};
 use shardlab_runtime::lab::hooks::{CommandHooks, ReferencedNodes};
 use shardlab_runtime::lab::setup::CommonConfig;
+use shardlab_runtime::lab::{AddressedCommand, ClusterView};
 use shardlab_sharding::admin::{self, ShardAdminCommand};
 use shardlab_workload::TrafficSpec;
 

@@ -17,6 +17,7 @@ use shardlab_base::description::{EventDescription, TimelineLane, TimelineMarker}
 use shardlab_base::number::{Number, pluralize};
 use shardlab_base::{NodeId, NodeTable};
 use shardlab_raft::Role;
+use shardlab_runtime::lab::Trigger;
 use shardlab_sharding::app::ApplyResult;
 use shardlab_sharding::display as sharding;
 use shardlab_sharding::message::ShardingEvent;
@@ -25,7 +26,6 @@ use shardlab_sql::metadata::MetadataRequest;
 use shardlab_sql::shard::{ShardRequest, ShardResponse};
 use shardlab_sql::txn::Outcome;
 use shardlab_workload::TrafficEvent;
-use shardlab_runtime::lab::Trigger;
 
 const MAX_SQL_CHARS: usize = 90;
 
@@ -358,7 +358,9 @@ pub fn trigger(event: &SqlEvent, node: NodeId) -> Option<Trigger> {
         | SqlEvent::CommandReceived { .. }
         | SqlEvent::CommandDeferred(_)
         | SqlEvent::PartError(_) => None,
-        SqlEvent::Part(_, payload) => is_trigger(payload.kind()).then(|| Trigger::new(payload.kind(), node)),
+        SqlEvent::Part(_, payload) => {
+            is_trigger(payload.kind()).then(|| Trigger::new(payload.kind(), node))
+        }
         SqlEvent::Completed(outcome) => match outcome.result {
             StatementResult::Done(_) | StatementResult::Partial { .. } => {
                 Some(Trigger::new("statement-completed", node))

@@ -16,10 +16,10 @@ use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::text::{KeywordDoc, ReferenceSection};
 use shardlab_base::{NodeId, Role};
 use shardlab_placement::Strategy;
-use shardlab_runtime::lab::{ScenarioActivity, ParsedCluster};
 use shardlab_runtime::lab::hooks::{ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks};
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoCommand, NoMode, Setup};
 use shardlab_runtime::lab::{Capabilities, ClusterView, LabInfo};
+use shardlab_runtime::lab::{ParsedCluster, ScenarioActivity};
 use shardlab_sim::Fault;
 
 /// The handle through which the runtime reaches an engine once it is built.
@@ -100,7 +100,7 @@ impl ClusterSyntax for Spec {
         }
         // The strategy is unused: this lab places no keys.
         let common = CommonConfig { nodes: 1, ..CommonConfig::new(Strategy::Directory) };
-Ok(ParsedCluster { spec, common })
+        Ok(ParsedCluster { spec, common })
     }
 
     /// Editor completions, given the words typed after `engine`, of which the first may be `name:`.

@@ -11,8 +11,8 @@ use alloc::string::String;
 use shardlab_base::description::{EventDescription, TimelineLane, TimelineMarker};
 use shardlab_base::number::{Number, pluralize};
 use shardlab_base::{NodeId, NodeTable};
-use shardlab_storage::disk::{BackgroundEvent, StorageResponse};
 use shardlab_runtime::lab::Trigger;
+use shardlab_storage::disk::{BackgroundEvent, StorageResponse};
 
 #[must_use]
 pub fn message(message: &Message, _: &NodeTable) -> String {

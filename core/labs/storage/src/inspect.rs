@@ -15,7 +15,7 @@ use alloc::vec::Vec;
 use serde::Serialize;
 use shardlab_base::number::Number;
 use shardlab_base::{NodeTable, Time};
-use shardlab_runtime::lab::{LabView, MetricsCollector, Field};
+use shardlab_runtime::lab::{Field, LabView, MetricsCollector};
 use shardlab_storage::disk::btree::page::PageKind;
 use shardlab_storage::disk::entry::ENTRY_HEADER_BYTES;
 use shardlab_storage::disk::files::{Block, BlockAddr, PAGE_FILE};

@@ -24,9 +24,9 @@ use shardlab_base::text::{KeywordDoc, ReferenceSection};
 use shardlab_base::{Duration, NodeId, Role};
 use shardlab_placement::Strategy;
 use shardlab_raft::{self as raft, Membership, Role as RaftRole};
-use shardlab_runtime::lab::{ClusterView, ParsedCluster, AddressedCommand};
 use shardlab_runtime::lab::hooks::{ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks};
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoMode, ScenarioActivity, Setup};
+use shardlab_runtime::lab::{AddressedCommand, ClusterView, ParsedCluster};
 use shardlab_runtime::lab::{Capabilities, LabInfo};
 use shardlab_sim::Fault;
 

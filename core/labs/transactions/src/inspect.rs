@@ -22,7 +22,7 @@ use serde::Serialize;
 use shardlab_base::{NodeId, NodeTable, Time};
 use shardlab_check::isolation::weakest;
 pub use shardlab_raft::Role;
-use shardlab_runtime::lab::{ClusterView, LabView, Field};
+use shardlab_runtime::lab::{ClusterView, Field, LabView};
 
 fn format_rows<'r>(rows: impl Iterator<Item = (&'r Arc<str>, i64)>) -> String {
     let rows: Vec<String> = rows.map(|(name, value)| format!("{name} = {value}")).collect();

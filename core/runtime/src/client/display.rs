@@ -99,7 +99,9 @@ fn format_invocation(invocation: &Invocation) -> String {
 #[must_use]
 pub fn trigger(event: &ClientEvent, node: NodeId) -> Option<Trigger> {
     match event {
-        ClientEvent::Completed { outcome: Outcome::Unknown, .. } => Some(Trigger::new("failed", node)),
+        ClientEvent::Completed { outcome: Outcome::Unknown, .. } => {
+            Some(Trigger::new("failed", node))
+        }
         ClientEvent::Completed { .. }
         | ClientEvent::Invoked(_)
         | ClientEvent::Redirected { .. }

@@ -16,7 +16,8 @@
 //! workload. The terms are defined in [`super`].
 
 use super::router::{
-    Booted, ClientCommand, ClientTimer, Config, MessageOf, OpResponse, ResponseAction, Router, RouterContext,
+    Booted, ClientCommand, ClientTimer, Config, MessageOf, OpResponse, ResponseAction, Router,
+    RouterContext,
 };
 use super::workload::{ClientSlot, Workload, WritePattern};
 use super::{ClientEvent, Invocation, NodeEvent, Op, OpKind, OpOrigin, Outcome, Reply};
@@ -388,7 +389,7 @@ impl<R: Router> Client<R> {
         // The router chooses whether to reply before or after tracing the completion. The order
         // affects only the hash of the trace, which tests pin.
         if !R::TRACE_BEFORE_REPLY {
-reply(ctx);
+            reply(ctx);
         }
         let mut next_id = op_id;
         for (index, batch_op) in ops.as_ref().iter().enumerate() {
@@ -398,7 +399,7 @@ reply(ctx);
             next_id = next_id.wrapping_add(1);
         }
         if R::TRACE_BEFORE_REPLY {
-reply(ctx);
+            reply(ctx);
         }
 
         match follow_up {

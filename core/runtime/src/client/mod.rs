@@ -37,7 +37,9 @@ pub mod workload;
 pub use backoff::Backoff;
 pub use machine::{Client, InFlightOp};
 pub use op::{MAX_APPEND_BYTES, Op};
-pub use router::{Booted, ClientCommand, ClientTimer, Config, OpResponse, ResponseAction, Router, Timeouts};
+pub use router::{
+    Booted, ClientCommand, ClientTimer, Config, OpResponse, ResponseAction, Router, Timeouts,
+};
 pub use scan::{ScanCursor, ScanRows};
 pub use value_cache::ValueCache;
 

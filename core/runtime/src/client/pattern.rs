@@ -163,7 +163,8 @@ fn build_tenant_table() -> Vec<Option<NonZeroU16>> {
     let bucket_count = LOG2_TENANT_COUNT * BUCKETS_PER_DOUBLING;
     let first_tenants: Vec<u16> = (0..=bucket_count).map(first_tenant_of).collect();
     // A bucket has a single tenant if the next bucket starts with the same one.
-    let sole_tenant = |pair: &[u16]| if pair[0] == pair[1] { NonZeroU16::new(pair[0]) } else { None };
+    let sole_tenant =
+        |pair: &[u16]| if pair[0] == pair[1] { NonZeroU16::new(pair[0]) } else { None };
     first_tenants.windows(2).map(sole_tenant).collect()
 }
 

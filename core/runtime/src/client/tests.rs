@@ -9,7 +9,9 @@
 //!
 //! A *batch* is the operations of one request. Its messages and timers use the first one's ID.
 
-use super::router::{Booted, ClientCommand, ClientTimer, Config, ResponseAction, Router, Timeouts, OpResponse};
+use super::router::{
+    Booted, ClientCommand, ClientTimer, Config, OpResponse, ResponseAction, Router, Timeouts,
+};
 use super::{Client, ClientEvent, InFlightOp, NodeEvent, Op, OpKind, Outcome, Reply};
 use alloc::collections::BTreeMap;
 use alloc::format;

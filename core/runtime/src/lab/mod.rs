@@ -49,8 +49,8 @@ pub use definition::{
 pub use erased::*;
 pub use explanation::{ExplanationStep, TraceView};
 pub use hooks::{
-    AddressedCommand, ParsedCluster, ClusterSyntax, CommandHooks, CommandKind, DriftRange, InspectionHooks, MetricHooks,
-    ReferencedNodes,
+    AddressedCommand, ClusterSyntax, CommandHooks, CommandKind, DriftRange, InspectionHooks,
+    MetricHooks, ParsedCluster, ReferencedNodes,
 };
 pub use invariants::{
     CheckInput, ErasedCheckInput, EventMeta, InvariantKind, MonitorResult, NoInvariant, NoMonitor,

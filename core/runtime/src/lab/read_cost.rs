@@ -249,7 +249,7 @@ impl ReadCost {
             && let Some(call) = calls.iter_mut().rev().find(|call| call.op == op)
         {
             call.is_read = is_read;
-call.answered = false;
+            call.answered = false;
         } else {
             forget_old_calls(calls);
             *max_op_id = op.max(*max_op_id);

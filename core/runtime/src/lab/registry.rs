@@ -8,8 +8,9 @@
 //! The terms are defined in the crate root and in [`super`].
 
 use super::{
-    ClusterSyntax, CommandHooks, AddressedCommand, ParsedCluster, DeclarationInfo, Invariant, InvariantRef, Lab,
-    LabCommand, LabInfo, LabMetrics, MetricsCollector, OperationMode, Precomputation, Spec,
+    AddressedCommand, ClusterSyntax, CommandHooks, DeclarationInfo, Invariant, InvariantRef, Lab,
+    LabCommand, LabInfo, LabMetrics, MetricsCollector, OperationMode, ParsedCluster,
+    Precomputation, Spec,
 };
 use crate::client;
 use crate::scenario::{Scenario, aliases};
@@ -82,14 +83,15 @@ impl Registration {
             info: L::INFO,
             parse_cluster: |keyword, reader| {
                 let ParsedCluster { spec, common } = L::Spec::parse(keyword, reader)?;
-Ok(ParsedCluster { spec: Spec::new::<L>(spec), common })
+                Ok(ParsedCluster { spec: Spec::new::<L>(spec), common })
             },
             completions: L::Spec::completions,
             declares_cluster: L::Spec::declares_cluster,
             parse_command: |keyword, reader| {
-                let AddressedCommand { targets, command } = L::Spec::parse_command(keyword, reader)?;
+                let AddressedCommand { targets, command } =
+                    L::Spec::parse_command(keyword, reader)?;
                 let command = LabCommand::new::<L>(command);
-Ok(ParsedCommand { keyword, target_nodes: targets, command })
+                Ok(ParsedCommand { keyword, target_nodes: targets, command })
             },
             parse_mode: |reader| L::Spec::parse_mode(reader).map(OperationMode::new::<L>),
             reference_sections: L::Spec::reference_sections,

@@ -48,7 +48,7 @@ pub const fn concat<T: Copy, const N: usize>(mut tables: &[&[T]]) -> [T; N] {
         let (target, tail) = unfilled.split_at_mut(table.len());
         target.copy_from_slice(table);
         tables = rest;
-unfilled = tail;
+        unfilled = tail;
     }
     all
 }

@@ -122,10 +122,10 @@ fn parse_keyword_option(
     }
     match (&mut config.strategy, reader.peek_text()) {
         (Strategy::ManualRing { points }, _) if is_explicit_point => {
-let name = Rc::<str>::from(reader.word("a node name")?);
-reader.accept("at");
-let position = ring_position(reader.fraction("a ring position")?);
-*points = append_limited(reader, points, (name, position), "ring points")?;
+            let name = Rc::<str>::from(reader.word("a node name")?);
+            reader.accept("at");
+            let position = ring_position(reader.fraction("a ring position")?);
+            *points = append_limited(reader, points, (name, position), "ring points")?;
         }
         (
             strategy @ (Strategy::Ring {
@@ -150,7 +150,7 @@ let position = ring_position(reader.fraction("a ring position")?);
             *hash_space = HashSpace::CassandraRandom;
         }
         (Strategy::Range { splits, .. }, "split") => {
-*splits = parse_split_points(reader)?;
+            *splits = parse_split_points(reader)?;
         }
         (Strategy::Range { split_threshold: max_keys, .. }, "at") => {
             // Parses `at most 1000 keys`, the size above which a range splits.
@@ -160,15 +160,15 @@ let position = ring_position(reader.fraction("a ring position")?);
             reader.accept("keys");
         }
         (Strategy::List { values }, _) if !starts_with_digit(reader) => {
-let value = Rc::<str>::from(reader.text("a list value, such as `eu`")?);
+            let value = Rc::<str>::from(reader.text("a list value, such as `eu`")?);
             if !reader.accept("on") {
                 return reader.expected_next("`on` and a node name, as in `eu on n1`");
             }
             let node = Rc::<str>::from(reader.word("a node name")?);
-*values = append_limited(reader, values, (value, node), "list values")?;
+            *values = append_limited(reader, values, (value, node), "list values")?;
         }
         (Strategy::Layered { levels }, _) if !starts_with_digit(reader) => {
-*levels = append_level(reader, levels)?;
+            *levels = append_level(reader, levels)?;
         }
         _ => return Ok(false),
     }
@@ -176,7 +176,12 @@ let value = Rc::<str>::from(reader.text("a list value, such as `eu`")?);
 }
 
 /// A copy of `list` with one more entry; fails beyond `MAX_VALUES`. `plural` names the entries.
-fn append_limited<T: Clone>(reader: &mut Reader<'_, '_>, list: &[T], entry: T, plural: &str) -> ParseResult<Rc<[T]>> {
+fn append_limited<T: Clone>(
+    reader: &mut Reader<'_, '_>,
+    list: &[T],
+    entry: T,
+    plural: &str,
+) -> ParseResult<Rc<[T]>> {
     if list.len() >= MAX_VALUES {
         return reader.fail(format!("too many {plural}; the limit is {MAX_VALUES}"));
     }
@@ -185,33 +190,33 @@ fn append_limited<T: Clone>(reader: &mut Reader<'_, '_>, list: &[T], entry: T, p
 
 /// Parses `split at "g" "p"`.
 fn parse_split_points(reader: &mut Reader<'_, '_>) -> ParseResult<Rc<[Rc<str>]>> {
-            reader.next_token();
-            reader.accept("at");
-            let mut parsed: Vec<Rc<str>> = Vec::new();
-            while reader.peek().is_some_and(|token| token.raw != ",") {
-                parsed.push(reader.text("a key, such as \"m\"")?.into());
-                if parsed.len() > MAX_VALUES {
-                    return reader
-                        .fail(format!("too many split points; the limit is {MAX_VALUES}"));
-                }
-            }
-            Ok(parsed.into())
+    reader.next_token();
+    reader.accept("at");
+    let mut parsed: Vec<Rc<str>> = Vec::new();
+    while reader.peek().is_some_and(|token| token.raw != ",") {
+        parsed.push(reader.text("a key, such as \"m\"")?.into());
+        if parsed.len() > MAX_VALUES {
+            return reader.fail(format!("too many split points; the limit is {MAX_VALUES}"));
+        }
+    }
+    Ok(parsed.into())
 }
 
 /// Parses a partitioning level, and returns `levels` with the new one below them.
-fn append_level(reader: &mut Reader<'_, '_>, levels: &[PartitionLevel]) -> ParseResult<Rc<[PartitionLevel]>> {
-            let level = parse_level(reader, levels.len() as u32)?;
-            let mut updated = levels.to_vec();
-            updated.push(level);
-            // Each level divides every partition of the level above, so the counts multiply.
-            let count =
-                updated.iter().fold(1_u32, |count, level| count.saturating_mul(level.len()));
-            if count > MAX_PARTITIONS {
-                return reader.fail(format!(
-                    "too many partitions across all levels; the limit is {MAX_PARTITIONS}"
-                ));
-            }
-            Ok(updated.into())
+fn append_level(
+    reader: &mut Reader<'_, '_>,
+    levels: &[PartitionLevel],
+) -> ParseResult<Rc<[PartitionLevel]>> {
+    let level = parse_level(reader, levels.len() as u32)?;
+    let mut updated = levels.to_vec();
+    updated.push(level);
+    // Each level divides every partition of the level above, so the counts multiply.
+    let count = updated.iter().fold(1_u32, |count, level| count.saturating_mul(level.len()));
+    if count > MAX_PARTITIONS {
+        return reader
+            .fail(format!("too many partitions across all levels; the limit is {MAX_PARTITIONS}"));
+    }
+    Ok(updated.into())
 }
 
 /// Scales a position from parts per million to the 64-bit hash space. 100 % is its last point.

@@ -81,8 +81,8 @@ impl Histogram {
     pub fn merge(&mut self, other: &Self) {
         self.counts.resize(self.counts.len().max(other.counts.len()), 0);
         for (count, other_count) in self.counts.iter_mut().zip(&other.counts) {
-*count += other_count;
-}
+            *count += other_count;
+        }
         self.total += other.total;
         self.sum_micros += other.sum_micros;
         self.max_micros = self.max_micros.max(other.max_micros);
@@ -113,7 +113,7 @@ impl Histogram {
         buckets.map(move |(index, count)| {
             cumulative += u64::from(*count);
             let latency = Duration(bucket_upper_bound(index).min(self.max_micros));
-CdfPoint { latency, count: cumulative }
+            CdfPoint { latency, count: cumulative }
         })
     }
 
@@ -121,8 +121,8 @@ CdfPoint { latency, count: cumulative }
     #[must_use]
     pub fn quantile(&self, per_mille: u64) -> Duration {
         let rank = (self.total * per_mille).div_ceil(1_000).max(1);
-let point = self.cumulative_counts().find(|point| point.count >= rank);
-point.map_or(Duration::ZERO, |point| point.latency)
+        let point = self.cumulative_counts().find(|point| point.count >= rank);
+        point.map_or(Duration::ZERO, |point| point.latency)
     }
 }
 

@@ -252,7 +252,7 @@ impl ReplicaLedger {
         }
         self.live_keys = keys;
         self.lost = lost;
-self.unavailable = unavailable.len() as u64;
+        self.unavailable = unavailable.len() as u64;
         self.unavailability.set(&unavailable, now);
     }
 
@@ -297,7 +297,11 @@ self.unavailable = unavailable.len() as u64;
     fn recount_from_logs(&mut self, now: Time) {
         let Some(logs) = &self.logs else { return };
         // A key is lost if its acknowledged version lies beyond the end of every log.
-        self.lost = if logs.are_all_wiped() { self.live_keys } else { logs.keys_after(logs.longest_durable_log()) };
+        self.lost = if logs.are_all_wiped() {
+            self.live_keys
+        } else {
+            logs.keys_after(logs.longest_durable_log())
+        };
         // A key is unavailable if that version lies beyond what any running node can serve.
         let running_nodes = logs.last_index.keys().filter(|node| self.usage(**node).running);
         let longest_served_log = running_nodes.filter_map(|node| logs.served_index(*node)).max();

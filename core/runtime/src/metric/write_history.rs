@@ -137,7 +137,7 @@ impl WriteHistory {
             // A batch that writes a key twice gives both writes one version, and the last one wins.
             let write = &mut Rc::make_mut(&mut history.writes)[index - 1];
             write.is_tombstone = is_tombstone;
-write.value_digest = value_digest;
+            write.value_digest = value_digest;
             return;
         }
         // If a newer version was acknowledged first, older ones have been stale since then.
@@ -163,7 +163,7 @@ write.value_digest = value_digest;
     #[must_use]
     pub fn stale_since(&self, found: &Item, newest: LatestAck, read_start: Time) -> Option<Time> {
         let key = &found.key;
-let is_older_version = found.version < newest.version;
+        let is_older_version = found.version < newest.version;
         // A key without history was only preloaded, at time zero.
         let Some(history) = self.keys.get(key) else {
             return is_older_version.then_some(Time::ZERO);

@@ -248,7 +248,11 @@ pub(super) fn check_names_and_timing(
 }
 
 /// Reports a `load a: ...` if there is no cluster `a`, in which case it would load nothing.
-fn report_unknown_load_targets(scenario: &Scenario, lines: &[Line<'_>], diagnostics: &mut Vec<Diagnostic>) {
+fn report_unknown_load_targets(
+    scenario: &Scenario,
+    lines: &[Line<'_>],
+    diagnostics: &mut Vec<Diagnostic>,
+) {
     for line in lines.iter().filter(|line| starts_with_keyword(line, "load")) {
         if let [_, name, colon, ..] = &line.tokens[..]
             && colon.raw == ":"

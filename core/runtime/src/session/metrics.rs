@@ -164,9 +164,7 @@ impl Session {
                 "failed" => {
                     counters().map(|bucket| f64::from(bucket.failed)).sum::<f64>() / bucket_seconds
                 }
-                "unavailable" => {
-                    gauges().map(|bucket| f64::from(bucket.unavailable_keys)).sum()
-                }
+                "unavailable" => gauges().map(|bucket| f64::from(bucket.unavailable_keys)).sum(),
                 "committed" => gauges().map(|bucket| bucket.committed_entries as f64).sum(),
                 "log" => gauges().map(|bucket| bucket.max_log_len as f64).fold(0.0, f64::max),
                 "elections" => {

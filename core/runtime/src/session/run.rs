@@ -23,7 +23,10 @@ use super::execute::execute;
 use super::expectations::ExpectationChecker;
 use super::script::{PendingTrigger, ScheduledStatement, Script};
 use crate::lab::metrics::RunMetrics;
-use crate::lab::{ClusterMonitor, ClusterState, CommandKind, Process, Request, ScriptEvent, TraceEvent, RequestProgress};
+use crate::lab::{
+    ClusterMonitor, ClusterState, CommandKind, Process, Request, RequestProgress, ScriptEvent,
+    TraceEvent,
+};
 use crate::scenario::Command;
 use alloc::collections::VecDeque;
 use alloc::format;

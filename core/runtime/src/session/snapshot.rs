@@ -12,7 +12,7 @@ use super::view_model::{
     MessagePathView, NetworkPartitionView, NodeSnapshot, RingKeyView, RingPointView, Role,
     Snapshot,
 };
-use crate::lab::{PlacementView, Process, Field};
+use crate::lab::{Field, PlacementView, Process};
 use crate::metric::ledger::KeyHolders;
 use crate::scenario::ClusterSpec;
 use alloc::collections::BTreeMap;

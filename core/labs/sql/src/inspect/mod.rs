@@ -36,7 +36,7 @@ use alloc::{format, vec};
 use serde::Serialize;
 use shardlab_base::NodeTable;
 use shardlab_base::number::pluralize;
-use shardlab_runtime::lab::{LabView, Field};
+use shardlab_runtime::lab::{Field, LabView};
 use shardlab_sharding::configuration::CONTROLLER;
 use shardlab_sharding::display::group_name;
 

@@ -138,9 +138,9 @@ impl ClientMetrics {
     /// Like `stale_since`, for a write that an append has dropped.
     fn append_stale_since(&self, found: Option<&Item>, started_at: Time) -> Option<Time> {
         if !self.has_conditional_writes {
-return None;
-}
-let found = found?;
+            return None;
+        }
+        let found = found?;
         let possible = self.possible_writes(&found.key);
         let others = OtherWrites { possible: &possible, acknowledged: &self.write_history };
         self.appends.stale_since(found, others, started_at)

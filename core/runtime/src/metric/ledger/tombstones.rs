@@ -36,7 +36,7 @@ impl ReplicaLedger {
             // The ledger still takes the key for live if the delete was never acknowledged.
             if entry.is_live() && version >= entry.highest_acked_version {
                 entry.highest_acked_version = version;
-entry.is_tombstone = true;
+                entry.is_tombstone = true;
             }
         });
         self.drop_key(node, key, now);
@@ -69,7 +69,7 @@ entry.is_tombstone = true;
         if is_revived {
             self.update_entry(&item.key, now, |entry, _| {
                 entry.highest_acked_version = item.version;
-entry.is_tombstone = false;
+                entry.is_tombstone = false;
             });
         }
     }

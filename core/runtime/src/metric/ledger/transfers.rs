@@ -16,13 +16,7 @@ impl ReplicaLedger {
 
     /// Records a streamed item. Its key counts as moved only in a rebalance (not a repair), at most
     /// once per rebalance, and only if it has an acknowledged write and is new to `to`.
-    pub fn record_transfer(
-        &mut self,
-        to: NodeId,
-        item: &Item,
-        is_rebalance: bool,
-        now: Time,
-    ) {
+    pub fn record_transfer(&mut self, to: NodeId, item: &Item, is_rebalance: bool, now: Time) {
         let is_new = self.record_replica(to, item, now);
         self.total_transferred.keys += 1;
         self.total_transferred.bytes += item.bytes();

@@ -48,7 +48,32 @@ pub enum FaultKind {
 impl FaultKind {
     /// `Mix` draws a random number for each candidate in this order, so a different order would
     /// change the schedule that a seed yields.
-    pub(super) const ALL: [Self; 24] = [Self::Crash, Self::Blackout, Self::Pause, Self::Wipe, Self::Partition, Self::OneWay, Self::Lose, Self::Duplicate, Self::Reorder, Self::Slow, Self::Skew, Self::Jump, Self::Corrupt, Self::Tear, Self::Full, Self::Lie, Self::Replay, Self::Campaign, Self::Join, Self::Leave, Self::Mix, Self::Transfer, Self::Members, Self::Snapshot];
+    pub(super) const ALL: [Self; 24] = [
+        Self::Crash,
+        Self::Blackout,
+        Self::Pause,
+        Self::Wipe,
+        Self::Partition,
+        Self::OneWay,
+        Self::Lose,
+        Self::Duplicate,
+        Self::Reorder,
+        Self::Slow,
+        Self::Skew,
+        Self::Jump,
+        Self::Corrupt,
+        Self::Tear,
+        Self::Full,
+        Self::Lie,
+        Self::Replay,
+        Self::Campaign,
+        Self::Join,
+        Self::Leave,
+        Self::Mix,
+        Self::Transfer,
+        Self::Members,
+        Self::Snapshot,
+    ];
 
     pub(super) fn from_keyword(keyword: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|kind| kind.keyword() == keyword)
@@ -91,7 +116,16 @@ impl FaultKind {
 
     /// Whether the fault can stop a node, which then loses its unsynced writes.
     pub(super) fn may_crash_node(self) -> bool {
-        matches!(self, Self::Crash | Self::Tear | Self::Full | Self::Wipe | Self::Corrupt | Self::Blackout | Self::Mix)
+        matches!(
+            self,
+            Self::Crash
+                | Self::Tear
+                | Self::Full
+                | Self::Wipe
+                | Self::Corrupt
+                | Self::Blackout
+                | Self::Mix
+        )
     }
 }
 

@@ -229,17 +229,18 @@ fn select_faults(spec: &NemesisSpec, targets: &NemesisTargets, rng: &mut Rng) ->
     if !spec.faults.contains(&FaultKind::Mix) {
         return faults;
     }
-    let candidates: Vec<FaultKind> = FaultKind::ALL.into_iter()
+    let candidates: Vec<FaultKind> = FaultKind::ALL
+        .into_iter()
         .filter(|kind| *kind != FaultKind::Mix && targets.supports(*kind) && !faults.contains(kind))
         .collect();
     // Each schedule draws its own probability, 15% to 70%, of including a fault kind.
     let inclusion_ppm = rng.between(150_000, 700_000) as u32;
     let explicit_count = faults.len();
     for kind in &candidates {
-if rng.bernoulli(inclusion_ppm) {
-faults.push(*kind);
-}
-}
+        if rng.bernoulli(inclusion_ppm) {
+            faults.push(*kind);
+        }
+    }
     // If the draws included no kind at all, pick one.
     if faults.len() == explicit_count
         && let Some(kind) = candidates.get(rng.below(candidates.len().max(1) as u64) as usize)
@@ -287,14 +288,32 @@ fn add_leader_fault(fault: Fault, schedule: &mut FaultSchedule, rng: &mut Rng) -
 /// Adds a fault on the node that was drawn, unless it conflicts with an earlier one.
 fn add_fault(fault: Fault, targets: &NemesisTargets, schedule: &mut FaultSchedule, rng: &mut Rng) {
     match fault.kind {
-        FaultKind::Crash | FaultKind::Pause | FaultKind::Tear | FaultKind::Full | FaultKind::Wipe | FaultKind::Corrupt | FaultKind::Lie | FaultKind::Blackout => {
+        FaultKind::Crash
+        | FaultKind::Pause
+        | FaultKind::Tear
+        | FaultKind::Full
+        | FaultKind::Wipe
+        | FaultKind::Corrupt
+        | FaultKind::Lie
+        | FaultKind::Blackout => {
             add_node_fault(fault, targets, schedule, rng);
         }
-        FaultKind::Partition | FaultKind::OneWay | FaultKind::Lose | FaultKind::Duplicate | FaultKind::Reorder | FaultKind::Slow | FaultKind::Replay => {
+        FaultKind::Partition
+        | FaultKind::OneWay
+        | FaultKind::Lose
+        | FaultKind::Duplicate
+        | FaultKind::Reorder
+        | FaultKind::Slow
+        | FaultKind::Replay => {
             add_network_fault(fault, targets, schedule, rng);
         }
         FaultKind::Skew | FaultKind::Jump => add_clock_fault(fault, targets, schedule, rng),
-        FaultKind::Transfer | FaultKind::Campaign | FaultKind::Snapshot | FaultKind::Members | FaultKind::Join | FaultKind::Leave => add_admin_command(fault, targets, schedule, rng),
+        FaultKind::Transfer
+        | FaultKind::Campaign
+        | FaultKind::Snapshot
+        | FaultKind::Members
+        | FaultKind::Join
+        | FaultKind::Leave => add_admin_command(fault, targets, schedule, rng),
         // `select_faults` has replaced it with other kinds.
         FaultKind::Mix => {}
     }
@@ -376,7 +395,9 @@ fn add_network_fault(
     let node = &nodes[node_index];
     match kind {
         // The victim goes on the left, and each other node joins it with a probability of 40 %.
-        FaultKind::Partition | FaultKind::OneWay if schedule.partitioned_until <= at && nodes.len() > 1 => {
+        FaultKind::Partition | FaultKind::OneWay
+            if schedule.partitioned_until <= at && nodes.len() > 1 =>
+        {
             let mut left: Vec<&str> = Vec::new();
             let mut right: Vec<&str> = Vec::new();
             for (other, name) in nodes.iter().enumerate() {
@@ -393,7 +414,9 @@ fn add_network_fault(
             schedule.partitioned_until = end;
         }
         // Drops, duplicates or reorders a percentage of all messages.
-        FaultKind::Lose | FaultKind::Duplicate | FaultKind::Reorder if schedule.link_fault_until <= at => {
+        FaultKind::Lose | FaultKind::Duplicate | FaultKind::Reorder
+            if schedule.link_fault_until <= at =>
+        {
             let percent = rng.between(5, 30);
             schedule.push(at, format!("{} {percent}%", kind.keyword()));
             schedule.push(end, format!("{} 0%", kind.keyword()));
@@ -446,7 +469,8 @@ fn add_admin_command(
     let node = &nodes[node_index];
     match kind {
         // A named server, such as a coordinator, is not a member of the consensus group.
-        FaultKind::Transfer | FaultKind::Campaign | FaultKind::Snapshot if node_index >= targets.numbered_nodes().len() => {}
+        FaultKind::Transfer | FaultKind::Campaign | FaultKind::Snapshot
+            if node_index >= targets.numbered_nodes().len() => {}
         FaultKind::Transfer => schedule.push(at, format!("transfer leader to {node}")),
         FaultKind::Campaign => schedule.push(at, format!("campaign {node}")),
         FaultKind::Members => {

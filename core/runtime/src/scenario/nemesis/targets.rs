@@ -52,7 +52,8 @@ impl NemesisTargets {
             .collect();
         let nodes: Vec<String> = numbered_nodes.chain(named_servers).collect();
 
-        let is_supported = |fault: &FaultKind| labs().any(|lab| lab.faults.contains(&fault.keyword()));
+        let is_supported =
+            |fault: &FaultKind| labs().any(|lab| lab.faults.contains(&fault.keyword()));
         let tolerances = clusters().filter_map(|cluster| {
             cluster.lab_spec.capabilities().tolerated_disk_losses(&cluster.common)
         });
@@ -139,7 +140,9 @@ fn activity(scenario: &Scenario) -> ScenarioActivity {
             | Command::Merge { .. }
             | Command::Move { .. } => activity.migrates_keys = true,
             Command::Nemesis(spec) => {
-                let moves_data = |fault: &FaultKind| matches!(*fault, FaultKind::Join | FaultKind::Leave | FaultKind::Mix);
+                let moves_data = |fault: &FaultKind| {
+                    matches!(*fault, FaultKind::Join | FaultKind::Leave | FaultKind::Mix)
+                };
                 activity.migrates_keys |= spec.faults.iter().any(moves_data);
             }
             _ => {}

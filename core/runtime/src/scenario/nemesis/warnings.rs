@@ -30,9 +30,12 @@ pub(in crate::scenario) fn check_faults(
         }
         for fault in &spec.faults {
             let Some(reason) = targets.no_effect_reason(spec, *fault) else { continue };
-let keyword = fault.keyword();
+            let keyword = fault.keyword();
             let message = format!("fault `{keyword}` has no effect: {reason}");
-            report(diagnostics, SourceLocation::of_word(lines, statement, keyword).warning(message));
+            report(
+                diagnostics,
+                SourceLocation::of_word(lines, statement, keyword).warning(message),
+            );
         }
     }
 }
@@ -47,7 +50,9 @@ impl NemesisTargets {
                 "no node depends on its wall clock; timeouts and leases use the monotonic \
                  clock",
             ),
-            FaultKind::Wipe | FaultKind::Corrupt | FaultKind::Lie if self.tolerated_disk_losses == 0 => {
+            FaultKind::Wipe | FaultKind::Corrupt | FaultKind::Lie
+                if self.tolerated_disk_losses == 0 =>
+            {
                 Some("the cluster tolerates no disk loss, so the fault is never injected")
             }
             FaultKind::Lie if !self.any_node_may_crash => {

@@ -227,12 +227,7 @@ impl Run {
     }
 
     /// Marks the triggers that match an event as fired and returns their pending executions.
-    fn fire_triggers(
-        &mut self,
-        script: &Script,
-        at: Time,
-        event: Trigger,
-    ) -> Vec<PendingTrigger> {
+    fn fire_triggers(&mut self, script: &Script, at: Time, event: Trigger) -> Vec<PendingTrigger> {
         let mut fired = Vec::new();
         for (trigger, statement_index) in (0..).zip(&script.triggers) {
             let Some(statement) = script.statement(*statement_index) else { continue };

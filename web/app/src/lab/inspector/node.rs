@@ -31,7 +31,7 @@ pub fn NodePanel(player: Player, name: String) -> impl IntoView {
     let state_rows = Memo::new(move |_| {
         node_snapshot.with(|node_snapshot| {
             let fields = node_snapshot.iter().flat_map(|node| &node.state);
-fields.map(|field| (field.label.clone(), field.value.clone())).collect::<Vec<_>>()
+            fields.map(|field| (field.label.clone(), field.value.clone())).collect::<Vec<_>>()
         })
     });
     let lab_details = Memo::new(move |_| {
