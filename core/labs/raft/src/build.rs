@@ -22,12 +22,12 @@ use shardlab_base::{Duration, NodeId, Role};
 use shardlab_placement::Strategy;
 use shardlab_raft::config::RaftConfigError;
 use shardlab_raft::{self as raft, Membership};
-use shardlab_runtime::lab::ScenarioActivity;
 use shardlab_runtime::lab::hooks::{
     ClusterSyntax, CommandHooks, CommandKind, DriftRange, InspectionHooks, MetricHooks,
     ReferencedNodes,
 };
 use shardlab_runtime::lab::setup::{Builder, CommonConfig, Setup, TopologyChange};
+use shardlab_runtime::lab::{AddressedCommand, ParsedCluster, ScenarioActivity};
 use shardlab_runtime::lab::{Bug as AnyBug, ClusterView, CommandGoal, ExplanationStep, TraceView};
 use shardlab_runtime::lab::{Capabilities, LabInfo, LabKind};
 use shardlab_sim::PowerState;
@@ -55,7 +55,7 @@ pub(crate) const INFO: LabInfo = LabInfo {
     examples: keywords::EXAMPLES,
     invariants: keywords::INVARIANTS,
     // `expect agreement` checks all of this lab's other invariants.
-    combined_invariant: "agreement",
+    combined_invariant: Some("agreement"),
     metrics: keywords::METRICS,
     suggested_expectation: keywords::SUGGESTED_EXPECTATION,
     commands: keywords::COMMANDS,
@@ -148,7 +148,7 @@ impl Setup for Spec {
 }
 
 impl ClusterSyntax for Spec {
-    fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
+    fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<ParsedCluster<Self>> {
         // Every replica holds every key, so the placement strategy is only a placeholder.
         let mut common = CommonConfig::new(Strategy::ring(/* vnodes */ 128));
         let mut spec = Self::default();
@@ -156,7 +156,7 @@ impl ClusterSyntax for Spec {
             .parse_options(reader, |reader, common| spec.parse_option(reader, &mut common.nodes))?;
         spec.validate(reader)?;
         common.replicas = common.nodes;
-        Ok((spec, common))
+        Ok(ParsedCluster { spec, common })
     }
 
     fn parse_mode(reader: &mut Reader<'_, '_>) -> ParseResult<ReadMode> {
@@ -198,7 +198,7 @@ impl CommandHooks for Spec {
     fn parse_command(
         keyword: &str,
         reader: &mut Reader<'_, '_>,
-    ) -> ParseResult<(Vec<String>, admin::RaftCommand)> {
+    ) -> ParseResult<AddressedCommand<admin::RaftCommand>> {
         admin::parse(keyword, reader)
     }
 

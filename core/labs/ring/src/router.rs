@@ -22,7 +22,8 @@ use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_runtime::client::{
-    self, Booted, ClientCommand, ClientTimer, InFlightOp, Op, ResponseAction, Router, ScanCursor,
+    self, Booted, ClientCommand, ClientTimer, InFlightOp, Op, OpResponse, ResponseAction, Router,
+    ScanCursor,
 };
 use shardlab_storage::{Item, Value};
 
@@ -223,7 +224,7 @@ impl Router for RingRouter {
         message: Message,
         in_flight: &mut BTreeMap<u32, InFlightOp<Self>>,
         _: &mut ProcessContext<'_>,
-    ) -> Option<(u32, ResponseAction<[Outcome; 1]>)> {
+    ) -> Option<OpResponse<[Outcome; 1]>> {
         match message {
             Message::Response { op, found } => {
                 let outcome = match (in_flight.get(&op)?.first_op()?.kind, found) {
@@ -234,24 +235,26 @@ impl Router for RingRouter {
                     // A write's response must carry the stored item; ignore one that does not.
                     (_, None) => return None,
                 };
-                Some((op, ResponseAction::Complete([outcome])))
+                Some(OpResponse::new(op, ResponseAction::Complete([outcome])))
             }
             Message::ScanReply { op, epoch, rows } => {
                 let route = &mut in_flight.get_mut(&op)?.route_state;
                 let scan = route.scan.as_mut().filter(|_| epoch == route.last_epoch)?;
                 if epoch != self.cluster_map.epoch {
                     // The map changed during this round, so repeat the round without delay.
-                    return Some((op, ResponseAction::Redirect(/* backoff */ None)));
+                    return Some(OpResponse::new(op, ResponseAction::Redirect(/* backoff */ None)));
                 }
-                scan.add_response(&rows)?;
+                if !scan.add_response(&rows) {
+                    return None;
+                }
                 let complete = scan_targets(&self.cluster_map.ownership, &scan.from)
                     .iter()
                     .all(|node| scan.has_responded(node.0));
-                complete.then(|| (op, scan.finish_round(&rows)))
+                complete.then(|| OpResponse::new(op, scan.finish_round(&rows)))
             }
             Message::Rejected { op, cluster_map } => {
                 self.adopt_if_newer(cluster_map);
-                Some((op, self.on_rejected(from, in_flight.get_mut(&op)?)?))
+                Some(OpResponse::new(op, self.on_rejected(from, in_flight.get_mut(&op)?)?))
             }
             Message::ClusterMap(cluster_map) => {
                 self.adopt_if_newer(cluster_map);

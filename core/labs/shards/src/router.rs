@@ -27,8 +27,8 @@ use shardlab_base::{Duration, NodeId, Rng, Time};
 use shardlab_raft::host::GroupId;
 use shardlab_runtime::client::workload::Workload;
 use shardlab_runtime::client::{
-    self, Booted, ClientCommand, ClientTimer, InFlightOp, Op, OpKind, Outcome, ResponseAction,
-    Router, ScanCursor, ScanRows, ValueCache,
+    self, Booted, ClientCommand, ClientTimer, InFlightOp, Op, OpKind, OpResponse, Outcome,
+    ResponseAction, Router, ScanCursor, ScanRows, ValueCache,
 };
 use shardlab_storage::Key;
 
@@ -228,7 +228,9 @@ impl ShardRouter {
         responder: NodeId,
     ) -> Option<ResponseAction<[Outcome; 1]>> {
         let scan = pending.scan.as_mut()?;
-        scan.add_response(rows)?;
+        if !scan.add_response(rows) {
+            return None;
+        }
         let mut covered_shards = rows.partitions.iter().map(|index| ShardId(*index as u16));
         for shard in covered_shards.clone() {
             self.confirm_owner(shard, responder);
@@ -489,15 +491,15 @@ impl Router for ShardRouter {
         message: Message,
         in_flight: &mut BTreeMap<u32, InFlightOp<Self>>,
         ctx: &mut ProcessContext<'_>,
-    ) -> Option<(u32, ResponseAction<[Outcome; 1]>)> {
+    ) -> Option<OpResponse<[Outcome; 1]>> {
         match message {
             Message::Response { op, outcome: Outcome::Rows(rows) } => {
                 let pending = &mut in_flight.get_mut(&op)?.route_state;
-                Some((op, self.on_scan_response(pending, &rows, from)?))
+                Some(OpResponse::new(op, self.on_scan_response(pending, &rows, from)?))
             }
             Message::Response { op, outcome } => {
                 self.on_response(&in_flight.get(&op)?.route_state.request.operation.key, from);
-                Some((op, ResponseAction::Complete([outcome])))
+                Some(OpResponse::new(op, ResponseAction::Complete([outcome])))
             }
             Message::NotLeader { op, group, leader } => {
                 let pending = &mut in_flight.get_mut(&op)?.route_state;
@@ -506,7 +508,7 @@ impl Router for ShardRouter {
                     return None;
                 }
                 let delay = self.on_not_leader(pending, group, leader, ctx.now);
-                Some((op, ResponseAction::Redirect(delay)))
+                Some(OpResponse::new(op, ResponseAction::Redirect(delay)))
             }
             Message::NotServed { op, epoch, hint } => {
                 let pending = &mut in_flight.get_mut(&op)?.route_state;
@@ -514,7 +516,10 @@ impl Router for ShardRouter {
                 self.refresh_config(ctx);
                 let has_alternative = self.follow_hint(pending, Rejection { epoch, hint }, ctx.now);
                 pending.redirects += u32::from(has_alternative);
-                Some((op, ResponseAction::Redirect(pending.retry_delay(has_alternative))))
+                Some(OpResponse::new(
+                    op,
+                    ResponseAction::Redirect(pending.retry_delay(has_alternative)),
+                ))
             }
             Message::Sharding(ShardingMessage::Configurations(list)) => {
                 if let Some(latest) = list.last()

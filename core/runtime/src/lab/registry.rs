@@ -8,8 +8,9 @@
 //! The terms are defined in the crate root and in [`super`].
 
 use super::{
-    ClusterSyntax, CommandHooks, CommonConfig, DeclarationInfo, Invariant, InvariantRef, Lab,
-    LabCommand, LabInfo, LabMetrics, MetricsCollector, OperationMode, Precomputation, Spec,
+    AddressedCommand, ClusterSyntax, CommandHooks, DeclarationInfo, Invariant, InvariantRef, Lab,
+    LabCommand, LabInfo, LabMetrics, MetricsCollector, OperationMode, ParsedCluster,
+    Precomputation, Spec,
 };
 use crate::client;
 use crate::scenario::{Scenario, aliases};
@@ -48,7 +49,7 @@ pub(crate) struct ParsedCommand {
 /// monomorphized in that crate.
 pub struct Registration {
     pub(crate) info: &'static LabInfo,
-    pub(crate) parse_cluster: Parser<(Spec, CommonConfig)>,
+    pub(crate) parse_cluster: Parser<ParsedCluster<Spec>>,
     /// Editor completions after the given words of a cluster statement.
     pub(crate) completions: fn(&[&str]) -> Vec<KeywordDoc>,
     /// Whether a keyword starts one of this lab's cluster statements.
@@ -81,13 +82,16 @@ impl Registration {
         Self {
             info: L::INFO,
             parse_cluster: |keyword, reader| {
-                L::Spec::parse(keyword, reader).map(|(spec, common)| (Spec::new::<L>(spec), common))
+                let ParsedCluster { spec, common } = L::Spec::parse(keyword, reader)?;
+                Ok(ParsedCluster { spec: Spec::new::<L>(spec), common })
             },
             completions: L::Spec::completions,
             declares_cluster: L::Spec::declares_cluster,
             parse_command: |keyword, reader| {
-                let (target_nodes, command) = L::Spec::parse_command(keyword, reader)?;
-                Ok(ParsedCommand { keyword, target_nodes, command: LabCommand::new::<L>(command) })
+                let AddressedCommand { targets, command } =
+                    L::Spec::parse_command(keyword, reader)?;
+                let command = LabCommand::new::<L>(command);
+                Ok(ParsedCommand { keyword, target_nodes: targets, command })
             },
             parse_mode: |reader| L::Spec::parse_mode(reader).map(OperationMode::new::<L>),
             reference_sections: L::Spec::reference_sections,
@@ -100,7 +104,10 @@ impl Registration {
             aggregate_metric: |keyword, clusters, now| {
                 let lab_metrics = clusters.iter().filter_map(|metrics| metrics.get::<L>());
                 // `aggregate` requires at least one cluster of this lab.
-                lab_metrics.clone().next()?;
+                let has_cluster = lab_metrics.clone().next().is_some();
+                if !has_cluster {
+                    return None;
+                }
                 L::Metrics::aggregate(keyword, &lab_metrics, now)
             },
             plan_precomputation: |scenario, files, previous| {

@@ -13,6 +13,7 @@ mod names;
 pub use names::{LEADER, known_names, leader_qualifier, referenced_names};
 
 use super::ast::{ClusterSpec, Command, Scenario, Statement, When};
+use super::cost::key_replica_count;
 use super::diagnostics::{SourceLocation, report, starts_with_keyword};
 use super::no_effect::may_target;
 use super::parse::MAX_DIAGNOSTICS;
@@ -40,11 +41,8 @@ pub(super) fn drop_loads_if_too_large(
     lines: &[Line<'_>],
     diagnostics: &mut Vec<Diagnostic>,
 ) {
-    let keys: u64 = scenario.loads.iter().map(|load| u64::from(load.count)).sum();
-    // A placement analysis stores no values, so it counts as zero replicas.
-    let replicas_per_key =
-        |cluster: &ClusterSpec| u64::from(cluster.lab_spec.preloaded_replicas(&cluster.common));
-    let total_replicas = keys * scenario.clusters.iter().map(replicas_per_key).sum::<u64>();
+    let clusters = scenario.clusters.iter();
+    let total_replicas: u64 = clusters.map(|cluster| key_replica_count(scenario, cluster)).sum();
     if total_replicas <= MAX_KEY_REPLICAS {
         return;
     }
@@ -237,6 +235,7 @@ pub(super) fn check_names_and_timing(
     let mut subjects = known.clone();
     subjects.extend(object_names(scenario));
     check_expectations(scenario, lines, &subjects, diagnostics);
+    report_unknown_load_targets(scenario, lines, diagnostics);
     for statement in &scenario.statements {
         warn_if_too_late(scenario, statement, diagnostics);
         if has_only_analyses && needs_machines(&statement.command) {
@@ -245,6 +244,23 @@ pub(super) fn check_names_and_timing(
             report(diagnostics, SourceLocation::of_statement(statement).warning(message));
         }
         report_unknown_names(statement, lines, &known, diagnostics);
+    }
+}
+
+/// Reports a `load a: ...` if there is no cluster `a`, in which case it would load nothing.
+fn report_unknown_load_targets(
+    scenario: &Scenario,
+    lines: &[Line<'_>],
+    diagnostics: &mut Vec<Diagnostic>,
+) {
+    for line in lines.iter().filter(|line| starts_with_keyword(line, "load")) {
+        if let [_, name, colon, ..] = &line.tokens[..]
+            && colon.raw == ":"
+            && !scenario.cluster_names().any(|cluster| cluster == name.raw)
+        {
+            let message = format!("unknown cluster `{}`", name.raw);
+            report(diagnostics, SourceLocation::of_token(line, *name).error(message));
+        }
     }
 }
 
