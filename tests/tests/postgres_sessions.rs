@@ -76,7 +76,7 @@ impl Trial<'_> {
         self.transcript.push(format!("{} {text}", index + 1));
         let parsed =
             parse(text, Dialect::Postgres).unwrap_or_else(|error| panic!("{}", error.render(text)));
-        let (first_statement, _span) = &parsed[0];
+        let first_statement = &parsed[0].statement;
         let ours = match self.cluster.start(index as u32 + 1, first_statement) {
             Progress::Done(reply) => format_reply(&reply),
             Progress::Blocked => String::from("blocked"),

@@ -66,7 +66,7 @@ fn execute(cluster: &mut Cluster, session: usize, sql: &str) -> String {
             .map_or("waits".into(), |resumed| format_reply(resumed.result));
     }
     let statements = parse(sql, Dialect::Postgres).expect(sql);
-    let (statement, ..) = &statements[0];
+    let statement = &statements[0].statement;
     match cluster.start(session as u32, statement) {
         Progress::Done(reply) => format_reply(reply),
         Progress::Blocked => "waits".into(),

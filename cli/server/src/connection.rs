@@ -25,7 +25,7 @@ use pgwire::messages::startup::{
     Authentication, BackendKeyData, NegotiateProtocolVersion, ParameterStatus, SecretKey, Startup,
 };
 use shardlab_sql::parse::parse;
-use shardlab_sql::parse::statement::Statement;
+use shardlab_sql::parse::statement::{ParsedStatement, Statement};
 use shardlab_sql::variables::Variables;
 use shardlab_sql::{Dialect, SqlError, SqlResult, SqlState};
 use std::cell::RefCell;
@@ -194,7 +194,7 @@ impl<'e> Connection<'e> {
         if statements.is_empty() {
             self.send(&EmptyQueryResponse::new());
         }
-        for (statement, span) in &statements {
+        for ParsedStatement { statement, span } in &statements {
             let text = &text[span.start as usize..span.end as usize];
             let is_batched = statements.len() > 1;
             let reply = self.run_statement(statement, text, is_batched).await?;

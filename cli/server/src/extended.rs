@@ -98,7 +98,7 @@ impl Connection<'_> {
         // The cluster cannot describe an empty query or a report command; the server handles both.
         described.or_else(|error| match parse(text, Dialect::Postgres).as_deref() {
             Ok([]) => Ok(PreparedStatement::default()),
-            Ok([(statement, _)]) if ReportCommand::of(statement).is_some() => {
+            Ok([parsed]) if ReportCommand::of(&parsed.statement).is_some() => {
                 Ok(PreparedStatement {
                     text: text.clone(),
                     columns: report::columns(),

@@ -234,8 +234,8 @@ fn run(cluster: &mut Cluster, text: &str, args: &SqlArgs) -> bool {
             return false;
         }
     };
-    for (statement, _) in statements {
-        match cluster.run_statement(statement) {
+    for parsed in statements {
+        match cluster.run_statement(parsed.statement) {
             Ok(reply) if args.csv => print!("{}", to_csv(&reply, engine.dialect())),
             Ok(reply) => print!("{}", render_reply(&reply, engine.dialect())),
             Err(error) => {

@@ -40,7 +40,8 @@ pub fn parameter_names(sql: &str) -> Vec<&str> {
 pub(crate) fn split(sql: &str, parsable: &str) -> Result<Vec<String>, String> {
     let statements = parse(parsable, Dialect::Postgres)
         .map_err(|error| format!("invalid SQL: {}", error.message))?;
-    let spans = statements.iter().map(|(_, span)| span.start as usize..span.end as usize);
+    let spans =
+        statements.iter().map(|parsed| parsed.span.start as usize..parsed.span.end as usize);
     Ok(spans.map(|span| sql[span].into()).collect())
 }
 

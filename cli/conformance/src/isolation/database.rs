@@ -56,7 +56,7 @@ impl Database for Cluster {
 
     fn start(&mut self, session: u32, sql: &str) -> Progress {
         match parse(sql, Dialect::Postgres).map(|mut statements| statements.pop()) {
-            Ok(Some((statement, _))) => Self::start(self, session, &statement),
+            Ok(Some(parsed)) => Self::start(self, session, &parsed.statement),
             Ok(None) => Progress::Done(Ok(Reply::default())),
             Err(error) => Progress::Done(Err(error)),
         }

@@ -244,8 +244,8 @@ fn normalize(spec: &IsolationSpec, event: &StepEvent) -> StepEvent {
 fn dump_tables(spec: &IsolationSpec, database: &mut dyn Database) -> SqlResult<Vec<Vec<Row>>> {
     let mut tables = Vec::new();
     for text in &spec.setup {
-        for (statement, _) in parse(text, Dialect::Postgres)? {
-            if let Statement::CreateTable(table) = statement {
+        for parsed in parse(text, Dialect::Postgres)? {
+            if let Statement::CreateTable(table) = parsed.statement {
                 let mut rows = database.run(&format!("select * from {}", table.name.text))?.rows;
                 rows.sort();
                 tables.push(rows);
@@ -292,5 +292,5 @@ fn split_statements(text: &str) -> Result<Vec<String>, Unsupported> {
     let source_text = |span: Span| {
         text.get(span.start as usize..span.end as usize).unwrap_or_default().to_owned()
     };
-    Ok(parsed.into_iter().map(|(_, span)| source_text(span)).collect())
+    Ok(parsed.into_iter().map(|statement| source_text(statement.span)).collect())
 }

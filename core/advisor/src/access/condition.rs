@@ -15,7 +15,7 @@ use super::walker::{Result, Walker, column_terms, not_in_schema};
 use alloc::{collections::BTreeMap, vec, vec::Vec};
 use shardlab_sql::operator::{BinaryOp, Comparison};
 use shardlab_sql::parse::ast::{
-    CompositeExpr, Expr, ExprKind, Ident, QuantifiedOperator, Query, ROW_ID_QUALIFIER,
+    ChainLink, CompositeExpr, Expr, ExprKind, Ident, QuantifiedOperator, Query, ROW_ID_QUALIFIER,
 };
 
 /// Names that a condition may use although the schema has no such column.
@@ -52,19 +52,21 @@ impl Walker<'_> {
             ExprKind::And(operands) => Ok(walker.implied_by_each(operands)?.concat()),
             ExprKind::Or(branches) => walker.disjunction(branches),
             ExprKind::Chain(left, rest) => match &rest[..] {
-                [(BinaryOp::Compare(Comparison::Equal), right)] => walker.membership(left, [right]),
-                [(BinaryOp::Compare(operator), right)] if *operator != Comparison::NotEqual => {
+                [ChainLink { op: BinaryOp::Compare(Comparison::Equal), operand: right }] => {
+                    walker.membership(left, [right])
+                }
+                [ChainLink { op: BinaryOp::Compare(operator), operand: right }]
+                    if *operator != Comparison::NotEqual =>
+                {
                     walker.range(left, &[right])
                 }
                 _ => walker.other_condition(condition),
             },
-            ExprKind::IsDistinct { operands, negated: true } => {
-                let (left, right) = &**operands;
-                walker.membership(left, [right])
+            ExprKind::IsDistinct { left, right, negated: true } => {
+                walker.membership(left, [&**right])
             }
-            ExprKind::Between { operands, negated: false } => {
-                let (value, low, high) = &**operands;
-                walker.range(value, &[low, high])
+            ExprKind::Between { operand, low, high, negated: false } => {
+                walker.range(operand, &[low, high])
             }
             ExprKind::InList { operand, list, negated: false } => walker.membership(operand, list),
             ExprKind::InSubquery { operand, query, negated: false } => {

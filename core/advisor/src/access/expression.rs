@@ -15,7 +15,7 @@ use crate::model::Kind;
 use alloc::{vec, vec::Vec};
 use shardlab_sql::Value;
 use shardlab_sql::operator::BinaryOp;
-use shardlab_sql::parse::ast::{CompositeExpr, Expr, ExprKind, FunctionCall, Query};
+use shardlab_sql::parse::ast::{ChainLink, CompositeExpr, Expr, ExprKind, FunctionCall, Query};
 
 /// Functions that return one of their arguments, or a variant of it. In `email = lower($1)`, the
 /// parameter is therefore still an e-mail address.
@@ -37,7 +37,7 @@ const SESSION_FUNCTIONS: [&str; 8] = [
 fn operands(expr: &Expr) -> Vec<&Expr> {
     match &expr.kind {
         ExprKind::Chain(first, rest) => {
-            [&**first].into_iter().chain(rest.iter().map(|(_, operand)| operand)).collect()
+            [&**first].into_iter().chain(rest.iter().map(|link| &link.operand)).collect()
         }
         ExprKind::And(all) | ExprKind::Or(all) | ExprKind::Row(all) => all.iter().collect(),
         ExprKind::Not(operand)
@@ -45,21 +45,12 @@ fn operands(expr: &Expr) -> Vec<&Expr> {
         | ExprKind::BitNot(operand)
         | ExprKind::IsNull { operand, .. }
         | ExprKind::IsTruth { operand, .. } => vec![operand],
-        ExprKind::IsDistinct { operands, .. } => {
-            let (left, right) = &**operands;
-            vec![left, right]
-        }
-        ExprKind::Between { operands, .. } => {
-            let (value, low, high) = &**operands;
-            vec![value, low, high]
-        }
+        ExprKind::IsDistinct { left, right, .. } => vec![left, right],
+        ExprKind::Between { operand, low, high, .. } => vec![operand, low, high],
         ExprKind::InList { operand, list, .. } => [&**operand].into_iter().chain(list).collect(),
-        ExprKind::Like(operands, _) => {
-            let (text, pattern, _escape) = &**operands;
-            vec![text, pattern]
-        }
+        ExprKind::Like { text, pattern, .. } => vec![text, pattern],
         ExprKind::Case { operand, arms, else_result } => {
-            let arms = arms.iter().flat_map(|(condition, result)| [condition, result]);
+            let arms = arms.iter().flat_map(|arm| [&arm.when, &arm.then]);
             arms.chain(operand.as_deref()).chain(else_result.as_deref()).collect()
         }
         ExprKind::Composite(composite) => match &**composite {
@@ -134,12 +125,13 @@ impl Walker<'_> {
         // values of the same kind as the first operand's column.
         let operands_share_kind = match &expr.kind {
             ExprKind::Chain(_, rest) => {
-                matches!(rest[..], [(BinaryOp::Compare(_), _)]) || self.is_number(terms[0])
+                matches!(rest[..], [ChainLink { op: BinaryOp::Compare(_), .. }])
+                    || self.is_number(terms[0])
             }
             ExprKind::IsDistinct { .. }
             | ExprKind::Between { .. }
             | ExprKind::InList { .. }
-            | ExprKind::Like(..) => true,
+            | ExprKind::Like { .. } => true,
             _ => false,
         };
         if operands_share_kind {

@@ -15,7 +15,7 @@ use alloc::{format, vec, vec::Vec};
 use core::mem::take;
 use shardlab_sql::parse::ast::{
     Cte, CteBody, Expr, ExprKind, Ident, Join, JoinConstraint, JoinKind, JsonRecords, Query,
-    QueryTerm, Select, SelectItem, TableRef, TableRefKind, TableWithJoins,
+    QueryTerm, Select, SelectItem, SetOperation, TableRef, TableRefKind, TableWithJoins,
 };
 use shardlab_sql::parse::statement::CreateView;
 
@@ -83,7 +83,7 @@ impl Walker<'_> {
     /// first operand's `columns`, and each of its values may come from any operand.
     fn set_operations(&mut self, query: &Query, mut columns: Columns) -> Result<Columns> {
         let mut operands = vec![columns.clone()];
-        for (_, operand) in &query.set_operations {
+        for SetOperation { term: operand, .. } in &query.set_operations {
             // An operand cannot see the tables of the previous one.
             if let Some(scope) = self.scopes.last_mut() {
                 scope.clear();
@@ -243,8 +243,8 @@ impl Walker<'_> {
     /// The columns of a function such as `json_to_recordset`. Their values are unknown.
     fn json_records(&mut self, records: &JsonRecords) -> Result<Columns> {
         self.term(&records.document)?;
-        let columns = records.columns.iter().map(|(name, _)| NamedTerm {
-            name: name.text.clone(),
+        let columns = records.columns.iter().map(|column| NamedTerm {
+            name: column.name.text.clone(),
             term: self.classes.add(Binding::Free),
         });
         Ok(columns.collect())

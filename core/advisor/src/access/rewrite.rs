@@ -11,7 +11,7 @@
 use super::catalog::Catalog;
 use alloc::{format, string::String, vec::Vec};
 use shardlab_sql::Dialect;
-use shardlab_sql::parse::{lexemes, parse, statement::Statement};
+use shardlab_sql::parse::{ParsedStatement, lexemes, parse, statement::Statement};
 
 /// Keywords, mostly MySQL's hints, that can be dropped wherever they occur.
 const MODIFIERS: [&str; 9] = [
@@ -95,7 +95,7 @@ pub(super) fn parse_template(catalog: &Catalog<'_>, sql: &str) -> Result<ParsedT
     // fail, PostgreSQL's error is the one to report.
     let statements = parse(&text, Dialect::Postgres)
         .or_else(|error| parse(&text, Dialect::Sqlite).map_err(|_| error.message.clone()))?;
-    let [(statement, _span)] =
+    let [ParsedStatement { statement, .. }] =
         <[_; 1]>::try_from(statements).map_err(|_| "expected exactly one statement")?;
     Ok(ParsedTemplate { statement, parameter_count })
 }

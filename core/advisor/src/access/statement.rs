@@ -13,7 +13,7 @@ use super::{Binding, Operation};
 use alloc::vec::Vec;
 use shardlab_sql::parse::ast::{ExprKind, Ident};
 use shardlab_sql::parse::statement::{
-    ConflictTarget, Delete, Insert, OnConflictClause, Statement, Update,
+    Assignment, ConflictTarget, Delete, DoUpdate, Insert, OnConflictClause, Statement, Update,
 };
 
 /// The term of a column that a write names as its target.
@@ -44,7 +44,7 @@ impl Walker<'_> {
         let columns = self.access(&update.table, Operation::Update)?;
         self.declare(&update.alias.as_ref().unwrap_or(&update.table).text, columns.clone());
         self.filtered_tables(&update.from, update.filter.as_ref())?;
-        for (name, expr) in &update.assignments {
+        for Assignment { column: name, value: expr } in &update.assignments {
             let column = target_column(&columns, name)?;
             let value = self.term(expr)?;
             self.classes.assign(column, value);
@@ -90,8 +90,8 @@ impl Walker<'_> {
 
     /// Marks the columns that ON CONFLICT DO UPDATE may change.
     fn on_conflict(&mut self, clause: &OnConflictClause, columns: &[NamedTerm]) -> Result<()> {
-        let Some((assignments, filter)) = &clause.do_update else { return Ok(()) };
-        for (name, expr) in assignments {
+        let Some(DoUpdate { assignments, filter }) = &clause.do_update else { return Ok(()) };
+        for Assignment { column: name, value: expr } in assignments {
             let column = target_column(columns, name)?;
             let value = self.term(expr)?;
             self.classes.associate(column, value);

@@ -31,8 +31,8 @@ pub fn run_on_copy(
     let ClusterCopy { mut cluster, session } = copy_cluster(view, client)?;
     let mut last_result = None;
     cluster.set_budget(Some(budget));
-    for (statement, _) in parse(sql, Dialect::Postgres).ok()? {
-        let Progress::Done(result) = cluster.start(session, &statement) else { return None };
+    for parsed in parse(sql, Dialect::Postgres).ok()? {
+        let Progress::Done(result) = cluster.start(session, &parsed.statement) else { return None };
         if result.is_err() {
             return Some(result);
         }

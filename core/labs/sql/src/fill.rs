@@ -34,7 +34,7 @@ fn workload_tables(session: &Session) -> BTreeSet<String> {
         if request.is_scripted || !starts_with_keyword(&request.text, &["create"]) {
             return None;
         }
-        let (last_statement, _) = parse(&request.text, Dialect::Postgres).ok()?.pop()?;
+        let last_statement = parse(&request.text, Dialect::Postgres).ok()?.pop()?.statement;
         match last_statement {
             Statement::CreateTable(table) => Some(table.name.text),
             _ => None,

@@ -140,11 +140,12 @@ impl Parser<'_> {
         column: &Ident,
         earlier: &mut Vec<Assignment>,
     ) -> SqlResult<Expr> {
-        let is_previous = |(name, value): &mut Assignment| {
-            name.text == column.text
-                && matches!(value.as_composite(), Some(CompositeExpr::Assign { .. }))
+        let is_previous = |assignment: &mut Assignment| {
+            assignment.column.text == column.text
+                && matches!(assignment.value.as_composite(), Some(CompositeExpr::Assign { .. }))
         };
-        let previous = earlier.extract_if(.., is_previous).next().map(|(_, value)| value);
+        let previous =
+            earlier.extract_if(.., is_previous).next().map(|assignment| assignment.value);
         let mut height = max_height(&previous);
         let subscripts = self.parse_subscripts(&mut height)?;
         self.expect_symbol("=")?;

@@ -47,8 +47,9 @@ pub enum ExprKind {
         table: Option<Ident>,
         name: Ident,
     },
-    /// Left-associative operators of equal precedence: `a + b - c` is `a` and `[(+, b), (-, c)]`.
-    Chain(Box<Expr>, Vec<(BinaryOp, Expr)>),
+    /// Left-associative operators of equal precedence: `a + b - c` is `a` with the links `+ b` and
+    /// `- c`.
+    Chain(Box<Expr>, Vec<ChainLink>),
     And(Vec<Expr>),
     Or(Vec<Expr>),
     Not(Box<Expr>),
@@ -67,12 +68,15 @@ pub enum ExprKind {
     },
     /// `IS [NOT] DISTINCT FROM`.
     IsDistinct {
-        operands: Box<(Expr, Expr)>,
+        left: Box<Expr>,
+        right: Box<Expr>,
         negated: bool,
     },
-    /// `operands` are the tested value, the lower bound and the upper bound.
+    /// `operand [NOT] BETWEEN low AND high`.
     Between {
-        operands: Box<(Expr, Expr, Expr)>,
+        operand: Box<Expr>,
+        low: Box<Expr>,
+        high: Box<Expr>,
         negated: bool,
     },
     InList {
@@ -88,12 +92,16 @@ pub enum ExprKind {
         query: Box<Query>,
         negated: bool,
     },
-    /// `[NOT] LIKE`. The operands are the tested text, the pattern and the ESCAPE character.
-    Like(Box<(Expr, Expr, Option<Expr>)>, LikeOptions),
-    /// `arms` are the (WHEN, THEN) pairs.
+    /// `text [NOT] LIKE pattern [ESCAPE escape]`.
+    Like {
+        text: Box<Expr>,
+        pattern: Box<Expr>,
+        escape: Option<Box<Expr>>,
+        options: LikeOptions,
+    },
     Case {
         operand: Option<Box<Expr>>,
-        arms: Vec<(Expr, Expr)>,
+        arms: Vec<CaseArm>,
         else_result: Option<Box<Expr>>,
     },
     Cast(Box<Expr>, TypeName),
@@ -113,6 +121,21 @@ pub enum ExprKind {
     Row(Vec<Expr>),
     /// The DEFAULT keyword in VALUES or SET.
     Default,
+}
+
+/// An operator of an [`ExprKind::Chain`], with its right operand.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ChainLink {
+    pub op: BinaryOp,
+    pub operand: Expr,
+}
+
+/// `WHEN when THEN then` in a CASE expression.
+#[derive(Clone, Debug, PartialEq)]
+pub struct CaseArm {
+    /// A condition or, if the CASE has an operand, a value to compare it with.
+    pub when: Expr,
+    pub then: Expr,
 }
 
 /// Distinguishes LIKE, NOT LIKE, ILIKE and NOT ILIKE.
@@ -210,6 +233,13 @@ pub struct WindowSpec {
     pub frame: Option<Frame>,
 }
 
+/// `name AS (spec)` in the WINDOW clause.
+#[derive(Clone, Debug, PartialEq)]
+pub struct NamedWindow {
+    pub name: Ident,
+    pub spec: WindowSpec,
+}
+
 /// The use of a window from the WINDOW clause.
 #[derive(Clone, Debug, PartialEq)]
 pub struct WindowReference {
@@ -265,8 +295,8 @@ pub enum FrameExclusion {
 pub struct Query {
     pub with: Vec<Cte>,
     pub first: QueryTerm,
-    /// The set operators that follow `first`, each with its right operand, in source order.
-    pub set_operations: Vec<(SetOperator, QueryTerm)>,
+    /// The operations that follow `first`, in source order.
+    pub set_operations: Vec<SetOperation>,
     pub order_by: Vec<OrderByExpr>,
     pub limit: Option<Expr>,
     pub offset: Option<Expr>,
@@ -360,6 +390,13 @@ pub enum CteBody {
     Write(Rc<Statement>),
 }
 
+/// A set operator with its right operand, such as `UNION ALL SELECT 1`.
+#[derive(Clone, Debug, PartialEq)]
+pub struct SetOperation {
+    pub operator: SetOperator,
+    pub term: QueryTerm,
+}
+
 /// A set operator with its treatment of duplicates, such as UNION ALL.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SetOperator {
@@ -400,7 +437,7 @@ pub struct Select {
     pub grouping_sets: Vec<Vec<usize>>,
     pub having: Option<Expr>,
     /// The WINDOW clause.
-    pub windows: Vec<(Ident, WindowSpec)>,
+    pub windows: Vec<NamedWindow>,
     pub span: Span,
 }
 
@@ -482,7 +519,14 @@ pub struct JsonRecords {
     /// Whether the function is a `…_to_recordset`, which makes a row of each element of an array.
     pub is_set: bool,
     pub alias: Ident,
-    pub columns: Vec<(Ident, TypeName)>,
+    pub columns: Vec<JsonColumn>,
+}
+
+/// A column of [`JsonRecords`], which is filled from the object member of the same name.
+#[derive(Clone, Debug, PartialEq)]
+pub struct JsonColumn {
+    pub name: Ident,
+    pub type_name: TypeName,
 }
 
 /// One sort key of ORDER BY.

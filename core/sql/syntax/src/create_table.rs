@@ -7,7 +7,8 @@ use crate::Parser;
 use crate::ast::{Expr, Ident};
 use crate::lexer::TokenKind;
 use crate::schema::{
-    ColumnDefault, Deferral, Identity, LikeClause, SequenceOptions, UniqueConstraint,
+    CheckConstraint, ColumnDefault, Deferral, Identity, LikeClause, PartitionOf, SequenceOptions,
+    UniqueConstraint,
 };
 use crate::statement::{ColumnDef, CreateTable, ForeignKey, ReferentialAction, Statement};
 use alloc::boxed::Box;
@@ -45,7 +46,8 @@ impl Parser<'_> {
         // In `CREATE TABLE t (a, b) AS …`, the columns have names but no types.
         let is_name_list = matches!(self.peek_nth(2).kind, TokenKind::Symbol("," | ")"));
         if self.eat_keywords(&["partition", "of"]) {
-            table.partition_of = Some((self.parse_table_name()?, self.parse_partition_bound()?));
+            let parent = self.parse_table_name()?;
+            table.partition_of = Some(PartitionOf { parent, bound: self.parse_partition_bound()? });
         } else if self.at_symbol("(") && is_name_list && !self.dialect.is_sqlite() {
             table.column_aliases = self.parse_ident_list("a column")?;
         } else if self.eat_symbol("(") {
@@ -185,7 +187,7 @@ impl Parser<'_> {
                 return Err(self.refusal("a deferred unique constraint"));
             }
         } else if self.eat_keyword("check") {
-            table.checks.push((name, self.parse_check()?));
+            table.checks.push(CheckConstraint { name, condition: self.parse_check()? });
             self.eat_keywords(&["no", "inherit"]);
         } else if self.at_keyword("references") || self.eat_keywords(&["foreign", "key"]) {
             let columns = self.parse_key_columns(column)?;

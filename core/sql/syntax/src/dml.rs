@@ -8,8 +8,8 @@ use crate::ast::{Expr, ExprKind, Ident, SelectItem};
 use crate::primary::Subquery;
 use crate::schema::Overriding;
 use crate::statement::{
-    Assignment, ConflictResolution, ConflictTarget, Delete, Insert, OnConflictClause, Statement,
-    Update,
+    Assignment, ConflictResolution, ConflictTarget, Delete, DoUpdate, Insert, OnConflictClause,
+    Statement, Update,
 };
 use alloc::boxed::Box;
 use alloc::rc::Rc;
@@ -130,7 +130,7 @@ impl Parser<'_> {
                 span,
                 target,
                 index_predicate,
-                do_update: Some((assignments, filter)),
+                do_update: Some(DoUpdate { assignments, filter }),
             }
             .into(),
         ))
@@ -148,10 +148,10 @@ impl Parser<'_> {
                 let column = self.parse_ident("a column")?;
                 if self.at_symbol("[") {
                     let value = self.parse_element_assignment(&column, &mut element_assignments)?;
-                    element_assignments.push((column, value));
+                    element_assignments.push(Assignment { column, value });
                 } else {
                     self.expect_symbol("=")?;
-                    assignments.push((column, self.parse_expr_or_default()?));
+                    assignments.push(Assignment { column, value: self.parse_expr_or_default()? });
                 }
             }
             if !self.eat_symbol(",") {
@@ -181,7 +181,11 @@ impl Parser<'_> {
             let span = start.through(self.prev_span());
             return Err(SqlError::at(SqlState::SyntaxError, span, message));
         }
-        Ok(columns.into_iter().zip(values).collect())
+        Ok(columns
+            .into_iter()
+            .zip(values)
+            .map(|(column, value)| Assignment { column, value })
+            .collect())
     }
 
     /// Assigns to each of `columns` its own column of the same subquery.
@@ -193,7 +197,7 @@ impl Parser<'_> {
         let query = Rc::new(*query);
         let assignments = columns.into_iter().enumerate().map(|(position, column)| {
             let kind = ExprKind::SubqueryColumn { query: Rc::clone(&query), position, width };
-            Ok((column, self.make_expr(kind, start, height)?))
+            Ok(Assignment { column, value: self.make_expr(kind, start, height)? })
         });
         assignments.collect()
     }

@@ -12,7 +12,7 @@
 //! thus stays below the limit on height, which the crate's documentation defines.
 
 use crate::Parser;
-use crate::ast::{Expr, ExprKind, FunctionCall, Ident, LikeOptions, QuantifiedOperator};
+use crate::ast::{ChainLink, Expr, ExprKind, FunctionCall, Ident, LikeOptions, QuantifiedOperator};
 use crate::lexer::TokenKind;
 use crate::primary::Subquery;
 use crate::scanner::POSTGRES_OPERATORS;
@@ -376,8 +376,9 @@ impl Parser<'_> {
         self.expect_keyword("and")?;
         let high = self.parse_subexpr(precedence + 1)?;
         let (start, height) = (left.span, max_height([&left, &low, &high]));
-        let operands = Box::new((left, low, high));
-        self.make_expr(ExprKind::Between { operands, negated }, start, height)
+        let kind =
+            ExprKind::Between { operand: left.into(), low: low.into(), high: high.into(), negated };
+        self.make_expr(kind, start, height)
     }
 
     fn parse_like(&mut self, left: Expr, options: LikeOptions, precedence: u8) -> SqlResult<Expr> {
@@ -385,7 +386,9 @@ impl Parser<'_> {
         let has_escape = self.eat_keyword("escape");
         let escape = if has_escape { Some(self.parse_subexpr(precedence + 1)?) } else { None };
         let (start, height) = (left.span, max_height([&left, &pattern].into_iter().chain(&escape)));
-        self.make_expr(ExprKind::Like(Box::new((left, pattern, escape)), options), start, height)
+        let escape = escape.map(Box::new);
+        let kind = ExprKind::Like { text: left.into(), pattern: pattern.into(), escape, options };
+        self.make_expr(kind, start, height)
     }
 
     /// Parses the name after COLLATE. Text is always compared bytewise, so only collations that do
@@ -424,14 +427,16 @@ impl Parser<'_> {
                 ExprKind::Or(operands)
             }
             (Operator::Infix(op), ExprKind::Chain(first, mut rest)) if continues_chain => {
-                rest.push((op, right));
+                rest.push(ChainLink { op, operand: right });
                 ExprKind::Chain(first, rest)
             }
             (operator, kind) => {
                 let left = Expr { kind, span, height: left_height };
                 let kind = match operator {
                     Operator::And => ExprKind::And(vec![left, right]),
-                    Operator::Infix(op) => ExprKind::Chain(left.into(), vec![(op, right)]),
+                    Operator::Infix(op) => {
+                        ExprKind::Chain(left.into(), vec![ChainLink { op, operand: right }])
+                    }
                     _ => ExprKind::Or(vec![left, right]),
                 };
                 return self.make_expr(kind, span, left_height.max(right_height));
@@ -469,10 +474,10 @@ impl Parser<'_> {
         }
         let right = self.parse_subexpr(IS_PRECEDENCE + 1)?;
         let height = height.max(right.height);
-        let operands = Box::new((left, right));
         // SQLite's `a IS b` means IS NOT DISTINCT FROM, so without DISTINCT the sense is reversed.
         let negated = if is_distinct { negated } else { !negated };
-        self.make_expr(ExprKind::IsDistinct { operands, negated }, start, height)
+        let kind = ExprKind::IsDistinct { left: left.into(), right: right.into(), negated };
+        self.make_expr(kind, start, height)
     }
 
     fn parse_in(&mut self, left: Expr, negated: bool) -> SqlResult<Expr> {

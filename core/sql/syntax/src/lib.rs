@@ -89,6 +89,7 @@ use shardlab_base::text::nearest;
 use shardlab_sql_value::error::Span;
 use shardlab_sql_value::{Dialect, SqlError, SqlResult, SqlState, limits};
 pub use special_functions::{ClockFunction, SequenceFunction};
+pub use statement::ParsedStatement;
 use statement::Statement;
 pub use type_name::TypeName;
 pub use walk::{Node, walk};
@@ -96,8 +97,8 @@ pub use walk::{Node, walk};
 /// Syntax errors truncate the offending token to this length.
 const MAX_EXCERPT_CHARS: usize = 40;
 
-/// Parses semicolon-separated statements, and returns each with its span in `text`.
-pub fn parse(text: &str, dialect: Dialect) -> SqlResult<Vec<(Statement, Span)>> {
+/// Parses semicolon-separated statements.
+pub fn parse(text: &str, dialect: Dialect) -> SqlResult<Vec<ParsedStatement>> {
     Parser::new(text, dialect)?.parse_script()
 }
 
@@ -233,7 +234,7 @@ impl<'t> Parser<'t> {
         })
     }
 
-    fn parse_script(&mut self) -> SqlResult<Vec<(Statement, Span)>> {
+    fn parse_script(&mut self) -> SqlResult<Vec<ParsedStatement>> {
         let mut statements = Vec::new();
         loop {
             while self.eat_symbol(";") {}
@@ -242,7 +243,7 @@ impl<'t> Parser<'t> {
             }
             let start = self.peek().span;
             let statement = self.parse_statement()?;
-            statements.push((statement, start.through(self.prev_span())));
+            statements.push(ParsedStatement { statement, span: start.through(self.prev_span()) });
             if self.peek().kind != TokenKind::Eof && !self.at_symbol(";") {
                 return Err(self.unexpected("the end of the statement"));
             }

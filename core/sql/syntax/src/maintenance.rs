@@ -5,7 +5,7 @@
 
 use crate::Parser;
 use crate::lexer::TokenKind;
-use crate::schema::{Maintenance, QualifiedColumn, Truncate};
+use crate::schema::{Maintenance, MaintenanceTarget, QualifiedColumn, Truncate};
 use crate::statement::Statement;
 use alloc::{vec, vec::Vec};
 use shardlab_sql_value::SqlResult;
@@ -64,11 +64,14 @@ impl Parser<'_> {
         let targets = match self.peek().kind {
             TokenKind::Eof | TokenKind::Symbol(";") => Vec::new(),
             _ => self.parse_comma_separated(|parser| {
-                Ok((parser.parse_table_name()?, parser.parse_optional_columns()?))
+                let relation = parser.parse_table_name()?;
+                Ok(MaintenanceTarget { relation, columns: parser.parse_optional_columns()? })
             })?,
         };
         if analyzes {
-            return Ok(Statement::Analyze(targets.into_iter().map(|(name, _)| name).collect()));
+            return Ok(Statement::Analyze(
+                targets.into_iter().map(|target| target.relation).collect(),
+            ));
         }
         Ok(Statement::Maintenance(Maintenance { command_tag, targets }))
     }
@@ -78,14 +81,14 @@ impl Parser<'_> {
         self.refuse_other_objects("COMMENT ON")?;
         let target = if self.eat_keyword("column") {
             let QualifiedColumn { table, column } = self.parse_qualified_column()?;
-            (table, vec![column])
+            MaintenanceTarget { relation: table, columns: vec![column] }
         } else {
             if !self.eat_any_phrase(&["table", "view", "index", "sequence"]) {
                 self.expect_keyword("constraint")?;
                 self.parse_ident("a constraint")?;
                 self.expect_keyword("on")?;
             }
-            (self.parse_table_name()?, Vec::new())
+            MaintenanceTarget { relation: self.parse_table_name()?, columns: Vec::new() }
         };
         self.expect_keyword("is")?;
         self.parse_primary()?;

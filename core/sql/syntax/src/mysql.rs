@@ -8,7 +8,7 @@ use crate::ast::{
     Select, SelectItem,
 };
 use crate::lexer::TokenKind;
-use crate::statement::{ConflictTarget, OnConflictClause};
+use crate::statement::{ConflictTarget, DoUpdate, OnConflictClause};
 use alloc::boxed::Box;
 use alloc::vec;
 use alloc::vec::Vec;
@@ -75,7 +75,7 @@ impl Parser<'_> {
             return Ok(None);
         }
         self.new_row_name = Some(name.clone());
-        let do_update = Some((self.parse_assignments()?, None));
+        let do_update = Some(DoUpdate { assignments: self.parse_assignments()?, filter: None });
         self.new_row_name = None;
         let target = ConflictTarget::AnyUniqueKey(name);
         Ok(Some(OnConflictClause { span, target, index_predicate: None, do_update }.into()))

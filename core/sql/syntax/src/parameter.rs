@@ -5,7 +5,7 @@
 
 use crate::Parser;
 use crate::ast::{Expr, ExprKind};
-use crate::statement::Statement;
+use crate::statement::{ParsedStatement, Statement};
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
@@ -61,7 +61,7 @@ pub fn parse_with_parameters(
 ) -> SqlResult<ParameterizedStatement> {
     let mut parser = Parser::new(text, dialect)?;
     parser.parameters = Some(Parameters { list: parameters, ..Parameters::default() });
-    let Ok([(statement, _)]) = <[_; 1]>::try_from(parser.parse_script()?) else {
+    let Ok([ParsedStatement { statement, .. }]) = <[_; 1]>::try_from(parser.parse_script()?) else {
         let message = "a prepared statement must consist of exactly one command";
         return Err(SqlError::new(SqlState::SyntaxError, message));
     };

@@ -6,7 +6,7 @@
 
 use crate::Parser;
 use crate::ast::{Expr, ExprKind};
-use crate::schema::{AlterTableAction, BoundSpec, PartitionStrategy};
+use crate::schema::{AlterTableAction, BoundSpec, PartitionKeySpec, PartitionStrategy};
 use crate::statement::{CreateTable, PartitionAction, PartitionBy};
 use alloc::boxed::Box;
 use shardlab_sql_value::SqlResult;
@@ -36,7 +36,7 @@ impl Parser<'_> {
                     every: self.parse_expr()?,
                 }));
             }
-            _ => table.partition_key = Some((strategy, keys)),
+            _ => table.partition_key = Some(PartitionKeySpec { strategy, keys }),
         }
         Ok(())
     }

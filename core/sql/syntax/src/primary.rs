@@ -4,7 +4,7 @@
 
 use crate::Parser;
 use crate::ast::{
-    ClockFunction, CompositeExpr, Expr, ExprKind, FunctionCall, Ident, Query, WindowSpec,
+    CaseArm, ClockFunction, CompositeExpr, Expr, ExprKind, FunctionCall, Ident, Query, WindowSpec,
 };
 use crate::expression::max_height;
 use crate::lexer::TokenKind;
@@ -286,7 +286,7 @@ impl Parser<'_> {
         while self.eat_keyword("when") {
             let when = parse_child(self)?;
             self.expect_keyword("then")?;
-            arms.push((when, parse_child(self)?));
+            arms.push(CaseArm { when, then: parse_child(self)? });
         }
         if arms.is_empty() {
             return Err(self.unexpected("WHEN"));

@@ -5,7 +5,8 @@
 
 use crate::Parser;
 use crate::ast::{
-    Cte, Expr, ExprKind, OrderByExpr, Query, QueryTerm, Select, SelectItem, SetKind, SetOperator,
+    Cte, Expr, ExprKind, OrderByExpr, Query, QueryTerm, Select, SelectItem, SetKind, SetOperation,
+    SetOperator,
 };
 use crate::group_by::GroupBy;
 use crate::lexer::TokenKind;
@@ -49,7 +50,7 @@ impl Parser<'_> {
                     message,
                 ));
             }
-            set_operations.push((operator, self.parse_query_term()?));
+            set_operations.push(SetOperation { operator, term: self.parse_query_term()? });
         }
         let order_by = if self.eat_keywords(&["order", "by"]) {
             self.parse_comma_separated(Self::parse_order_by_expr)?

@@ -17,6 +17,13 @@ pub struct UniqueConstraint {
     pub primary: bool,
 }
 
+/// `[CONSTRAINT name] CHECK (condition)`
+#[derive(Clone, Debug, PartialEq)]
+pub struct CheckConstraint {
+    pub name: Option<Ident>,
+    pub condition: Expr,
+}
+
 /// The source of a column's value when an INSERT omits it.
 #[derive(Clone, Debug, PartialEq)]
 pub enum ColumnDefault {
@@ -149,6 +156,20 @@ pub struct QualifiedColumn {
     pub column: Ident,
 }
 
+/// `PARTITION BY strategy (keys)`
+#[derive(Clone, Debug, PartialEq)]
+pub struct PartitionKeySpec {
+    pub strategy: PartitionStrategy,
+    pub keys: Vec<Expr>,
+}
+
+/// `PARTITION OF parent bound`, which makes the new table a partition of another.
+#[derive(Clone, Debug, PartialEq)]
+pub struct PartitionOf {
+    pub parent: Ident,
+    pub bound: BoundSpec,
+}
+
 /// The method in PostgreSQL's PARTITION BY.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PartitionStrategy {
@@ -185,8 +206,14 @@ pub struct Truncate {
 pub struct Maintenance {
     /// The name of the statement in its reply, such as `VACUUM`.
     pub command_tag: &'static str,
-    /// Relations, each with any of its columns that the statement names.
-    pub targets: Vec<(Ident, Vec<Ident>)>,
+    pub targets: Vec<MaintenanceTarget>,
+}
+
+/// A relation in a [`Maintenance`] statement, with any of its columns that the statement names.
+#[derive(Clone, Debug, PartialEq)]
+pub struct MaintenanceTarget {
+    pub relation: Ident,
+    pub columns: Vec<Ident>,
 }
 
 /// When a constraint is checked, unless SET CONSTRAINTS says otherwise.

@@ -5,8 +5,8 @@ use crate::TypeName;
 use crate::ast::{Cte, Expr, Ident, Query, SelectItem, TableWithJoins};
 pub use crate::copy::{CopyIn, CopyOptions};
 use crate::schema::{
-    AlterTable, BoundSpec, ColumnDefault, Deferral, DefineSequence, DropOptions, LikeClause,
-    Maintenance, Overriding, PartitionStrategy, Truncate, UniqueConstraint,
+    AlterTable, CheckConstraint, ColumnDefault, Deferral, DefineSequence, DropOptions, LikeClause,
+    Maintenance, Overriding, PartitionKeySpec, PartitionOf, Truncate, UniqueConstraint,
 };
 pub use crate::session::{Execute, Prepare, SessionCommand};
 use crate::type_ddl::TypeStatement;
@@ -70,6 +70,14 @@ pub enum Statement {
     Prepare(Prepare),
     Execute(Execute),
     CopyIn(CopyIn),
+}
+
+/// A statement of a script, with its place in the text.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ParsedStatement {
+    pub statement: Statement,
+    /// Reaches from the first token to the last, without the semicolon.
+    pub span: Span,
 }
 
 /// The fate of old time partitions in `ALTER TABLE … {DROP | ARCHIVE} PARTITIONS BEFORE`.
@@ -237,8 +245,7 @@ pub struct CreateTable {
     pub is_temporary: bool,
     pub like: Option<LikeClause>,
     pub unique_constraints: Vec<UniqueConstraint>,
-    /// The condition of each CHECK constraint, after its name if it has one.
-    pub checks: Vec<(Option<Ident>, Expr)>,
+    pub checks: Vec<CheckConstraint>,
     /// NOT VALID: existing rows are exempt from the constraint.
     pub skips_validation: bool,
     pub foreign_keys: Vec<ForeignKey>,
@@ -246,9 +253,8 @@ pub struct CreateTable {
     /// This engine's time partitions.
     pub partition_by: Option<Box<PartitionBy>>,
     /// The PARTITION BY clause of PostgreSQL's declarative partitions.
-    pub partition_key: Option<(PartitionStrategy, Vec<Expr>)>,
-    /// PARTITION OF: the parent table, and the rows of it that belong here.
-    pub partition_of: Option<(Ident, BoundSpec)>,
+    pub partition_key: Option<PartitionKeySpec>,
+    pub partition_of: Option<PartitionOf>,
     /// Names for the columns of `query`.
     pub column_aliases: Vec<Ident>,
     /// WITH NO DATA: the table takes the columns of `query`, but not its rows.
@@ -455,7 +461,11 @@ impl Insert {
 }
 
 /// One `column = value` after SET.
-pub type Assignment = (Ident, Expr);
+#[derive(Clone, Debug, PartialEq)]
+pub struct Assignment {
+    pub column: Ident,
+    pub value: Expr,
+}
 
 /// The ON CONFLICT clause, which says what to do with a row whose unique key already exists.
 #[derive(Clone, Debug, PartialEq)]
@@ -464,8 +474,15 @@ pub struct OnConflictClause {
     pub target: ConflictTarget,
     /// The WHERE before DO, which selects a partial index.
     pub index_predicate: Option<Expr>,
-    /// The assignments and the WHERE clause of DO UPDATE, or `None` for DO NOTHING.
-    pub do_update: Option<(Vec<Assignment>, Option<Expr>)>,
+    /// `None` stands for DO NOTHING.
+    pub do_update: Option<DoUpdate>,
+}
+
+/// `DO UPDATE SET assignments [WHERE filter]`, which changes the row that already exists.
+#[derive(Clone, Debug, PartialEq)]
+pub struct DoUpdate {
+    pub assignments: Vec<Assignment>,
+    pub filter: Option<Expr>,
 }
 
 /// Identifies the unique index whose violations ON CONFLICT handles.

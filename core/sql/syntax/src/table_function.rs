@@ -2,7 +2,7 @@
 //! The crate's documentation explains the parser's conventions.
 
 use crate::Parser;
-use crate::ast::{Expr, ExprKind, JsonRecords, TableRefKind};
+use crate::ast::{Expr, ExprKind, JsonColumn, JsonRecords, TableRefKind};
 use crate::lexer::TokenKind;
 use alloc::vec;
 use alloc::vec::Vec;
@@ -48,7 +48,8 @@ impl Parser<'_> {
         let alias = self.eat_ident().unwrap_or(function);
         self.expect_symbol("(")?;
         let columns = self.parse_comma_separated(|parser| {
-            Ok((parser.parse_ident("a column")?, parser.parse_data_type()?))
+            let name = parser.parse_ident("a column")?;
+            Ok(JsonColumn { name, type_name: parser.parse_data_type()? })
         })?;
         self.expect_symbol(")")?;
         Ok(Some(JsonRecords { document, document_type, is_set, alias, columns }))

@@ -10,7 +10,7 @@
 //! use shardlab_sql_syntax::{Node, parse, walk};
 //!
 //! let statements = parse("select (select 1 from a) as b from c", Dialect::Postgres).unwrap();
-//! let (statement, _span) = &statements[0];
+//! let statement = &statements[0].statement;
 //! let mut tables = Vec::new();
 //! walk(Node::Statement(statement), &mut |node| {
 //!     if let Node::Source(TableRef { kind: TableRefKind::Named(name), .. }) = node {
@@ -28,7 +28,7 @@ use crate::ast::{
     WindowSpec,
 };
 use crate::cursor::CursorCommand;
-use crate::statement::{ConflictTarget, Insert, SessionCommand, Statement};
+use crate::statement::{ConflictTarget, DoUpdate, Insert, SessionCommand, Statement};
 
 /// A node of the syntax tree.
 #[derive(Clone, Copy, Debug)]
@@ -89,7 +89,7 @@ impl<'s> Walker<'_, 's> {
             Statement::Insert(insert) => self.insert(insert),
             Statement::Update(update) => {
                 self.ctes(&update.with);
-                self.exprs(update.assignments.iter().map(|(_, value)| value));
+                self.exprs(update.assignments.iter().map(|assignment| &assignment.value));
                 self.sources(&update.from);
                 self.exprs(&update.filter);
                 self.items(&update.returning);
@@ -125,8 +125,8 @@ impl<'s> Walker<'_, 's> {
                 self.exprs(keys);
             }
             self.exprs(&clause.index_predicate);
-            if let Some((assignments, filter)) = &clause.do_update {
-                self.exprs(assignments.iter().map(|(_, value)| value).chain(filter));
+            if let Some(DoUpdate { assignments, filter }) = &clause.do_update {
+                self.exprs(assignments.iter().map(|assignment| &assignment.value).chain(filter));
             }
         }
         self.items(&insert.returning);
@@ -138,7 +138,7 @@ impl<'s> Walker<'_, 's> {
 
     fn query(&mut self, query: &'s Query) {
         self.ctes(&query.with);
-        let later_terms = query.set_operations.iter().map(|(_, term)| term);
+        let later_terms = query.set_operations.iter().map(|operation| &operation.term);
         for term in core::iter::once(&query.first).chain(later_terms) {
             match term {
                 QueryTerm::Select(select) => self.node(Node::Select(select)),
@@ -155,7 +155,7 @@ impl<'s> Walker<'_, 's> {
         self.items(&select.items);
         self.sources(&select.from);
         self.exprs(select.filter.iter().chain(&select.group_by).chain(&select.having));
-        select.windows.iter().for_each(|(_, window)| self.window(window));
+        select.windows.iter().for_each(|window| self.window(&window.spec));
     }
 
     fn items(&mut self, items: &'s [SelectItem]) {
@@ -198,16 +198,10 @@ impl<'s> Walker<'_, 's> {
             | ExprKind::InKeys(operands, _) => self.exprs(operands),
             ExprKind::Chain(first, rest) => {
                 self.exprs([&**first]);
-                self.exprs(rest.iter().map(|(_, operand)| operand));
+                self.exprs(rest.iter().map(|link| &link.operand));
             }
-            ExprKind::IsDistinct { operands, .. } => {
-                let (left, right) = &**operands;
-                self.exprs([left, right]);
-            }
-            ExprKind::Between { operands, .. } => {
-                let (value, low, high) = &**operands;
-                self.exprs([value, low, high]);
-            }
+            ExprKind::IsDistinct { left, right, .. } => self.exprs([&**left, right]),
+            ExprKind::Between { operand, low, high, .. } => self.exprs([&**operand, low, high]),
             ExprKind::InList { operand, list, .. } => {
                 self.exprs([&**operand]);
                 self.exprs(list);
@@ -216,14 +210,13 @@ impl<'s> Walker<'_, 's> {
                 self.exprs([&**operand]);
                 self.node(Node::Query(query));
             }
-            ExprKind::Like(operands, _) => {
-                let (text, pattern, escape) = &**operands;
-                self.exprs([text, pattern]);
-                self.exprs(escape);
+            ExprKind::Like { text, pattern, escape, .. } => {
+                self.exprs([&**text, pattern]);
+                self.exprs(escape.as_deref());
             }
             ExprKind::Case { operand, arms, else_result } => {
                 self.exprs(operand.as_deref());
-                arms.iter().for_each(|(condition, result)| self.exprs([condition, result]));
+                arms.iter().for_each(|arm| self.exprs([&arm.when, &arm.then]));
                 self.exprs(else_result.as_deref());
             }
             ExprKind::Call(call) => self.call(call),

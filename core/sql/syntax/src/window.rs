@@ -3,7 +3,7 @@
 
 use crate::Parser;
 use crate::ast::{
-    Expr, Frame, FrameBound, FrameExclusion, FrameUnit, Ident, OrderByExpr, WindowReference,
+    Expr, Frame, FrameBound, FrameExclusion, FrameUnit, NamedWindow, OrderByExpr, WindowReference,
     WindowSpec,
 };
 use crate::lexer::TokenKind;
@@ -86,8 +86,8 @@ impl Parser<'_> {
             && matches!(self.peek_nth(3).kind, TokenKind::Symbol("("))
     }
 
-    /// Parses an optional WINDOW clause, and returns each window after its name.
-    pub(crate) fn parse_window_clause(&mut self) -> SqlResult<Vec<(Ident, WindowSpec)>> {
+    /// Parses an optional WINDOW clause.
+    pub(crate) fn parse_window_clause(&mut self) -> SqlResult<Vec<NamedWindow>> {
         if !self.at_window_clause() {
             return Ok(Vec::new());
         }
@@ -100,7 +100,7 @@ impl Parser<'_> {
                 return Err(SqlError::at(SqlState::WindowingError, name.span, message));
             }
             parser.expect_keyword("as")?;
-            Ok((name, parser.parse_window_spec()?))
+            Ok(NamedWindow { name, spec: parser.parse_window_spec()? })
         })
     }
 

@@ -16,7 +16,7 @@ fn cluster() -> Cluster {
 }
 
 fn run(cluster: &mut Cluster, session: u32, sql: &str) -> SqlResult<Reply> {
-    let (statement, _) = parse(sql, Dialect::Postgres)?.remove(0);
+    let statement = parse(sql, Dialect::Postgres)?.remove(0).statement;
     match cluster.start(session, &statement) {
         Progress::Done(result) => result,
         Progress::Blocked => panic!("{sql} is blocked"),

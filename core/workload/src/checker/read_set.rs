@@ -78,7 +78,8 @@ impl ReadSet {
 
     fn of_sql(sql: &str, demand: Demand, catalog: &Catalog) -> Option<Self> {
         let mut read_set = Self::default();
-        for (mut statement, _span) in parse(sql, Dialect::Postgres).ok()? {
+        for parsed in parse(sql, Dialect::Postgres).ok()? {
+            let mut statement = parsed.statement;
             if let Statement::OnShard(_, inner) = statement {
                 statement = *inner;
             }

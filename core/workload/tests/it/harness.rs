@@ -157,7 +157,7 @@ impl Run {
         assert_eq!(statements.len(), 1, "{sql}");
         let follower = self.follower.as_mut().filter(|_| sql.starts_with("select *"));
         if let Progress::Done(response) =
-            follower.unwrap_or(&mut self.cluster).start(client, &statements[0].0)
+            follower.unwrap_or(&mut self.cluster).start(client, &statements[0].statement)
         {
             self.send(client, Message::Response(response));
         }

@@ -214,7 +214,8 @@ impl Predictor<'_> {
             let mut names = vec![&table.columns[lookup].name];
             names.extend(table.sharding.columns.iter().map(|column| &table.columns[*column].name));
             names.extend(primary_key);
-            if update.assignments.iter().any(|(column, _)| names.contains(&&column.text)) {
+            if update.assignments.iter().any(|assignment| names.contains(&&assignment.column.text))
+            {
                 let sql = format!(
                     "SELECT {0}, count(*) FROM {1} GROUP BY {0}",
                     identifiers(names),

@@ -72,7 +72,8 @@ fn bind_write(
     let DmlTarget { plan, scope } = binder.bind_dml_target(table, alias.as_ref(), from)?;
     let filter =
         filter.as_ref().map(|condition| binder.bind_predicate(condition, &scope)).transpose()?;
-    let values = bind_values(binder, assignments.iter().map(|(_, value)| value), &scope);
+    let values =
+        bind_values(binder, assignments.iter().map(|assignment| &assignment.value), &scope);
     Ok(vec![push_down_filters(plan, Vec::from_iter(filter), &binder.columns), values])
 }
 

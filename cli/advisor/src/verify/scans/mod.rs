@@ -27,7 +27,7 @@ use shardlab_sql::catalog::Table;
 use shardlab_sql::distributed_planner::{Planner, StageKind};
 use shardlab_sql::operator::Comparison;
 use shardlab_sql::optimizer::{has_subquery, optimize, push_down_filters};
-use shardlab_sql::parse::statement::Statement;
+use shardlab_sql::parse::statement::{ParsedStatement, Statement};
 use shardlab_sql::plan::{
     ColumnComparison, ColumnId, ColumnInfo, ColumnSet, Expr, LogicalOp, LogicalPlan, PlanExpr,
 };
@@ -90,7 +90,8 @@ pub(super) fn simulator_error(error: SqlError) -> String {
 
 pub(super) fn parse(sql: &str) -> Result<Statement> {
     let statements = shardlab_sql::parse::parse(sql, Dialect::Postgres).map_err(simulator_error)?;
-    let [(statement, _)] = <[_; 1]>::try_from(statements).map_err(|_| "expected one statement")?;
+    let [ParsedStatement { statement, .. }] =
+        <[_; 1]>::try_from(statements).map_err(|_| "expected one statement")?;
     Ok(statement)
 }
 

@@ -26,7 +26,7 @@ pub use functions::{is_harmless_function, is_system_relation};
 use alloc::{format, string::String, vec::Vec};
 use core::fmt;
 use shardlab_sql::Dialect;
-use shardlab_sql::parse::statement::Statement;
+use shardlab_sql::parse::statement::{ParsedStatement, Statement};
 use shardlab_sql::parse::type_ddl::{TypeAction, TypeChange};
 use tokens::{Kind, Token, print, split_at_commas, tokenize};
 
@@ -217,7 +217,7 @@ fn parse_between(before: &str, tokens: &[Token], after: &str) -> Result<Statemen
 
 fn parse_one(sql: &str) -> Option<Statement> {
     let statements = shardlab_sql::parse::parse(sql, Dialect::Postgres).ok()?;
-    let [(statement, _)] = <[_; 1]>::try_from(statements).ok()?;
+    let [ParsedStatement { statement, .. }] = <[_; 1]>::try_from(statements).ok()?;
     Some(statement)
 }
 

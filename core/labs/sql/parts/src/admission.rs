@@ -48,7 +48,7 @@ pub(super) fn resharding_error(sql: &str, deployed: &[Rc<Deployment>]) -> Option
         return None;
     }
     let statements = parse(sql, Dialect::Postgres).ok()?;
-    let (statement, _span) = statements.first()?;
+    let statement = &statements.first()?.statement;
     let moves_placed_rows = match statement {
         Statement::Reshard(ReshardAction::ShardBy(table, _)) => {
             let mut placed = deployed.iter().flat_map(|part| part.spec.placed_tables());

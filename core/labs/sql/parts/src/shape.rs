@@ -64,7 +64,7 @@ impl Shape {
     #[must_use]
     pub fn of(sql: &str) -> Option<Self> {
         match &parse(sql, Dialect::Postgres).ok()?[..] {
-            [(statement, _)] => Self::of_statement(statement),
+            [parsed] => Self::of_statement(&parsed.statement),
             _ => None,
         }
     }
@@ -135,7 +135,8 @@ impl Shape {
         let operation = match increments {
             Some(increments) if update.returning.is_empty() => Operation::Increment(increments),
             _ => {
-                let columns = update.assignments.iter().map(|(column, _)| column.text.clone());
+                let columns =
+                    update.assignments.iter().map(|assignment| assignment.column.text.clone());
                 Operation::Update(columns.collect())
             }
         };
@@ -167,8 +168,8 @@ struct Binary<'e> {
 
 fn binary(expr: &Expr) -> Option<Binary<'_>> {
     let ExprKind::Chain(left, rest) = &expr.kind else { return None };
-    let [(operator, right)] = &rest[..] else { return None };
-    Some(Binary { left, operator: *operator, right })
+    let [link] = &rest[..] else { return None };
+    Some(Binary { left, operator: link.op, right: &link.operand })
 }
 
 /// Adds the `column = constant` terms of `filter`, and returns whether they express all of it.
@@ -205,7 +206,7 @@ fn selected_columns(items: &[SelectItem]) -> Option<Vec<String>> {
 }
 
 /// Recognises `c = c + n` and `c = c - n`, where `n` is an integer literal.
-fn increment((target, value): &Assignment) -> Option<ColumnIncrement> {
+fn increment(Assignment { column: target, value }: &Assignment) -> Option<ColumnIncrement> {
     let Binary { left, operator, right } = binary(value)?;
     let amount = match (operator, constant(right)?) {
         (BinaryOp::Add, Value::Integer(amount)) => *amount,

@@ -13,7 +13,7 @@ use core::fmt;
 use core::ops::Deref;
 use shardlab_sql::Dialect;
 use shardlab_sql::parse::parse;
-use shardlab_sql::parse::statement::Statement;
+use shardlab_sql::parse::statement::{ParsedStatement, Statement};
 
 /// One statement, as the parts see it.
 ///
@@ -52,7 +52,7 @@ impl Sql {
     fn parsed(&self) -> Option<&Parsed> {
         let parse_text = || {
             let statements = parse(&self.text, Dialect::Postgres).ok()?;
-            let [(statement, _)] = <[_; 1]>::try_from(statements).ok()?;
+            let [ParsedStatement { statement, .. }] = <[_; 1]>::try_from(statements).ok()?;
             Some(Parsed { shape: Shape::of_statement(&statement), statement })
         };
         self.parsed.get_or_init(parse_text).as_ref()

@@ -158,8 +158,8 @@ impl<'s> Finder<'_, 's> {
                     self.usage.deletes |= insert.default_resolution == ConflictResolution::Replace;
                     let upsert =
                         insert.on_conflict.as_ref().and_then(|clause| clause.do_update.as_ref());
-                    if let Some((assignments, _)) = upsert {
-                        self.assign(assignments);
+                    if let Some(upsert) = upsert {
+                        self.assign(&upsert.assignments);
                     }
                 }
                 self.visit_items(&insert.returning);
@@ -192,7 +192,7 @@ impl<'s> Finder<'_, 's> {
 
     fn assign(&mut self, assignments: &'s [Assignment]) {
         self.usage.updates = true;
-        self.usage.assigned.extend(assignments.iter().map(|(column, _)| &*column.text));
+        self.usage.assigned.extend(assignments.iter().map(|assignment| &*assignment.column.text));
     }
 
     fn visit_items(&mut self, items: &[SelectItem]) {

@@ -15,7 +15,7 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::Time;
 use shardlab_sql::Dialect;
-use shardlab_sql::parse::parse;
+use shardlab_sql::parse::{ParsedStatement, parse};
 
 /// A scripted client. It runs one statement at a time, and an error skips the rest of that `run`.
 #[derive(Clone, Debug, Default)]
@@ -57,7 +57,7 @@ impl Clients {
     pub(super) fn run(&mut self, command: &SqlCommand, ctx: &mut ProcessContext<'_>) {
         let script = self.scripts.entry(Rc::clone(&command.client)).or_default();
         let statements = parse(&command.text, Dialect::Postgres).unwrap_or_default();
-        for (position, (statement, span)) in statements.iter().enumerate() {
+        for (position, ParsedStatement { statement, span }) in statements.iter().enumerate() {
             let text = command.text.get(span.start as usize..span.end as usize);
             let place = match position {
                 0 => PlaceInRun::First { submitted_at: ctx.now },

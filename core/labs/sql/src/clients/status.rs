@@ -77,7 +77,7 @@ impl ClientStatus {
 pub(super) fn may_commit(text: &str, in_block: bool) -> bool {
     use TransactionControl::{Commit, FinishPrepared, Prepare};
     let statements = parse(text, Dialect::Postgres).unwrap_or_default();
-    statements.iter().any(|(statement, _)| match statement {
+    statements.iter().any(|parsed| match &parsed.statement {
         Statement::Transaction(control) => {
             matches!(control, Commit | Prepare(_) | FinishPrepared { .. })
         }

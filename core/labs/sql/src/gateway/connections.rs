@@ -28,7 +28,7 @@ use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_base::Time;
 use shardlab_sql::gateway::Job;
-use shardlab_sql::parse::parse;
+use shardlab_sql::parse::{ParsedStatement, parse};
 use shardlab_sql::txn::TxnId;
 use shardlab_sql::{Dialect, SqlError, SqlResult, SqlState};
 
@@ -83,7 +83,7 @@ impl Ping {
 /// Parses the request's statement into a job for the engine.
 pub(super) fn new_job(request: &StatementRequest, config: &ClusterConfig) -> SqlResult<Job> {
     let statements: Result<[_; 1], _> = parse(&request.text, Dialect::Postgres)?.try_into();
-    let [(statement, _)] = statements
+    let [ParsedStatement { statement, .. }] = statements
         .map_err(|_| SqlError::new(SqlState::SyntaxError, "expected exactly one statement"))?;
     Ok(Job::new(request.connection, Rc::new(corrupt_statement(statement, config))))
 }

@@ -260,7 +260,7 @@ fn has_exact_input(statement: &Statement, cluster: &mut Cluster) -> Option<bool>
             return Some(Analysis::new(cluster, binder.columns).is_exact(&plan));
         }
         Statement::Update(update) => {
-            let values = update.assignments.iter().map(|(_, value)| value);
+            let values = update.assignments.iter().map(|assignment| &assignment.value);
             let exprs = Vec::from_iter(values.chain(&update.filter));
             (&update.table, &update.alias, &update.from, exprs)
         }

@@ -171,8 +171,7 @@ pub struct Checkers {
 }
 
 fn parse_one(text: &str) -> Option<Statement> {
-    let (statement, _span) = parse(text, Dialect::Postgres).ok()?.pop()?;
-    Some(statement)
+    Some(parse(text, Dialect::Postgres).ok()?.pop()?.statement)
 }
 
 /// The DDL statement that `txn` is running. The shards receive only its effects, and the trace has

@@ -133,7 +133,7 @@ mod tests {
         cluster.run("create table t (id int, v int)").unwrap();
         cluster.run("insert into t values (1, 10), (2, 20), (3, 20), (4, 30)").unwrap();
         let replies = cluster.run(&format!("values {values}; {sql}")).unwrap();
-        let (Statement::Query(query), _) = &parse(sql, Dialect::Postgres).unwrap()[0] else {
+        let Statement::Query(query) = &parse(sql, Dialect::Postgres).unwrap()[0].statement else {
             panic!("not a query: {sql}")
         };
         match check_query(&mut cluster, query, &replies[0].rows, replies[1].rows.len()).unwrap() {

@@ -36,15 +36,20 @@ fn name_offsets(sql: &str) -> Option<BTreeSet<usize>> {
     let without_parameters = substitute(sql, |name| "1".repeat(name.len() + 1));
     let statements = parse(&without_parameters, Dialect::Postgres).ok()?;
     let mut names: Vec<&Ident> = Vec::new();
-    for (statement, _) in &statements {
-        walk(Node::Statement(statement), &mut |node| match node {
+    for parsed in &statements {
+        walk(Node::Statement(&parsed.statement), &mut |node| match node {
             Node::Source(TableRef { kind: TableRefKind::Named(name), .. }) => names.push(name),
             Node::Statement(Statement::Insert(insert)) => {
                 names.extend(insert.columns.iter().chain([&insert.table]));
             }
             Node::Statement(Statement::Update(update)) => {
-                names
-                    .extend(update.assignments.iter().map(|(name, _)| name).chain([&update.table]));
+                names.extend(
+                    update
+                        .assignments
+                        .iter()
+                        .map(|assignment| &assignment.column)
+                        .chain([&update.table]),
+                );
             }
             Node::Statement(Statement::Delete(delete)) => names.push(&delete.table),
             Node::Expr(expr) => {

@@ -135,7 +135,7 @@ impl Filler {
     /// Runs one statement on the copy. A wait for a lock is an error, since nothing would end it.
     fn run(&mut self, sql: &str) -> Result<Reply, String> {
         let statements = parse(sql, Dialect::Postgres).map_err(|error| error.to_string())?;
-        let (statement, _) = &statements[0];
+        let statement = &statements[0].statement;
         let Progress::Done(result) = self.copy.start(self.connection, statement) else {
             self.copy.cancel(self.connection);
             return Err("an open transaction holds a lock".into());

@@ -11,7 +11,7 @@ use super::set_function::SetCall;
 use crate::plan::{AggregateCall, ColumnId, WindowCall};
 use alloc::format;
 use alloc::vec::Vec;
-use shardlab_sql_syntax::ast::{Ident, WindowSpec};
+use shardlab_sql_syntax::ast::NamedWindow;
 use shardlab_sql_value::error::Span;
 use shardlab_sql_value::{SqlError, SqlState};
 
@@ -67,13 +67,13 @@ pub(super) struct CallCollector {
     pub(super) windows: Option<Vec<CollectedCall<WindowCall>>>,
     /// `None` where set-returning functions are forbidden.
     pub(super) set_calls: Option<Vec<SetCall>>,
-    /// The definitions of the WINDOW clause, by name.
-    pub(super) named_windows: Vec<(Ident, WindowSpec)>,
+    /// The definitions of the WINDOW clause.
+    pub(super) named_windows: Vec<NamedWindow>,
 }
 
 impl CallCollector {
     /// A collector for a select list, which accepts every kind of call.
-    pub(super) fn allowed(named_windows: &[(Ident, WindowSpec)]) -> Self {
+    pub(super) fn allowed(named_windows: &[NamedWindow]) -> Self {
         let named_windows = named_windows.to_vec();
         Self {
             forbidden_in: None,

@@ -118,8 +118,8 @@ impl Binder<'_> {
                 self.bind_column_or_row(table.as_ref(), name, scope)
             }
             ExprKind::Chain(first, rest) if compares_row_with_subquery(first, rest) => {
-                let (op, subquery) = &rest[0];
-                let rest = [(*op, as_row(subquery, first))];
+                let ast::ChainLink { op, operand: subquery } = &rest[0];
+                let rest = [ast::ChainLink { op: *op, operand: as_row(subquery, first) }];
                 self.bind_chain(first, &rest, span, scope, ctes, calls)
             }
             ExprKind::Chain(first, rest) => self.bind_chain(first, rest, span, scope, ctes, calls),
@@ -160,16 +160,14 @@ impl Binder<'_> {
                 }
                 Ok(Expr::IsTruth { operand, truth: *truth, negated: *negated })
             }
-            ExprKind::IsDistinct { operands, negated } => {
-                let (lhs, rhs) = &**operands;
-                let mut lhs = self.bind_expr(lhs, scope, ctes, calls)?;
-                let mut rhs = self.bind_expr(rhs, scope, ctes, calls)?;
+            ExprKind::IsDistinct { left, right, negated } => {
+                let mut lhs = self.bind_expr(left, scope, ctes, calls)?;
+                let mut rhs = self.bind_expr(right, scope, ctes, calls)?;
                 self.coerce_comparison(&mut lhs, &mut rhs, span)?;
                 Ok(Expr::IsDistinct { operands: (lhs, rhs).into(), negated: *negated })
             }
-            ExprKind::Between { operands, negated } => {
-                let (value, low, high) = &**operands;
-                let value = self.bind_expr(value, scope, ctes, calls)?;
+            ExprKind::Between { operand, low, high, negated } => {
+                let value = self.bind_expr(operand, scope, ctes, calls)?;
                 let low = self.bind_expr(low, scope, ctes, calls)?;
                 let high = self.bind_expr(high, scope, ctes, calls)?;
                 self.bind_between([value, low, high], *negated, span)
@@ -212,8 +210,7 @@ impl Binder<'_> {
                 let operands = operands.collect::<SqlResult<_>>()?;
                 self.bind_key_list(operands, keys, span)
             }
-            ExprKind::Like(operands, options) => {
-                let (text, pattern, escape) = &**operands;
+            ExprKind::Like { text, pattern, escape, options } => {
                 let text = self.bind_expr(text, scope, ctes, calls)?;
                 let pattern = self.bind_expr(pattern, scope, ctes, calls)?;
                 let escape = escape.as_ref().map(|expr| self.bind_expr(expr, scope, ctes, calls));
@@ -316,13 +313,13 @@ impl Binder<'_> {
     fn bind_chain(
         &mut self,
         first: &ast::Expr,
-        rest: &[(BinaryOp, ast::Expr)],
+        rest: &[ast::ChainLink],
         span: Span,
         scope: &Scope<'_>,
         ctes: Option<&CteScope<'_>>,
         calls: &mut CallCollector,
     ) -> SqlResult<PlanExpr> {
-        if let [(BinaryOp::Compare(comparison), right)] = rest
+        if let [ast::ChainLink { op: BinaryOp::Compare(comparison), operand: right }] = rest
             && [first, right].iter().all(|side| matches!(side.kind, ExprKind::Row(_)))
         {
             let expanded =
@@ -330,13 +327,13 @@ impl Binder<'_> {
             return self.bind_row_comparison(&expanded, scope, ctes, calls);
         }
         let mut left = self.bind_expr(first, scope, ctes, calls)?;
-        if let [(BinaryOp::Compare(comparison), right)] = rest {
+        if let [ast::ChainLink { op: BinaryOp::Compare(comparison), operand: right }] = rest {
             let mut right = self.bind_expr(right, scope, ctes, calls)?;
             self.coerce_comparison(&mut left, &mut right, span)?;
             return Ok(Expr::Compare(*comparison, (left, right).into()));
         }
         let mut chain = Vec::with_capacity(rest.len());
-        for (op, operand) in rest {
+        for ast::ChainLink { op, operand } in rest {
             chain.push((*op, self.bind_expr(operand, scope, ctes, calls)?));
         }
         self.bind_overloaded_chain(left, chain, span)
@@ -345,7 +342,7 @@ impl Binder<'_> {
     fn bind_case(
         &mut self,
         operand: Option<&ast::Expr>,
-        arms: &[(ast::Expr, ast::Expr)],
+        arms: &[ast::CaseArm],
         else_result: Option<&ast::Expr>,
         scope: &Scope<'_>,
         ctes: Option<&CteScope<'_>>,
@@ -354,7 +351,7 @@ impl Binder<'_> {
         let mut operand =
             operand.map(|expr| self.bind_boxed(expr, scope, ctes, calls)).transpose()?;
         let mut pairs = Vec::with_capacity(arms.len());
-        for (when, then) in arms {
+        for ast::CaseArm { when, then } in arms {
             let mut condition = self.bind_expr(when, scope, ctes, calls)?;
             match &mut operand {
                 Some(operand) => self.coerce_comparison(operand, &mut condition, when.span)?,
@@ -364,7 +361,7 @@ impl Binder<'_> {
         }
         let mut else_result =
             else_result.map(|expr| self.bind_boxed(expr, scope, ctes, calls)).transpose()?;
-        if let Some(span) = arms.first().map(|(_, result)| result.span) {
+        if let Some(span) = arms.first().map(|arm| arm.then.span) {
             let results = pairs.iter_mut().map(|(_, result)| result);
             // As in PostgreSQL, ELSE comes first, which decides between the string types.
             let mut results: Vec<_> =
@@ -376,7 +373,7 @@ impl Binder<'_> {
 }
 
 /// Whether the chain has the form `(a, b) < (SELECT …)`.
-fn compares_row_with_subquery(first: &ast::Expr, rest: &[(BinaryOp, ast::Expr)]) -> bool {
-    let [(BinaryOp::Compare(_), right)] = rest else { return false };
+fn compares_row_with_subquery(first: &ast::Expr, rest: &[ast::ChainLink]) -> bool {
+    let [ast::ChainLink { op: BinaryOp::Compare(_), operand: right }] = rest else { return false };
     matches!(first.kind, ExprKind::Row(_)) && matches!(right.kind, ExprKind::Subquery(_))
 }

@@ -84,10 +84,12 @@ impl Binder<'_> {
         let operation = LogicalOp::FunctionScan { calls, with_ordinality: false };
         let objects = LogicalPlan { operation, columns: vec![object] };
 
-        let fields =
-            call.columns.iter().map(|(name, type_name)| self.record_field(object, name, type_name));
+        let fields = call
+            .columns
+            .iter()
+            .map(|column| self.record_field(object, &column.name, &column.type_name));
         let fields = fields.collect::<SqlResult<Vec<_>>>()?;
-        let names = call.columns.iter().map(|(name, _)| name.text.as_str());
+        let names = call.columns.iter().map(|column| column.name.text.as_str());
         let columns: Vec<_> = names
             .clone()
             .zip(&fields)

@@ -86,26 +86,26 @@ impl Binder<'_> {
         Ok(bound)
     }
 
-    /// Combines terms from left to right. `rest` holds each operator with the term that follows it.
+    /// Combines terms from left to right.
     pub(super) fn bind_set_operations(
         &mut self,
         first: &QueryTerm,
-        rest: &[(SetOperator, QueryTerm)],
+        rest: &[ast::SetOperation],
         outer_scope: &Scope<'_>,
         ctes: Option<&CteScope<'_>>,
     ) -> SqlResult<BoundQuery> {
         let mut bound = self.bind_query_term(first, outer_scope, ctes)?;
         let mut depth = 0;
         let mut rest = rest.iter().peekable();
-        while let Some((operator, term)) = rest.next() {
+        while let Some(ast::SetOperation { operator, term }) = rest.next() {
             let mut right = self.bind_query_term(term, outer_scope, ctes)?;
             // In PostgreSQL INTERSECT binds tighter than the others, so in `a UNION b INTERSECT c`
             // the right operand of UNION first absorbs the intersections that follow it.
             let yields_to_intersect =
                 operator.kind != SetKind::Intersect && !self.dialect.is_sqlite();
             while yields_to_intersect
-                && let Some((next, term)) =
-                    rest.next_if(|(next, _)| next.kind == SetKind::Intersect)
+                && let Some(ast::SetOperation { operator: next, term }) =
+                    rest.next_if(|next| next.operator.kind == SetKind::Intersect)
             {
                 let operand = self.bind_query_term(term, outer_scope, ctes)?;
                 right =

@@ -18,7 +18,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::cell::Cell;
-use shardlab_sql_syntax::ast::{Cte, Query, SetKind};
+use shardlab_sql_syntax::ast::{Cte, Query, SetKind, SetOperation};
 use shardlab_sql_value::error::Span;
 use shardlab_sql_value::{SqlError, SqlResult, SqlState, Type};
 
@@ -106,9 +106,10 @@ impl Binder<'_> {
             parent: Some(preceding),
             ..*preceding
         };
-        // `query.set_operations` holds each set operator with the term that follows it. A query
-        // that does not end in a UNION has no recursive term, and is bound as an ordinary one.
-        let Some(((operator, last_term), earlier_operations)) = query.set_operations.split_last()
+        // A query that does not end in a UNION has no recursive term, and is bound as an ordinary
+        // one.
+        let Some((SetOperation { operator, term: last_term }, earlier_operations)) =
+            query.set_operations.split_last()
         else {
             return self.bind_query(query, &outer_scope, Some(&forbidding_scope));
         };

@@ -8,7 +8,7 @@ use crate::plan::size::syntax_bytes;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use alloc::{format, vec};
-use shardlab_sql_syntax::ast::{Expr, ExprKind};
+use shardlab_sql_syntax::ast::{ChainLink, Expr, ExprKind};
 use shardlab_sql_value::error::{Span, unsupported};
 use shardlab_sql_value::memory::MemoryBudget;
 use shardlab_sql_value::operator::{BinaryOp, Comparison};
@@ -26,8 +26,7 @@ fn compare(op: Comparison, lhs: &Expr, rhs: &Expr, span: Span) -> Expr {
         let record = make_expr(ExprKind::Cast(lhs.clone().into(), Type::Record.into()), span);
         return compare(op, &record, rhs, span);
     }
-    // A `Chain` is a first operand followed by (operator, operand) pairs.
-    let rest = vec![(BinaryOp::Compare(op), rhs.clone())];
+    let rest = vec![ChainLink { op: BinaryOp::Compare(op), operand: rhs.clone() }];
     make_expr(ExprKind::Chain(lhs.clone().into(), rest), span)
 }
 
@@ -77,20 +76,27 @@ pub(super) fn expand_comparison(
 pub(super) fn expand_predicate(expr: &Expr, memory: &MemoryBudget) -> SqlResult<Option<Expr>> {
     let span = expr.span;
     let (kind, negated) = match &expr.kind {
-        ExprKind::Between { operands, negated } if matches!(operands.0.kind, ExprKind::Row(_)) => {
-            let (row, low, high) = &**operands;
+        ExprKind::Between { operand: row, low, high, negated }
+            if matches!(row.kind, ExprKind::Row(_)) =>
+        {
             let low = expand_comparison(Comparison::GreaterEqual, row, low, span, memory)?;
             let high = expand_comparison(Comparison::LessEqual, row, high, span, memory)?;
             (ExprKind::And(vec![low, high]), negated)
         }
-        ExprKind::IsDistinct { operands, negated } => {
-            let (ExprKind::Row(left), ExprKind::Row(right)) = (&operands.0.kind, &operands.1.kind)
-            else {
+        ExprKind::IsDistinct { left, right, negated } => {
+            let (ExprKind::Row(left), ExprKind::Row(right)) = (&left.kind, &right.kind) else {
                 return Ok(None);
             };
             check_members(left, right, span)?;
-            let differs = |pair| {
-                make_expr(ExprKind::IsDistinct { operands: Box::new(pair), negated: false }, span)
+            let differs = |(left, right)| {
+                make_expr(
+                    ExprKind::IsDistinct {
+                        left: Box::new(left),
+                        right: Box::new(right),
+                        negated: false,
+                    },
+                    span,
+                )
             };
             let pairs = left.iter().cloned().zip(right.iter().cloned());
             (ExprKind::Or(pairs.map(differs).collect()), negated)

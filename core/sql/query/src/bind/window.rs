@@ -186,16 +186,16 @@ fn reject_unsupported_modifiers(call: &FunctionCall, span: Span) -> SqlResult<()
 }
 
 /// Merges `window` with the named window that it references. `named` holds the definitions of the
-/// WINDOW clause, by name.
+/// WINDOW clause.
 fn resolve_window<'w>(
     window: &'w WindowSpec,
-    named: &[(Ident, WindowSpec)],
+    named: &[ast::NamedWindow],
 ) -> SqlResult<Cow<'w, WindowSpec>> {
     let Some(ast::WindowReference { name, is_bare }) = &window.base else {
         return Ok(Cow::Borrowed(window));
     };
-    let Some(index) = named.iter().position(|(ident, _)| ident.text == name.text) else {
-        let names = named.iter().map(|(ident, _)| ident.text.as_str());
+    let Some(index) = named.iter().position(|window| window.name.text == name.text) else {
+        let names = named.iter().map(|window| window.name.text.as_str());
         let error = SqlError::at(
             SqlState::UndefinedObject,
             name.span,
@@ -204,7 +204,7 @@ fn resolve_window<'w>(
         return Err(error.with_suggestion(shardlab_base::text::nearest(&name.text, names)));
     };
     // A window may reference only earlier windows.
-    let (_, referenced) = &named[index];
+    let referenced = &named[index].spec;
     let base = resolve_window(referenced, &named[..index])?.into_owned();
     // A bare reference is `OVER w`, as opposed to `OVER (w ...)`.
     if *is_bare {

@@ -165,7 +165,7 @@ impl Cluster {
     /// Runs a script in session 0, stopping at the first error.
     pub fn run(&mut self, text: &str) -> SqlResult<Vec<Reply>> {
         let statements = parse(text, self.gateway.settings.dialect)?;
-        statements.into_iter().map(|(statement, _)| self.run_statement(statement)).collect()
+        statements.into_iter().map(|parsed| self.run_statement(parsed.statement)).collect()
     }
 
     /// Runs a statement in session 0. Fails instead of blocking.

@@ -199,7 +199,7 @@ fn infer_from_column(table: &Table, position: Option<usize>, expr: &Expr) {
 }
 
 fn infer_assigned(table: &Table, assignments: &[Assignment]) {
-    for (name, expr) in assignments {
+    for Assignment { column: name, value: expr } in assignments {
         infer_from_column(table, table.column_position(&name.text), expr);
     }
 }
@@ -225,9 +225,9 @@ fn infer_inserted(table: &Table, insert: &Insert) {
         }
         _ => {}
     }
-    if let Some((assignments, _)) =
+    if let Some(do_update) =
         insert.on_conflict.as_ref().and_then(|clause| clause.do_update.as_ref())
     {
-        infer_assigned(table, assignments);
+        infer_assigned(table, &do_update.assignments);
     }
 }

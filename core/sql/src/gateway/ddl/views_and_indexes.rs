@@ -281,7 +281,8 @@ impl SessionContext<'_> {
             not_null.join(" AND "),
         );
         let statements = shardlab_sql_syntax::parse(&text, self.gateway.settings.dialect)?;
-        let Some((Statement::Query(query), _)) = statements.first() else {
+        let Some(Statement::Query(query)) = statements.first().map(|parsed| &parsed.statement)
+        else {
             return Err(SqlError::new(
                 SqlState::InternalError,
                 "could not build the query for duplicate keys",

@@ -21,9 +21,9 @@ use alloc::vec::Vec;
 use alloc::{format, vec};
 use shardlab_sql_query::catalog::{ChildKey, ForeignKeyConstraint, Table};
 use shardlab_sql_query::executor::KeyInterner;
-use shardlab_sql_syntax::ast::{Expr, ExprKind, FunctionCall};
+use shardlab_sql_syntax::ast::{CaseArm, Expr, ExprKind, FunctionCall};
 use shardlab_sql_syntax::schema::Deferral;
-use shardlab_sql_syntax::statement::{Delete, ReferentialAction, Statement};
+use shardlab_sql_syntax::statement::{Assignment, Delete, ReferentialAction, Statement};
 use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Type, Value};
 
 /// A generated statement that checks a foreign key or cascades a write. TRUNCATE runs its own
@@ -363,7 +363,7 @@ impl Link<'_> {
     ) -> ForeignKeyAction {
         let assignments = self.key.columns.iter().enumerate().map(|(index, position)| {
             let name = ident(&self.child.columns[*position].name);
-            (name, expr(value(index)))
+            Assignment { column: name, value: expr(value(index)) }
         });
         ForeignKeyAction::run(update(self.child, assignments.collect(), self.children_of(keys)))
     }
@@ -379,10 +379,10 @@ impl Link<'_> {
             if let [parent] = parents {
                 return new_value(parent);
             }
-            let arms = old_keys
-                .chunks(1)
-                .zip(parents)
-                .map(|(old_key, parent)| (self.children_of(old_key), expr(new_value(parent))));
+            let arms = old_keys.chunks(1).zip(parents).map(|(old_key, parent)| CaseArm {
+                when: self.children_of(old_key),
+                then: expr(new_value(parent)),
+            });
             ExprKind::Case {
                 operand: None,
                 arms: arms.collect(),

@@ -8,7 +8,7 @@ use shardlab_sql_syntax::ast::{
     Expr, ExprKind, Ident, LockMode, LockWaitPolicy, LockingClause, Query, QueryTerm, Select,
     SelectItem, TableRef, TableRefKind, TableWithJoins,
 };
-use shardlab_sql_syntax::statement::{ConflictResolution, Statement, Update};
+use shardlab_sql_syntax::statement::{Assignment, ConflictResolution, Statement, Update};
 use shardlab_sql_value::Value;
 use shardlab_sql_value::error::Span;
 
@@ -71,7 +71,7 @@ pub(super) fn select_for_key_share(
 }
 
 /// Builds `UPDATE table SET assignments WHERE filter`.
-pub(super) fn update(table: &Table, assignments: Vec<(Ident, Expr)>, filter: Expr) -> Statement {
+pub(super) fn update(table: &Table, assignments: Vec<Assignment>, filter: Expr) -> Statement {
     Statement::Update(Update {
         with: Vec::new(),
         table: ident(&table.name),

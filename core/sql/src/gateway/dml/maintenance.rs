@@ -10,7 +10,7 @@ use crate::gateway::reply::command_complete;
 use crate::gateway::state::JobState;
 use alloc::{collections::BTreeMap, format, rc::Rc, string::String, vec::Vec};
 use shardlab_sql_query::catalog::{ChildKey, Table};
-use shardlab_sql_syntax::schema::{Maintenance, Truncate};
+use shardlab_sql_syntax::schema::{Maintenance, MaintenanceTarget, Truncate};
 use shardlab_sql_syntax::{parse, quote_identifier, quote_regclass};
 use shardlab_sql_value::error::unsupported;
 use shardlab_sql_value::{SqlError, SqlResult, SqlState};
@@ -18,7 +18,7 @@ use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 impl SessionContext<'_> {
     /// Checks that the named tables and columns exist, and does nothing else.
     pub(crate) fn plan_maintenance(&self, statement: &Maintenance) -> SqlResult<JobState> {
-        for (name, columns) in &statement.targets {
+        for MaintenanceTarget { relation: name, columns } in &statement.targets {
             if self.gateway.catalog.relation_kind(&name.text).is_none_or(|kind| kind == "table") {
                 let table = self.resolve_target(name)?;
                 columns.iter().try_for_each(|column| column_position(&table, column).map(drop))?;
@@ -52,7 +52,7 @@ impl SessionContext<'_> {
         self.session.txn.has_foreign_key_actions |= script.len() > 1;
         let statements = parse(&script.join(";"), self.gateway.settings.dialect)?
             .into_iter()
-            .map(|(statement, _)| ForeignKeyAction::run(statement));
+            .map(|parsed| ForeignKeyAction::run(parsed.statement));
         Ok(JobState::Script(statements.collect(), "TRUNCATE TABLE"))
     }
 

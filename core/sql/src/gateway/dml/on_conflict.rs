@@ -28,7 +28,7 @@ use shardlab_sql_query::executor::{ColumnSlot, KeyInterner, PhysicalExpr};
 use shardlab_sql_query::partial_index::IndexPredicate;
 use shardlab_sql_query::storage::row_id;
 use shardlab_sql_syntax::ast::{Expr, ExprKind, Ident};
-use shardlab_sql_syntax::statement::{self, ConflictTarget};
+use shardlab_sql_syntax::statement::{self, Assignment, ConflictTarget};
 use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Value};
 
 /// A new row that has the same arbiter key as an existing row.
@@ -140,12 +140,12 @@ impl SessionContext<'_> {
             self.bind_index_predicate(table, alias, on_conflict.index_predicate.as_ref())?;
         let keys = self.bind_conflict_keys(table, &on_conflict.target)?;
         let arbiters = arbiters(table, on_conflict, &keys, predicate.as_ref())?;
-        let Some((assignments, filter)) = &on_conflict.do_update else {
+        let Some(statement::DoUpdate { assignments, filter }) = &on_conflict.do_update else {
             return Ok(Rc::new(BoundOnConflict { arbiters, update: None }));
         };
         let mut positions = Vec::with_capacity(assignments.len());
         let mut values = Vec::with_capacity(assignments.len());
-        for (name, expr) in assignments {
+        for Assignment { column: name, value: expr } in assignments {
             let position = column_position(table, name)?;
             if positions.contains(&position) {
                 return Err(SqlError::at(

@@ -135,7 +135,8 @@ impl SessionContext<'_> {
     /// Adds the column list and the targets of DO UPDATE to the columns that the shards must have.
     fn record_assigned_columns(&mut self, table: &Rc<Table>, insert: &Insert) {
         let do_update = insert.on_conflict.iter().flat_map(|clause| &clause.do_update);
-        let updated = do_update.flat_map(|(assignments, _)| assignments).map(|(name, _)| name);
+        let updated =
+            do_update.flat_map(|update| &update.assignments).map(|assignment| &assignment.column);
         for name in insert.columns.iter().chain(updated) {
             if let Some(position) = table.column_position(&name.text) {
                 let column = TableColumn { table: Rc::clone(table), position };

@@ -16,7 +16,9 @@ use alloc::{format, vec};
 use shardlab_sql_query::bind::{Binder, DmlTarget, RowProjection};
 use shardlab_sql_query::catalog::{Table, TableColumn};
 use shardlab_sql_query::plan::{ColumnId, ColumnInfo, Expr, LogicalOp, LogicalPlan, PlanExpr};
-use shardlab_sql_syntax::statement::{ConflictResolution, Delete, ExplainOptions, Update};
+use shardlab_sql_syntax::statement::{
+    Assignment, ConflictResolution, Delete, ExplainOptions, Update,
+};
 use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState};
 
 /// Deduplicates by row ID, because a join with FROM or USING can match a target row several times.
@@ -65,7 +67,7 @@ impl SessionContext<'_> {
         let mut columns = input_columns[..=row_id_position].to_vec();
         let mut exprs: Vec<PlanExpr> = columns.iter().map(|id| Expr::Column(*id)).collect();
         let mut positions = Vec::with_capacity(update.assignments.len());
-        for (name, expr) in &update.assignments {
+        for Assignment { column: name, value: expr } in &update.assignments {
             let position = column_position(&table, name)?;
             if positions.contains(&position) {
                 let message = format!("multiple assignments to same column \"{}\"", name.text);

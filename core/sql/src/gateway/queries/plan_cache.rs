@@ -21,7 +21,7 @@ use shardlab_sql_query::executor::{ColumnSlot, PhysicalExpr, PhysicalPlan};
 use shardlab_sql_query::plan::Expr;
 use shardlab_sql_query::storage::{AccessPath, ShardingRule};
 use shardlab_sql_syntax::ast::{
-    Expr as AstExpr, ExprKind, Ident, Query, QueryTerm, Select, SelectItem, TableRefKind,
+    ChainLink, Expr as AstExpr, ExprKind, Ident, Query, QueryTerm, Select, SelectItem, TableRefKind,
 };
 use shardlab_sql_value::operator::{BinaryOp, Comparison};
 use shardlab_sql_value::{Type, Value};
@@ -117,7 +117,9 @@ struct Equality<'q> {
 /// Matches a filter that compares a column with an integer literal or statement parameter.
 fn equality(filter: &AstExpr) -> Option<Equality<'_>> {
     let ExprKind::Chain(first, rest) = &filter.kind else { return None };
-    let [(BinaryOp::Compare(Comparison::Equal), value)] = &rest[..] else { return None };
+    let [ChainLink { op: BinaryOp::Compare(Comparison::Equal), operand: value }] = &rest[..] else {
+        return None;
+    };
     let value = match &value.kind {
         ExprKind::Literal(value) => value,
         ExprKind::Parameter(parameter)

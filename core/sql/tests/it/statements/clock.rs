@@ -26,7 +26,7 @@ fn is_fixed_at_begin_for_each_session() {
     let db = &mut cluster(2, Dialect::Postgres);
     run_at(db, 1, "begin");
     run_at(db, 2, "savepoint s");
-    db.start(1, &parse("begin", Dialect::Postgres).unwrap()[0].0);
+    db.start(1, &parse("begin", Dialect::Postgres).unwrap()[0].statement);
     db.run("select 1 / 0").unwrap_err();
     assert_eq!(run_at(db, 3, "rollback to s; select now()"), "2026-01-01 00:00:01+00");
     assert_eq!(run_at(db, 4, "commit; select now()"), "2026-01-01 00:00:04+00");

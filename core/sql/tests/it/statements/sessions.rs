@@ -34,7 +34,7 @@ fn run_script(cluster: &mut Cluster, script: &str) -> Vec<String> {
         let session = session.parse().unwrap_or_default();
         let statements =
             parse(text, Dialect::Postgres).unwrap_or_else(|error| panic!("{}", error.render(text)));
-        let (statement, _) = &statements[0];
+        let statement = &statements[0].statement;
         match cluster.start(session, statement) {
             Progress::Done(reply) => output.push(format_result(&reply)),
             Progress::Blocked => output.push("waits".to_string()),

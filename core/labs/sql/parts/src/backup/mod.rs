@@ -32,7 +32,7 @@ use shardlab_base::{BudgetRef, Duration, command_doc};
 use shardlab_sql::Dialect;
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::parse::parse as parse_sql;
-use shardlab_sql::parse::statement::Statement;
+use shardlab_sql::parse::statement::{ParsedStatement, Statement};
 use shardlab_sql::value::Row;
 
 pub(super) const KIND: PartKind = PartKind {
@@ -123,7 +123,7 @@ fn parse(table: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<dyn Part
 
 fn parse_query(reader: &mut Reader<'_, '_>) -> ParseResult<Statement> {
     match parse_sql(&shardlab_workload::read_sql(reader)?, Dialect::Postgres).as_deref() {
-        Ok([(query @ Statement::Query(_), _)]) => Ok(query.clone()),
+        Ok([ParsedStatement { statement: query @ Statement::Query(_), .. }]) => Ok(query.clone()),
         Ok(_) => reader.expected("one SELECT"),
         Err(error) => reader.fail(error.message.clone()),
     }

@@ -25,7 +25,7 @@ use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::parse::ast::{Expr, ExprKind};
-use shardlab_sql::parse::statement::{ConflictTarget, Statement, TransactionControl};
+use shardlab_sql::parse::statement::{Assignment, ConflictTarget, Statement, TransactionControl};
 
 /// The timer of retransmissions. The client's other timers are the IDs of reads.
 pub(super) const RETRANSMIT: u64 = u64::MAX;
@@ -177,7 +177,7 @@ fn rows_of_shape(statement: &Statement, shape: Shape) -> Option<Written> {
     let Shape { mut equalities, operation, .. } = shape;
     match statement {
         Statement::Update(update) => {
-            for (assigned, _) in &update.assignments {
+            for Assignment { column: assigned, .. } in &update.assignments {
                 equalities.remove(&assigned.text);
             }
         }

@@ -28,7 +28,7 @@ use shardlab_base::command_doc;
 use shardlab_base::text::{InvariantDoc, MetricDoc, ParseResult, Reader};
 use shardlab_runtime::concat_keywords;
 use shardlab_sql::catalog::Catalog;
-use shardlab_sql::parse::statement::Statement;
+use shardlab_sql::parse::statement::{ParsedStatement, Statement};
 use shardlab_sql::parse::{find_identifier, parse, prepend_ctes};
 use shardlab_sql::{Dialect, SqlResult, Value};
 
@@ -119,7 +119,7 @@ fn parse_writes(reader: &mut Reader<'_, '_>) -> ParseResult<Vec<String>> {
     let text = parse_quoted_sql(reader)?;
     let mut writes = Vec::new();
     // `parse_quoted_sql` has rejected any syntax error, so this second parse succeeds.
-    for (statement, span) in parse(&text, Dialect::Postgres).unwrap_or_default() {
+    for ParsedStatement { statement, span } in parse(&text, Dialect::Postgres).unwrap_or_default() {
         let is_write =
             matches!(statement, Statement::Insert(_) | Statement::Update(_) | Statement::Delete(_));
         if !is_write {

@@ -13,7 +13,7 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use shardlab_sql::Dialect;
 use shardlab_sql::parse::ast::{ExprKind, Ident, TableRefKind};
-use shardlab_sql::parse::statement::Statement;
+use shardlab_sql::parse::statement::{DoUpdate, Statement};
 use shardlab_sql::parse::{Node, find_identifier, parse, walk};
 
 /// The meaning of one occurrence of the old column's name.
@@ -33,8 +33,8 @@ pub(super) fn referents(sql: &str, spec: &Migration) -> Vec<Referent> {
         return Vec::new();
     }
     let mut by_offset = BTreeMap::new();
-    for (statement, _) in &parse(sql, Dialect::Postgres).unwrap_or_default() {
-        by_offset.extend(Resolver::resolve(statement, &spec.table));
+    for parsed in &parse(sql, Dialect::Postgres).unwrap_or_default() {
+        by_offset.extend(Resolver::resolve(&parsed.statement, &spec.table));
     }
     let referents = mentions.into_iter().map(|mention| {
         let is_qualifier_or_call = sql[mention.end..].trim_start().starts_with(['.', '(']);
@@ -94,15 +94,18 @@ impl<'s> Resolver<'s> {
                 let referent = self.declare_target(&insert.table, insert.alias.as_ref());
                 self.declare("excluded", referent);
                 self.record(&insert.columns, referent);
-                for (assignments, _) in
+                for DoUpdate { assignments, .. } in
                     insert.on_conflict.iter().flat_map(|clause| &clause.do_update)
                 {
-                    self.record(assignments.iter().map(|(column, _)| column), referent);
+                    self.record(assignments.iter().map(|assignment| &assignment.column), referent);
                 }
             }
             Node::Statement(Statement::Update(update)) => {
                 let referent = self.declare_target(&update.table, update.alias.as_ref());
-                self.record(update.assignments.iter().map(|(column, _)| column), referent);
+                self.record(
+                    update.assignments.iter().map(|assignment| &assignment.column),
+                    referent,
+                );
             }
             Node::Statement(Statement::Delete(delete)) => {
                 self.declare_target(&delete.table, delete.alias.as_ref());

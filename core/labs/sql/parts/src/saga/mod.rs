@@ -240,7 +240,7 @@ fn parse_statements(reader: &mut Reader<'_, '_>) -> ParseResult<Vec<String>> {
                 | Statement::Delete(..)
         )
     };
-    if !parsed.iter().flatten().all(|(statement, _)| is_dml(statement)) {
+    if !parsed.iter().flatten().all(|parsed| is_dml(&parsed.statement)) {
         let message = "a step is one transaction of SELECT, INSERT, UPDATE and DELETE, \
                        without BEGIN or COMMIT";
         return reader.fail(message.into());

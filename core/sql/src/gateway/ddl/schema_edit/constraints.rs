@@ -12,7 +12,7 @@ use shardlab_sql_query::bind::{BoundCheck, DmlTarget};
 use shardlab_sql_query::catalog::{Catalog, Check, ChildKey, ForeignKeyConstraint, Index, Table};
 use shardlab_sql_query::constraints::references;
 use shardlab_sql_syntax::ast::{Expr, Ident};
-use shardlab_sql_syntax::schema::{DropOptions, UniqueConstraint};
+use shardlab_sql_syntax::schema::{self, DropOptions, UniqueConstraint};
 use shardlab_sql_syntax::statement::{CreateTable, ForeignKey, IndexScope};
 use shardlab_sql_value::error::{Span, unsupported};
 use shardlab_sql_value::limits::MAX_CONSTRAINTS;
@@ -123,7 +123,7 @@ impl SchemaEdit<'_, '_> {
             .unique_constraints
             .iter()
             .try_for_each(|spec| self.add_unique(table, create, spec))?;
-        for (name, expr) in &create.checks {
+        for schema::CheckConstraint { name, condition: expr } in &create.checks {
             let check = self.bind_check(table, name.as_ref(), expr)?;
             if !create.skips_validation {
                 self.validate_check(table, &check)?;

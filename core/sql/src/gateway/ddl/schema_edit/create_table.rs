@@ -18,7 +18,7 @@ use shardlab_sql_query::catalog::{Catalog, Column, Index, Table};
 use shardlab_sql_query::plan::PlanExpr;
 use shardlab_sql_query::storage::{Sharding, ShardingRule};
 use shardlab_sql_syntax::ast::Query;
-use shardlab_sql_syntax::schema::LikeClause;
+use shardlab_sql_syntax::schema::{LikeClause, PartitionOf};
 use shardlab_sql_syntax::statement::{CreateTable, IndexScope};
 use shardlab_sql_value::error::unsupported;
 use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Type, Value};
@@ -55,7 +55,7 @@ impl SchemaEdit<'_, '_> {
         if self.cx.gateway.check_name_conflict(&create.name, create.if_not_exists)? {
             return Ok(done);
         }
-        if let Some((parent, bound)) = &create.partition_of {
+        if let Some(PartitionOf { parent, bound }) = &create.partition_of {
             return self.create_partition(create, parent, bound).map(|()| done);
         }
         let table = self.bind_table(create)?;

@@ -25,7 +25,7 @@ use shardlab_sql_query::partitions::{
 };
 use shardlab_sql_query::storage::{VendorHash, row_id};
 use shardlab_sql_syntax::ast::{Expr, ExprKind, Ident};
-use shardlab_sql_syntax::schema::{BoundSpec, PartitionStrategy};
+use shardlab_sql_syntax::schema::{BoundSpec, PartitionKeySpec, PartitionStrategy};
 use shardlab_sql_syntax::statement::CreateTable;
 use shardlab_sql_value::error::unsupported;
 use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Type, Value, limits};
@@ -54,7 +54,9 @@ impl SchemaEdit<'_, '_> {
         table: &mut Table,
         create: &CreateTable,
     ) -> SqlResult<()> {
-        let Some((strategy, keys)) = &create.partition_key else { return Ok(()) };
+        let Some(PartitionKeySpec { strategy, keys }) = &create.partition_key else {
+            return Ok(());
+        };
         let max_keys = if *strategy == PartitionStrategy::List {
             1
         } else {
