@@ -8,7 +8,7 @@ use crate::response::{protocol_error, unsupported};
 use bytes::{BufMut, BytesMut};
 use pgwire::messages::data::FieldDescription;
 use shardlab_sql::value::Type;
-use shardlab_sql::{Dialect, SqlError, SqlResult, SqlState, Value};
+use shardlab_sql::{Dialect, PrecisionAndScale, SqlError, SqlResult, SqlState, Value};
 
 /// PostgreSQL's description of a type, from its catalog `pg_type`.
 #[derive(Clone, Copy)]
@@ -121,7 +121,7 @@ impl Field {
         let modifier = match self.data_type {
             Type::Varchar(Some(length)) | Type::Char(Some(length)) => length as i32 + 4,
             // The precision takes the upper half, and the scale the lowest 11 bits.
-            Type::Decimal(Some((precision, scale))) => {
+            Type::Decimal(Some(PrecisionAndScale { precision, scale })) => {
                 ((i32::from(precision) << 16) | (i32::from(scale) & 0x7ff)) + 4
             }
             _ => -1,

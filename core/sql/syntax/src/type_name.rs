@@ -11,7 +11,7 @@ use alloc::boxed::Box;
 use alloc::format;
 use alloc::vec::Vec;
 use shardlab_sql_value::error::unsupported;
-use shardlab_sql_value::{SqlError, SqlResult, SqlState, Type, Value, limits};
+use shardlab_sql_value::{PrecisionAndScale, SqlError, SqlResult, SqlState, Type, Value, limits};
 
 /// PostgreSQL's limit on the `n` of VARCHAR(n) and CHAR(n).
 const MAX_STRING_LENGTH: i64 = 10_485_760;
@@ -254,7 +254,8 @@ pub(crate) fn apply_modifiers(data_type: Type, modifiers: &[Option<i64>]) -> Sql
 fn decimal_type(precision: i64, scale: i64) -> SqlResult<Type> {
     let max_digits = limits::MAX_NUMERIC_DIGITS as i64;
     if (1..=max_digits).contains(&precision) && (-max_digits..=max_digits).contains(&scale) {
-        return Ok(Type::Decimal(Some((precision as u16, scale as i16))));
+        let modifiers = PrecisionAndScale { precision: precision as u16, scale: scale as i16 };
+        return Ok(Type::Decimal(Some(modifiers)));
     }
     let message = format!(
         "NUMERIC precision must be between 1 and {max_digits}, and scale between -{max_digits} \

@@ -99,7 +99,7 @@ pub fn cast(value: &Value, target: Type, dialect: Dialect) -> SqlResult<Value> {
         Type::Decimal(precision_and_scale) => {
             let number = to_decimal(value)?.ok_or_else(|| invalid_cast(value, target, dialect))?;
             Ok(Value::Numeric(match precision_and_scale {
-                Some((precision, scale)) => number.fit_precision(precision, scale)?,
+                Some(modifiers) => number.fit_precision(modifiers.precision, modifiers.scale)?,
                 None => number,
             }))
         }

@@ -27,7 +27,7 @@ pub enum Type {
     /// SQLite's NUMERIC affinity.
     Numeric,
     /// PostgreSQL's NUMERIC, with optional precision and scale.
-    Decimal(Option<(u16, i16)>),
+    Decimal(Option<PrecisionAndScale>),
     Text,
     /// Text with an optional maximum length in characters.
     Varchar(Option<u32>),
@@ -54,6 +54,15 @@ pub enum Type {
     Record,
     /// See [`Type::array_of`] and [`Type::element`].
     Array(ElementType),
+}
+
+/// The modifiers of `NUMERIC(precision, scale)`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PrecisionAndScale {
+    /// The maximum number of significant digits.
+    pub precision: u16,
+    /// The decimal places to which values are rounded. A scale of -2 rounds to hundreds.
+    pub scale: i16,
 }
 
 /// Defines `ElementType`, which mirrors the other variants of `Type` so that `Type` can be `Copy`.
@@ -111,7 +120,7 @@ element_types! {
     Float4 => "real",
     Real => "double precision",
     Numeric => "numeric",
-    Decimal(precision: Option<(u16, i16)>) => "numeric",
+    Decimal(modifiers: Option<PrecisionAndScale>) => "numeric",
     Text => "text",
     Varchar(length: Option<u32>) => "character varying",
     Char(length: Option<u32>) => "character",

@@ -152,8 +152,9 @@ fn json_bytes(json: &Json) -> u64 {
     let payload = match json {
         Json::Array(items) => ALLOCATION_BYTES + items.iter().map(json_bytes).sum::<u64>(),
         Json::Object(members) => {
-            let member_bytes =
-                members.iter().map(|(key, value)| ROW_BYTES + key.len() as u64 + json_bytes(value));
+            let member_bytes = members
+                .iter()
+                .map(|member| ROW_BYTES + member.key.len() as u64 + json_bytes(&member.value));
             ALLOCATION_BYTES + member_bytes.sum::<u64>()
         }
         scalar => scalar.size_bytes(),

@@ -14,9 +14,16 @@ use core::hash::{Hash, Hasher};
 /// A row that is used as a single value. Its type has no name, so it describes its own columns.
 #[derive(Clone, Debug)]
 pub struct Record {
-    /// The name and type of each field. Comparisons ignore both.
-    pub columns: Rc<[(String, Type)]>,
+    /// One entry for each field. Comparisons ignore the columns.
+    pub columns: Rc<[RecordColumn]>,
     pub fields: Vec<Value>,
+}
+
+/// The name and type of one field of a [`Record`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RecordColumn {
+    pub name: String,
+    pub data_type: Type,
 }
 
 /// Orders the members of two records or arrays. NULL sorts last and equals NULL.
@@ -91,14 +98,14 @@ fn field_text(field: &Value, data_type: Type) -> String {
 
 impl Record {
     pub fn type_at(&self, position: usize) -> Type {
-        self.columns.get(position).map_or(Type::Any, |(_, data_type)| *data_type)
+        self.columns.get(position).map_or(Type::Any, |column| column.data_type)
     }
 
     #[must_use]
     pub fn to_text(&self) -> String {
         let fields = self.fields.iter().zip(&*self.columns);
         let texts: Vec<_> =
-            fields.map(|(field, (_, data_type))| field_text(field, *data_type)).collect();
+            fields.map(|(field, column)| field_text(field, column.data_type)).collect();
         format!("({})", texts.join(","))
     }
 

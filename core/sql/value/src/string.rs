@@ -8,25 +8,24 @@ use alloc::vec::Vec;
 /// PostgreSQL's limit on the length of an identifier.
 const MAX_NAME_BYTES: usize = 63;
 
-/// Splits `text` after at most `length` characters. `None` means no limit.
-fn split_at_length(text: &str, length: Option<u32>) -> (&str, &str) {
-    let end = match length {
+/// The first `length` characters of `text`, or all of it if it is shorter or there is no limit.
+fn first_chars(text: &str, length: Option<u32>) -> &str {
+    match length {
         // A text has no more characters than bytes, so a short one need not be decoded.
         Some(length) if (length as usize) < text.len() => {
-            text.char_indices().nth(length as usize).map_or(text.len(), |(offset, _)| offset)
+            text.char_indices().nth(length as usize).map_or(text, |(end, _)| &text[..end])
         }
-        _ => text.len(),
-    };
-    text.split_at(end)
+        _ => text,
+    }
 }
 
 /// Truncates text to the length of `target`, as an explicit cast does.
 pub(crate) fn truncate(value: Value, target: Type) -> Value {
     let Value::Text(text) = &value else { return value };
     let kept = match target {
-        Type::Varchar(length) => split_at_length(text, length).0,
+        Type::Varchar(length) => first_chars(text, length),
         Type::Char(None) if text.ends_with(' ') => return Value::Padded(text.clone()),
-        Type::Char(length) => split_at_length(text, length).0.trim_end_matches(' '),
+        Type::Char(length) => first_chars(text, length).trim_end_matches(' '),
         // `get` fails within a character, so this finds the last boundary up to the limit.
         Type::Name => (0..=MAX_NAME_BYTES).rev().find_map(|end| text.get(..end)).unwrap_or(text),
         _ => text,
@@ -38,7 +37,7 @@ pub(crate) fn truncate(value: Value, target: Type) -> Value {
 pub fn check_length(value: &Value, target: Type) -> SqlResult<()> {
     let (Type::Varchar(Some(length)) | Type::Char(Some(length))) = target else { return Ok(()) };
     let Value::Text(text) = cast(value, Type::Text, Dialect::Postgres)? else { return Ok(()) };
-    let (_, excess) = split_at_length(&text, Some(length));
+    let excess = &text[first_chars(&text, Some(length)).len()..];
     if excess.bytes().all(|byte| byte == b' ') {
         return Ok(());
     }
@@ -84,8 +83,11 @@ pub(crate) fn parse_bytea(text: &str) -> SqlResult<Vec<u8>> {
 
 /// Returns `bytes` as a string if they are valid for TEXT, which is UTF-8 without NUL characters.
 pub fn valid_text(bytes: &[u8]) -> SqlResult<&str> {
-    str::from_utf8(bytes).ok().filter(|_| !bytes.contains(&0)).ok_or_else(|| {
-        let message = "invalid byte sequence for encoding \"UTF8\"";
-        SqlError::new(SqlState::CharacterNotInRepertoire, message)
-    })
+    match str::from_utf8(bytes) {
+        Ok(text) if !text.contains('\0') => Ok(text),
+        _ => {
+            let message = "invalid byte sequence for encoding \"UTF8\"";
+            Err(SqlError::new(SqlState::CharacterNotInRepertoire, message))
+        }
+    }
 }

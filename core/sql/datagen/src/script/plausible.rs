@@ -12,8 +12,8 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::ops::RangeInclusive;
 use shardlab_sql::catalog::Table;
-use shardlab_sql::quote_literal;
 use shardlab_sql::value::Type;
+use shardlab_sql::{PrecisionAndScale, quote_literal};
 
 const FIRST_NAMES: &str = "Ada Ben Chen Dara Emil Farah";
 const LAST_NAMES: &str = "Garcia Ito Khan Novak Smith";
@@ -128,7 +128,7 @@ pub(super) fn value(table: &Table, position: usize) -> String {
     match column.data_type {
         Type::SmallInt => up_to(i16::MAX.into(), low, high),
         Type::Integer | Type::BigInt => uniform(position, low, high),
-        Type::Decimal(Some((precision, scale))) => {
+        Type::Decimal(Some(PrecisionAndScale { precision, scale })) => {
             let integer_digits = (i32::from(precision) - i32::from(scale)).clamp(0, 9);
             // Stay within 90 % of the type's range, which leaves room for rounding.
             fraction(90 * 10_i64.pow(integer_digits as u32))

@@ -18,7 +18,7 @@ use alloc::vec::Vec;
 use alloc::{format, vec};
 use shardlab_sql_syntax::ast::{self, CompositeExpr, ExprKind, Ident};
 use shardlab_sql_value::error::{Span, unsupported};
-use shardlab_sql_value::{Record, SqlError, SqlResult, SqlState, Type, Value};
+use shardlab_sql_value::{Record, RecordColumn, SqlError, SqlResult, SqlState, Type, Value};
 
 /// The name of a hidden column that stands for the whole row. No identifier matches it.
 pub(super) const SCALAR_ROW: &str = "";
@@ -28,13 +28,14 @@ type Fields = Vec<(String, PlanExpr)>;
 
 /// The fields of a constant record or of a constructor; `None` for any other expression.
 fn known_fields(record: PlanExpr) -> Option<Fields> {
-    let names =
-        |record: &Record| record.columns.iter().map(|(name, _)| name.clone()).collect::<Vec<_>>();
+    let names = |record: &Record| {
+        record.columns.iter().map(|column| column.name.clone()).collect::<Vec<_>>()
+    };
     match record {
         Expr::Literal(Value::Record(record)) => {
             let fields = record.fields.iter().zip(&*record.columns);
-            let typed = fields.map(|(value, (_, data_type))| {
-                Expr::Cast(Expr::Literal(value.clone()).into(), *data_type)
+            let typed = fields.map(|(value, column)| {
+                Expr::Cast(Expr::Literal(value.clone()).into(), column.data_type)
             });
             Some(names(&record).into_iter().zip(typed).collect())
         }
@@ -49,8 +50,9 @@ fn known_fields(record: PlanExpr) -> Option<Fields> {
 
 impl Binder<'_> {
     pub(super) fn make_record(&self, fields: Fields) -> PlanExpr {
-        let column = |(name, expr): &(String, PlanExpr)| {
-            (name.clone(), self.infer_type(expr).unwrap_or(Type::Text))
+        let column = |(name, expr): &(String, PlanExpr)| RecordColumn {
+            name: name.clone(),
+            data_type: self.infer_type(expr).unwrap_or(Type::Text),
         };
         // Holding the names as values keeps constructors that differ only in names unequal.
         let names = fields.iter().map(|(name, _)| Value::text(name)).collect();

@@ -14,8 +14,8 @@ use super::calendar::{
     checked_date, checked_timestamp, day_number,
 };
 use super::lexer::{
-    Field, is_weekday, month_number, parse_integer, parse_time, split_fields, split_fraction,
-    to_micros,
+    Field, SplitNumber, is_weekday, month_number, parse_integer, parse_time, split_fields,
+    split_fraction, to_micros,
 };
 use super::zone::{parse_offset, parse_zone};
 use super::{InputResult, Zone};
@@ -129,11 +129,12 @@ impl Input {
 
     /// Reads the Julian day after `J`. Its fraction is the time of day.
     fn read_julian(&mut self, field: Option<Field<'_>>) -> InputResult<()> {
-        let (day, fraction) = split_fraction(match field {
+        let number = match field {
             Some(Field::Number(text)) => text,
             Some(Field::Compound(text)) => self.strip_offset(text)?,
             _ => return Err(InvalidFormat),
-        })?;
+        };
+        let SplitNumber { whole: day, fraction } = split_fraction(number)?;
         if fraction > 0.0 {
             set_once(&mut self.time, (fraction * MICROS_PER_DAY as f64) as i64)?;
         }
@@ -223,7 +224,7 @@ impl Input {
 
     /// Reads `hhmm` or `hhmmss`.
     fn read_compact_time(&mut self, text: &str) -> InputResult<()> {
-        let (digits, fraction) = split_fraction(text)?;
+        let SplitNumber { whole: digits, fraction } = split_fraction(text)?;
         let digits = match digits.len() {
             4 => parse_integer(digits)? * 100,
             6 => parse_integer(digits)?,
@@ -240,7 +241,9 @@ impl Input {
         match (self.year, self.month, self.day) {
             // Three digits after the year are the day of that year.
             (Some(_), None, None) if text.len() == 3 && (1..=366).contains(&number) => {
-                (self.month, self.day, self.is_day_of_year) = (Some(1), Some(number), true);
+                self.month = Some(1);
+                self.day = Some(number);
+                self.is_day_of_year = true;
             }
             // A long number is the year if it comes first, or directly after the name of a month.
             (None, month, None) if is_long && (month.is_none() || has_month_name) => {
@@ -249,7 +252,10 @@ impl Input {
             // Otherwise the number fills the first empty slot.
             (_, None, _) => self.month = Some(number),
             (_, _, None) => self.day = Some(number),
-            (None, ..) => (self.year, self.has_short_year) = (Some(number), !is_long),
+            (None, ..) => {
+                self.year = Some(number);
+                self.has_short_year = !is_long;
+            }
             _ => return Err(InvalidFormat),
         }
         Ok(())
@@ -297,7 +303,8 @@ impl Input {
         }
         let day = if omits_date { 0 } else { self.day_number()? };
         let value = match target {
-            Type::Time => return self.time.map(|_| Value::Time(time)).ok_or(InvalidFormat),
+            Type::Time if self.time.is_none() => return Err(InvalidFormat),
+            Type::Time => Some(Value::Time(time)),
             Type::Date => checked_date(day).map(Value::Date),
             Type::TimestampTz => {
                 let local = day.saturating_mul(MICROS_PER_DAY).saturating_add(time);

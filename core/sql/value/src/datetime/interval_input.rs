@@ -12,7 +12,9 @@
 
 use super::InputError::{FieldOverflow, InvalidFormat};
 use super::calendar::MICROS_PER_DAY;
-use super::lexer::{Field, parse_integer, parse_time, skip, split_fields, split_fraction};
+use super::lexer::{
+    Field, SplitNumber, parse_integer, parse_time, skip, split_fields, split_fraction,
+};
 use super::unit::Length;
 use super::{InputResult, Interval, IntervalQualifier, Unit};
 use core::ops::RangeInclusive;
@@ -46,7 +48,9 @@ pub(super) fn parse(text: &str, qualifier: IntervalQualifier) -> InputResult<Sum
 
 /// Adds `amount` to `total`. As in PostgreSQL, both the amount and the sum must fit the field.
 fn add_to<T: Copy + Into<i128> + TryFrom<i128>>(total: &mut T, amount: i128) -> InputResult<()> {
-    T::try_from(amount).map_err(|_| FieldOverflow)?;
+    if T::try_from(amount).is_err() {
+        return Err(FieldOverflow);
+    }
     *total = T::try_from((*total).into() + amount).map_err(|_| FieldOverflow)?;
     Ok(())
 }
@@ -78,14 +82,14 @@ impl Sum {
                 Field::Signed(sign, text) => (sign, text),
                 Field::Number(text) | Field::Time(text) | Field::Compound(text) => (1, text),
             };
-            unit = Some(if text.contains(':') {
+            if text.contains(':') {
                 self.claim(Unit::Microsecond..=Unit::Hour)?;
                 let prefers_minutes = qualifier == MINUTE_TO_SECOND;
                 self.micros = sign * parse_time(text, prefers_minutes)?;
-                Unit::Day
+                unit = Some(Unit::Day);
             } else {
-                self.read_number(sign, text, unit.ok_or(InvalidFormat)?)?
-            });
+                unit = Some(self.read_number(sign, text, unit.ok_or(InvalidFormat)?)?);
+            }
         }
         if fields.contains(&Field::Word("ago")) {
             self.negate().ok_or(FieldOverflow)?;
@@ -100,7 +104,7 @@ impl Sum {
             let months @ 0..12 = parse_integer(months)? else { return Err(FieldOverflow) };
             (i128::from(parse_integer(years)?) * 12 + i128::from(months), 0.0, Unit::Month)
         } else {
-            let (digits, fraction) = split_fraction(text)?;
+            let SplitNumber { whole: digits, fraction } = split_fraction(text)?;
             // The magnitude of the smallest value exceeds `i64::MAX`.
             let whole = digits.parse::<u64>().map(i128::from);
             (whole.or_else(|_| parse_integer(digits).map(i128::from))?, fraction, unit)
@@ -177,8 +181,8 @@ impl Sum {
         let [largest, middle, smallest] = units;
         let is_date = largest == Unit::Year;
         while !text.is_empty() {
-            let (number, rest) = split_iso_number(text)?;
-            let unit = match rest.bytes().next() {
+            let number = take_iso_number(&mut text)?;
+            let unit = match text.bytes().next() {
                 Some(b'Y') if is_date => largest,
                 Some(b'H') if !is_date => largest,
                 // `M` stands for months in the date, and for minutes in the time.
@@ -189,7 +193,7 @@ impl Sum {
                 _ => return Err(InvalidFormat),
             };
             self.add_real(number, unit)?;
-            text = &rest[1..];
+            text = &text[1..];
         }
         Ok(())
     }
@@ -204,7 +208,9 @@ impl Sum {
             (':', "hhmmss".len(), Unit::Microsecond)
         };
         // The compact form is a single number of exactly that many digits before any fraction.
-        if let (number, "") = split_iso_number(text)?
+        let mut rest = text;
+        let number = take_iso_number(&mut rest)?;
+        if rest.is_empty()
             && skip(text.trim_start_matches('-'), 0, u8::is_ascii_digit, "") == compact_width
         {
             let digits = number as i128;
@@ -215,24 +221,25 @@ impl Sum {
             return self.add(/* whole */ 0, number % 1.0, fraction_unit);
         }
         for unit in units {
-            let (number, rest) = split_iso_number(text)?;
+            let number = take_iso_number(&mut text)?;
             self.add_real(number, unit)?;
-            if rest.is_empty() {
+            if text.is_empty() {
                 return Ok(());
             }
-            text = rest.strip_prefix(separator).ok_or(InvalidFormat)?;
+            text = text.strip_prefix(separator).ok_or(InvalidFormat)?;
         }
         Err(InvalidFormat)
     }
 }
 
-/// Splits `text` into its leading number and the rest.
-fn split_iso_number(text: &str) -> InputResult<(f64, &str)> {
+/// Consumes the number at the start of `text`.
+fn take_iso_number(text: &mut &str) -> InputResult<f64> {
     let mut end = skip(text, usize::from(text.starts_with('-')), u8::is_ascii_digit, ".");
     if text[end..].starts_with(['e', 'E']) {
         end = skip(text, end + 1, u8::is_ascii_digit, "+-");
     }
     let number: f64 = text[..end].parse().map_err(|_| InvalidFormat)?;
+    *text = &text[end..];
     // Beyond this magnitude, a double no longer holds every integer digit.
-    if number.abs() > 1e15 { Err(FieldOverflow) } else { Ok((number, &text[end..])) }
+    if number.abs() > 1e15 { Err(FieldOverflow) } else { Ok(number) }
 }

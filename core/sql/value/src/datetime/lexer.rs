@@ -149,18 +149,26 @@ pub(super) fn parse_integer(text: &str) -> InputResult<i64> {
     })
 }
 
-/// Splits a number into its leading digits and the value of its fraction.
-pub(super) fn split_fraction(text: &str) -> InputResult<(&str, f64)> {
+/// A number that has been split at its decimal point.
+pub(super) struct SplitNumber<'t> {
+    /// The text before the point, which is left for the caller to interpret.
+    pub(super) whole: &'t str,
+    pub(super) fraction: f64,
+}
+
+pub(super) fn split_fraction(text: &str) -> InputResult<SplitNumber<'_>> {
     match text.split_at(text.find('.').unwrap_or(text.len())) {
-        (whole, "" | ".") => Ok((whole, 0.0)),
-        (whole, fraction) => Ok((whole, fraction.parse().map_err(|_| InvalidFormat)?)),
+        (whole, "" | ".") => Ok(SplitNumber { whole, fraction: 0.0 }),
+        (whole, fraction) => {
+            Ok(SplitNumber { whole, fraction: fraction.parse().map_err(|_| InvalidFormat)? })
+        }
     }
 }
 
 /// Parses `h:m`, `h:m:s.f` or `m:s.f` into microseconds. The hours are unbounded. With
 /// `prefers_minutes`, two parts are minutes and seconds even without a fraction.
 pub(super) fn parse_time(text: &str, prefers_minutes: bool) -> InputResult<i64> {
-    let (whole, fraction) = split_fraction(text)?;
+    let SplitNumber { whole, fraction } = split_fraction(text)?;
     let has_fraction = whole != text;
     let parts = whole.split(':').map(parse_integer).collect::<InputResult<Vec<_>>>()?;
     match parts[..] {

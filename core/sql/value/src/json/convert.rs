@@ -132,13 +132,13 @@ impl JsonWriter {
     fn write_record(&mut self, record: &Record, separator: &str) -> SqlResult<()> {
         self.push("{")?;
         let fields = record.fields.iter().zip(&*record.columns);
-        for (index, (field, (name, data_type))) in fields.enumerate() {
+        for (index, (field, column)) in fields.enumerate() {
             if index > 0 {
                 self.push(separator)?;
             }
-            self.push(&quote(name))?;
+            self.push(&quote(&column.name))?;
             self.push(":")?;
-            self.write_member(field, *data_type)?;
+            self.write_member(field, column.data_type)?;
         }
         self.push("}")
     }

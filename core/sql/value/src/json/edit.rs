@@ -5,7 +5,7 @@
 //! object, and an index if it meets an array. For example, setting the path `{a,1}` in
 //! `{"a": [1, 2], "b": [3]}` copies the object and the array under `a`, but shares that under `b`.
 
-use super::{Json, check_depth, check_size};
+use super::{Json, Member, check_depth, check_size};
 use crate::{SqlError, SqlResult, SqlState, Value};
 use alloc::format;
 use alloc::rc::Rc;
@@ -66,18 +66,20 @@ impl Edit<'_> {
 
     fn apply_to_object(
         self,
-        mut members: Vec<(Rc<str>, Json)>,
+        mut members: Vec<Member>,
         key: &Rc<str>,
         rest: &[Value],
     ) -> SqlResult<Json> {
-        let Some(pos) = members.iter().position(|(other, _)| other == key) else {
-            members.extend(self.create(rest)?.map(|value| (key.clone(), value)));
+        let Some(pos) = members.iter().position(|member| member.key == *key) else {
+            members.extend(self.create(rest)?.map(|value| Member { key: key.clone(), value }));
             return Ok(Json::object(members));
         };
-        let (_, child) = &mut members[pos];
+        let child = &mut members[pos].value;
         match self {
             _ if !rest.is_empty() => *child = self.apply(child, rest)?,
-            Self::Delete => drop(members.remove(pos)),
+            Self::Delete => {
+                members.remove(pos);
+            }
             Self::Insert { .. } => return Err(existing_key_error()),
             Self::Replace(value) | Self::Set(value) | Self::Assign(value) => *child = value.clone(),
         }
@@ -91,10 +93,14 @@ impl Edit<'_> {
                 items.extend(self.create(rest)?);
             }
             // An index beyond either end adds the value at that end.
-            (None, _) if index < 0 => drop(items.splice(..0, self.create(rest)?)),
+            (None, _) if index < 0 => {
+                items.splice(..0, self.create(rest)?);
+            }
             (None, _) => items.extend(self.create(rest)?),
             (Some(pos), _) if !rest.is_empty() => items[pos] = self.apply(&items[pos], rest)?,
-            (Some(pos), Self::Delete) => drop(items.remove(pos)),
+            (Some(pos), Self::Delete) => {
+                items.remove(pos);
+            }
             (Some(pos), Self::Insert { value, after }) => {
                 items.insert(pos + usize::from(after), value.clone());
             }

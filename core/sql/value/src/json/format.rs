@@ -25,24 +25,34 @@ fn write_json(out: &mut Formatter<'_>, json: &Json, depth: usize) -> fmt::Result
         Json::Number(number) => write!(out, "{number}"),
         Json::Boolean(truth) => write!(out, "{truth}"),
         Json::Array(items) => {
-            write_container(out, ["[", "]"], &mut items.iter().map(|item| (None, item)), depth)
+            let children = items.iter().map(|value| Child { key: None, value });
+            out.write_str("[")?;
+            write_children(out, children, depth)?;
+            out.write_str("]")
         }
         Json::Object(members) => {
-            let mut children = members.iter().map(|(key, value)| (Some(&**key), value));
-            write_container(out, ["{", "}"], &mut children, depth)
+            let children =
+                members.iter().map(|member| Child { key: Some(&member.key), value: &member.value });
+            out.write_str("{")?;
+            write_children(out, children, depth)?;
+            out.write_str("}")
         }
     }
 }
 
-/// Writes an array or object. Each child is a value, with its key if it has one.
-fn write_container(
+/// An element of an array, or a member of an object if it has a key.
+struct Child<'j> {
+    key: Option<&'j str>,
+    value: &'j Json,
+}
+
+/// Writes everything between the brackets of an array or object that is nested `depth` levels deep.
+fn write_children<'j>(
     out: &mut Formatter<'_>,
-    [open, close]: [&str; 2],
-    children: &mut dyn Iterator<Item = (Option<&str>, &Json)>,
+    children: impl Iterator<Item = Child<'j>>,
     depth: usize,
 ) -> fmt::Result {
-    out.write_str(open)?;
-    for (pos, (key, value)) in children.enumerate() {
+    for (pos, Child { key, value }) in children.enumerate() {
         if pos > 0 {
             out.write_str(if out.alternate() { "," } else { ", " })?;
         }
@@ -52,8 +62,7 @@ fn write_container(
         }
         write_json(out, value, depth + 1)?;
     }
-    break_line(out, depth)?;
-    out.write_str(close)
+    break_line(out, depth)
 }
 
 /// Starts an indented line, but only in the layout of `jsonb_pretty`.

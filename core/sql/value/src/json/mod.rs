@@ -35,8 +35,15 @@ pub enum Json {
     Number(Decimal),
     Boolean(bool),
     Array(Rc<[Self]>),
-    /// The members as keys and values. Invariant: the keys are unique and sorted by `key_order`.
-    Object(Rc<[(Rc<str>, Self)]>),
+    /// Invariant: the keys are unique and sorted by `key_order`.
+    Object(Rc<[Member]>),
+}
+
+/// A key of a [`Json::Object`], with its value.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Member {
+    pub key: Rc<str>,
+    pub value: Json,
 }
 
 /// PostgreSQL stores shorter keys first.
@@ -63,11 +70,11 @@ pub fn check_size(bytes: u64) -> SqlResult<()> {
 
 impl Json {
     /// Builds an object. The last of several equal keys wins.
-    pub fn object(mut members: Vec<(Rc<str>, Self)>) -> Self {
+    pub fn object(mut members: Vec<Member>) -> Self {
         // The sort is stable and `dedup_by` keeps the first, which after reversing is the last.
         members.reverse();
-        members.sort_by(|(left, _), (right, _)| key_order(left, right));
-        members.dedup_by(|(left, _), (right, _)| left == right);
+        members.sort_by(|left, right| key_order(&left.key, &right.key));
+        members.dedup_by(|left, right| left.key == right.key);
         Self::Object(members.into())
     }
 
@@ -81,7 +88,7 @@ impl Json {
     pub fn depth(&self) -> usize {
         let deepest_child = match self {
             Self::Array(items) => items.iter().map(Self::depth).max(),
-            Self::Object(members) => members.iter().map(|(_, value)| value.depth()).max(),
+            Self::Object(members) => members.iter().map(|member| member.value.depth()).max(),
             _ => None,
         };
         deepest_child.map_or(0, |depth| depth + 1)
@@ -106,7 +113,9 @@ impl Json {
             Self::Array(items) => items.iter().map(|item| item.measure(number_size)).sum(),
             Self::Object(members) => members
                 .iter()
-                .map(|(key, value)| HEADER_BYTES + key.len() as u64 + value.measure(number_size))
+                .map(|Member { key, value }| {
+                    HEADER_BYTES + key.len() as u64 + value.measure(number_size)
+                })
                 .sum(),
         };
         HEADER_BYTES + payload
@@ -134,9 +143,8 @@ impl Json {
 
     pub fn field(&self, key: &str) -> Option<&Self> {
         let Self::Object(members) = self else { return None };
-        let position = members.binary_search_by(|(other, _)| key_order(other, key)).ok()?;
-        let (_, value) = &members[position];
-        Some(value)
+        let position = members.binary_search_by(|member| key_order(&member.key, key)).ok()?;
+        Some(&members[position].value)
     }
 
     /// The elements of an array; any other value is its own only element.
@@ -147,7 +155,7 @@ impl Json {
     /// The top-level keys or string elements, which the `?` operators search.
     pub fn keys(&self) -> BTreeSet<&str> {
         match self {
-            Self::Object(members) => members.iter().map(|(key, _)| &**key).collect(),
+            Self::Object(members) => members.iter().map(|member| &*member.key).collect(),
             _ => self.as_elements().iter().filter_map(Self::as_str).collect(),
         }
     }
@@ -185,10 +193,12 @@ impl Json {
         *budget = budget.saturating_sub(1 + compared_bytes / BYTES_PER_COMPARISON);
         match (self, other) {
             _ if *budget == 0 => false,
-            (Self::Object(_), Self::Object(wanted)) => wanted.iter().all(|(key, value)| {
-                *budget = budget.saturating_sub(key.len() as u64 / BYTES_PER_COMPARISON);
-                self.field(key).is_some_and(|field| field.covers(value, budget))
-            }),
+            (Self::Object(_), Self::Object(wanted)) => {
+                wanted.iter().all(|Member { key, value }| {
+                    *budget = budget.saturating_sub(key.len() as u64 / BYTES_PER_COMPARISON);
+                    self.field(key).is_some_and(|field| field.covers(value, budget))
+                })
+            }
             (Self::Array(items), Self::Array(wanted)) => {
                 wanted.iter().all(|value| items.iter().any(|item| item.covers(value, budget)))
             }
@@ -210,11 +220,9 @@ impl Json {
             (Self::Number(left), Self::Number(right)) => left.cmp(right),
             (Self::Boolean(left), Self::Boolean(right)) => left.cmp(right),
             (Self::Array(left), Self::Array(right)) => by_length(left, right, Self::cmp_nested),
-            (Self::Object(left), Self::Object(right)) => {
-                by_length(left, right, |(left_key, left_value), (right_key, right_value)| {
-                    left_key.cmp(right_key).then_with(|| left_value.cmp_nested(right_value))
-                })
-            }
+            (Self::Object(left), Self::Object(right)) => by_length(left, right, |left, right| {
+                left.key.cmp(&right.key).then_with(|| left.value.cmp_nested(&right.value))
+            }),
             _ => self.rank().cmp(&other.rank()),
         }
     }
@@ -243,7 +251,7 @@ impl Hash for Json {
             Self::Number(number) => Value::Numeric(number.clone()).hash(state),
             Self::Boolean(truth) => state.write_u8((*truth).into()),
             Self::Array(items) => items.iter().for_each(|item| item.hash(state)),
-            Self::Object(members) => members.iter().for_each(|(key, value)| {
+            Self::Object(members) => members.iter().for_each(|Member { key, value }| {
                 state.write(key.as_bytes());
                 value.hash(state);
             }),

@@ -5,7 +5,7 @@
 //! So `serde_json` only splits one level at a time, and leaves the children as slices of the text.
 //! For example, `[1.10, {"a" : 2}]` becomes a `RawNode::Array` of `1.10` and `{"a" : 2}`.
 
-use super::{HEADER_BYTES, Json, check_depth, check_size, quote};
+use super::{HEADER_BYTES, Json, Member, check_depth, check_size, quote};
 use crate::{Decimal, SqlError, SqlResult, SqlState};
 use alloc::format;
 use alloc::string::String;
@@ -21,6 +21,7 @@ pub enum RawNode<'t> {
     Number(&'t str),
     Boolean(bool),
     Array(Vec<&'t str>),
+    /// The key-value entries in their order in the text, including any with a repeated key.
     Object(Vec<(String, &'t str)>),
 }
 
@@ -158,7 +159,7 @@ impl TreeBuilder {
             RawNode::Object(members) => {
                 let members = members.into_iter().map(|(key, value)| {
                     self.charge(HEADER_BYTES + key.len() as u64)?;
-                    Ok((key.into(), self.build(value, depth + 1)?))
+                    Ok(Member { key: key.into(), value: self.build(value, depth + 1)? })
                 });
                 Json::object(members.collect::<SqlResult<_>>()?)
             }

@@ -21,11 +21,11 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
 use core::ops::Range;
-use shardlab_sql::Dialect;
 use shardlab_sql::catalog::{Column, Table};
 use shardlab_sql::parse::{find_identifier, lexemes};
 use shardlab_sql::types::Refinement;
 use shardlab_sql::value::{CastContext, Type};
+use shardlab_sql::{Dialect, PrecisionAndScale};
 
 /// The functions that return another value at each call within a statement.
 const VOLATILE_FUNCTIONS: [&str; 4] = ["random", "nextval", "gen_random_uuid", "uuid_generate_v4"];
@@ -71,7 +71,7 @@ fn may_round_differently(types: [Type; 2]) -> bool {
 fn type_with_precision(column: &Column) -> String {
     let name = column.declared_type().sql_name();
     match (column.data_type, &column.refinement) {
-        (Type::Decimal(Some((precision, scale))), Refinement::None) => {
+        (Type::Decimal(Some(PrecisionAndScale { precision, scale })), Refinement::None) => {
             format!("{name}({precision}, {scale})")
         }
         (_, Refinement::Precision(digits)) => format!("{name}({digits})"),

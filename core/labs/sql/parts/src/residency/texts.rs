@@ -53,9 +53,9 @@ fn visit_json(json: &Json, visit: TextVisitor<'_>) {
         Json::String(text) => visit(text),
         Json::Array(elements) => elements.iter().for_each(|element| visit_json(element, visit)),
         Json::Object(members) => {
-            for (key, value) in members.iter() {
-                visit(key);
-                visit_json(value, visit);
+            for member in members.iter() {
+                visit(&member.key);
+                visit_json(&member.value, visit);
             }
         }
         Json::Null | Json::Number(_) | Json::Boolean(_) => {}

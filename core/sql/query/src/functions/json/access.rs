@@ -195,7 +195,7 @@ pub(super) fn elements(document: &Value) -> SqlResult<Vec<Value>> {
 fn members(document: &Value) -> SqlResult<Vec<(Value, Value)>> {
     match Node::of(document)? {
         Node::Tree(Json::Object(members)) => {
-            expand(members, |(key, json)| (Value::Text(key.clone()), tree(json)))
+            expand(members, |member| (Value::Text(member.key.clone()), tree(&member.value)))
         }
         Node::Raw(RawNode::Object(members)) => {
             expand(&members, |(key, text)| (Value::text(key), raw(text)))

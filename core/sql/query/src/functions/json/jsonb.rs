@@ -89,7 +89,7 @@ fn delete_keys(args: &[Value]) -> SqlResult<Value> {
     let keeps = |key: &str| !keys.contains(key);
     let result = match document(args, 0)? {
         Json::Object(members) => {
-            Json::Object(members.iter().filter(|(key, _)| keeps(key)).cloned().collect())
+            Json::Object(members.iter().filter(|member| keeps(&member.key)).cloned().collect())
         }
         Json::Array(items) => Json::Array(
             items.iter().filter(|item| item.as_str().is_none_or(keeps)).cloned().collect(),
