@@ -33,7 +33,8 @@ impl Parser<'_> {
     pub(crate) fn parse_alter_table(&mut self) -> SqlResult<Statement> {
         self.expect_keyword("alter")?;
         self.refuse_other_objects("ALTER")?;
-        let (is_sequence, is_index) = (self.at_keyword("sequence"), self.at_keyword("index"));
+        let is_sequence = self.at_keyword("sequence");
+        let is_index = self.at_keyword("index");
         if !self.eat_any_phrase(&["index", "view", "sequence"]) {
             self.expect_keyword("table")?;
         }
@@ -51,7 +52,8 @@ impl Parser<'_> {
         let actions = self.parse_comma_separated(|parser| {
             // The index of a partitioned table already covers all partitions.
             if is_index && parser.eat_keywords(&["attach", "partition"]) {
-                return parser.parse_table_name().map(|_| Action::NoOp);
+                parser.parse_table_name()?;
+                return Ok(Action::NoOp);
             }
             parser.parse_alter_action(&name)
         })?;
@@ -79,12 +81,13 @@ impl Parser<'_> {
         } else if self.eat_any_phrase(&["rename column", "rename"]) {
             self.parse_rename("a column", Action::RenameColumn)
         } else {
-            self.parse_storage_action().map(|()| Action::NoOp)
+            self.skip_storage_action()?;
+            Ok(Action::NoOp)
         }
     }
 
     /// Skips an action that no query can observe, such as OWNER TO or SET STATISTICS.
-    fn parse_storage_action(&mut self) -> SqlResult<()> {
+    fn skip_storage_action(&mut self) -> SqlResult<()> {
         if self.eat_any_phrase(&[
             "set logged",
             "set unlogged",
@@ -102,9 +105,11 @@ impl Parser<'_> {
             "set storage",
             "set compression",
         ]) {
-            self.parse_ident("an object").map(drop)
+            self.parse_ident("an object")?;
+            Ok(())
         } else if self.eat_keywords(&["set", "statistics"]) {
-            self.parse_signed_integer().map(drop)
+            self.parse_signed_integer()?;
+            Ok(())
         } else if self.eat_any_phrase(&["set", "reset"]) {
             self.skip_options()
         } else {
@@ -173,7 +178,8 @@ impl Parser<'_> {
             || self.is_any_keyword_at(1, &["statistics", "storage", "compression"])
         {
             // `SET (…)`, `RESET (…)`, SET STATISTICS and the like.
-            return self.parse_storage_action().map(|()| Action::NoOp);
+            self.skip_storage_action()?;
+            return Ok(Action::NoOp);
         } else {
             self.parse_alter_identity()?
         };
@@ -182,7 +188,8 @@ impl Parser<'_> {
 
     /// Parses any number of `SET GENERATED …`, `SET sequence_option` and `RESTART`.
     fn parse_alter_identity(&mut self) -> SqlResult<ColumnAction> {
-        let (mut identity, mut options) = (None, SequenceOptions::default());
+        let mut identity = None;
+        let mut options = SequenceOptions::default();
         loop {
             if self.eat_keyword("set") && self.at_keyword("generated") {
                 identity = Some(self.parse_identity_kind()?);

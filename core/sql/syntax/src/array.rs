@@ -95,7 +95,8 @@ impl Parser<'_> {
     /// Parses any subscripts and field selections that follow `operand`.
     pub(crate) fn parse_indirection(&mut self, mut operand: Expr) -> SqlResult<Expr> {
         loop {
-            let (start, mut height) = (operand.span, operand.height);
+            let start = operand.span;
+            let mut height = operand.height;
             // A dot selects a field only after a bracket. After a name, it qualifies a column.
             let expr = if self.at_symbol("[") {
                 let subscripts = self.parse_subscripts(&mut height)?;
@@ -179,7 +180,8 @@ impl Parser<'_> {
         left: Expr,
         operator: QuantifiedOperator,
     ) -> SqlResult<Expr> {
-        let (start, all) = (left.span, self.at_keyword("all"));
+        let start = left.span;
+        let all = self.at_keyword("all");
         self.pos += 1;
         let right = self.parse_parenthesized()?;
         let height = left.height.max(right.height);

@@ -338,7 +338,8 @@ impl Select {
     /// `SELECT items FROM table AS alias`
     #[must_use]
     pub fn from_table(items: Vec<SelectItem>, table: Ident, alias: Option<Ident>) -> Self {
-        let (span, kind) = (table.span, TableRefKind::Named(table));
+        let span = table.span;
+        let kind = TableRefKind::Named(table);
         let first = TableRef { kind, alias, column_aliases: Vec::new(), lateral: false, span };
         Self {
             items,

@@ -26,17 +26,17 @@ impl Parser<'_> {
         phrase.split(' ').enumerate().all(|(offset, word)| self.is_keyword_at(offset, word))
     }
 
-    /// Consumes the first phrase of `choices` that is next, and returns the value that goes with
-    /// it.
-    pub(crate) fn eat_choice<T: Copy>(&mut self, choices: &[(&str, T)]) -> Option<T> {
-        let (phrase, value) = choices.iter().find(|(phrase, _)| self.at_phrase(phrase))?;
-        self.pos += phrase.split(' ').count();
-        Some(*value)
+    pub(crate) fn eat_phrase(&mut self, phrase: &str) -> bool {
+        let matched = self.at_phrase(phrase);
+        if matched {
+            self.pos += phrase.split(' ').count();
+        }
+        matched
     }
 
     /// Consumes the first of `phrases` that is next. A phrase must precede its own prefixes.
     pub(crate) fn eat_any_phrase(&mut self, phrases: &[&str]) -> bool {
-        phrases.iter().any(|phrase| self.eat_choice(&[(phrase, ())]).is_some())
+        phrases.iter().any(|phrase| self.eat_phrase(phrase))
     }
 
     /// The error that says that `feature`, at the next token, is not supported.

@@ -16,15 +16,6 @@ use alloc::vec::Vec;
 use alloc::{format, vec};
 use shardlab_sql_value::{SqlError, SqlResult, SqlState, Type};
 
-const SERIAL_TYPES: [(&str, Type); 6] = [
-    ("smallserial", Type::SmallInt),
-    ("serial2", Type::SmallInt),
-    ("serial", Type::Integer),
-    ("serial4", Type::Integer),
-    ("bigserial", Type::BigInt),
-    ("serial8", Type::BigInt),
-];
-
 const LIKE_OPTIONS: [&str; 9] = [
     "comments",
     "compression",
@@ -237,7 +228,8 @@ impl Parser<'_> {
             self.eat_keywords(&["match", "full"]);
         }
         self.refuse_clauses("FOREIGN KEY", &["match full", "match partial"])?;
-        let (mut on_delete, mut on_update) = Default::default();
+        let mut on_delete = ReferentialAction::NoAction;
+        let mut on_update = ReferentialAction::NoAction;
         loop {
             if self.eat_keywords(&["on", "delete"]) {
                 on_delete = self.parse_referential_action()?;
@@ -261,15 +253,19 @@ impl Parser<'_> {
     }
 
     fn parse_referential_action(&mut self) -> SqlResult<ReferentialAction> {
-        use ReferentialAction::{Cascade, NoAction, Restrict, SetDefault, SetNull};
-        self.eat_choice(&[
-            ("no action", NoAction),
-            ("restrict", Restrict),
-            ("cascade", Cascade),
-            ("set null", SetNull),
-            ("set default", SetDefault),
-        ])
-        .ok_or_else(|| self.unexpected("NO ACTION, RESTRICT, CASCADE, SET NULL or SET DEFAULT"))
+        if self.eat_phrase("no action") {
+            Ok(ReferentialAction::NoAction)
+        } else if self.eat_keyword("restrict") {
+            Ok(ReferentialAction::Restrict)
+        } else if self.eat_keyword("cascade") {
+            Ok(ReferentialAction::Cascade)
+        } else if self.eat_phrase("set null") {
+            Ok(ReferentialAction::SetNull)
+        } else if self.eat_phrase("set default") {
+            Ok(ReferentialAction::SetDefault)
+        } else {
+            Err(self.unexpected("NO ACTION, RESTRICT, CASCADE, SET NULL or SET DEFAULT"))
+        }
     }
 
     /// Parses an expression in parentheses, as CHECK and generated columns have.
@@ -280,12 +276,26 @@ impl Parser<'_> {
         Ok(check)
     }
 
+    /// Consumes SERIAL or one of its variants, and returns the integer type that it stands for.
+    fn eat_serial_type(&mut self) -> Option<Type> {
+        if self.eat_any_phrase(&["smallserial", "serial2"]) {
+            Some(Type::SmallInt)
+        } else if self.eat_any_phrase(&["serial", "serial4"]) {
+            Some(Type::Integer)
+        } else if self.eat_any_phrase(&["bigserial", "serial8"]) {
+            Some(Type::BigInt)
+        } else {
+            None
+        }
+    }
+
     fn parse_column_def(&mut self, table: &mut CreateTable) -> SqlResult<()> {
-        let (name, is_sqlite) = (self.parse_ident("a column")?, self.dialect.is_sqlite());
+        let name = self.parse_ident("a column")?;
+        let is_sqlite = self.dialect.is_sqlite();
         let can_alias_rowid = is_sqlite && self.at_keyword("integer");
         let is_untyped =
             self.at_symbol(",") || self.at_symbol(")") || Self::is_reserved(self.peek_word());
-        let serial = if is_sqlite { None } else { self.eat_choice(&SERIAL_TYPES) };
+        let serial = if is_sqlite { None } else { self.eat_serial_type() };
         let data_type = match serial {
             Some(data_type) => data_type.into(),
             None if is_sqlite && is_untyped => Type::Any.into(),
@@ -332,8 +342,8 @@ impl Parser<'_> {
     pub(crate) fn parse_column_default(&mut self) -> SqlResult<ColumnDefault> {
         if self.eat_keyword("default") {
             self.skip_schema("public");
-
-            // In SQLite, NOT NULL is also a postfix operator.
+            // In SQLite, NOT NULL is also a postfix operator, so a full expression would swallow
+            // the constraint in `DEFAULT 0 NOT NULL`.
             let expr =
                 if self.dialect.is_sqlite() { self.parse_unary() } else { self.parse_expr() };
             return expr.map(ColumnDefault::Expr);
@@ -343,7 +353,8 @@ impl Parser<'_> {
         if identity == Identity::Always && self.at_symbol("(") {
             let expr = self.parse_check()?;
             self.refuse_clauses("GENERATED", &["virtual"])?;
-            return self.expect_keyword("stored").map(|()| ColumnDefault::Generated(expr));
+            self.expect_keyword("stored")?;
+            return Ok(ColumnDefault::Generated(expr));
         }
         self.expect_keyword("identity")?;
         let mut options = Box::<SequenceOptions>::default();
@@ -356,7 +367,12 @@ impl Parser<'_> {
 
     pub(crate) fn parse_identity_kind(&mut self) -> SqlResult<Identity> {
         self.expect_keyword("generated")?;
-        self.eat_choice(&[("always", Identity::Always), ("by default", Identity::ByDefault)])
-            .ok_or_else(|| self.unexpected("ALWAYS or BY DEFAULT"))
+        if self.eat_keyword("always") {
+            Ok(Identity::Always)
+        } else if self.eat_phrase("by default") {
+            Ok(Identity::ByDefault)
+        } else {
+            Err(self.unexpected("ALWAYS or BY DEFAULT"))
+        }
     }
 }

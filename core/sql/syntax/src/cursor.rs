@@ -35,21 +35,33 @@ pub enum FetchDirection {
 }
 
 impl Parser<'_> {
-    /// Parses DECLARE, CLOSE, FETCH or MOVE. `keyword` is that word, in lower case.
-    pub(crate) fn parse_cursor_command(&mut self, keyword: &str) -> SqlResult<Statement> {
-        self.pos += 1;
-        Ok(Statement::Session(SessionCommand::Cursor(match keyword {
-            "declare" => self.parse_declare()?,
-            "close" if self.eat_keyword("all") => CursorCommand::Close(None),
-            "close" => CursorCommand::Close(Some(self.parse_ident("a cursor")?)),
-            _ => {
-                let direction = self.parse_fetch_direction()?;
-                self.eat_any_phrase(&["from", "in"]);
-                let command =
-                    if keyword == "move" { CursorCommand::Move } else { CursorCommand::Fetch };
-                command(self.parse_ident("a cursor")?, direction)
-            }
-        })))
+    /// Parses DECLARE, CLOSE, FETCH or MOVE.
+    pub(crate) fn parse_cursor_command(&mut self) -> SqlResult<Statement> {
+        let command = if self.eat_keyword("declare") {
+            self.parse_declare()?
+        } else if self.eat_phrase("close all") {
+            CursorCommand::Close(None)
+        } else if self.eat_keyword("close") {
+            CursorCommand::Close(Some(self.parse_ident("a cursor")?))
+        } else {
+            self.parse_fetch_or_move()?
+        };
+        Ok(Statement::Session(SessionCommand::Cursor(command)))
+    }
+
+    fn parse_fetch_or_move(&mut self) -> SqlResult<CursorCommand> {
+        let is_move = self.eat_keyword("move");
+        if !is_move {
+            self.expect_keyword("fetch")?;
+        }
+        let direction = self.parse_fetch_direction()?;
+        self.eat_any_phrase(&["from", "in"]);
+        let name = self.parse_ident("a cursor")?;
+        Ok(if is_move {
+            CursorCommand::Move(name, direction)
+        } else {
+            CursorCommand::Fetch(name, direction)
+        })
     }
 
     fn parse_declare(&mut self) -> SqlResult<CursorCommand> {
@@ -69,22 +81,21 @@ impl Parser<'_> {
 
     fn parse_fetch_direction(&mut self) -> SqlResult<FetchDirection> {
         use FetchDirection::{Absolute, Forward, Relative};
-        let named = [
-            ("next", Forward(1)),
-            ("prior", Forward(-1)),
-            ("first", Absolute(1)),
-            ("last", Absolute(-1)),
-        ];
-        if let Some(direction) = self.eat_choice(&named) {
-            return Ok(direction);
-        }
-        if self.eat_keyword("absolute") {
+        if self.eat_keyword("next") {
+            return Ok(Forward(1));
+        } else if self.eat_keyword("prior") {
+            return Ok(Forward(-1));
+        } else if self.eat_keyword("first") {
+            return Ok(Absolute(1));
+        } else if self.eat_keyword("last") {
+            return Ok(Absolute(-1));
+        } else if self.eat_keyword("absolute") {
             return self.parse_signed_integer().map(Absolute);
-        }
-        if self.eat_keyword("relative") {
+        } else if self.eat_keyword("relative") {
             return self.parse_signed_integer().map(Relative);
         }
-        let sign = self.eat_choice(&[("forward", 1), ("backward", -1)]).unwrap_or(1);
+        let is_backward = !self.eat_keyword("forward") && self.eat_keyword("backward");
+        let sign = if is_backward { -1 } else { 1 };
         let has_count =
             matches!(self.peek().kind, TokenKind::Number | TokenKind::Symbol("+" | "-"));
         let count = if has_count {

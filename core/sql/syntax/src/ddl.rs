@@ -37,7 +37,8 @@ impl Parser<'_> {
             return self.parse_create_table(is_temporary);
         }
         if self.eat_keyword("sequence") {
-            let (if_not_exists, name) = (self.parse_if_not_exists()?, self.parse_table_name()?);
+            let if_not_exists = self.parse_if_not_exists()?;
+            let name = self.parse_table_name()?;
             let define =
                 self.parse_sequence_definition(name, /* is_new */ true, if_not_exists)?;
             return Ok(Statement::DefineSequence(DefineSequence { is_temporary, ..define }));
@@ -95,7 +96,8 @@ impl Parser<'_> {
     pub(crate) fn parse_index_keys(&mut self) -> SqlResult<Vec<Expr>> {
         self.expect_symbol("(")?;
         let keys = self.parse_comma_separated(Self::parse_index_key)?;
-        self.expect_symbol(")").map(|()| keys)
+        self.expect_symbol(")")?;
+        Ok(keys)
     }
 
     /// Parses the clauses after the keys of an index, and returns the INCLUDE columns.

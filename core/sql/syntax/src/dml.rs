@@ -39,10 +39,13 @@ impl Parser<'_> {
         } else {
             Vec::new()
         };
-        let overriding = self.eat_choice(&[
-            ("overriding system value", Overriding::System),
-            ("overriding user value", Overriding::User),
-        ]);
+        let overriding = if self.eat_phrase("overriding system value") {
+            Some(Overriding::System)
+        } else if self.eat_phrase("overriding user value") {
+            Some(Overriding::User)
+        } else {
+            None
+        };
         let rows = if self.eat_keywords(&["default", "values"]) {
             None
         } else {
@@ -190,7 +193,8 @@ impl Parser<'_> {
 
     /// Assigns to each of `columns` its own column of the same subquery.
     fn parse_subquery_assignment(&mut self, columns: Vec<Ident>) -> SqlResult<Vec<Assignment>> {
-        let (start, width) = (self.peek().span, columns.len());
+        let start = self.peek().span;
+        let width = columns.len();
         self.expect_symbol("(")?;
         let Subquery { query, height } = self.parse_subquery()?;
         self.expect_symbol(")")?;

@@ -360,12 +360,17 @@ impl Parser<'_> {
             Operator::Like { case_insensitive } => {
                 self.parse_like(left, LikeOptions { negated, case_insensitive }, precedence)
             }
-            Operator::Cast if self.eat_sequence_regclass() => Ok(left),
             Operator::Cast => {
+                if self.eat_sequence_regclass() {
+                    return Ok(left);
+                }
                 let data_type = self.parse_data_type()?;
                 self.make_expr(ExprKind::Cast(left.into(), data_type), start, height)
             }
-            Operator::Collate => self.parse_collation().map(|()| left),
+            Operator::Collate => {
+                self.parse_collation()?;
+                Ok(left)
+            }
         }
     }
 
@@ -375,7 +380,8 @@ impl Parser<'_> {
         let low = self.parse_subexpr(precedence + 1)?;
         self.expect_keyword("and")?;
         let high = self.parse_subexpr(precedence + 1)?;
-        let (start, height) = (left.span, max_height([&left, &low, &high]));
+        let start = left.span;
+        let height = max_height([&left, &low, &high]);
         let kind =
             ExprKind::Between { operand: left.into(), low: low.into(), high: high.into(), negated };
         self.make_expr(kind, start, height)
@@ -385,7 +391,8 @@ impl Parser<'_> {
         let pattern = self.parse_subexpr(precedence + 1)?;
         let has_escape = self.eat_keyword("escape");
         let escape = if has_escape { Some(self.parse_subexpr(precedence + 1)?) } else { None };
-        let (start, height) = (left.span, max_height([&left, &pattern].into_iter().chain(&escape)));
+        let start = left.span;
+        let height = max_height([&left, &pattern].into_iter().chain(&escape));
         let escape = escape.map(Box::new);
         let kind = ExprKind::Like { text: left.into(), pattern: pattern.into(), escape, options };
         self.make_expr(kind, start, height)

@@ -153,8 +153,8 @@ impl Parser<'_> {
         if inner.joins.is_empty() {
             return Ok(inner.first);
         }
-        let (span, kind) =
-            (inner.first.span.through(self.prev_span()), TableRefKind::NestedJoin(inner.into()));
+        let span = inner.first.span.through(self.prev_span());
+        let kind = TableRefKind::NestedJoin(inner.into());
         Ok(TableRef { kind, alias: None, column_aliases: Vec::new(), lateral: false, span })
     }
 

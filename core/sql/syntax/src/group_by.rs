@@ -90,13 +90,15 @@ impl Parser<'_> {
             return Ok(vec![self.parse_grouping_unit(exprs)?]);
         };
         self.expect_symbol(")")?;
-        check_set_count(sets.len()).map(|()| sets)
+        check_set_count(sets.len())?;
+        Ok(sets)
     }
 
     /// Parses `a`, `(a, b)` or `()`, and returns the positions at which it has been added to
     /// `exprs`.
     fn parse_grouping_unit(&mut self, exprs: &mut Vec<Expr>) -> SqlResult<Vec<usize>> {
-        let (start, is_list) = (exprs.len(), self.at_symbol("("));
+        let start = exprs.len();
+        let is_list = self.at_symbol("(");
         if is_list && self.peek_nth(1).kind == TokenKind::Symbol(")") {
             self.pos += 2;
             return Ok(Vec::new());

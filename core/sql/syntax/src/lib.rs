@@ -253,16 +253,17 @@ impl<'t> Parser<'t> {
     fn parse_statement(&mut self) -> SqlResult<Statement> {
         if self.eat_keyword("explain") {
             let options = self.parse_explain_options()?;
+            // Nested EXPLAINs would recurse without any limit on their depth.
             if self.at_keyword("explain") {
                 return Err(self.unexpected("a statement"));
             }
             return Ok(Statement::Explain(options, self.parse_statement()?.into()));
         }
         let word = self.peek_word().to_ascii_lowercase();
+        // A guard that calls `eat_keywords` consumes nothing unless its arm is taken. Such longer
+        // forms precede the general arm for the same word.
         match word.as_str() {
-            "create" | "alter" | "drop" if self.at_type_statement() => {
-                self.parse_type_statement(&word)
-            }
+            "create" | "alter" | "drop" if self.at_type_statement() => self.parse_type_statement(),
             "create" if self.eat_keywords(&["create", "changefeed"]) => self.parse_create_feed(),
             "alter" if self.eat_keywords(&["alter", "cluster"]) => self.parse_alter_cluster(),
             "fetch" if self.eat_keywords(&["fetch", "changes"]) => self.parse_fetch_changes(),
@@ -278,11 +279,15 @@ impl<'t> Parser<'t> {
             "analyze" | "analyse" => self.parse_analyze(),
             "show" if self.eat_keywords(&["show", "tables"]) => Ok(Statement::ShowTables),
             "set" if self.eat_keywords(&["set", "constraints"]) => self.parse_set_constraints(),
-            "set" if !self.is_keyword_at(1, "transaction") => self.parse_session_command(&word),
-            "reset" | "show" | "discard" | "deallocate" => self.parse_session_command(&word),
+            "set" if !self.is_keyword_at(1, "transaction") => {
+                self.parse_session_command().map(Statement::Session)
+            }
+            "reset" | "show" | "discard" | "deallocate" => {
+                self.parse_session_command().map(Statement::Session)
+            }
             "prepare" if !self.is_keyword_at(1, "transaction") => self.parse_prepare(),
             "execute" => self.parse_execute(),
-            "declare" | "fetch" | "move" | "close" => self.parse_cursor_command(&word),
+            "declare" | "fetch" | "move" | "close" => self.parse_cursor_command(),
             "refresh" if !self.is_keyword_at(1, "materialized") => {
                 // REFRESH INDEX brings an asynchronously maintained global index up to date.
                 self.pos += 1;
@@ -315,7 +320,8 @@ impl<'t> Parser<'t> {
     /// The error for a statement that starts with `word`, with the keyword that was probably meant.
     fn unknown_statement(&self, word: &str) -> SqlError {
         let message = self.expected_message("a statement");
-        let suggestion = nearest(word, STATEMENT_KEYWORDS.into_iter()).filter(|_| !word.is_empty());
+        let suggestion =
+            if word.is_empty() { None } else { nearest(word, STATEMENT_KEYWORDS.into_iter()) };
         SqlError::at(SqlState::SyntaxError, self.peek().span, message)
             .with_suggestion(suggestion.map(str::to_ascii_uppercase).as_deref())
     }
@@ -490,26 +496,32 @@ impl<'t> Parser<'t> {
     fn unexpected(&self, expected: &str) -> SqlError {
         let error =
             SqlError::at(SqlState::SyntaxError, self.peek().span, self.expected_message(expected));
-        let suggestion = |word: &str| {
-            // Very short words resemble too many others, so they are not suggested or corrected.
-            let reserved = RESERVED_KEYWORDS.into_iter().filter(|reserved| reserved.len() > 3);
-            let lowercase = word.to_ascii_lowercase();
-            let is_valid_keyword_or_type = STATEMENT_KEYWORDS.contains(&lowercase.as_str())
-                || lowercase == "index"
-                || shardlab_sql_value::Type::from_name(&lowercase, self.dialect).is_some();
-            let may_be_typo =
-                word.len() > 2 && !Self::is_reserved(word) && !is_valid_keyword_or_type;
-            nearest(word, reserved).filter(|_| may_be_typo).map(str::to_ascii_uppercase)
-        };
-        let previous = self.source_text(self.prev_span());
         // A misspelt keyword parses as an identifier, so the error surfaces one token later.
-        if let Some(suggestion) = suggestion(previous).filter(|_| self.pos > 0) {
-            return error.hint(format!("did you mean {suggestion} instead of {previous}?"));
+        let previous = self.source_text(self.prev_span());
+        if self.pos > 0
+            && let Some(keyword) = self.intended_keyword(previous)
+        {
+            return error.hint(format!("did you mean {keyword} instead of {previous}?"));
         }
-        match suggestion(self.peek_word()) {
-            Some(suggestion) => error.hint(format!("did you mean {suggestion}?")),
+        match self.intended_keyword(self.peek_word()) {
+            Some(keyword) => error.hint(format!("did you mean {keyword}?")),
             None => error,
         }
+    }
+
+    /// The reserved keyword, in upper case, of which `word` is probably a misspelling.
+    fn intended_keyword(&self, word: &str) -> Option<String> {
+        let lowercase = word.to_ascii_lowercase();
+        let is_keyword_or_type = Self::is_reserved(word)
+            || STATEMENT_KEYWORDS.contains(&lowercase.as_str())
+            || lowercase == "index"
+            || shardlab_sql_value::Type::from_name(&lowercase, self.dialect).is_some();
+        // Very short words resemble too many others, so they are neither corrected nor suggested.
+        if is_keyword_or_type || word.len() <= 2 {
+            return None;
+        }
+        let candidates = RESERVED_KEYWORDS.into_iter().filter(|keyword| keyword.len() > 3);
+        nearest(word, candidates).map(str::to_ascii_uppercase)
     }
 
     /// Increments `depth` and checks the limit. The caller decrements it.

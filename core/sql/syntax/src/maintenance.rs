@@ -17,7 +17,9 @@ impl Parser<'_> {
         let tables = self.parse_comma_separated(|parser| {
             let is_only = parser.eat_keyword("only");
             let name = parser.parse_table_name()?;
-            only.extend(is_only.then(|| name.clone()));
+            if is_only {
+                only.push(name.clone());
+            }
             Ok(name)
         })?;
         let restart_identity = !self.eat_keywords(&["continue", "identity"])

@@ -21,7 +21,8 @@ pub fn normalize(text: &str, dialect: Dialect) -> SqlResult<String> {
     let lexeme = |token: &Token| &text[token.span.start as usize..token.span.end as usize];
     let parameter_number = |token: &Token| lexeme(token).strip_prefix('$')?.parse::<u16>().ok();
     let mut last_number = u32::from(tokens.iter().filter_map(parameter_number).max().unwrap_or(0));
-    let (mut output, mut context) = (String::new(), LiteralContext::default());
+    let mut output = String::new();
+    let mut context = LiteralContext::default();
     let mut tokens = tokens.iter().peekable();
     let mut previous_end = None;
     while let Some(mut token) = tokens.next() {

@@ -14,10 +14,15 @@ use shardlab_sql_value::SqlResult;
 impl Parser<'_> {
     /// Parses the rest of PARTITION BY. `[START value] EVERY width` selects time partitions.
     pub(crate) fn parse_partition_by(&mut self, table: &mut CreateTable) -> SqlResult<()> {
-        use PartitionStrategy::{Hash, List, Range};
-        let strategy = self
-            .eat_choice(&[("range", Range), ("list", List), ("hash", Hash)])
-            .ok_or_else(|| self.unexpected("RANGE, LIST or HASH"))?;
+        let strategy = if self.eat_keyword("range") {
+            PartitionStrategy::Range
+        } else if self.eat_keyword("list") {
+            PartitionStrategy::List
+        } else if self.eat_keyword("hash") {
+            PartitionStrategy::Hash
+        } else {
+            return Err(self.unexpected("RANGE, LIST or HASH"));
+        };
         self.expect_symbol("(")?;
         let keys = self.parse_comma_separated(Self::parse_expr)?;
         if self.eat_ident().is_some() {
@@ -25,10 +30,10 @@ impl Parser<'_> {
         }
         self.expect_symbol(")")?;
         match (strategy, &keys[..]) {
-            (Range, [Expr { kind: ExprKind::Column { name, .. }, .. }])
+            (PartitionStrategy::Range, [Expr { kind: ExprKind::Column { name, .. }, .. }])
                 if self.at_keyword("start") || self.at_keyword("every") =>
             {
-                let start = self.eat_keyword("start").then(|| self.parse_expr()).transpose()?;
+                let start = if self.eat_keyword("start") { Some(self.parse_expr()?) } else { None };
                 self.expect_keyword("every")?;
                 table.partition_by = Some(Box::new(PartitionBy {
                     column: name.clone(),
@@ -60,7 +65,8 @@ impl Parser<'_> {
             self.expect_symbol(",")?;
             self.expect_keyword("remainder")?;
             let remainder = self.parse_signed_integer()?;
-            self.expect_symbol(")").map(|()| BoundSpec::Hash { modulus, remainder })
+            self.expect_symbol(")")?;
+            Ok(BoundSpec::Hash { modulus, remainder })
         } else {
             Err(self.unexpected("FOR VALUES or DEFAULT"))
         }
@@ -80,11 +86,13 @@ impl Parser<'_> {
             self.refuse_clauses("DETACH PARTITION", &["finalize"])?;
             return Ok(Some(AlterTableAction::Detach(name)));
         }
-        let action = self.eat_choice(&[
-            ("drop partitions before", PartitionAction::Drop),
-            ("archive partitions before", PartitionAction::Archive),
-        ]);
-        let Some(action) = action else { return Ok(None) };
+        let action = if self.eat_phrase("drop partitions before") {
+            PartitionAction::Drop
+        } else if self.eat_phrase("archive partitions before") {
+            PartitionAction::Archive
+        } else {
+            return Ok(None);
+        };
         Ok(Some(AlterTableAction::Partitions(action, self.parse_expr()?)))
     }
 }

@@ -116,7 +116,8 @@ impl Parser<'_> {
             self.expect_keyword("row")?;
         }
         self.reject_keywords(&["with", "ties"], "FETCH FIRST ... WITH TIES")?;
-        self.expect_keyword("only").map(|()| count)
+        self.expect_keyword("only")?;
+        Ok(count)
     }
 
     /// PostgreSQL allows a query without columns, as in `SELECT FROM t`.
@@ -256,7 +257,8 @@ impl Parser<'_> {
         if let Some(name) = self.eat_ident() {
             return Ok(name);
         }
-        let (span, text) = (self.peek().span, self.peek_word().to_lowercase());
+        let span = self.peek().span;
+        let text = self.peek_word().to_lowercase();
         if text.is_empty() {
             return Err(self.unexpected(expected));
         }
@@ -269,10 +271,11 @@ impl Parser<'_> {
         let descending = self.parse_sort_direction()?;
         let mut nulls_first = None;
         if self.eat_keyword("nulls") {
-            nulls_first = Some(self.eat_keyword("first"));
-            if nulls_first == Some(false) {
+            let is_first = self.eat_keyword("first");
+            if !is_first {
                 self.expect_keyword("last")?;
             }
+            nulls_first = Some(is_first);
         }
         Ok(OrderByExpr { expr, descending, nulls_first })
     }

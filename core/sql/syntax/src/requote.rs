@@ -24,7 +24,8 @@ pub fn replace_tokens<'t>(
     text: &'t str,
     mut replace: impl FnMut(Token<'t>) -> Option<String>,
 ) -> String {
-    let (mut rewritten, mut copied) = (String::with_capacity(text.len()), 0);
+    let mut rewritten = String::with_capacity(text.len());
+    let mut copied = 0;
     for token in scan(text).with_comments() {
         if let Some(replacement) = replace(token) {
             rewritten.extend([&text[copied..token.start], &replacement]);

@@ -52,8 +52,10 @@ impl Parser<'_> {
                 || matches!(self.peek().kind, TokenKind::Number | TokenKind::Symbol("-"));
             let value = if has_value { Some(self.parse_signed_integer()?) } else { None };
             options.restart.replace(value).is_some()
-        } else if let Some(cycle) = self.eat_choice(&[("cycle", true), ("no cycle", false)]) {
-            options.cycle.replace(cycle).is_some()
+        } else if self.eat_keyword("cycle") {
+            options.cycle.replace(true).is_some()
+        } else if self.eat_keywords(&["no", "cycle"]) {
+            options.cycle.replace(false).is_some()
         } else if self.eat_keywords(&["owned", "by", "none"]) {
             options.owner.replace(None).is_some()
         } else if self.eat_keywords(&["owned", "by"]) {
@@ -76,9 +78,12 @@ impl Parser<'_> {
     /// Consumes the type in `nextval('name'::regclass)`. Sequences are identified by name here, so
     /// the cast is dropped.
     pub(crate) fn eat_sequence_regclass(&mut self) -> bool {
+        if !self.at_keyword("regclass") {
+            return false;
+        }
         // The function, its parenthesis, the string and `::` have been consumed.
         let function = self.pos.checked_sub(4).and_then(|position| self.tokens.get(position));
-        let Some(function) = function.filter(|_| self.at_keyword("regclass")) else { return false };
+        let Some(function) = function else { return false };
         let name = self.source_text(function.span).to_lowercase();
         SequenceFunction::from_name(&name).is_some() && self.eat_keyword("regclass")
     }

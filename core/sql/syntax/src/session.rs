@@ -49,40 +49,54 @@ pub struct Execute {
     pub arguments: Vec<Expr>,
 }
 
-/// Variables that have their own syntax, without `=` or TO. Each entry has the keywords and the
-/// name of the variable that they stand for.
-const KEYWORD_VARIABLES: [(&[&str], &str); 6] = [
-    (&["time", "zone"], "timezone"),
-    (&["names"], "client_encoding"),
-    (&["schema"], "search_path"),
-    (&["role"], "role"),
-    (&["session", "authorization"], "session_authorization"),
-    (&["transaction", "isolation", "level"], "transaction_isolation"),
+/// A variable that has its own syntax, without `=` or TO, as in `SET TIME ZONE 'UTC'`.
+struct KeywordVariable {
+    keywords: &'static [&'static str],
+    name: &'static str,
+}
+
+const KEYWORD_VARIABLES: [KeywordVariable; 6] = [
+    KeywordVariable { keywords: &["time", "zone"], name: "timezone" },
+    KeywordVariable { keywords: &["names"], name: "client_encoding" },
+    KeywordVariable { keywords: &["schema"], name: "search_path" },
+    KeywordVariable { keywords: &["role"], name: "role" },
+    KeywordVariable { keywords: &["session", "authorization"], name: "session_authorization" },
+    KeywordVariable {
+        keywords: &["transaction", "isolation", "level"],
+        name: "transaction_isolation",
+    },
 ];
 
 impl Parser<'_> {
-    /// Parses SET, RESET, SHOW, DISCARD or DEALLOCATE. `keyword` is that word, in lower case.
-    pub(crate) fn parse_session_command(&mut self, keyword: &str) -> SqlResult<Statement> {
-        self.pos += 1;
-        Ok(Statement::Session(match keyword {
-            "set" => self.parse_set()?,
-            "reset" if self.eat_keyword("all") => SessionCommand::Reset(None),
-            "reset" => SessionCommand::Reset(Some(self.parse_variable_name()?)),
-            "show" => SessionCommand::Show(self.parse_variable_name()?),
-            "discard" if self.eat_keyword("all") => SessionCommand::DiscardAll,
-            "discard" if self.eat_keyword("plans") => SessionCommand::DiscardPlans,
-            "discard" => {
-                let message = "DISCARD supports only ALL and PLANS";
-                return Err(SqlError::at(SqlState::FeatureNotSupported, self.peek().span, message));
-            }
-            // DEALLOCATE.
-            _ => {
-                self.eat_keyword("prepare");
-                let is_named = !self.eat_keyword("all");
-                let name = is_named.then(|| self.parse_ident("a prepared statement"));
-                SessionCommand::Deallocate(name.transpose()?)
-            }
-        }))
+    /// Parses SET, RESET, SHOW, DISCARD or DEALLOCATE.
+    pub(crate) fn parse_session_command(&mut self) -> SqlResult<SessionCommand> {
+        if self.eat_keyword("set") {
+            self.parse_set()
+        } else if self.eat_phrase("reset all") {
+            Ok(SessionCommand::Reset(None))
+        } else if self.eat_keyword("reset") {
+            Ok(SessionCommand::Reset(Some(self.parse_variable_name()?)))
+        } else if self.eat_keyword("show") {
+            self.parse_variable_name().map(SessionCommand::Show)
+        } else if self.eat_phrase("discard all") {
+            Ok(SessionCommand::DiscardAll)
+        } else if self.eat_phrase("discard plans") {
+            Ok(SessionCommand::DiscardPlans)
+        } else if self.eat_keyword("discard") {
+            let message = "DISCARD supports only ALL and PLANS";
+            Err(SqlError::at(SqlState::FeatureNotSupported, self.peek().span, message))
+        } else {
+            self.parse_deallocate()
+        }
+    }
+
+    fn parse_deallocate(&mut self) -> SqlResult<SessionCommand> {
+        self.expect_keyword("deallocate")?;
+        self.eat_keyword("prepare");
+        if self.eat_keyword("all") {
+            return Ok(SessionCommand::Deallocate(None));
+        }
+        Ok(SessionCommand::Deallocate(Some(self.parse_ident("a prepared statement")?)))
     }
 
     fn parse_set(&mut self) -> SqlResult<SessionCommand> {
@@ -94,7 +108,8 @@ impl Parser<'_> {
         if !self.is_keyword_at(1, "authorization") {
             self.eat_keyword("session");
         }
-        let has_own_syntax = KEYWORD_VARIABLES.iter().any(|(words, _)| self.at_keyword(words[0]));
+        let has_own_syntax =
+            KEYWORD_VARIABLES.iter().any(|variable| self.at_keyword(variable.keywords[0]));
         let name = self.parse_variable_name()?;
         let has_operator = self.eat_keyword("to") || self.eat_symbol("=");
         if !has_operator && !has_own_syntax {
@@ -112,10 +127,10 @@ impl Parser<'_> {
 
     fn parse_variable_name(&mut self) -> SqlResult<Ident> {
         let span = self.peek().span;
-        if let Some((_, name)) =
-            KEYWORD_VARIABLES.iter().find(|(words, _)| self.eat_keywords(words))
-        {
-            return Ok(Ident { text: (*name).into(), span });
+        for variable in &KEYWORD_VARIABLES {
+            if self.eat_keywords(variable.keywords) {
+                return Ok(Ident { text: variable.name.into(), span });
+            }
         }
         let mut text = self.parse_option_value()?;
         while self.eat_symbol(".") {

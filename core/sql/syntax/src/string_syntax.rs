@@ -29,7 +29,7 @@ impl Parser<'_> {
 
     /// Parses `keyword expression`, if the keyword is next.
     fn parse_argument_after(&mut self, keyword: &str) -> SqlResult<Option<Expr>> {
-        self.eat_keyword(keyword).then(|| self.parse_expr()).transpose()
+        if self.eat_keyword(keyword) { self.parse_expr().map(Some) } else { Ok(None) }
     }
 
     /// Parses `string PLACING new FROM start [FOR length]`, or a plain list.

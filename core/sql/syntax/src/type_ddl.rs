@@ -89,20 +89,22 @@ impl Parser<'_> {
             && (self.is_keyword_at(1, "type") || self.is_keyword_at(1, "domain"))
     }
 
-    pub(crate) fn parse_type_statement(&mut self, verb: &str) -> SqlResult<Statement> {
+    /// Parses the statement that `at_type_statement` has recognized.
+    pub(crate) fn parse_type_statement(&mut self) -> SqlResult<Statement> {
         let is_domain = self.is_keyword_at(1, "domain");
-        self.pos += 2; // Skips the verb, and TYPE or DOMAIN.
-        let action = match verb {
-            "create" if is_domain => self.parse_create_domain()?,
-            "create" => self.parse_create_enum()?,
-            "alter" => {
-                TypeAction::Alter(self.parse_type_ident()?, self.parse_type_change(is_domain)?)
-            }
-            _ => TypeAction::Drop {
+        let action = if self.eat_phrase("create domain") {
+            self.parse_create_domain()?
+        } else if self.eat_phrase("create type") {
+            self.parse_create_enum()?
+        } else if self.eat_any_phrase(&["alter type", "alter domain"]) {
+            TypeAction::Alter(self.parse_type_ident()?, self.parse_type_change(is_domain)?)
+        } else {
+            self.pos += 2; // Skips DROP, and TYPE or DOMAIN.
+            TypeAction::Drop {
                 if_exists: self.eat_keywords(&["if", "exists"]),
                 names: self.parse_comma_separated(Self::parse_type_ident)?,
                 cascade: self.parse_cascade(),
-            },
+            }
         };
         Ok(Statement::Type(TypeStatement { is_domain, action }.into()))
     }
@@ -135,7 +137,8 @@ impl Parser<'_> {
     fn parse_create_domain(&mut self) -> SqlResult<TypeAction> {
         let name = self.parse_type_ident()?;
         self.eat_keyword("as");
-        let (base, mut clauses) = (self.parse_data_type()?, Vec::new());
+        let base = self.parse_data_type()?;
+        let mut clauses = Vec::new();
         while !self.peek_word().is_empty() {
             clauses.push(self.parse_domain_clause()?);
         }
@@ -167,7 +170,8 @@ impl Parser<'_> {
         if self.eat_keywords(&["rename", "to"]) {
             self.parse_ident("the type").map(TypeChange::Rename)
         } else if self.eat_keywords(&["owner", "to"]) {
-            self.parse_ident("a role").map(|_| TypeChange::Owner)
+            self.parse_ident("a role")?;
+            Ok(TypeChange::Owner)
         } else if is_domain {
             self.parse_domain_change().map(TypeChange::Domain)
         } else if self.eat_keywords(&["add", "value"]) {

@@ -82,8 +82,9 @@ impl Parser<'_> {
         let name = self.parse_type_ident()?;
         let is_quoted = self.source_text(name.span).starts_with('"');
         // Quoted, `char` is a one-byte internal type.
+        let is_internal_char = is_quoted && name.text == "char";
         let builtin =
-            Type::from_name(&name.text, self.dialect).filter(|_| !is_quoted || name.text != "char");
+            if is_internal_char { None } else { Type::from_name(&name.text, self.dialect) };
         // Some names have a second word: DOUBLE PRECISION, CHARACTER VARYING and BIT VARYING.
         // SQLite allows such a word after any name.
         let is_sqlite = self.dialect.is_sqlite();

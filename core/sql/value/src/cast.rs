@@ -154,7 +154,9 @@ fn parse_uuid(text: &str) -> Option<Value> {
         return None;
     }
     // Group the digits as 8-4-4-4-12, inserting from the right so that the offsets stay valid.
-    [20, 16, 12, 8].into_iter().for_each(|pos| digits.insert(pos, '-'));
+    for pos in [20, 16, 12, 8] {
+        digits.insert(pos, '-');
+    }
     Some(Value::text(&digits))
 }
 

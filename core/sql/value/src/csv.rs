@@ -13,7 +13,8 @@ pub fn read(text: &str, visit: &mut dyn FnMut(&[Value]) -> SqlResult<()>) -> Sql
     // Skip any byte order mark.
     let mut chars = text.trim_start_matches('\u{feff}').chars().peekable();
     let mut line = 0_u64;
-    let (mut fields, mut field) = (Vec::new(), String::new());
+    let mut fields = Vec::new();
+    let mut field = String::new();
     while chars.peek().is_some() {
         line += 1;
         let add_line_number =
@@ -30,7 +31,10 @@ pub fn read(text: &str, visit: &mut dyn FnMut(&[Value]) -> SqlResult<()>) -> Sql
                 }
                 // Within quotes, a doubled quote stands for one.
                 Some('"') if in_quotes && chars.next_if_eq(&'"').is_some() => field.push('"'),
-                Some('"') => (in_quotes, had_quotes) = (!in_quotes, true),
+                Some('"') => {
+                    in_quotes = !in_quotes;
+                    had_quotes = true;
+                }
                 Some('\r') if !in_quotes && chars.peek() == Some(&'\n') => {}
                 Some(ch) if in_quotes || !matches!(ch, ',' | '\n') => {
                     line += u64::from(ch == '\n');
@@ -38,9 +42,10 @@ pub fn read(text: &str, visit: &mut dyn FnMut(&[Value]) -> SqlResult<()>) -> Sql
                 }
                 // A comma ends the field. A line break or the end of the text also ends the record.
                 terminator => {
-                    let is_null = !core::mem::take(&mut had_quotes) && field.is_empty();
+                    let is_null = !had_quotes && field.is_empty();
                     fields.push(if is_null { Value::Null } else { Value::text(&field) });
                     field.clear();
+                    had_quotes = false;
                     if terminator != Some(',') {
                         break;
                     }

@@ -55,7 +55,8 @@ pub fn like(text: &str, pattern: &str, escape: Option<char>, ignore_case: bool) 
     let chars_match = |left: char, right: char| {
         left == right || ignore_case && left.to_lowercase().eq(right.to_lowercase())
     };
-    let (mut text, mut pattern) = (text.chars(), pattern.chars());
+    let mut text = text.chars();
+    let mut pattern = pattern.chars();
     // The position in the text up to which the last `%` reaches, and the pattern after that `%`.
     let mut backtrack: Option<Backtrack<'_>> = None;
     for _ in 0..MAX_LIKE_STEPS {

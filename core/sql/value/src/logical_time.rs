@@ -30,7 +30,8 @@ impl Timestamp {
         Self { logical: self.logical.saturating_add(1), ..self }
     }
 
-    /// Whether this transaction ID was made by a gateway, for a transaction on a single shard.
+    /// Timestamps also serve as transaction IDs. Returns whether this ID was made by a gateway, for
+    /// a transaction on a single shard, instead of coming from the oracle.
     #[must_use]
     pub fn is_local(self) -> bool {
         self.logical > 0

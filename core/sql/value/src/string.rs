@@ -62,7 +62,8 @@ pub(crate) fn parse_bytea(text: &str) -> SqlResult<Vec<u8>> {
         let invalid = || SqlError::new(SqlState::InvalidParameterValue, "invalid hexadecimal data");
         return groups.map(|groups| groups.concat()).ok_or_else(invalid);
     }
-    let (mut bytes, mut rest) = (Vec::new(), text.as_bytes());
+    let mut bytes = Vec::new();
+    let mut rest = text.as_bytes();
     loop {
         let (byte, length) = match *rest {
             [] => return Ok(bytes),

@@ -29,7 +29,10 @@ const HIGH_SURROGATES: Range<u32> = 0xD800..0xDC00;
 fn take_digits(rest: &mut &str, radix: u32, count: RangeInclusive<usize>) -> Option<u32> {
     let (min, max) = count.into_inner();
     let length = rest.chars().take(max).take_while(|ch| ch.is_digit(radix)).count();
-    let number = u32::from_str_radix(&rest[..length], radix).ok().filter(|_| length >= min)?;
+    if length < min {
+        return None;
+    }
+    let number = u32::from_str_radix(&rest[..length], radix).ok()?;
     *rest = &rest[length..];
     Some(number)
 }
@@ -42,8 +45,11 @@ fn take_char(rest: &mut &str, escape: char, forms: &[CodePointForm]) -> Option<c
         take_digits(rest, 16, form.digits..=form.digits)
     };
     let code = take_code(rest)?;
+    if code == 0 {
+        return None;
+    }
     if !HIGH_SURROGATES.contains(&code) {
-        return char::from_u32(code).filter(|_| code != 0);
+        return char::from_u32(code);
     }
     *rest = rest.strip_prefix(escape)?;
     let low_surrogate = u16::try_from(take_code(rest)?).ok()?;
@@ -109,7 +115,8 @@ pub fn unescape(mut rest: &str) -> String {
 
 /// Expands the content of a MySQL string, which has no numeric escapes except `\0`.
 pub(super) fn expand_mysql(content: &str, quote: char) -> String {
-    let (mut text, mut chars) = (String::new(), content.chars());
+    let mut text = String::new();
+    let mut chars = content.chars();
     while let Some(ch) = chars.next() {
         if ch != '\\' && ch != quote {
             text.push(ch);

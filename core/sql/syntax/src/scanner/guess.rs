@@ -76,8 +76,10 @@ impl Syntax {
     #[must_use]
     pub fn guess(mut sql: &str) -> Self {
         // The first hint outweighs any habit, which only changes the default.
-        let (mut hint, mut default) = (None, Self::Postgres);
-        let (mut tokens, mut starts_statement) = (scan(sql), true);
+        let mut hint = None;
+        let mut default = Self::Postgres;
+        let mut tokens = scan(sql);
+        let mut starts_statement = true;
         let mut has_nested_comment = false;
         loop {
             let from_token = tokens.clone();

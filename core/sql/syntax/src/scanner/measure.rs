@@ -52,9 +52,11 @@ pub(super) fn token(text: &str, syntax: Syntax) -> Option<Measurement> {
             (Class::QuotedName, with_uescape(text, length))
         }
         ([b'$', b'0'..=b'9', ..], _) => (Class::Parameter, 1 + digits(&bytes[1..])),
-        ([b'$', ..], _) => match dollar_tag(text).filter(|_| syntax != MySql) {
-            Some(tag) => (Class::Text, text[tag.len()..].find(tag)? + 2 * tag.len()),
-            None => (Class::Symbol, 1),
+        ([b'$', ..], _) => match dollar_tag(text) {
+            Some(tag) if syntax != MySql => {
+                (Class::Text, text[tag.len()..].find(tag)? + 2 * tag.len())
+            }
+            _ => (Class::Symbol, 1),
         },
         ([b'0'..=b'9', ..] | [b'.', b'0'..=b'9', ..], _) => {
             // Letters directly after a number join its token, so that the lexer can report them.
@@ -138,13 +140,20 @@ fn line(bytes: &[u8], syntax: Syntax) -> usize {
 
 /// The length of a `/* … */` comment. Such comments nest only in PostgreSQL.
 fn block_comment(bytes: &[u8], syntax: Syntax) -> Option<usize> {
-    let (mut position, mut depth) = (2, 1_usize);
+    let mut position = 2;
+    let mut depth = 1_usize;
     while depth > 0 {
-        (position, depth) = match bytes.get(position..position + 2)? {
-            b"/*" if syntax == Syntax::Postgres => (position + 2, depth + 1),
-            b"*/" => (position + 2, depth - 1),
-            _ => (position + 1, depth),
-        };
+        match bytes.get(position..position + 2)? {
+            b"/*" if syntax == Syntax::Postgres => {
+                depth += 1;
+                position += 2;
+            }
+            b"*/" => {
+                depth -= 1;
+                position += 2;
+            }
+            _ => position += 1,
+        }
     }
     Some(position)
 }
@@ -169,17 +178,19 @@ fn string(bytes: &[u8], prefix_length: usize, syntax: Syntax) -> Option<usize> {
     let mut length = prefix_length;
     loop {
         length += quoted(&bytes[length..], has_escapes)?;
-        match continuation(&bytes[length..]).filter(|_| syntax == Syntax::Postgres) {
-            Some(gap) => length += gap,
-            None => return Some(length),
+        if syntax != Syntax::Postgres {
+            return Some(length);
         }
+        let Some(gap) = continuation(&bytes[length..]) else { return Some(length) };
+        length += gap;
     }
 }
 
 /// The distance to the next part of a string. In the SQL standard, a string continues in another
 /// that follows after a line break. Only white space and line comments may separate the two.
 pub(super) fn continuation(bytes: &[u8]) -> Option<usize> {
-    let (mut position, mut has_line_break) = (0, false);
+    let mut position = 0;
+    let mut has_line_break = false;
     loop {
         position += match &bytes[position..] {
             [b'\'', ..] if has_line_break => return Some(position),
@@ -197,15 +208,21 @@ pub(super) fn continuation(bytes: &[u8]) -> Option<usize> {
 /// Extends a `U&` literal of the given length over a clause such as `UESCAPE '!'`, if one follows.
 fn with_uescape(text: &str, length: usize) -> usize {
     const KEYWORD: &str = "uescape";
-    let after_keyword = skip_trivia(&text[length..])
-        .split_at_checked(KEYWORD.len())
-        .filter(|(word, _)| word.eq_ignore_ascii_case(KEYWORD))
-        .map(|(_, rest)| skip_trivia(rest));
-    let end = after_keyword.filter(|rest| rest.starts_with('\'')).and_then(|rest| {
-        let start = text.len() - rest.len();
-        Some(start + quoted(rest.as_bytes(), /* has_escapes */ false)?)
-    });
-    end.unwrap_or(length)
+    let Some((word, rest)) = skip_trivia(&text[length..]).split_at_checked(KEYWORD.len()) else {
+        return length;
+    };
+    if !word.eq_ignore_ascii_case(KEYWORD) {
+        return length;
+    }
+    let literal = skip_trivia(rest);
+    if !literal.starts_with('\'') {
+        return length;
+    }
+    let literal_start = text.len() - literal.len();
+    match quoted(literal.as_bytes(), /* has_escapes */ false) {
+        Some(literal_length) => literal_start + literal_length,
+        None => length,
+    }
 }
 
 /// Skips PostgreSQL's white space and complete comments.

@@ -240,7 +240,9 @@ impl<'t> Scanner<'t> {
         if !self.eat("(") {
             return None;
         }
-        let (mut items, mut start, mut depth) = (Vec::new(), self.position, 1);
+        let mut items = Vec::new();
+        let mut start = self.position;
+        let mut depth = 1;
         while depth > 0 {
             let token = self.next()?;
             depth += token.nesting();

@@ -112,7 +112,8 @@ impl Reader<'_> {
     }
 
     fn read_unquoted(&mut self) -> SqlResult<Value> {
-        let (mut content, mut last_escape_end) = (String::new(), 0);
+        let mut content = String::new();
+        let mut last_escape_end = 0;
         while !self.rest.starts_with([',', '}']) {
             match self.next_char()? {
                 '"' | '{' => return Err(self.malformed()),

@@ -35,7 +35,10 @@ pub fn temporal_result_type(op: BinaryOp, left: Type, right: Type) -> Option<Typ
         })
     };
     let is_commutative = matches!(op, Add | Multiply);
-    result(left, right).or_else(|| result(right, left).filter(|_| is_commutative))
+    match result(left, right) {
+        None if is_commutative => result(right, left),
+        found => found,
+    }
 }
 
 /// Applies `op` to two values, of which at least one is a date, time, timestamp or interval.
@@ -116,8 +119,10 @@ fn add_or_subtract(op: BinaryOp, left: &Value, right: &Value) -> SqlResult<Optio
         }
         _ if op == Subtract => {
             let (end, start) = (timestamp(left)?, timestamp(right)?);
-            let micros = end.checked_sub(start).filter(|_| is_finite(end) && is_finite(start));
-            micros.map(|micros| Value::Interval(Interval::from_micros(micros)))
+            if !is_finite(end) || !is_finite(start) {
+                return Ok(None);
+            }
+            end.checked_sub(start).map(|micros| Value::Interval(Interval::from_micros(micros)))
         }
         _ => return Err(undefined_operator(op)),
     })

@@ -237,7 +237,8 @@ impl Input {
     /// Reads a number as the next field of the date. The order is month, day, year, unless the date
     /// starts with a year of three or more digits.
     fn read_date_field(&mut self, text: &str, has_month_name: bool) -> InputResult<()> {
-        let (number, is_long) = (parse_integer(text)?, text.len() >= 3);
+        let number = parse_integer(text)?;
+        let is_long = text.len() >= 3;
         match (self.year, self.month, self.day) {
             // Three digits after the year are the day of that year.
             (Some(_), None, None) if text.len() == 3 && (1..=366).contains(&number) => {

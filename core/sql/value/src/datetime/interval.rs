@@ -48,10 +48,8 @@ impl Interval {
 
     #[must_use]
     pub fn checked_add(self, other: Self) -> Option<Self> {
-        let (months, days) = (
-            i64::from(self.months) + i64::from(other.months),
-            i64::from(self.days) + i64::from(other.days),
-        );
+        let months = i64::from(self.months) + i64::from(other.months);
+        let days = i64::from(self.days) + i64::from(other.days);
         Self::from_parts(months, days, self.micros.checked_add(other.micros)?)
     }
 
@@ -129,7 +127,8 @@ impl Interval {
 
     /// Turns 24 hours into a day and 30 days into a month, and gives all fields the same sign.
     pub fn justify(self) -> Option<Self> {
-        let (micros, day) = (self.total_micros(), i128::from(MICROS_PER_DAY));
+        let micros = self.total_micros();
+        let day = i128::from(MICROS_PER_DAY);
         let days = (micros / day) as i64;
         Self::from_parts(days / 30, days % 30, (micros % day) as i64)
     }

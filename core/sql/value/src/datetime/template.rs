@@ -53,7 +53,8 @@ pub(super) fn parse_template(mut text: &str) -> SqlResult<Vec<Item>> {
         let message = format!("format is longer than {} bytes", limits::MAX_TEMPLATE_BYTES);
         return Err(SqlError::new(SqlState::OutOfMemory, message));
     }
-    let (mut items, mut is_quoted) = (Vec::new(), false);
+    let mut items = Vec::new();
+    let mut is_quoted = false;
     loop {
         if !is_quoted && let Some(pattern) = eat_pattern(&mut text) {
             items.push(Item::Pattern(pattern));

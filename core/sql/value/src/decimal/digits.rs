@@ -21,8 +21,8 @@ pub(super) struct Division {
     pub(super) remainder: Digits,
 }
 
-const LIMB_DIGITS: usize = 9;
-const BASE: u64 = 1_000_000_000;
+pub(super) const LIMB_DIGITS: usize = 9;
+pub(super) const BASE: u64 = 1_000_000_000;
 
 fn trimmed(mut digits: Digits) -> Digits {
     while digits.last() == Some(&0) {
@@ -137,8 +137,8 @@ pub(super) fn div_rem(digits: &[u32], divisor: &[u32]) -> Division {
     // Scale both operands so that the divisor's top limb is at least `BASE / 2`. A quotient limb
     // that is estimated from the top limbs is then at most 2 too high.
     let normalizer = (BASE / (u64::from(divisor[divisor.len() - 1]) + 1)) as u32;
-    let (mut remainder, divisor) =
-        (product(digits, &[normalizer]), product(divisor, &[normalizer]));
+    let mut remainder = product(digits, &[normalizer]);
+    let divisor = product(divisor, &[normalizer]);
     let width = divisor.len();
     remainder.resize(digits.len() + 1, 0);
     let (divisor_top, divisor_second) =
@@ -147,8 +147,8 @@ pub(super) fn div_rem(digits: &[u32], divisor: &[u32]) -> Division {
     for pos in (0..quotient.len()).rev() {
         let partial_dividend =
             u64::from(remainder[pos + width]) * BASE + u64::from(remainder[pos + width - 1]);
-        let (mut estimate, mut estimate_remainder) =
-            (partial_dividend / divisor_top, partial_dividend % divisor_top);
+        let mut estimate = partial_dividend / divisor_top;
+        let mut estimate_remainder = partial_dividend % divisor_top;
         // The divisor's second limb exposes almost every estimate that is too high.
         while estimate >= BASE
             || estimate * divisor_second
@@ -198,7 +198,8 @@ fn sub_mul(remainder: &mut [u32], divisor: &[u32], quotient: u64) -> bool {
 }
 
 fn div_rem_limb(digits: &[u32], divisor: u32) -> Division {
-    let (mut quotient, mut remainder) = (digits.to_vec(), 0);
+    let mut quotient = digits.to_vec();
+    let mut remainder = 0;
     for limb in quotient.iter_mut().rev() {
         let partial_dividend = remainder * BASE + u64::from(*limb);
         *limb = (partial_dividend / u64::from(divisor)) as u32;
@@ -230,7 +231,8 @@ mod tests {
     fn division_round_trips() {
         let mut rng = Rng::derive(7, 0);
         for _ in 0..50_000 {
-            let (number, divisor) = (random_digits(&mut rng, 9), random_digits(&mut rng, 6));
+            let number = random_digits(&mut rng, 9);
+            let divisor = random_digits(&mut rng, 6);
             if divisor.is_empty() {
                 continue;
             }

@@ -28,10 +28,11 @@ impl Decimal {
             return LeadingGroup { value: 0, weight: 0 };
         };
         // The group may reach from the highest limb into the next one.
-        let (mut leading_digits, mut length) = (u64::from(*highest), highest.ilog10() + 1);
+        let mut leading_digits = u64::from(*highest);
+        let mut length = highest.ilog10() + 1;
         if let Some(next) = rest.last() {
-            (leading_digits, length) =
-                (leading_digits * 1_000_000_000 + u64::from(*next), length + 9);
+            leading_digits = leading_digits * digits::BASE + u64::from(*next);
+            length += digits::LIMB_DIGITS as u32;
         }
         let decimal_exponent = digits::digit_count(&digits) as i64 - 1 - self.scale() as i64;
         // Groups are aligned with the decimal point, so the first has from one to four digits.

@@ -67,7 +67,8 @@ impl FixedPoint {
     /// z = (x - 1) / (x + 1).
     fn ln(self, number: &Decimal) -> Digits {
         // ln(1/x) differs from ln x only in its sign, so a number below 1 is inverted.
-        let (mantissa, one) = (number.digits(), self.one());
+        let mantissa = number.digits();
+        let one = self.one();
         let denominator = Self::new(number.scale()).one();
         let mut reduced = if number.is_fraction() {
             self.div(&denominator, &mantissa)
@@ -84,7 +85,8 @@ impl FixedPoint {
         }
         let mut power = self.div(&digits::difference(&reduced, &one), &digits::sum(&reduced, &one));
         let square = self.mul(&power, &power);
-        let (mut total, mut degree) = (Digits::new(), 1);
+        let mut total = Digits::new();
+        let mut degree = 1;
         while !power.is_empty() {
             total = digits::sum(&total, &digits::div_rem(&power, &[degree]).quotient);
             power = self.mul(&power, &square);
@@ -99,7 +101,9 @@ impl FixedPoint {
     fn exp(self, magnitude: &[u32], is_negative: bool) -> Digits {
         const HALVINGS: u32 = 16;
         let reduced = digits::div_rem(magnitude, &[1 << HALVINGS]).quotient;
-        let (mut term, mut total, mut degree) = (self.one(), Digits::new(), 1);
+        let mut term = self.one();
+        let mut total = Digits::new();
+        let mut degree = 1;
         while !term.is_empty() {
             total = digits::sum(&total, &term);
             term = digits::div_rem(&self.mul(&term, &reduced), &[degree]).quotient;

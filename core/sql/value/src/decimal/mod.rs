@@ -155,7 +155,8 @@ impl Decimal {
                 Self::Short { mantissa: -mantissa, scale: *scale }
             }
             _ => {
-                let (negative, digits) = (!self.is_negative(), self.digits().into_owned());
+                let negative = !self.is_negative();
+                let digits = self.digits().into_owned();
                 Self::Long(Rc::new(BigDecimal { negative, digits, scale: self.scale() as u16 }))
             }
         }

@@ -13,7 +13,10 @@ use alloc::string::{String, ToString};
 pub fn cast_to_json(value: &Value, target: Type) -> SqlResult<Option<Value>> {
     Ok(Some(match (value, target) {
         (Value::Json(_), Type::Json) | (Value::Jsonb(_), Type::Jsonb) => value.clone(),
-        (Value::Text(text), Type::Json) => validate(text).map(|_| Value::Json(text.clone()))?,
+        (Value::Text(text), Type::Json) => {
+            validate(text)?;
+            Value::Json(text.clone())
+        }
         (Value::Text(text) | Value::Json(text), _) => Json::parse(text)?.into_value()?,
         (Value::Jsonb(json), _) => Value::Json(json.to_string().into()),
         _ => return Ok(None),

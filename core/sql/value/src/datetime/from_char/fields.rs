@@ -148,7 +148,10 @@ impl Fields {
         let day_of_month = week_start("W").or(self.get("DD"));
         let day = day_of_month.filter(|day| *day != 1).unwrap_or(by_day_of_year.day);
         // A day of the year that runs over into another year is invalid.
-        day_number(year, month, day).filter(|_| by_day_of_year.year == year)
+        if by_day_of_year.year != year {
+            return None;
+        }
+        day_number(year, month, day)
     }
 
     /// The microseconds since midnight in UTC, or `None` if a field is out of range.

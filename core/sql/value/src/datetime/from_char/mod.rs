@@ -147,7 +147,10 @@ impl Reader<'_> {
                 self.fields.is_west = self.read_minus();
                 return self.read_number(name, is_fixed_width.then_some(2));
             }
-            _ => return self.read_number(name, digit_count(name).filter(|_| is_fixed_width)),
+            _ => {
+                let width = if is_fixed_width { digit_count(name) } else { None };
+                return self.read_number(name, width);
+            }
         };
         position.ok_or_else(|| invalid_value(name))
     }
