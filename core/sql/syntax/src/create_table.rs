@@ -95,9 +95,15 @@ impl Parser<'_> {
         let name = self.parse_table_name()?;
         // Reorder the tokens from `SELECT a INTO t FROM u` to `INTO t SELECT a FROM u`, and step
         // back to SELECT. An ordinary query then remains.
-        self.tokens[start..self.pos].rotate_left(offset);
+        let end = self.pos;
+        self.tokens[start..end].rotate_left(offset);
         self.pos -= offset;
         let query = Some(Box::new(self.parse_query()?));
+        // Restore the order, since the statement's span ends with its last token, which may be the
+        // table's name. If the query stopped earlier, the caller must find the offending token.
+        if self.pos >= end {
+            self.tokens[start..end].rotate_right(offset);
+        }
         Ok(Statement::CreateTable(
             CreateTable { query, is_temporary, ..CreateTable::named(name) }.into(),
         ))
@@ -373,6 +379,20 @@ impl Parser<'_> {
             Ok(Identity::ByDefault)
         } else {
             Err(self.unexpected("ALWAYS or BY DEFAULT"))
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::parse;
+    use shardlab_sql_value::Dialect;
+
+    #[test]
+    fn the_span_of_select_into_covers_the_into_clause() {
+        for sql in ["SELECT 1 AS a INTO t", "SELECT a INTO TEMP TABLE t FROM u"] {
+            let span = parse(sql, Dialect::Postgres).unwrap()[0].span;
+            assert_eq!(&sql[span.start as usize..span.end as usize], sql);
         }
     }
 }
