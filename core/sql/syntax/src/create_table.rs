@@ -190,9 +190,17 @@ impl Parser<'_> {
             let columns = self.parse_key_columns(column)?;
             table.foreign_keys.push(self.parse_references(name, columns)?);
         } else {
-            // On a column, the name may belong to NOT NULL or DEFAULT, which the caller parses
-            // next.
-            return Ok(name.is_some() && column.is_some());
+            // A name may also belong to a clause that the caller parses or refuses next. Only
+            // SQLite allows a name that belongs to nothing.
+            let continuations: &[&str] = if column.is_some() {
+                &["not", "null", "default", "generated"]
+            } else {
+                &["exclude"]
+            };
+            if is_named && !self.at_any_keyword(continuations) && !self.dialect.is_sqlite() {
+                return Err(self.unexpected("a constraint"));
+            }
+            return Ok(is_named && column.is_some());
         }
         table.skips_validation = self.eat_keywords(&["not", "valid"]);
         Ok(true)
@@ -394,5 +402,13 @@ mod tests {
             let span = parse(sql, Dialect::Postgres).unwrap()[0].span;
             assert_eq!(&sql[span.start as usize..span.end as usize], sql);
         }
+    }
+
+    #[test]
+    fn a_constraint_name_needs_a_constraint() {
+        let is_valid = |sql| parse(sql, Dialect::Postgres).is_ok();
+        assert!(is_valid("CREATE TABLE t (a int CONSTRAINT c NOT NULL CONSTRAINT d DEFAULT 1)"));
+        assert!(!is_valid("CREATE TABLE t (CONSTRAINT c a int)"));
+        assert!(!is_valid("CREATE TABLE t (a int CONSTRAINT c)"));
     }
 }
