@@ -13,7 +13,9 @@ use alloc::boxed::Box;
 use alloc::vec::Vec;
 use alloc::{format, vec};
 use shardlab_sql_value::error::Span;
-use shardlab_sql_value::{Decimal, SqlError, SqlResult, SqlState, Value, decode_hex, limits};
+use shardlab_sql_value::{
+    Decimal, Dialect, SqlError, SqlResult, SqlState, Value, decode_hex, limits,
+};
 
 /// Levels that the binder adds when it expands a row comparison: OR, AND and the comparison.
 pub(crate) const ROW_EXPANSION_HEIGHT: u16 = 3;
@@ -23,6 +25,18 @@ pub(crate) struct Subquery {
     pub(crate) query: Box<Query>,
     /// One more than the height of its tallest expression.
     pub(crate) height: u16,
+}
+
+/// The integer that the `digits` after `0x` spell, or `None` if it is out of range. SQLite reads
+/// them as 64 bits in two's complement, so that `0xFFFFFFFFFFFFFFFF` is -1.
+fn hexadecimal_value(digits: &str, negative: bool, dialect: Dialect) -> Option<i64> {
+    let bits = u64::from_str_radix(digits, 16).ok()?;
+    if dialect.is_sqlite() {
+        let number = bits as i64;
+        return Some(if negative { number.wrapping_neg() } else { number });
+    }
+    let magnitude = i128::from(bits);
+    i64::try_from(if negative { -magnitude } else { magnitude }).ok()
 }
 
 impl Parser<'_> {
@@ -57,10 +71,7 @@ impl Parser<'_> {
         self.pos += 1;
         let hexadecimal = lexeme.strip_prefix("0x").or_else(|| lexeme.strip_prefix("0X"));
         let value = if let Some(digits) = hexadecimal {
-            u64::from_str_radix(digits, 16).ok().map(|bits| {
-                let number = bits as i64;
-                Value::Integer(if negative { number.wrapping_neg() } else { number })
-            })
+            hexadecimal_value(digits, negative, self.dialect).map(Value::Integer)
         } else {
             let integer = if negative { format!("-{lexeme}").parse() } else { lexeme.parse() };
             match integer {
@@ -340,5 +351,23 @@ impl Parser<'_> {
             return Err(SqlError::at(SqlState::StatementTooComplex, self.peek().span, message));
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::parse;
+    use shardlab_sql_value::{Dialect, SqlState};
+
+    #[test]
+    fn hexadecimal_literals_wrap_around_only_in_sqlite() {
+        let error_state = |sql, dialect| parse(sql, dialect).err().map(|error| error.state);
+        let too_large = "SELECT 0xFFFFFFFFFFFFFFFF";
+        assert_eq!(
+            error_state(too_large, Dialect::Postgres),
+            Some(SqlState::NumericValueOutOfRange)
+        );
+        assert_eq!(error_state(too_large, Dialect::Sqlite), None);
+        assert_eq!(error_state("SELECT -0x8000000000000000", Dialect::Postgres), None);
     }
 }
