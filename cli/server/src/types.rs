@@ -7,8 +7,8 @@ use crate::binary;
 use crate::response::{protocol_error, unsupported};
 use bytes::{BufMut, BytesMut};
 use pgwire::messages::data::FieldDescription;
-use shardlab_sql::value::Type;
-use shardlab_sql::{Dialect, PrecisionAndScale, SqlError, SqlResult, SqlState, Value};
+use shardlab_sql::value::{PrecisionAndScale, Type};
+use shardlab_sql::{Dialect, SqlError, SqlResult, SqlState, Value};
 
 /// PostgreSQL's description of a type, from its catalog `pg_type`.
 #[derive(Clone, Copy)]

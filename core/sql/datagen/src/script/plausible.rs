@@ -12,8 +12,8 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::ops::RangeInclusive;
 use shardlab_sql::catalog::Table;
-use shardlab_sql::value::Type;
-use shardlab_sql::{PrecisionAndScale, quote_literal};
+use shardlab_sql::quote_literal;
+use shardlab_sql::value::{PrecisionAndScale, Type};
 
 const FIRST_NAMES: &str = "Ada Ben Chen Dara Emil Farah";
 const LAST_NAMES: &str = "Garcia Ito Khan Novak Smith";

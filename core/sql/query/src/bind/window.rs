@@ -18,7 +18,7 @@ use crate::plan::{
 use alloc::borrow::Cow;
 use alloc::format;
 use alloc::vec::Vec;
-use shardlab_sql_syntax::ast::{self, FunctionCall, Ident, OrderByExpr, WindowSpec};
+use shardlab_sql_syntax::ast::{self, FunctionCall, OrderByExpr, WindowSpec};
 use shardlab_sql_value::error::Span;
 use shardlab_sql_value::{SqlError, SqlResult, SqlState, Type};
 

@@ -21,11 +21,11 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
 use core::ops::Range;
+use shardlab_sql::Dialect;
 use shardlab_sql::catalog::{Column, Table};
 use shardlab_sql::parse::{find_identifier, lexemes};
 use shardlab_sql::types::Refinement;
-use shardlab_sql::value::{CastContext, Type};
-use shardlab_sql::{Dialect, PrecisionAndScale};
+use shardlab_sql::value::{CastContext, PrecisionAndScale, Type};
 
 /// The functions that return another value at each call within a statement.
 const VOLATILE_FUNCTIONS: [&str; 4] = ["random", "nextval", "gen_random_uuid", "uuid_generate_v4"];
