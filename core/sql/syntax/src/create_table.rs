@@ -7,22 +7,14 @@ use crate::Parser;
 use crate::ast::{Expr, Ident};
 use crate::lexer::TokenKind;
 use crate::schema::{
-    ColumnDefault, Deferral, Identity, LikeClause, SequenceOptions, UniqueConstraint,
+    CheckConstraint, ColumnDefault, Deferral, Identity, LikeClause, PartitionOf, SequenceOptions,
+    UniqueConstraint,
 };
 use crate::statement::{ColumnDef, CreateTable, ForeignKey, ReferentialAction, Statement};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use alloc::{format, vec};
 use shardlab_sql_value::{SqlError, SqlResult, SqlState, Type};
-
-const SERIAL_TYPES: [(&str, Type); 6] = [
-    ("smallserial", Type::SmallInt),
-    ("serial2", Type::SmallInt),
-    ("serial", Type::Integer),
-    ("serial4", Type::Integer),
-    ("bigserial", Type::BigInt),
-    ("serial8", Type::BigInt),
-];
 
 const LIKE_OPTIONS: [&str; 9] = [
     "comments",
@@ -45,7 +37,8 @@ impl Parser<'_> {
         // In `CREATE TABLE t (a, b) AS …`, the columns have names but no types.
         let is_name_list = matches!(self.peek_nth(2).kind, TokenKind::Symbol("," | ")"));
         if self.eat_keywords(&["partition", "of"]) {
-            table.partition_of = Some((self.parse_table_name()?, self.parse_partition_bound()?));
+            let parent = self.parse_table_name()?;
+            table.partition_of = Some(PartitionOf { parent, bound: self.parse_partition_bound()? });
         } else if self.at_symbol("(") && is_name_list && !self.dialect.is_sqlite() {
             table.column_aliases = self.parse_ident_list("a column")?;
         } else if self.eat_symbol("(") {
@@ -102,9 +95,15 @@ impl Parser<'_> {
         let name = self.parse_table_name()?;
         // Reorder the tokens from `SELECT a INTO t FROM u` to `INTO t SELECT a FROM u`, and step
         // back to SELECT. An ordinary query then remains.
-        self.tokens[start..self.pos].rotate_left(offset);
+        let end = self.pos;
+        self.tokens[start..end].rotate_left(offset);
         self.pos -= offset;
         let query = Some(Box::new(self.parse_query()?));
+        // Restore the order, since the statement's span ends with its last token, which may be the
+        // table's name. If the query stopped earlier, the caller must find the offending token.
+        if self.pos >= end {
+            self.tokens[start..end].rotate_right(offset);
+        }
         Ok(Statement::CreateTable(
             CreateTable { query, is_temporary, ..CreateTable::named(name) }.into(),
         ))
@@ -185,15 +184,23 @@ impl Parser<'_> {
                 return Err(self.refusal("a deferred unique constraint"));
             }
         } else if self.eat_keyword("check") {
-            table.checks.push((name, self.parse_check()?));
+            table.checks.push(CheckConstraint { name, condition: self.parse_check()? });
             self.eat_keywords(&["no", "inherit"]);
         } else if self.at_keyword("references") || self.eat_keywords(&["foreign", "key"]) {
             let columns = self.parse_key_columns(column)?;
             table.foreign_keys.push(self.parse_references(name, columns)?);
         } else {
-            // On a column, the name may belong to NOT NULL or DEFAULT, which the caller parses
-            // next.
-            return Ok(name.is_some() && column.is_some());
+            // A name may also belong to a clause that the caller parses or refuses next. Only
+            // SQLite allows a name that belongs to nothing.
+            let continuations: &[&str] = if column.is_some() {
+                &["not", "null", "default", "generated"]
+            } else {
+                &["exclude"]
+            };
+            if is_named && !self.at_any_keyword(continuations) && !self.dialect.is_sqlite() {
+                return Err(self.unexpected("a constraint"));
+            }
+            return Ok(is_named && column.is_some());
         }
         table.skips_validation = self.eat_keywords(&["not", "valid"]);
         Ok(true)
@@ -235,7 +242,8 @@ impl Parser<'_> {
             self.eat_keywords(&["match", "full"]);
         }
         self.refuse_clauses("FOREIGN KEY", &["match full", "match partial"])?;
-        let (mut on_delete, mut on_update) = Default::default();
+        let mut on_delete = ReferentialAction::NoAction;
+        let mut on_update = ReferentialAction::NoAction;
         loop {
             if self.eat_keywords(&["on", "delete"]) {
                 on_delete = self.parse_referential_action()?;
@@ -259,15 +267,19 @@ impl Parser<'_> {
     }
 
     fn parse_referential_action(&mut self) -> SqlResult<ReferentialAction> {
-        use ReferentialAction::{Cascade, NoAction, Restrict, SetDefault, SetNull};
-        self.eat_choice(&[
-            ("no action", NoAction),
-            ("restrict", Restrict),
-            ("cascade", Cascade),
-            ("set null", SetNull),
-            ("set default", SetDefault),
-        ])
-        .ok_or_else(|| self.unexpected("NO ACTION, RESTRICT, CASCADE, SET NULL or SET DEFAULT"))
+        if self.eat_phrase("no action") {
+            Ok(ReferentialAction::NoAction)
+        } else if self.eat_keyword("restrict") {
+            Ok(ReferentialAction::Restrict)
+        } else if self.eat_keyword("cascade") {
+            Ok(ReferentialAction::Cascade)
+        } else if self.eat_phrase("set null") {
+            Ok(ReferentialAction::SetNull)
+        } else if self.eat_phrase("set default") {
+            Ok(ReferentialAction::SetDefault)
+        } else {
+            Err(self.unexpected("NO ACTION, RESTRICT, CASCADE, SET NULL or SET DEFAULT"))
+        }
     }
 
     /// Parses an expression in parentheses, as CHECK and generated columns have.
@@ -278,12 +290,26 @@ impl Parser<'_> {
         Ok(check)
     }
 
+    /// Consumes SERIAL or one of its variants, and returns the integer type that it stands for.
+    fn eat_serial_type(&mut self) -> Option<Type> {
+        if self.eat_any_phrase(&["smallserial", "serial2"]) {
+            Some(Type::SmallInt)
+        } else if self.eat_any_phrase(&["serial", "serial4"]) {
+            Some(Type::Integer)
+        } else if self.eat_any_phrase(&["bigserial", "serial8"]) {
+            Some(Type::BigInt)
+        } else {
+            None
+        }
+    }
+
     fn parse_column_def(&mut self, table: &mut CreateTable) -> SqlResult<()> {
-        let (name, is_sqlite) = (self.parse_ident("a column")?, self.dialect.is_sqlite());
+        let name = self.parse_ident("a column")?;
+        let is_sqlite = self.dialect.is_sqlite();
         let can_alias_rowid = is_sqlite && self.at_keyword("integer");
         let is_untyped =
             self.at_symbol(",") || self.at_symbol(")") || Self::is_reserved(self.peek_word());
-        let serial = if is_sqlite { None } else { self.eat_choice(&SERIAL_TYPES) };
+        let serial = if is_sqlite { None } else { self.eat_serial_type() };
         let data_type = match serial {
             Some(data_type) => data_type.into(),
             None if is_sqlite && is_untyped => Type::Any.into(),
@@ -330,8 +356,8 @@ impl Parser<'_> {
     pub(crate) fn parse_column_default(&mut self) -> SqlResult<ColumnDefault> {
         if self.eat_keyword("default") {
             self.skip_schema("public");
-
-            // In SQLite, NOT NULL is also a postfix operator.
+            // In SQLite, NOT NULL is also a postfix operator, so a full expression would swallow
+            // the constraint in `DEFAULT 0 NOT NULL`.
             let expr =
                 if self.dialect.is_sqlite() { self.parse_unary() } else { self.parse_expr() };
             return expr.map(ColumnDefault::Expr);
@@ -341,7 +367,8 @@ impl Parser<'_> {
         if identity == Identity::Always && self.at_symbol("(") {
             let expr = self.parse_check()?;
             self.refuse_clauses("GENERATED", &["virtual"])?;
-            return self.expect_keyword("stored").map(|()| ColumnDefault::Generated(expr));
+            self.expect_keyword("stored")?;
+            return Ok(ColumnDefault::Generated(expr));
         }
         self.expect_keyword("identity")?;
         let mut options = Box::<SequenceOptions>::default();
@@ -354,7 +381,34 @@ impl Parser<'_> {
 
     pub(crate) fn parse_identity_kind(&mut self) -> SqlResult<Identity> {
         self.expect_keyword("generated")?;
-        self.eat_choice(&[("always", Identity::Always), ("by default", Identity::ByDefault)])
-            .ok_or_else(|| self.unexpected("ALWAYS or BY DEFAULT"))
+        if self.eat_keyword("always") {
+            Ok(Identity::Always)
+        } else if self.eat_phrase("by default") {
+            Ok(Identity::ByDefault)
+        } else {
+            Err(self.unexpected("ALWAYS or BY DEFAULT"))
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::parse;
+    use shardlab_sql_value::Dialect;
+
+    #[test]
+    fn the_span_of_select_into_covers_the_into_clause() {
+        for sql in ["SELECT 1 AS a INTO t", "SELECT a INTO TEMP TABLE t FROM u"] {
+            let span = parse(sql, Dialect::Postgres).unwrap()[0].span;
+            assert_eq!(&sql[span.start as usize..span.end as usize], sql);
+        }
+    }
+
+    #[test]
+    fn a_constraint_name_needs_a_constraint() {
+        let is_valid = |sql| parse(sql, Dialect::Postgres).is_ok();
+        assert!(is_valid("CREATE TABLE t (a int CONSTRAINT c NOT NULL CONSTRAINT d DEFAULT 1)"));
+        assert!(!is_valid("CREATE TABLE t (CONSTRAINT c a int)"));
+        assert!(!is_valid("CREATE TABLE t (a int CONSTRAINT c)"));
     }
 }

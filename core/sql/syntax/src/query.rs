@@ -5,7 +5,8 @@
 
 use crate::Parser;
 use crate::ast::{
-    Cte, Expr, ExprKind, OrderByExpr, Query, QueryTerm, Select, SelectItem, SetKind, SetOperator,
+    Cte, Expr, ExprKind, OrderByExpr, Query, QueryTerm, Select, SelectItem, SetKind, SetOperation,
+    SetOperator,
 };
 use crate::group_by::GroupBy;
 use crate::lexer::TokenKind;
@@ -49,7 +50,7 @@ impl Parser<'_> {
                     message,
                 ));
             }
-            set_operations.push((operator, self.parse_query_term()?));
+            set_operations.push(SetOperation { operator, term: self.parse_query_term()? });
         }
         let order_by = if self.eat_keywords(&["order", "by"]) {
             self.parse_comma_separated(Self::parse_order_by_expr)?
@@ -115,7 +116,8 @@ impl Parser<'_> {
             self.expect_keyword("row")?;
         }
         self.reject_keywords(&["with", "ties"], "FETCH FIRST ... WITH TIES")?;
-        self.expect_keyword("only").map(|()| count)
+        self.expect_keyword("only")?;
+        Ok(count)
     }
 
     /// PostgreSQL allows a query without columns, as in `SELECT FROM t`.
@@ -255,7 +257,8 @@ impl Parser<'_> {
         if let Some(name) = self.eat_ident() {
             return Ok(name);
         }
-        let (span, text) = (self.peek().span, self.peek_word().to_lowercase());
+        let span = self.peek().span;
+        let text = self.peek_word().to_lowercase();
         if text.is_empty() {
             return Err(self.unexpected(expected));
         }
@@ -268,10 +271,11 @@ impl Parser<'_> {
         let descending = self.parse_sort_direction()?;
         let mut nulls_first = None;
         if self.eat_keyword("nulls") {
-            nulls_first = Some(self.eat_keyword("first"));
-            if nulls_first == Some(false) {
+            let is_first = self.eat_keyword("first");
+            if !is_first {
                 self.expect_keyword("last")?;
             }
+            nulls_first = Some(is_first);
         }
         Ok(OrderByExpr { expr, descending, nulls_first })
     }

@@ -99,7 +99,7 @@ pub fn cast(value: &Value, target: Type, dialect: Dialect) -> SqlResult<Value> {
         Type::Decimal(precision_and_scale) => {
             let number = to_decimal(value)?.ok_or_else(|| invalid_cast(value, target, dialect))?;
             Ok(Value::Numeric(match precision_and_scale {
-                Some((precision, scale)) => number.fit_precision(precision, scale)?,
+                Some(modifiers) => number.fit_precision(modifiers.precision, modifiers.scale)?,
                 None => number,
             }))
         }
@@ -154,7 +154,9 @@ fn parse_uuid(text: &str) -> Option<Value> {
         return None;
     }
     // Group the digits as 8-4-4-4-12, inserting from the right so that the offsets stay valid.
-    [20, 16, 12, 8].into_iter().for_each(|pos| digits.insert(pos, '-'));
+    for pos in [20, 16, 12, 8] {
+        digits.insert(pos, '-');
+    }
     Some(Value::text(&digits))
 }
 

@@ -13,7 +13,10 @@ use alloc::string::{String, ToString};
 pub fn cast_to_json(value: &Value, target: Type) -> SqlResult<Option<Value>> {
     Ok(Some(match (value, target) {
         (Value::Json(_), Type::Json) | (Value::Jsonb(_), Type::Jsonb) => value.clone(),
-        (Value::Text(text), Type::Json) => validate(text).map(|_| Value::Json(text.clone()))?,
+        (Value::Text(text), Type::Json) => {
+            validate(text)?;
+            Value::Json(text.clone())
+        }
         (Value::Text(text) | Value::Json(text), _) => Json::parse(text)?.into_value()?,
         (Value::Jsonb(json), _) => Value::Json(json.to_string().into()),
         _ => return Ok(None),
@@ -132,13 +135,13 @@ impl JsonWriter {
     fn write_record(&mut self, record: &Record, separator: &str) -> SqlResult<()> {
         self.push("{")?;
         let fields = record.fields.iter().zip(&*record.columns);
-        for (index, (field, (name, data_type))) in fields.enumerate() {
+        for (index, (field, column)) in fields.enumerate() {
             if index > 0 {
                 self.push(separator)?;
             }
-            self.push(&quote(name))?;
+            self.push(&quote(&column.name))?;
             self.push(":")?;
-            self.write_member(field, *data_type)?;
+            self.write_member(field, column.data_type)?;
         }
         self.push("}")
     }
