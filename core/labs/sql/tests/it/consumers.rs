@@ -117,6 +117,19 @@ expect standby-promotions = 0
 }
 
 #[test]
+fn leading_byte_order_mark_is_data() {
+    let text = r#"sql 2 shards, 1 worker
+at 100ms ann: run "create table t (name text primary key); create table u (name text primary key)"
+at 500ms consumer c, from t, apply "insert into u select name from inserted"
+at 1500ms ann: run "insert into t values (chr(65279) || 'a')"
+at 2500ms bob: run "select length(name) from u"
+end 3s
+expect result(bob) = 2
+"#;
+    assert_holds(&run_headless(LABS, text));
+}
+
+#[test]
 fn impossible_settings_are_explained() {
     for (part, expected) in [
         ("consumer c, from t", "apply"),

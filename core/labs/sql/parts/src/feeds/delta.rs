@@ -129,8 +129,11 @@ impl Delta {
 
 /// Converts an image to one SQL literal per column.
 fn decode(image: &str, columns: &[Column]) -> SqlResult<Vec<String>> {
+    // `csv::read` would skip a leading U+FEFF as a byte order mark, but here it is data. An empty
+    // pair of quotes in front of it adds nothing to the field, and keeps it from being first.
+    let guard = if image.starts_with('\u{feff}') { "\"\"" } else { "" };
     let mut fields = Vec::new();
-    csv::read(image, &mut |record| {
+    csv::read(&format!("{guard}{image}"), &mut |record| {
         fields.extend_from_slice(record);
         Ok(())
     })?;
