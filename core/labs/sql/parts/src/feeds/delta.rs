@@ -7,6 +7,9 @@
 //! For example, if a post's likes go from 5 to 6 and then to 7, the version with 6 cancels out. The
 //! batch deletes the version with 5 and inserts the one with 7.
 //!
+//! A `Delta` holds these rows as typed SQL literals, for a consumer or a standby to put into its
+//! statements. It also has their `Checksum`, by which the observers compare batches with tables.
+//!
 //! The parent module defines *source* and *batch*.
 
 use super::invalid;
@@ -18,7 +21,7 @@ use alloc::vec::Vec;
 use shardlab_base::hash::StableHasher;
 use shardlab_sql::shard::Change;
 use shardlab_sql::txn::Timestamp;
-use shardlab_sql::{Dialect, SqlResult, Value, csv};
+use shardlab_sql::{Dialect, SqlError, SqlResult, Value, csv};
 
 /// Formats a row as its image, which is a CSV record including the newline.
 pub(super) fn image(values: &[Value]) -> String {
@@ -80,19 +83,33 @@ pub(super) struct FetchedChange {
 }
 
 impl FetchedChange {
-    pub(super) fn from_row(row: &[Value]) -> Option<Self> {
-        let [Value::Text(timestamp), _, _, before, after] = row else { return None };
-        // The feed shows a row as a CSV record in parentheses.
-        let to_image = |value: &Value| {
-            let Value::Text(text) = value else { return None };
-            Some(format!("{}\n", text.strip_prefix('(')?.strip_suffix(')')?))
+    /// Decodes a row of FETCH CHANGES. The two columns after the timestamp are not needed.
+    pub(super) fn from_row(row: &[Value]) -> SqlResult<Self> {
+        let [Value::Text(timestamp), _, _, before, after] = row else {
+            return Err(malformed_change());
         };
-        Some(Self {
-            timestamp: Timestamp::parse(timestamp)?,
-            before: to_image(before),
-            after: to_image(after),
+        Ok(Self {
+            timestamp: Timestamp::parse(timestamp).ok_or_else(malformed_change)?,
+            before: fetched_image(before)?,
+            after: fetched_image(after)?,
         })
     }
+}
+
+/// The feed shows a row as a CSV record in parentheses, and the absence of a row as NULL.
+fn fetched_image(value: &Value) -> SqlResult<Option<String>> {
+    match value {
+        Value::Null => Ok(None),
+        Value::Text(text) => {
+            let record = text.strip_prefix('(').and_then(|rest| rest.strip_suffix(')'));
+            Ok(Some(format!("{}\n", record.ok_or_else(malformed_change)?)))
+        }
+        _ => Err(malformed_change()),
+    }
+}
+
+fn malformed_change() -> SqlError {
+    invalid("a fetched change is malformed")
 }
 
 /// The rows that a batch removes and adds, as SQL literals.

@@ -213,7 +213,8 @@ impl Pipeline {
         match step {
             Step::Describe => self.columns = rows.filter_map(|row| Column::from_row(row)).collect(),
             Step::Fetch => {
-                self.fetched = rows.filter_map(|row| FetchedChange::from_row(row)).collect();
+                let changes = rows.map(|row| FetchedChange::from_row(row));
+                self.fetched = changes.collect::<SqlResult<_>>()?;
             }
             Step::ReadSnapshot => {
                 let snapshot =
@@ -332,7 +333,8 @@ impl Pipeline {
             && cx.now().since(self.started_at) < SETUP_GRACE;
         if !is_transient(error) && !awaits_setup {
             cx.trace(FeedEvent::Failed);
-            if self.last_reported.replace(error.state) != Some(error.state) {
+            if self.last_reported != Some(error.state) {
+                self.last_reported = Some(error.state);
                 let name = &self.subscription.name;
                 cx.report_error(format!("`{name}` cannot apply changes: {error}"));
             }
