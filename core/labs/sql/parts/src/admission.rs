@@ -27,7 +27,8 @@ pub const FIXED_PLACEMENT: &str = "shards cannot be added or moved while a stand
 /// The reason why `part` cannot join the parts that are already `deployed`, if there is one.
 #[must_use]
 pub fn refusal(part: &Deployment, deployed: &[Rc<Deployment>]) -> Option<String> {
-    if deployed.iter().any(|other| (other.layer, &other.name) == (part.layer, &part.name)) {
+    // A layer identifies a kind of part.
+    if deployed.iter().any(|other| other.layer == part.layer && other.name == part.name) {
         return Some("it is already deployed".into());
     }
     if deployed.len() == MAX_PARTS {
@@ -47,6 +48,7 @@ pub(super) fn resharding_error(sql: &str, deployed: &[Rc<Deployment>]) -> Option
     if !is_placement_fixed(deployed) {
         return None;
     }
+    // A gateway takes one statement at a time, and reports any syntax error itself.
     let statements = parse(sql, Dialect::Postgres).ok()?;
     let (statement, _span) = statements.first()?;
     let moves_placed_rows = match statement {

@@ -168,10 +168,12 @@ impl PartContext<'_> {
         self.submit(Some(ClientId::Part(self.part, session)), sql.into(), token);
     }
 
-    /// Connects one of the part's own sessions to the gateways of a region.
+    /// Connects one of the part's own sessions to the gateways of a region. Without a region, the
+    /// session stays where it is.
     pub fn locate(&mut self, session: u32, region: Option<RegionId>) {
-        let session = ClientId::Part(self.part, session);
-        self.actions.extend(region.map(|region| Action::Locate(session, region)));
+        if let Some(region) = region {
+            self.actions.push_back(Action::Locate(ClientId::Part(self.part, session), region));
+        }
     }
 
     /// Runs a statement on the session of a call that the part has kept.

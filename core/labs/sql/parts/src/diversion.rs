@@ -32,8 +32,11 @@ pub fn announced_by(event: &dyn Payload) -> Option<Diversion> {
 /// counter. The side table is recognised by its name and its columns.
 pub fn shown_by(change: &Change, catalog: &Catalog) -> Option<Diversion> {
     // A new sub-key is zero, so its creation diverts nothing yet.
-    let is_existing_row = change.before.is_some();
-    let base = change.table.strip_suffix("_salts").filter(|_| is_existing_row)?;
+    let is_new_row = change.before.is_none();
+    if is_new_row {
+        return None;
+    }
+    let base = change.table.strip_suffix("_salts")?;
     let side = catalog.tables.get(&*change.table)?;
     let [_key, salt, counter] = &side.columns[..] else { return None };
     (salt.name == "salt").then(|| Diversion {

@@ -79,8 +79,10 @@ pub struct Prices(pub BTreeMap<(RegionId, RegionId), u64>);
 /// The price at which one message enters `transfer-cost`.
 #[derive(Clone, Copy, Debug)]
 pub struct Charge {
-    /// The message's source and destination.
-    pub route: (RegionId, RegionId),
+    /// The region of the message's sender.
+    pub from: RegionId,
+    /// The region of its receiver.
+    pub to: RegionId,
     /// In millionths of a dollar per gigabyte.
     pub price: u64,
 }
@@ -154,12 +156,12 @@ struct ChargeChecker {
 
 impl Observer for ChargeChecker {
     fn observe(&mut self, _: EventMeta, observation: Observation<'_>) {
+        // The part's only event is `Prices`.
         self.is_in_effect |= matches!(observation, Observation::Own(_));
     }
 
-    fn on_charge(&mut self, Charge { route, price }: Charge, geography: &Geography) {
-        let (source, destination) = route;
-        let (from, to) = (&geography.names[source], &geography.names[destination]);
+    fn on_charge(&mut self, Charge { from, to, price }: Charge, geography: &Geography) {
+        let (from, to) = (&geography.names[from], &geography.names[to]);
         if !self.is_in_effect || **from != *self.spec.from {
             return;
         }

@@ -28,10 +28,7 @@ impl Geography {
     pub fn new<L: Lab>(builder: &Builder<'_, L>, nodes: &[NodeId]) -> Self {
         let mut geography = Self::default();
         for location in builder.locations().iter().filter(|location| location.is_region) {
-            let region = geography.find(&location.name).unwrap_or_else(|| {
-                geography.names.push(location.name.clone());
-                geography.names.len() - 1
-            });
+            let region = geography.find_or_add(&location.name);
             geography.members.extend(location.nodes.iter().map(|name| (name.clone(), region)));
         }
         for node in nodes {
@@ -41,10 +38,19 @@ impl Geography {
         geography
     }
 
+    fn find_or_add(&mut self, name: &str) -> RegionId {
+        if let Some(region) = self.find(name) {
+            return region;
+        }
+        self.names.push(name.into());
+        self.names.len() - 1
+    }
+
     /// Locates a node, which the scenario may name with or without its cluster's prefix.
     fn add_node(&mut self, node: NodeId, short_name: &str, full_name: &str) {
-        let region = self.members.get(full_name).or(self.members.get(short_name));
-        self.nodes.extend(region.map(|region| (node, *region)));
+        if let Some(&region) = self.members.get(full_name).or(self.members.get(short_name)) {
+            self.nodes.insert(node, region);
+        }
     }
 
     /// Adds the nodes that have joined since the start, and those of other clusters.

@@ -118,7 +118,8 @@ impl Host {
     /// Normally `clients` announces. The others stand in while it is silent, and workers that could
     /// take over from each other announce to show that they are up.
     pub fn announce(&self, process: &mut dyn Node) {
-        let (config, own) = (&self.config, process.id());
+        let config = &self.config;
+        let own = process.id();
         let is_worker_with_peers = config.workers.len() > 1 && config.workers.contains(&own);
         let is_announcer = own == config.clients
             || self.peers.is_silent(config.clients, process.now(), config)
@@ -131,6 +132,7 @@ impl Host {
         }
     }
 
+    /// Starts any announced parts that this node lacks, and notes that the sender is up.
     pub fn on_announcement(
         &mut self,
         from: NodeId,
@@ -175,6 +177,7 @@ impl Host {
         admission::resharding_error(sql, &self.deployments)
     }
 
+    /// Gives a deployment the next `PartId`, and starts its part if that has a role on this node.
     fn start(&mut self, deployment: &Rc<Deployment>, process: &mut dyn Node) {
         if self.deployments.is_empty() {
             self.peers = Peers::new(process.now());

@@ -75,7 +75,7 @@ impl TransferMetrics {
         }
         let price = self.price(route);
         self.workload_cost += u128::from(bytes) * u128::from(price);
-        Some(Charge { route, price })
+        Some(Charge { from: route.0, to: route.1, price })
     }
 
     pub(crate) fn bytes(&self, route: Route) -> u64 {

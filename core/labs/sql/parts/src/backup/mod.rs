@@ -142,7 +142,10 @@ impl PartSpec for Backup {
     }
 
     fn start(self: Rc<Self>, cx: &mut PartContext<'_>) -> Option<Box<dyn Part>> {
-        (cx.worker() == Some(cx.node())).then(|| Box::new(dump::Dumper::start(self, cx)) as _)
+        if cx.worker() != Some(cx.node()) {
+            return None;
+        }
+        Some(Box::new(dump::Dumper::start(self, cx)))
     }
 
     fn observer(self: Rc<Self>) -> Box<dyn Observer> {

@@ -249,9 +249,11 @@ impl Observer for BackupObserver {
     }
 
     fn verdict(&self, keyword: &str, tables: Tables<'_>) -> Option<Verdict> {
+        if keyword != INVARIANT {
+            return None;
+        }
         let verdicts = self.completed.iter().map(|backup| self.check(backup, tables));
-        (keyword == INVARIANT)
-            .then(|| verdicts.max().unwrap_or(Verdict::Untested("no backup completed")))
+        Some(verdicts.max().unwrap_or(Verdict::Untested("no backup completed")))
     }
 
     fn status(&self, _: Time) -> Status {

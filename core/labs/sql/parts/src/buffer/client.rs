@@ -114,6 +114,7 @@ impl Client {
 impl Part for Client {
     fn on_call(&mut self, call: Call, cx: &mut PartContext<'_>) -> Option<Call> {
         let Some(increment) = self.recognize(&call) else { return Some(call) };
+        // With `ack-after-flush`, the reply is not due until the batch's interval has passed.
         let wait = if self.spec.acks_after_flush { self.spec.interval } else { Duration::ZERO };
         let deadline = cx.now() + wait + cx.config.statement_timeout;
         self.pending.insert(self.next_id, Pending { call, increment, deadline });

@@ -107,7 +107,8 @@ impl Ledger {
     /// its change has appeared, and otherwise waits for that.
     pub(super) fn on_committed(&mut self, flush: InFlight, seq: u32) {
         let InFlight { batch, change } = flush;
-        if change.is_none() && self.reclaim(&batch).is_none() {
+        let change = change.or_else(|| self.reclaim(&batch));
+        if change.is_none() {
             self.unapplied.push(Unapplied { batch, seq });
         }
     }

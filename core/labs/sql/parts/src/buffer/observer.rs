@@ -38,7 +38,7 @@ use shardlab_sql::shard::{Change, RowWrite};
 use shardlab_sql::txn::TxnId;
 use shardlab_workload::TrafficEvent;
 
-/// How late the timer of an idle worker may fire.
+/// How long past its interval a batch may wait at an idle worker before its flush is missed.
 const TIMER_SLACK: Duration = Duration::millis(200);
 
 /// The latest step that the trace has shown for an increment.
@@ -214,17 +214,17 @@ impl BufferObserver {
         }
         // A row that changes shards is reported in two halves, as a departure and an arrival.
         let is_half = change.before.is_none() || matches!(change.after, RowWrite::MoveTo(_));
-        let whole = if is_half && self.ledger.may_move_row(table) {
-            self.moves.join(change).map(Rc::new)
+        let change = if is_half && self.ledger.may_move_row(table) {
+            let Some(whole) = self.moves.join(change) else { return };
+            Rc::new(whole)
         } else {
-            Some(Rc::clone(change))
+            Rc::clone(change)
         };
-        let Some(change) = whole else { return };
         let change = RowChange { table: Rc::clone(table), change };
         let is_expected = self.ledger.expects(&change);
         self.has_changed_row |= is_expected && change.alters_row();
         // A script may add the same sum, so only the parts' own statements count.
-        if let Some(txn) = part_query.filter(|_| is_expected) {
+        if is_expected && let Some(txn) = part_query {
             Rc::make_mut(&mut self.commits).insert(txn);
         }
         self.ledger.credit(change);

@@ -18,10 +18,11 @@ use shardlab_base::number::fraction_millionths;
 pub(super) struct WriteCosts {
     /// The template of each workload client's current request.
     client_templates: Rc<BTreeMap<u32, Rc<str>>>,
-    /// The template of each increment, by its ID.
+    /// The template of each accepted increment, by its ID. Like the observer's other records of
+    /// increments, it is kept for the whole run.
     increment_templates: LayeredMap<Rc<str>>,
     /// The rows charged to each template, in millionths of a row.
-    written_rows: BTreeMap<Rc<str>, i64>,
+    charged_millionths: BTreeMap<Rc<str>, i64>,
 }
 
 impl WriteCosts {
@@ -36,12 +37,13 @@ impl WriteCosts {
         }
     }
 
-    /// Divides the row that a flush has written among its `increments`.
+    /// Divides the row that a flush has written among its `increments`. Each share is rounded down
+    /// to a millionth of a row.
     pub(super) fn on_row_written(&mut self, increments: &[Rc<Increment>]) {
         let share = fraction_millionths(1, increments.len() as u64);
         for increment in increments {
             if let Some(template) = self.increment_templates.get(&increment.id) {
-                *self.written_rows.entry(Rc::clone(template)).or_default() += share;
+                *self.charged_millionths.entry(Rc::clone(template)).or_default() += share;
             }
         }
     }
@@ -49,8 +51,8 @@ impl WriteCosts {
     /// The rows, in millionths, that have been charged to one template, or to all for `None`.
     pub(super) fn written_rows(&self, template: Option<&str>) -> i64 {
         match template {
-            Some(name) => self.written_rows.get(name).copied().unwrap_or(0),
-            None => self.written_rows.values().sum(),
+            Some(name) => self.charged_millionths.get(name).copied().unwrap_or(0),
+            None => self.charged_millionths.values().sum(),
         }
     }
 }

@@ -93,6 +93,7 @@ impl Client {
         }
     }
 
+    /// Begins the read with the ID `last_id`, at the cache node that its key hashes to.
     fn start_read(&mut self, call: Call, equalities: Equalities, cx: &mut PartContext<'_>) {
         let key = Key::new(&equalities);
         let nodes = &cx.config.caches;

@@ -80,8 +80,8 @@ impl Invalidator {
         cx: &mut PartContext<'_>,
     ) -> Option<Call> {
         // Outside a block, any collected writes belong to a transaction that was rolled back.
-        let collected = self.uncommitted.remove(&call.session);
-        let mut writes = collected.filter(|_| call.in_block).unwrap_or_default();
+        let collected = self.uncommitted.remove(&call.session).unwrap_or_default();
+        let mut writes = if call.in_block { collected } else { Vec::new() };
         writes.extend(written);
         if writes.is_empty() {
             return Some(call);
@@ -126,7 +126,8 @@ impl Invalidator {
 
     /// Sends each cache node its overdue invalidations in one message.
     pub(super) fn retransmit(&mut self, cx: &mut PartContext<'_>) {
-        let (now, timeout) = (cx.now(), cx.config.retransmit_timeout);
+        let now = cx.now();
+        let timeout = cx.config.retransmit_timeout;
         // A fetch that began before the write can still store the old value a statement timeout
         // later.
         let lifetime = self.ttl + cx.config.statement_timeout;

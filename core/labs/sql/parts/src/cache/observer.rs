@@ -15,6 +15,10 @@
 //! the start. The cache is then at fault only if it keeps the entry for too long. Any other excess
 //! leaves the invariant untested.
 //!
+//! A pass needs evidence, because a cache of rows that never change cannot be stale. Some key must
+//! be read more than one TTL after a change to its cached columns, or, with leases, a changed key
+//! must have been invalidated. Otherwise, the invariant is untested too.
+//!
 //! The parent module defines *fetch*, *set*, *fill* and *lease*, and the crate root defines
 //! *untested*.
 
@@ -114,8 +118,8 @@ pub(super) struct CacheObserver {
     recent_fetches: VecDeque<Time>,
     invalidations: CowLog<Invalidation>,
     totals: Totals,
-    /// For each key, the time of the earliest write that a checked hit could have lacked, because it
-    /// changed the hit's row in the cached columns.
+    /// For each key, the time of the earliest write that a checked hit could have lacked, because
+    /// it changed the hit's row in the cached columns.
     first_writes: Rc<BTreeMap<Key, Time>>,
     /// Whether some key was read more than one TTL after its entry in `first_writes`.
     has_late_read: bool,
@@ -146,15 +150,17 @@ impl CacheObserver {
         self.totals.hits > 0 && self.totals.unchecked_hits == self.totals.hits
     }
 
-    /// A hit is too stale only if it lacks a write to its own key that is older than the TTL. A late
-    /// miss is evidence too, because an entry that never expired would have made it a hit.
+    /// Notes whether a read of `key` tests the TTL. A hit is too stale only if it lacks a write to
+    /// its own key that is older than the TTL. A late miss is evidence too, because an entry that
+    /// never expired would have made it a hit.
     fn on_read(&mut self, at: Time, key: &Key) {
         self.has_late_read |=
             self.first_writes.get(key).is_some_and(|write| at > *write + self.spec.ttl);
     }
 
-    /// Leases forbid a stale set at once, but a set can be stale only after an invalidation of its key.
-    /// Once a follower has supplied a stale set, only the TTL limits the staleness.
+    /// Whether the run could have revealed a broken lease. That needs no late read, but a set can
+    /// be stale only after an invalidation of its key. Once a follower has supplied a stale set,
+    /// only the TTL limits the staleness.
     fn are_leases_tested(&self) -> bool {
         self.spec.has_leases
             && self.totals.follower_stale_sets == 0
@@ -355,13 +361,13 @@ impl Observer for CacheObserver {
     }
 
     fn metric(&self, keyword: &str, _: Time) -> Option<Number> {
-        let (totals, fetches) = (self.totals, self.fetches.len() as u64);
+        let totals = self.totals;
         let reads = self.read_count();
         Some(match keyword {
             // A zero would claim that the hits were fresh.
             "stale-hits" | "cache-staleness" if self.has_only_unchecked_hits() => return None,
             "cache-hit-rate" => Number::fraction(fraction_millionths(totals.served, reads)),
-            "cache-fetches" => Number::count(fetches),
+            "cache-fetches" => Number::count(self.fetches.len() as u64),
             "peak-fetch-rate" => Number::per_second(totals.peak_fetches, PEAK_WINDOW),
             "cache-evictions" => Number::count(totals.evictions),
             "stale-hits" => Number::count(totals.stale_hits),

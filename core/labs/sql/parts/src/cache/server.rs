@@ -73,7 +73,8 @@ impl Server {
     fn get(&mut self, read: u64, query: &Query, cx: &mut PartContext<'_>) -> Message {
         let now = cx.now();
         if let Some(entry) = self.entries.get_mut(query).filter(|entry| entry.expires_at > now) {
-            (entry.used_at, entry.hits) = (now, entry.hits + 1);
+            entry.used_at = now;
+            entry.hits += 1;
             cx.trace(Event::Hit(Rc::clone(&entry.fill)));
             return Message::Hit { read, fill: Rc::clone(&entry.fill) };
         }
@@ -81,11 +82,14 @@ impl Server {
         if self.leases.contains_key(query) {
             return Message::Wait { read };
         }
+        if !self.spec.has_leases {
+            return Message::Miss { read, lease: None };
+        }
         // Random tokens stay unique across restarts.
-        let lease = self.spec.has_leases.then(|| cx.rng().next_u64());
+        let token = cx.rng().next_u64();
         let expires_at = now + cx.config.statement_timeout;
-        self.leases.extend(lease.map(|token| (query.clone(), Lease { token, expires_at })));
-        Message::Miss { read, lease }
+        self.leases.insert(query.clone(), Lease { token, expires_at });
+        Message::Miss { read, lease: Some(token) }
     }
 
     /// Stores a fetched result and ends its lease. Without a `fill`, the fetch has failed, and only

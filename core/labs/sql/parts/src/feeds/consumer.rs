@@ -99,7 +99,8 @@ pub(super) struct Consumer {
 }
 
 fn parse_consumer(name: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<dyn PartSpec>> {
-    let (mut statements, mut at_least_once) = (Vec::new(), false);
+    let mut statements = Vec::new();
+    let mut at_least_once = false;
     let subscription = Subscription::parse(name, reader, OPTIONS, |option, reader| {
         match option {
             "apply" => statements.extend(parse_writes(reader)?),

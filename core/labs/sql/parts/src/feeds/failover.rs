@@ -32,11 +32,6 @@ use shardlab_sql::parse::find_identifier;
 use shardlab_sql::shard::ShardingRule;
 use shardlab_sql::{SqlError, SqlState};
 
-// The tokens of the monitor's three statements.
-const PROBE: u64 = 0;
-const READ_CURSOR: u64 = 1;
-const PROMOTE: u64 = 2;
-
 /// The token of the monitor's only timer.
 const PROBE_TIMER: u64 = 0;
 const FIRST_PROBE_DELAY: Duration = Duration::millis(1);
@@ -47,6 +42,25 @@ const MIN_PROBE_INTERVAL: Duration = Duration::millis(10);
 /// The replies that the cursor must give before a promotion. One is not enough, because after an
 /// outage of the whole cluster, the cursor may merely be the first to answer.
 const MIN_CURSOR_REPLIES: u32 = 3;
+
+/// The monitor's three statements. The discriminant of each is its token.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Request {
+    Probe,
+    ReadCursor,
+    Promote,
+}
+
+impl Request {
+    fn token(self) -> u64 {
+        self as u64
+    }
+
+    fn from_token(token: u64) -> Option<Self> {
+        let all = [Self::Probe, Self::ReadCursor, Self::Promote];
+        all.into_iter().find(|request| request.token() == token)
+    }
+}
 
 /// The table that serves statements. The clients' node decides, and keeps telling the others.
 /// `Standby` is the greater value, so that a delayed message cannot undo a promotion.
@@ -95,6 +109,8 @@ struct Router {
 }
 
 impl Router {
+    /// Passes a call on, with the copy's name in place of the source's after a promotion. Fails it
+    /// if the route is unknown, or if the rewriting cannot reach the source's name.
     fn on_call(&mut self, mut call: Call, cx: &mut PartContext<'_>) -> Option<Call> {
         if !call.in_block {
             self.sessions_on_source.remove(&call.session);
@@ -113,7 +129,8 @@ impl Router {
                 }
             }
             Some(Route::Standby) => {
-                let (mut sql, copy) = (String::from(&*call.sql), identifier(&self.spec.copy));
+                let mut sql = String::from(&*call.sql);
+                let copy = identifier(&self.spec.copy);
                 // Replacing from the end keeps the earlier ranges valid.
                 mentions.into_iter().rev().for_each(|range| sql.replace_range(range, &copy));
                 call.sql = sql.into();
@@ -193,8 +210,8 @@ struct Suspicion {
 #[derive(Clone, Debug)]
 pub(super) struct Monitor {
     router: Router,
-    /// The tokens of the running statements. At most one of each kind runs at a time.
-    outstanding: BTreeSet<u64>,
+    /// The running statements. At most one of each kind runs at a time.
+    outstanding: BTreeSet<Request>,
     /// When the source last answered a probe.
     source_seen_at: Time,
     suspicion: Option<Suspicion>,
@@ -225,18 +242,18 @@ impl Monitor {
         }
     }
 
-    /// Runs the statement with this token, unless it is still running.
-    fn request(&mut self, token: u64, cx: &mut PartContext<'_>) {
-        if self.outstanding.insert(token) {
+    /// Runs a statement, unless it is still running.
+    fn request(&mut self, request: Request, cx: &mut PartContext<'_>) {
+        if self.outstanding.insert(request) {
             let cursor = self.router.spec.subscription.cursor_table(&cx.config.options);
-            let sql = match token {
-                PROBE => self.router.spec.probe.clone(),
+            let sql = match request {
+                Request::Probe => self.router.spec.probe.clone(),
                 // The lock waits for a promotion from before a crash whose outcome is in doubt.
-                READ_CURSOR if self.router.route.is_none() => cursor.read() + " for update",
-                READ_CURSOR => cursor.read(),
-                _ => cursor.promote(),
+                Request::ReadCursor if self.router.route.is_none() => cursor.read() + " for update",
+                Request::ReadCursor => cursor.read(),
+                Request::Promote => cursor.promote(),
             };
-            cx.query(sql, token);
+            cx.query(sql, request.token());
         }
     }
 
@@ -251,7 +268,8 @@ impl Monitor {
             }
             _ => {}
         }
-        (self.source_seen_at, self.suspicion) = (cx.now(), None);
+        self.source_seen_at = cx.now();
+        self.suspicion = None;
     }
 
     /// Handles a read of the cursor, and promotes the standby once the source has been suspected
@@ -282,7 +300,7 @@ impl Monitor {
             && now.since(suspicion.since) >= self.router.spec.promote_after
         {
             self.is_promoting = true;
-            self.request(PROMOTE, cx);
+            self.request(Request::Promote, cx);
         }
     }
 
@@ -303,14 +321,16 @@ impl Monitor {
         } else {
             return;
         };
-        if !core::mem::replace(&mut self.has_warned, true) {
+        if !self.has_warned {
+            self.has_warned = true;
             cx.report_error(format!("standby `{}` {problem}", subscription.name));
         }
     }
 
     /// Sends all further statements to the standby, whose promotion has committed.
     fn redirect(&mut self, cx: &mut PartContext<'_>) {
-        (self.router.route, self.is_promoting) = (Some(Route::Standby), true);
+        self.router.route = Some(Route::Standby);
+        self.is_promoting = true;
         let Standby { subscription, copy, .. } = &*self.router.spec;
         cx.trace(Redirected { from: subscription.source[..].into(), to: copy[..].into() });
         self.announce(cx);
@@ -338,9 +358,10 @@ impl Part for Monitor {
     }
 
     fn on_result(&mut self, token: u64, result: PartResult, cx: &mut PartContext<'_>) {
-        self.outstanding.remove(&token);
-        match token {
-            PROMOTE if result.is_ok() => {
+        let Some(request) = Request::from_token(token) else { return };
+        self.outstanding.remove(&request);
+        match request {
+            Request::Promote if result.is_ok() => {
                 self.redirect(cx);
                 let outage = cx.now().since(self.source_seen_at);
                 cx.trace(FeedEvent::Promoted { outage });
@@ -348,9 +369,9 @@ impl Part for Monitor {
             // The decision is final, so late probes no longer matter. The timer repeats a failed
             // promotion.
             _ if self.is_promoting => {}
-            PROBE => self.on_probe(&result, cx),
-            READ_CURSOR => self.on_cursor(result, cx),
-            _ => {}
+            Request::Probe => self.on_probe(&result, cx),
+            Request::ReadCursor => self.on_cursor(result, cx),
+            Request::Promote => {}
         }
     }
 
@@ -359,11 +380,11 @@ impl Part for Monitor {
         cx.set_timer(PROBE_TIMER, interval.max(MIN_PROBE_INTERVAL).min(cx.config.tick));
         self.announce(cx);
         if !self.is_promoting {
-            self.request(PROBE, cx);
-            self.request(READ_CURSOR, cx);
+            self.request(Request::Probe, cx);
+            self.request(Request::ReadCursor, cx);
         } else if self.router.route == Some(Route::Source) {
             // The promotion has been decided, but is not known to have committed.
-            self.request(PROMOTE, cx);
+            self.request(Request::Promote, cx);
         }
     }
 }

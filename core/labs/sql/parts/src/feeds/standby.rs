@@ -98,7 +98,9 @@ pub(super) struct Standby {
 }
 
 fn parse_standby(name: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<dyn PartSpec>> {
-    let (mut copy, mut probe, mut promote_after) = (None, None, DEFAULT_PROMOTE_AFTER);
+    let mut copy = None;
+    let mut probe = None;
+    let mut promote_after = DEFAULT_PROMOTE_AFTER;
     let subscription = Subscription::parse(name, reader, OPTIONS, |option, reader| {
         match option {
             "into" => copy = Some(reader.word("a table")?.to_lowercase()),

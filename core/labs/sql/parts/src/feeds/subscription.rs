@@ -59,8 +59,10 @@ impl Subscription {
     ) -> ParseResult<Self> {
         let keywords: Vec<&str> = options.iter().map(|option| option.keyword).collect();
         let mut source = None;
-        let (mut poll, mut batch) = (DEFAULT_POLL, DEFAULT_BATCH);
-        let (mut worker, mut cursor_shard) = (None, None);
+        let mut poll = DEFAULT_POLL;
+        let mut batch = DEFAULT_BATCH;
+        let mut worker = None;
+        let mut cursor_shard = None;
         while reader.accept(",") {
             match reader.one_of(&keywords)? {
                 "from" => source = Some(reader.word("a table")?.to_lowercase()),
@@ -84,7 +86,8 @@ impl Subscription {
     }
 
     pub(super) fn misconfiguration(&self, cluster: &ClusterOptions) -> Option<String> {
-        let (name, worker) = (&self.name, self.worker.unwrap_or(1));
+        let name = &self.name;
+        let worker = self.worker.unwrap_or(1);
         if worker > cluster.workers {
             let workers = pluralize(worker, "worker");
             return Some(format!("`{name}` runs on a worker; give the cluster `{workers}`"));

@@ -19,9 +19,9 @@ mod observer;
 
 use super::shape::{Operation, identifier, literal};
 use super::{Call, Observer, Part, PartContext, PartKind, PartResult, PartSpec, Sql};
-use crate::ClusterOptions;
 use crate::bugs::PartBug;
 use crate::kind::{BackgroundWork, option_help};
+use crate::{ClusterOptions, unhandled_option};
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -95,7 +95,10 @@ fn parse(table: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<dyn Part
         match reader.one_of(&["user-column", "home-column", "rehome-after"])? {
             "user-column" => spec.user_column = reader.word("a column")?.into(),
             "home-column" => spec.home_column = reader.word("a column")?.into(),
-            _ => spec.rehome_after = Some(reader.count("a number of requests", 1, 1_000_000)?),
+            "rehome-after" => {
+                spec.rehome_after = Some(reader.count("a number of requests", 1, 1_000_000)?);
+            }
+            other => return unhandled_option(other, reader),
         }
     }
     Ok(Rc::new(spec))
@@ -142,19 +145,21 @@ impl FollowSpec {
 
 impl PartSpec for FollowSpec {
     fn misconfiguration(&self, cluster: &ClusterOptions) -> Option<String> {
-        cluster
-            .max_staleness
-            .map(|_| "`follow-user` needs current reads; remove `follower-reads`".into())
+        let has_follower_reads = cluster.max_staleness.is_some();
+        has_follower_reads
+            .then(|| "`follow-user` needs current reads; remove `follower-reads`".into())
     }
 
     fn start(self: Rc<Self>, cx: &mut PartContext<'_>) -> Option<Box<dyn Part>> {
-        let directory = Directory {
+        if !cx.is_client() {
+            return None;
+        }
+        Some(Box::new(Directory {
             spec: self,
             users: BTreeMap::new(),
             running: BTreeMap::new(),
             last_token: 0,
-        };
-        cx.is_client().then(|| Box::new(directory) as _)
+        }))
     }
 
     fn observer(self: Rc<Self>) -> Box<dyn Observer> {
@@ -311,7 +316,9 @@ impl Part for Directory {
             }
             Purpose::Home => {
                 let home = result.ok().and_then(|reply| reply.rows.first()?.first().cloned());
-                if let Some((user, home)) = self.users.get_mut(&id).zip(home) {
+                if let Some(home) = home
+                    && let Some(user) = self.users.get_mut(&id)
+                {
                     user.home = home;
                 }
             }

@@ -82,6 +82,13 @@ impl Payload for NotFound {
     }
 }
 
+/// A routed statement that has yet to find its row.
+#[derive(Clone, Copy, Debug)]
+struct Search {
+    /// Whether its user was known to have at most one row, so that a result can be judged.
+    is_checkable: bool,
+}
+
 /// Follows which user each committed row belongs to, and judges empty results by that.
 #[derive(Clone, Debug)]
 pub(super) struct HomeObserver {
@@ -100,8 +107,8 @@ pub(super) struct HomeObserver {
     started_at: LayeredMap<Time>,
     requests: u64,
     requests_abroad: u64,
-    /// The sessions whose routed statement has yet to find its row, and whether it is checked.
-    searching: BTreeMap<String, bool>,
+    /// The sessions whose routed statement has yet to find its row.
+    searching: BTreeMap<String, Search>,
     /// The number of checked statements that found their row.
     found: u64,
     /// Whether a checked statement found its row after it had missed it at the cached home.
@@ -183,7 +190,7 @@ impl HomeObserver {
         self.started_at.insert(*request, meta.at);
         let is_checkable = self.existing_since(user).is_some_and(|rows| rows.len() <= 1);
         if let Some(session) = session {
-            self.searching.insert(session.clone(), is_checkable);
+            self.searching.insert(session.clone(), Search { is_checkable });
         }
         self.unchecked += u64::from(!is_checkable);
         self.requests += 1;
@@ -204,8 +211,8 @@ impl HomeObserver {
             if has_searched_everywhere {
                 self.searching.remove(session);
             }
-        } else if let Some(is_checked) = self.searching.remove(session)
-            && is_checked
+        } else if let Some(search) = self.searching.remove(session)
+            && search.is_checkable
         {
             self.found += 1;
             self.has_found_elsewhere |= has_searched_everywhere;
@@ -249,6 +256,8 @@ impl Observer for HomeObserver {
         }
     }
 
+    /// Watches the answers to the workload's statements that name the table. The set-up and the
+    /// audits are not requests of users, and an INSERT looks for no row.
     fn on_sent(&mut self, message: &SentMessage<'_>, _: Transmission) {
         if let SentMessage::Result { client, text, reply: Some(reply), .. } = *message
             && ClientId::is_workload(client)
@@ -277,7 +286,8 @@ impl Observer for HomeObserver {
                 users.insert(*row_id, user.clone());
             }
         }
-        (self.users, self.exists_since) = (Rc::new(users), Rc::new(exists_since));
+        self.users = Rc::new(users);
+        self.exists_since = Rc::new(exists_since);
     }
 
     fn metric(&self, keyword: &str, _: Time) -> Option<Number> {

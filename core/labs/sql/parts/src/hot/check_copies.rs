@@ -4,6 +4,9 @@
 //! original on another. But the shard of the original also holds a copy, and one commit there must
 //! change both or neither. The checker compares those two after each commit on that shard.
 //!
+//! For example, if a commit on s1 raises the likes of post 1 to 6 and leaves its copy at 5, the
+//! invariant is violated at once, even if a later write makes the two equal again.
+//!
 //! ALTER TABLE changes rows without a commit, so all copies are compared again after each schema
 //! change, and once more at the end.
 //!
@@ -84,8 +87,11 @@ fn is_sharded_by_key(checked: &CheckedTables) -> bool {
 
 /// The key of the row that `change` concerns, or `None` if it is a change to another table.
 fn changed_key<'c>(table: &FollowedTable, column: &str, change: &'c Change) -> Option<&'c Value> {
-    let row = change.before.as_ref().or(change.after.row());
-    table.field(row.filter(|_| table.is_target_of(change))?, column)
+    if !table.is_target_of(change) {
+        return None;
+    }
+    let row = change.before.as_ref().or(change.after.row())?;
+    table.field(row, column)
 }
 
 impl CopyChecker {
@@ -155,8 +161,10 @@ impl CopyChecker {
             None => self.originals.remove(key),
         };
         // A copy from a later commit says nothing about this one.
-        let is_comparable = version.committed_at <= change.timestamp;
-        let Some(copy) = version.row.as_ref().filter(|_| is_comparable) else { return };
+        if version.committed_at > change.timestamp {
+            return;
+        }
+        let Some(copy) = &version.row else { return };
         // The part locks a row for copying by rewriting it, which is no test of a dual write.
         if version.is_new && version.committed_at == change.timestamp {
             self.has_compared_new_copy = true;

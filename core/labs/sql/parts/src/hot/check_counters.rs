@@ -101,7 +101,8 @@ impl Counter {
 
     /// Finds a read that does not fit `last`, the count after all committed changes.
     fn wrong_read(&self, key: &Value, last: i128) -> Option<Verdict> {
-        let (Totals { added, subtracted }, key) = (self.committed, literal(key));
+        let Totals { added, subtracted } = self.committed;
+        let key = literal(key);
         let initial = last - added + subtracted;
         let read_too_low = self.at_most.filter(|bound| bound.value < initial);
         let read_too_high = self.at_least.filter(|bound| bound.value > initial);
@@ -174,9 +175,11 @@ impl CounterChecker {
         self.pending.remove(&id);
         if has_room && is_same_column {
             let counter = Rc::make_mut(&mut self.counters).entry(request.key.clone()).or_default();
-            if let Some((session, amount)) = request.session.clone().zip(request.increment) {
+            if let Some(session) = &request.session
+                && let Some(amount) = request.increment
+            {
                 let increment = Increment { seq: meta.seq, key: request.key.clone(), amount };
-                self.repeats.running.insert(session, increment);
+                self.repeats.running.insert(session.clone(), increment);
             }
             self.pending
                 .insert(id, Pending { request: request.clone(), start: counter.committed, is_hot });
@@ -316,9 +319,14 @@ impl CounterChecker {
     /// shards have applied all commits, an increment that seems lost may only be on its way.
     fn find_violation(&self, counts: &Counts, is_settled: bool) -> Option<Verdict> {
         self.counters.iter().find_map(|(key, counter)| {
-            let last = counts.get(key).filter(|_| !counter.was_null)?;
-            let lost = counter.lost_increments(key).filter(|_| is_settled);
-            lost.or_else(|| counter.wrong_read(key, last))
+            if counter.was_null {
+                return None;
+            }
+            let last = counts.get(key)?;
+            if is_settled && let Some(violation) = counter.lost_increments(key) {
+                return Some(violation);
+            }
+            counter.wrong_read(key, last)
         })
     }
 
@@ -333,7 +341,8 @@ impl CounterChecker {
         let counts = self.counts(checked, tables);
         let (mut increments, mut reads) = (0, 0);
         let (mut salted_increments, mut salted_reads) = (0, 0);
-        let (mut seems_lost, mut unchecked) = (false, self.unchecked);
+        let mut seems_lost = false;
+        let mut unchecked = self.unchecked;
         for (key, counter) in self.counters.iter() {
             if counter.was_null || counts.get(key).is_none() {
                 unchecked += counter.increments + counter.reads;

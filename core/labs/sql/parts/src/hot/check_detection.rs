@@ -3,6 +3,9 @@
 //! The detector's sketch may undercount a key by a sixteenth of its shard's requests. A report is
 //! wrong if it names a key that is not hot, or omits one that would be hot even with that error.
 //!
+//! For example, on a shard with 320 requests, a key with 50 is guaranteed a count of only 30. The
+//! detector must report it if 30 requests are hot, and must not report it if 50 are not.
+//!
 //! A window can also differ from the exact counts without being wrong: the error may hide a hot
 //! key, the estimated number of keys may tip the balance, or resharding may divide a key's requests
 //! between two sketches. Such a window is no violation, but it has not matched either.

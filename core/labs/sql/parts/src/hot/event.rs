@@ -32,7 +32,10 @@ impl CounterRequest {
     /// `None` unless the statement is a point read or a point increment of `counter`.
     pub(super) fn of(access: &Access<'_>, counter: &str, call: &Call) -> Option<Self> {
         let increment = access.increment().filter(|increment| increment.column == counter);
-        let key = access.key.clone().filter(|_| increment.is_some() || access.is_point_read())?;
+        if increment.is_none() && !access.is_point_read() {
+            return None;
+        }
+        let key = access.key.clone()?;
         let increment = increment.map(|increment| increment.amount);
         Some(Self { key, column: counter.into(), increment, session: call.workload_session() })
     }
@@ -75,10 +78,10 @@ pub(super) enum HotEvent {
     /// The key now uses its sub-keys or copies.
     Switched(Value),
     /// A request about a counter has begun. Its ID returns in `Answered`.
-    Requested(u64, CounterRequest),
+    Requested { id: u64, request: CounterRequest },
     /// A request has ended with the value read or the number of rows updated, or `None` after an
     /// error.
-    Answered(u64, Option<i64>),
+    Answered { id: u64, answer: Option<i64> },
     /// A statement has used the counter in a way that the checker cannot follow.
     Unchecked {
         /// The statement raced a schema change, and so used the counter without its sub-keys.
@@ -100,8 +103,8 @@ impl Payload for HotEvent {
             Self::Detected(_) => "hot-key-detected",
             Self::Switching(_) => "hot-key-switching",
             Self::Switched(_) => "hot-key-switched",
-            Self::Requested(..) => "counter-request",
-            Self::Answered(..) => "counter-result",
+            Self::Requested { .. } => "counter-request",
+            Self::Answered { .. } => "counter-result",
             Self::Redirected => "hot-key-redirect",
             Self::Merged => "merged-read",
         }
@@ -120,12 +123,14 @@ impl Payload for HotEvent {
             Self::Detected(hot) => format!("detects hot {}", hot.describe()),
             Self::Switching(key) => format!("prepares to spread key {}", literal(key)),
             Self::Switched(key) => format!("now spreads key {} over the shards", literal(key)),
-            Self::Requested(_, request) => {
+            Self::Requested { request, .. } => {
                 let verb = if request.increment.is_some() { "increments" } else { "reads" };
                 format!("{verb} {} of key {}", request.column, literal(&request.key))
             }
-            Self::Answered(_, Some(value)) => format!("ends a counter request with result {value}"),
-            Self::Answered(_, None) => "ends a counter request without a result".into(),
+            Self::Answered { answer: Some(value), .. } => {
+                format!("ends a counter request with result {value}")
+            }
+            Self::Answered { answer: None, .. } => "ends a counter request without a result".into(),
             Self::Redirected => "has served a hot key from the side table".into(),
             Self::Merged => "has added up sub-keys for a read".into(),
         }

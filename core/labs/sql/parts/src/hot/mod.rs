@@ -5,15 +5,15 @@
 //! `salt` spreads a key's increments over several rows, its *sub-keys*, which reads add up. `copy`
 //! spreads its reads by keeping a copy of the row on every shard.
 //!
-//! Both cures keep their data in a *side table*, such as `posts_salts` or `posts_copies`, next to
-//! the *base table* `posts`. A key's rows there are its *side rows*. To *switch* a key is to start
-//! using the side table for it under traffic.
+//! `salt` and `copy` keep their data in a *side table*, such as `posts_salts` or `posts_copies`,
+//! next to the *base table* `posts`. A key's rows there are its *side rows*. To *switch* a key is
+//! to start using the side table for it under traffic.
 //!
 //! - `router` intercepts the statements on a node, and `statement` classifies them. `request`
 //!   answers those on the base table, and `unrecognized` those that the node's catalog does not
 //!   connect with it.
 //! - `detector` finds the hot keys, and `switch` moves them to the side table.
-//! - `salt` and `copy` generate the SQL of the two cures, and a `job` runs it.
+//! - `salt` and `copy` generate the SQL of those two parts, and a `job` runs it.
 //! - `observer` passes each `event` and commit to the checkers in the `check_` modules.
 //! - `keywords` describes the three commands.
 
@@ -38,7 +38,7 @@ pub(super) use keywords::{COPY, DETECT, SALT};
 pub use statement::shard_key;
 
 use super::{Deployment, Observer, Part, PartContext, PartKind, PartSpec};
-use crate::ClusterOptions;
+use crate::{ClusterOptions, unhandled_option};
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::rc::Rc;
@@ -155,8 +155,8 @@ impl HotSpec {
                 "counter" => spec.counter = Some(reader.text("a column")?.into()),
                 "threshold" => spec.threshold = parse_threshold(reader)?,
                 "window" => spec.window = reader.duration("a detection window")?,
-                // The only other option is `key`.
-                _ => spec.keys.push(parse_key(reader)?),
+                "key" => spec.keys.push(parse_key(reader)?),
+                other => return unhandled_option(other, reader),
             }
             if !(Duration::millis(10)..=Duration::seconds(60)).contains(&spec.window) {
                 return reader.expected("a window from 10ms to 60s");
@@ -198,8 +198,10 @@ impl PartSpec for HotSpec {
 
     fn start(self: Rc<Self>, cx: &mut PartContext<'_>) -> Option<Box<dyn Part>> {
         // Only `clients` detects keys, but every node must allow for sub-keys and copies.
-        let has_role = cx.is_client() || self.mode != Mode::Detect;
-        has_role.then(|| Box::new(router::Router::start(self, cx)) as _)
+        if self.mode == Mode::Detect && !cx.is_client() {
+            return None;
+        }
+        Some(Box::new(router::Router::start(self, cx)))
     }
 
     fn observer(self: Rc<Self>) -> Box<dyn Observer> {

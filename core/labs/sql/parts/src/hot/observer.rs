@@ -172,7 +172,9 @@ impl HotObserver {
                 stats.has_closed_window |= self.detector.is_some();
                 stats.hottest = hot.first().cloned();
             }
-            HotEvent::Detected(hot) => _ = stats.detected.insert(hot.key.clone()),
+            HotEvent::Detected(hot) => {
+                stats.detected.insert(hot.key.clone());
+            }
             HotEvent::Switching(key) => {
                 // A switch that begins again after a crash keeps its original start.
                 if !matches!(stats.switches.get(key), Some(Switch::Running { .. })) {
@@ -184,11 +186,11 @@ impl HotObserver {
                 let duration = switch.and_then(|switch| switch.age(meta.at));
                 stats.longest_switch = stats.longest_switch.max(duration);
             }
-            HotEvent::Requested(id, request) => {
+            HotEvent::Requested { id, request } => {
                 let is_hot = stats.switches.contains_key(&request.key);
                 self.counters.on_request(meta, *id, request, &self.checked.base, is_hot);
             }
-            HotEvent::Answered(id, answer) => {
+            HotEvent::Answered { id, answer } => {
                 self.counters.on_answer(meta, *id, *answer, has_used_sub_key);
             }
             HotEvent::Redirected => stats.redirected += 1,

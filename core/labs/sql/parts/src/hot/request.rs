@@ -25,8 +25,7 @@ use alloc::vec;
 use shardlab_base::Time;
 use shardlab_sql::{SqlError, SqlState, Value};
 
-/// A write with an unknown outcome is assumed to have ended after this share of the statement
-/// timeout.
+/// A write with an unknown outcome is assumed to have ended after twice the statement timeout.
 const IN_DOUBT_PERCENT: u32 = 200;
 
 /// An intercepted statement whose caller is waiting for the result.
@@ -87,10 +86,12 @@ impl Router {
         let may_touch_hot_key =
             if access.key.is_some() { phase.is_some() } else { !self.keys.is_empty() };
         let may_be_hot = !cx.is_client() || may_touch_hot_key;
-        let Some(tables) = self.tables.as_ref().filter(|_| may_be_hot) else {
+        if !may_be_hot {
             return Route::Direct;
-        };
-        let (is_active, ways) = (phase == Some(&Phase::Active), self.spec.ways);
+        }
+        let Some(tables) = &self.tables else { return Route::Direct };
+        let is_active = phase == Some(&Phase::Active);
+        let ways = self.spec.ways;
         match self.spec.mode {
             Mode::Salt if !access.is_write() && cx.config.has_bug(PartBug::MergeSkipsSubKey) => {
                 salt::route(tables, access, ways - 1, /* salt */ None)
@@ -145,7 +146,8 @@ impl Router {
 
         // A dual write must be atomic, which inside a transaction block it already is.
         let needs_transaction = steps.len() > 1 && !call.in_block;
-        let (key, uses_counter) = (access.key.clone(), counter.is_some());
+        let key = access.key.clone();
+        let uses_counter = counter.is_some();
         let owner =
             Owner::Request(Request { call, key, path, uses_counter, traced: traced.clone() });
         let mut job =
@@ -154,7 +156,7 @@ impl Router {
         job.stops_without_rows = access.reports_all_effects();
         let id = self.start_job(job, cx);
         if let Some(request) = traced {
-            cx.trace(HotEvent::Requested(id, request));
+            cx.trace(HotEvent::Requested { id, request });
         }
     }
 
@@ -202,7 +204,7 @@ impl Router {
         let answer =
             request.traced.as_ref().zip(reply).and_then(|(traced, reply)| traced.answer(reply));
         if request.traced.is_some() {
-            cx.trace(HotEvent::Answered(id, answer));
+            cx.trace(HotEvent::Answered { id, answer });
         }
         if request.uses_counter && reply.is_some() && answer.is_none() {
             cx.trace(HotEvent::Unchecked { missed_sub_keys: false });

@@ -118,15 +118,13 @@ impl Router {
 
     /// Feeds the detector with the requests that the part can relieve.
     pub(super) fn count(&mut self, access: &Access<'_>, table: &Table, cx: &mut PartContext<'_>) {
-        let is_relevant = match self.spec.mode {
-            Mode::Detect => true,
-            // Unless the scenario has named the counter, the first increment chooses it.
-            Mode::Salt => access.increment().is_some_and(|increment| {
-                let counter = self.counter.get_or_insert_with(|| increment.column.clone());
-                *counter == increment.column
-            }),
-            Mode::Copy => access.is_point_read(),
-        };
+        // Unless the scenario has named the counter, the first increment chooses it. That must
+        // happen even if the scenario has named the keys, and nothing is counted.
+        if self.spec.mode == Mode::Salt
+            && let Some(increment) = access.increment()
+        {
+            self.counter.get_or_insert_with(|| increment.column.clone());
+        }
         if !self.spec.detects_keys() {
             return;
         }
@@ -136,16 +134,28 @@ impl Router {
         }
         // The detector needs the one shard that the request reaches, which follows from the key
         // only if the part supports the table's sharding.
-        let is_supported = || self.spec.mode.obstacle(table, /* counter */ None).is_none();
-        let key = access.key.as_ref().filter(|_| is_supported());
-        let (Some(key), Some(catalog)) = (key, &self.catalog) else {
+        let (Some(key), Some(catalog)) = (&access.key, &self.catalog) else {
             return cx.trace(HotEvent::Uncounted);
         };
-        if is_relevant {
+        if self.spec.mode.obstacle(table, /* counter */ None).is_some() {
+            return cx.trace(HotEvent::Uncounted);
+        }
+        if self.can_relieve(access) {
             let shards = catalog.layout.shard_count();
             let shard = table.sharding.rule.shard(core::slice::from_ref(key), shards);
             self.detector.add(shard, key);
             cx.trace(HotEvent::Counted { shard, key: key.clone() });
+        }
+    }
+
+    /// Whether the part could take this request off its shard. `detect` counts every request.
+    fn can_relieve(&self, access: &Access<'_>) -> bool {
+        match self.spec.mode {
+            Mode::Detect => true,
+            Mode::Salt => access
+                .increment()
+                .is_some_and(|increment| self.counter.as_ref() == Some(&increment.column)),
+            Mode::Copy => access.is_point_read(),
         }
     }
 
@@ -182,7 +192,7 @@ impl Router {
                 cx.trace(HotEvent::Switched(key.clone()));
                 self.keys.insert(key, Phase::Active);
             }
-            // Class 42 holds the errors that a retry cannot fix.
+            // A retry cannot fix an error of class 42, such as an unknown column.
             (_, Err(error)) if error.state.code().starts_with("42") => {
                 self.report(&error.message, cx);
             }
@@ -217,8 +227,12 @@ impl Part for Router {
         if self.catalog.as_ref().is_none_or(|known| known.version < catalog.version) {
             self.base.follow_table(catalog);
             self.side.follow_table(catalog);
-            (self.tables, self.catalog) = (self.find_tables(), Some(Rc::clone(catalog)));
-            if let Some(tables) = self.tables.as_ref().filter(|_| self.spec.mode == Mode::Salt) {
+            self.tables = self.find_tables();
+            self.catalog = Some(Rc::clone(catalog));
+            // Once the side table exists, its definition decides which column is salted.
+            if self.spec.mode == Mode::Salt
+                && let Some(tables) = &self.tables
+            {
                 self.counter = Some(salt::counter(tables).into());
             }
         }
@@ -239,8 +253,9 @@ impl Part for Router {
             self.held.push(call);
             return None;
         }
-        let (sql, catalog) = (call.sql.clone(), self.catalog.clone());
-        let Some((table, catalog)) = self.table().zip(catalog) else { return Some(call) };
+        let Some(catalog) = self.catalog.clone() else { return Some(call) };
+        let Some(table) = self.table() else { return Some(call) };
+        let sql = call.sql.clone();
         let Some(access) = Access::of(&sql, &table, &catalog) else {
             if self.spec.mode != Mode::Detect {
                 return self.on_unrecognized(call, &catalog, cx);
@@ -277,7 +292,9 @@ impl Part for Router {
             {
                 cx.send(from, Handshake::Ready);
             }
-            Some(Handshake::Ready) => _ = self.unready.remove(&from),
+            Some(Handshake::Ready) => {
+                self.unready.remove(&from);
+            }
             _ => {}
         }
     }

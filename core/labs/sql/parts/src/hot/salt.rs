@@ -78,7 +78,8 @@ pub(super) fn route(
 ) -> Route {
     let SqlNames { base, side, key_name } = tables.names();
     let counter = counter(tables);
-    let (filter, column) = (tables.filter(access.key.as_ref()), identifier(counter));
+    let filter = tables.filter(access.key.as_ref());
+    let column = identifier(counter);
     let usage = &access.usage;
     let refusal = || {
         Route::Refuse(format!(
@@ -138,7 +139,8 @@ pub(super) fn route(
 /// reads one snapshot, so the sums are consistent.
 fn merged_table(tables: &TablePair, key: Option<&Value>, ways: u64) -> String {
     let SqlNames { base, side, key_name } = tables.names();
-    let (filter, counter) = (tables.filter(key), counter(tables));
+    let filter = tables.filter(key);
+    let counter = counter(tables);
     // Listing the salts lets the planner skip the shards that hold none.
     let salts = Vec::from_iter((0..ways).map(|salt| salt.to_string())).join(", ");
     let sub_keys = match key {

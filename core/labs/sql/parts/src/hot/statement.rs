@@ -84,7 +84,10 @@ impl<'a> Access<'a> {
         // An upsert may meet a row that has another key, through any other unique index.
         let is_upsert = usage.inserts && (usage.updates || usage.deletes);
         let is_confined = usage.mentions == 1 && !is_upsert;
-        let key = shape.filter(|_| is_confined).and_then(|shape| shard_key(shape, table));
+        let key = match shape {
+            Some(shape) if is_confined => shard_key(shape, table),
+            _ => None,
+        };
         (usage.mentions > 0).then_some(Self { sql, usage, key, statement, shape })
     }
 
@@ -109,7 +112,7 @@ impl<'a> Access<'a> {
     /// The operation, if its WHERE is the key alone.
     pub(super) fn point_operation(&self) -> Option<&Operation> {
         let shape = self.shape.filter(|shape| shape.is_point && shape.equalities.len() == 1)?;
-        self.key.as_ref().map(|_| &shape.operation)
+        self.key.is_some().then_some(&shape.operation)
     }
 
     /// The column and amount of a point increment of one column.

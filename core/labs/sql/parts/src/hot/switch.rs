@@ -59,7 +59,10 @@ impl Router {
 
     /// Pairs the base table with the side table, if both exist and their keys still match.
     pub(super) fn find_tables(&self) -> Option<TablePair> {
-        let side = self.side.table.as_ref().filter(|_| self.key_mismatch().is_none())?;
+        if self.key_mismatch().is_some() {
+            return None;
+        }
+        let side = self.side.table.as_ref()?;
         // A new shard key must not change how the existing side rows are matched.
         let mut base = self.base.table.clone()?;
         let key = base.column_position(&self.side_key()?.name)?;
@@ -103,7 +106,10 @@ impl Router {
 
     /// Takes the next step towards switching the hot keys.
     pub(super) fn advance(&mut self, cx: &mut PartContext<'_>) {
-        let Some(base) = self.base.table.clone().filter(|_| cx.is_client()) else { return };
+        if !cx.is_client() {
+            return;
+        }
+        let Some(base) = self.base.table.clone() else { return };
         let obstacle = self.spec.mode.obstacle(&base, self.counter.as_deref());
         let obstacle = obstacle.or_else(|| self.key_mismatch());
         if let Some(obstacle) = obstacle.or_else(|| self.inferred_counter_conflict(cx)) {
@@ -134,7 +140,8 @@ impl Router {
 
     /// Raises an alert for the first problem that keeps the part from working.
     pub(super) fn report(&mut self, problem: &str, cx: &mut PartContext<'_>) {
-        if !core::mem::replace(&mut self.has_reported, true) {
+        if !self.has_reported {
+            self.has_reported = true;
             let keyword = self.spec.mode.kind().command.keyword;
             cx.report_error(format!("`{keyword} {}` cannot work: {problem}", self.spec.table));
         }

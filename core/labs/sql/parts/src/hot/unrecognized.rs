@@ -73,7 +73,8 @@ impl Router {
         let sql = call.sql.clone();
         if result.is_err() {
             cx.respond(&call, result);
-        } else if let Some((table, catalog)) = self.table().zip(self.catalog.clone())
+        } else if let Some(table) = self.table()
+            && let Some(catalog) = self.catalog.clone()
             && let Some(access) = Access::of(&sql, &table, &catalog)
         {
             self.count(&access, &table, cx);
@@ -91,7 +92,8 @@ impl Router {
         cx: &mut PartContext<'_>,
     ) {
         let sql = call.sql.clone();
-        if let Some((tables, catalog)) = self.tables.clone().zip(self.catalog.clone())
+        if let Some(tables) = self.tables.clone()
+            && let Some(catalog) = self.catalog.clone()
             && let Some(access) = Access::of(&sql, &tables.base, &catalog)
         {
             let uses_counter = self.counter_used_by(&access).is_some();
