@@ -270,8 +270,12 @@ impl Observer for Checker {
             }
             Observation::Applied(applied) => self.learn_uncommitted(applied),
             Observation::OtherPart(event) => {
-                self.is_replaced |=
-                    event.get::<Redirected>().is_some_and(|event| event.from == self.rule.table);
+                if let Some(Redirected { from, .. }) = event.get::<Redirected>() {
+                    // The standby's command uses the table's name at that time, which a rename may
+                    // have made different from the name in the rule.
+                    self.is_replaced |=
+                        *from == self.rule.table || **from == *self.schema.followed.name();
+                }
             }
             _ => {}
         }
