@@ -17,7 +17,7 @@
 
 use super::Rule;
 use super::contents::{catalog_in, visit_message};
-use super::operands::text_operands;
+use super::derivations::Derivations;
 use super::schema::{Schema, Source};
 use super::sightings::{Medium, Sighting, Sightings};
 use super::texts::visit_value;
@@ -36,7 +36,6 @@ use shardlab_base::{NodeId, NodeTable, Role, Time};
 use shardlab_runtime::lab::EventMeta;
 use shardlab_runtime::lab::hooks::Transmission;
 use shardlab_sql::catalog::Catalog;
-use shardlab_sql::parse::scanner::{Token, scan};
 use shardlab_sql::shard::{ShardRequest, ShardResponse};
 use shardlab_sql::txn::Timestamp;
 use shardlab_sql::value::Row;
@@ -49,26 +48,6 @@ fn unpadded_text(value: &Value) -> Option<Rc<str>> {
         Value::Padded(text) => Some(text.trim_end_matches(' ').into()),
         _ => None,
     }
-}
-
-/// The number of views, expression indexes and generated columns. Those that precede the rule were
-/// defined by statements that the checker has not seen.
-fn count_computed_definitions(catalog: &Catalog) -> u64 {
-    let mut count = catalog.views.len();
-    for table in catalog.tables.values() {
-        count += table.indexes.iter().filter(|index| !index.key_exprs.is_empty()).count();
-        count += table.columns.iter().filter(|column| column.generated.is_some()).count();
-    }
-    count as u64
-}
-
-/// The tables and views that a statement names other than as the target of an INSERT.
-fn read_relations(tokens: &[Token<'_>], catalog: &Catalog) -> Vec<String> {
-    let sources = tokens.windows(2).filter(|pair| !pair[0].is("into"));
-    let names = sources.filter_map(|pair| pair[1].name());
-    names
-        .filter(|name| catalog.tables.contains_key(name) || catalog.views.contains_key(name))
-        .collect()
 }
 
 /// The observer of a `residency` rule, which checks `resident-data`.
@@ -84,15 +63,9 @@ pub(super) struct Checker {
     is_replaced: bool,
     /// The personal values of rows that name no region.
     homeless: Rc<BTreeSet<Rc<str>>>,
-    /// Whether a statement has computed new text from a personal column, as `upper(email)` does.
-    has_derived_values: bool,
-    /// Whether a statement may have done so through an alias or a whole row, as `p::text` does.
-    may_have_derived_values: bool,
-    /// `None` until the checker has seen a catalog.
-    catalog: Option<Rc<Catalog>>,
-    /// The statements that could not be scanned completely, or that may have computed new text from
-    /// a personal value under another name.
-    unchecked_statements: u64,
+    derivations: Derivations,
+    /// The statements with text that could not be decoded, and so was not searched.
+    unreadable_statements: u64,
     sightings: Sightings,
     /// How far the nodes' Raft logs have been searched.
     scanned: LogPositions,
@@ -109,12 +82,7 @@ impl Checker {
 
     /// Finds the rule's columns after a schema change, and notes anything that leaves it untested.
     fn follow_schema(&mut self, tables: Tables<'_>) {
-        let catalog = tables.catalog();
-        if self.catalog.is_none() {
-            self.unchecked_statements += count_computed_definitions(catalog);
-        }
-        self.catalog = Some(Rc::new(Catalog::clone(catalog)));
-
+        self.derivations.on_catalog(tables.catalog());
         let knows_values = self.sightings.personal_count() > 0;
         self.schema.follow(&self.rule, tables, knows_values);
     }
@@ -147,43 +115,6 @@ impl Checker {
                 self.learn(Some(modification.table.name.as_str()), row);
             }
         }
-    }
-
-    /// Notes a statement that computes new text, in which a personal value could travel unseen. An
-    /// operand with another name may be an alias or a copy of a personal column.
-    fn note_derived_values(&mut self, sql: &str) {
-        let tokens: Vec<Token<'_>> = scan(sql).collect();
-        let operands = text_operands(&tokens);
-        if operands.iter().any(|name| self.is_personal_column(name)) {
-            self.has_derived_values = true;
-        } else if !operands.is_empty()
-            && let Some(catalog) = &self.catalog
-        {
-            let relations = read_relations(&tokens, catalog);
-            self.may_have_derived_values |=
-                operands.iter().any(|name| self.may_be_personal_alias(name, &relations, catalog));
-            self.unchecked_statements += u64::from(!relations.is_empty());
-        }
-    }
-
-    /// Whether a personal column has this name, in the rule or after a rename.
-    fn is_personal_column(&self, name: &str) -> bool {
-        let has_name = |source: &Source| {
-            let position = source.table.column_position(name);
-            position.is_some_and(|position| source.personal.contains(&position))
-        };
-        self.rule.personal_columns.iter().any(|column| column == name)
-            || self.schema.source.as_ref().is_some_and(has_name)
-    }
-
-    /// Whether `name` may stand for personal data in a statement that reads `relations`. A name
-    /// that none of the tables declares is an alias or a whole row, and a view may hide any table.
-    fn may_be_personal_alias(&self, name: &str, relations: &[String], catalog: &Catalog) -> bool {
-        let may_read_rule_table = relations.iter().any(|relation| {
-            relation == self.schema.followed.name() || catalog.views.contains_key(relation)
-        });
-        let mut tables = relations.iter().filter_map(|relation| catalog.tables.get(relation));
-        may_read_rule_table && tables.all(|table| table.column_position(name).is_none())
     }
 
     /// Whether the message carries new rows that have the table's present columns.
@@ -230,29 +161,42 @@ impl Checker {
 
     /// The reason why the absence of leaks would prove nothing, if there is one.
     fn untested_reason(&self) -> Option<&'static str> {
-        Some(if self.schema.has_other_type {
-            "a personal column is not text, and only text can be recognized in other places"
-        } else if self.has_derived_values {
-            "a statement computes new text from a personal column, which cannot be recognized in \
-             other places"
-        } else if self.may_have_derived_values {
-            "a statement computes new text from an alias or a whole row, which may hold personal \
-             values"
-        } else if self.schema.has_lost_column {
-            "one of the columns was dropped"
+        if self.schema.has_other_type {
+            return Some(
+                "a personal column is not text, and only text can be recognized in other places",
+            );
+        }
+        self.derivations
+            .untested_reason()
+            .or_else(|| self.lost_track_reason())
+            .or_else(|| self.nothing_to_leak_reason())
+    }
+
+    /// The reason why new personal values may have gone where the checker does not learn them.
+    fn lost_track_reason(&self) -> Option<&'static str> {
+        if self.schema.has_lost_column {
+            Some("one of the columns was dropped")
         } else if self.is_replaced {
-            "a standby has replaced the table"
+            Some("a standby has replaced the table")
         } else if self.schema.has_reused_name {
-            "another table or column has taken over a name in the rule"
-        } else if self.sightings.personal_count() == 0 && self.schema.source.is_none() {
-            "the table or one of the columns does not exist"
-        } else if self.sightings.personal_count() == 0 {
-            "no row has personal text and names a region"
-        } else if self.geography.names.len() < 2 {
-            "the cluster has no other region"
+            Some("another table or column has taken over a name in the rule")
         } else {
-            return None;
-        })
+            None
+        }
+    }
+
+    /// The reason why no database, however careless, could have broken the rule in this run.
+    fn nothing_to_leak_reason(&self) -> Option<&'static str> {
+        let has_values = self.sightings.personal_count() > 0;
+        if !has_values && self.schema.source.is_none() {
+            Some("the table or one of the columns does not exist")
+        } else if !has_values {
+            Some("no row has personal text and names a region")
+        } else if self.geography.names.len() < 2 {
+            Some("the cluster has no other region")
+        } else {
+            None
+        }
     }
 }
 
@@ -297,9 +241,9 @@ impl Observer for Checker {
             self.check(to, medium, table, values);
             self.check(sent.node, medium, table, values);
         });
-        self.unchecked_statements += u64::from(!is_readable);
+        self.unreadable_statements += u64::from(!is_readable);
         if let SentMessage::Statement { text, .. } = message {
-            self.note_derived_values(text);
+            self.derivations.on_statement(text, &self.rule, &self.schema);
         }
         if let Some(catalog) = catalog_in(message) {
             self.check_catalog(to, catalog);
@@ -365,7 +309,9 @@ impl Observer for Checker {
                 if let count @ 1.. = sightings.short_count() {
                     checked += &format!("; {} too short to find inside other text", values(count));
                 }
-                Verdict::holds_except(checked, self.unchecked_statements, "statement")
+                let unchecked =
+                    self.unreadable_statements + self.derivations.unchecked_statements();
+                Verdict::holds_except(checked, unchecked, "statement")
             }
         })
     }

@@ -7,13 +7,15 @@
 //! The part enforces nothing. Its observer (`checker`) learns the personal values from the table,
 //! and searches for them. `contents` lists the values in messages, `texts` extracts their pieces of
 //! text, `mentions` finds the values inside a longer piece, and `sightings` remembers where each
-//! piece has been. `operands` notices the statements that turn a value into text which the search
-//! would not recognize, and `schema` follows the rule's columns through schema changes.
+//! piece has been. `derivations` and `operands` notice the statements that turn a value into text
+//! which the search would not recognize, and `schema` follows the rule's columns through schema
+//! changes.
 //!
 //! The crate root defines *part* and *observer*.
 
 mod checker;
 mod contents;
+mod derivations;
 mod mentions;
 mod operands;
 mod schema;

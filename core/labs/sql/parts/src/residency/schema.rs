@@ -79,8 +79,19 @@ impl Schema {
         self.has_reused_name |= self.is_name_reused(rule, tables);
         if let Some(Source { table, personal, .. }) = &self.source {
             let mut types = personal.iter().map(|position| table.columns[*position].data_type);
-            self.has_other_type |= types.any(|other| !other.is_string() && other != Type::Uuid);
+            self.has_other_type |=
+                types.any(|data_type| !data_type.is_string() && data_type != Type::Uuid);
         }
+    }
+
+    /// Whether a personal column has this name, in the rule or after a rename.
+    pub(super) fn is_personal_column(&self, rule: &Rule, name: &str) -> bool {
+        let has_name = |source: &Source| {
+            let position = source.table.column_position(name);
+            position.is_some_and(|position| source.personal.contains(&position))
+        };
+        rule.personal_columns.iter().any(|column| column == name)
+            || self.source.as_ref().is_some_and(has_name)
     }
 
     /// Whether a name in the rule has become ambiguous. After `rename name to old, add name`, the
