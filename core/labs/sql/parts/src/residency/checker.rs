@@ -1,19 +1,33 @@
-//! Learns the personal values from the table's rows, and recognises them wherever they reappear.
+//! Checks a residency rule: learns the personal values from the table's rows, and searches for them
+//! in every message and on every disk.
 //!
-//! A value often travels before any row has it, as a literal of an UPDATE or as a column default.
-//! `sightings` therefore remembers where each text has been, and checks it once a row reveals its
-//! *home*, the region in which it must stay.
+//! A value often travels before any row has it. For example, `insert into people values ('eu',
+//! 'Kim')` may pass through a gateway in `us` while `Kim` is still just a text. The checker
+//! therefore *records* every text that it sees, with its place. Once it *learns* from a row that
+//! `Kim` is personal and belongs in `eu`, `sightings` turns the earlier record into a leak.
 //!
-//! A row does not say which columns it has, and logs and transfers hold rows from before and after
-//! a schema change. Values are therefore learned only from the writes and commits of the current
-//! schema.
+//! Only text can be recognized. The number 42 in a message may be an age, but just as well a row
+//! count or a key. A rule that names a column of another type is therefore untested unless a leak
+//! is found. The same goes for a run that computes new text from a personal column (`derivations`).
 //!
-//! Only text can be recognised. The number 42 in a message may be an age, but just as well a row
-//! count or a key. A rule that names a column of another type is therefore untested, and never
-//! holds. The same goes for a run in which a statement computes new text from a personal column.
+//! # Which rows can be learned from
 //!
-//! The parent module gives an example, and the crate root defines *untested*, *standby* and *row
-//! event*.
+//! A row does not say which columns it has. After `drop column plan`, an old row in a log may have
+//! its plan where the name is now, and learning from it would make `gold` a personal value. Logs,
+//! transfers and results are therefore only searched. Values are learned from these sources:
+//!
+//! - Writes, as they are sent to a shard or applied there. They name their schema version, and
+//!   those from before the last change of the columns are skipped.
+//! - Commits. A schema change first waits on every shard for the earlier transactions to end, so
+//!   none of them commits after it.
+//! - The table's committed rows at deployment and after each schema change, which are read under
+//!   the same catalog as the positions of the columns.
+//! - The written rows that a serializable transaction reports to the metadata service. They name no
+//!   version, but a schema change waits for the running transactions. This is the one source that
+//!   can be outdated: the change does not wait for a gateway that has lost its lease.
+//!
+//! The parent module defines a value's *home*. The crate root defines *untested*, *standby* and
+//! *row event*.
 
 use super::Rule;
 use super::contents::{catalog_in, visit_message};
@@ -50,6 +64,26 @@ fn unpadded_text(value: &Value) -> Option<Rc<str>> {
     }
 }
 
+fn describe_count(count: usize) -> String {
+    pluralize(count, "personal value")
+}
+
+/// Classifies a message by whether a row that does not exist yet could justify its texts.
+///
+/// Suppose that a European Kim is known, and an American Kim is being inserted in `us`. The INSERT,
+/// the gateway's request and the shard's receipt can each carry the name before the checker learns
+/// of the new row. They look like leaks until then, so `sightings` *excuses* them, that is,
+/// withdraws those leaks, once the row appears. A query result in `us` must have taken the name
+/// from the European row, and remains a leak whatever is inserted later.
+fn medium_of(message: &SentMessage<'_>) -> Medium {
+    match message {
+        SentMessage::Statement { .. }
+        | SentMessage::ShardRequest { .. }
+        | SentMessage::ShardResponse(ShardResponse::Receipt(_)) => Medium::WritePath,
+        _ => Medium::OtherMessage,
+    }
+}
+
 /// The observer of a `residency` rule, which checks `resident-data`.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Checker {
@@ -62,7 +96,7 @@ pub(super) struct Checker {
     /// Whether a standby has replaced the table, so that new rows go where they are not learned.
     is_replaced: bool,
     /// The personal values of rows that name no region.
-    homeless: Rc<BTreeSet<Rc<str>>>,
+    values_without_region: Rc<BTreeSet<Rc<str>>>,
     derivations: Derivations,
     /// The statements with text that could not be decoded, and so was not searched.
     unreadable_statements: u64,
@@ -87,7 +121,7 @@ impl Checker {
         self.schema.follow(&self.rule, tables, knows_values);
     }
 
-    /// Records the personal values of a row, if it belongs to the rule's table.
+    /// Learns the personal values of a row, if it belongs to the rule's table.
     fn learn(&mut self, table: Option<&str>, row: &[Value]) {
         let is_source = |source: &&Source| table == Some(&*source.table.name);
         let Some(source) = self.schema.source.as_ref().filter(is_source) else { return };
@@ -99,8 +133,8 @@ impl Checker {
             let Some(text) = unpadded_text(value).filter(|text| !text.is_empty()) else { continue };
             if let Some(home) = home {
                 self.sightings.add_home(&text, home, row_id);
-            } else if !self.homeless.contains(&text) {
-                Rc::make_mut(&mut self.homeless).insert(text);
+            } else if !self.values_without_region.contains(&text) {
+                Rc::make_mut(&mut self.values_without_region).insert(text);
             }
         }
     }
@@ -117,20 +151,21 @@ impl Checker {
         }
     }
 
-    /// Whether the message carries new rows that have the table's present columns.
-    fn has_current_rows(&self, message: &SentMessage<'_>) -> bool {
+    /// Whether the rows in the message can be taken to have the table's present columns.
+    fn can_learn_from(&self, message: &SentMessage<'_>) -> bool {
         match message {
             SentMessage::ShardRequest { context, request } => {
                 matches!(request, ShardRequest::Write { .. })
                     && context.schema_version >= self.schema.columns_version
             }
+            // These hold the writes of serializable transactions; see the module's header.
             SentMessage::MetadataRequests(_) => true,
             _ => false,
         }
     }
 
     /// Records that the texts in `values` have appeared on `node`.
-    fn check(&mut self, node: NodeId, medium: Medium, table: Option<&str>, values: &[Value]) {
+    fn record(&mut self, node: NodeId, medium: Medium, table: Option<&str>, values: &[Value]) {
         let region = self.geography.region_of(node);
         // Without a region, `clients` stands for users everywhere.
         if region.is_none() && self.nodes.get(node).is_none_or(|info| info.role == Role::Client) {
@@ -144,10 +179,12 @@ impl Checker {
         }
     }
 
-    /// The constants of a catalog came from statements, so they are judged as literals are.
-    fn check_catalog(&mut self, node: NodeId, catalog: &Catalog) {
+    /// Records the constants of a catalog, unless the node has just seen this version. They came
+    /// from statements, and a default is a value of future rows, so they count as on the write path.
+    fn record_catalog(&mut self, node: NodeId, catalog: &Catalog) {
         if self.catalog_versions.insert(node, catalog.version) != Some(catalog.version) {
-            catalog.visit_values(&mut |_, values| self.check(node, Medium::Request, None, values));
+            catalog
+                .visit_values(&mut |_, values| self.record(node, Medium::WritePath, None, values));
         }
     }
 
@@ -157,6 +194,25 @@ impl Checker {
         let source =
             leak.table.as_ref().map(|name| format!(", in a row of {name}")).unwrap_or_default();
         format!("'{value}' {place} of {} ({region}){source}", self.nodes.name(leak.node))
+    }
+
+    /// The verdict of a run without leaks, which admits to everything that was not searched.
+    fn passing_verdict(&self) -> Verdict {
+        let sightings = &self.sightings;
+        let mut checked = format!("{} stayed at home", describe_count(sightings.personal_count()));
+        // Another row may have given the same value a home.
+        let without_region =
+            self.values_without_region.iter().filter(|value| !sightings.is_personal(value)).count();
+        if without_region > 0 {
+            checked += &format!("; {} without a region unchecked", describe_count(without_region));
+        }
+        let too_short = sightings.short_count();
+        if too_short > 0 {
+            checked +=
+                &format!("; {} too short to find inside other text", describe_count(too_short));
+        }
+        let unchecked = self.unreadable_statements + self.derivations.unchecked_statements();
+        Verdict::holds_except(checked, unchecked, "statement")
     }
 
     /// The reason why the absence of leaks would prove nothing, if there is one.
@@ -208,7 +264,7 @@ impl Observer for Checker {
                 for change in changes {
                     change.visit_values(&mut |table, row| {
                         self.learn(table, row);
-                        self.check(meta.node, Medium::Disk, table, row);
+                        self.record(meta.node, Medium::Disk, table, row);
                     });
                 }
             }
@@ -227,27 +283,22 @@ impl Observer for Checker {
 
     fn on_sent(&mut self, message: &SentMessage<'_>, Transmission { sent, to, .. }: Transmission) {
         self.last_seq = sent.seq;
-        // A new row may later excuse a text in a request, but not one in another message.
-        let medium = match message {
-            SentMessage::Statement { .. } | SentMessage::ShardRequest { .. } => Medium::Request,
-            SentMessage::ShardResponse(ShardResponse::Receipt(_)) => Medium::Request,
-            _ => Medium::OtherMessage,
-        };
-        let has_current_rows = self.has_current_rows(message);
+        let medium = medium_of(message);
+        let can_learn = self.can_learn_from(message);
         let is_readable = visit_message(message, &mut |table, values| {
-            if has_current_rows {
+            if can_learn {
                 self.learn(table, values);
             }
-            self.check(to, medium, table, values);
-            self.check(sent.node, medium, table, values);
+            self.record(to, medium, table, values);
+            self.record(sent.node, medium, table, values);
         });
         self.unreadable_statements += u64::from(!is_readable);
         if let SentMessage::Statement { text, .. } = message {
             self.derivations.on_statement(text, &self.rule, &self.schema);
         }
         if let Some(catalog) = catalog_in(message) {
-            self.check_catalog(to, catalog);
-            self.check_catalog(sent.node, catalog);
+            self.record_catalog(to, catalog);
+            self.record_catalog(sent.node, catalog);
         }
     }
 
@@ -258,7 +309,8 @@ impl Observer for Checker {
     }
 
     fn inspect(&mut self, nodes: &NodeTable, disks: &dyn Disks, geography: &Rc<Geography>) {
-        (self.geography, self.nodes) = (Rc::clone(geography), nodes.clone());
+        self.geography = Rc::clone(geography);
+        self.nodes = nodes.clone();
         // The rule may come after the data. A value must be known before its copies are visited.
         if let Some(table) = self.schema.followed.table.clone() {
             for row in core::mem::take(&mut self.reloaded_rows) {
@@ -267,7 +319,7 @@ impl Observer for Checker {
         }
         let mut scanned = core::mem::take(&mut self.scanned);
         disks.visit_new_values(&mut scanned, &mut |node, table, values| {
-            self.check(node, Medium::Disk, table, values);
+            self.record(node, Medium::Disk, table, values);
         });
         self.scanned = scanned;
     }
@@ -284,40 +336,29 @@ impl Observer for Checker {
 
     fn unknown_value_reason(&self, keyword: &str) -> Option<&'static str> {
         let is_own_metric = matches!(keyword, "residency-violations" | "stored-abroad");
-        self.untested_reason().filter(|_| is_own_metric)
+        if is_own_metric { self.untested_reason() } else { None }
     }
 
     fn verdict(&self, keyword: &str, _: Tables<'_>) -> Option<Verdict> {
         if keyword != "resident-data" || self.rule.is_report_only {
             return None;
         }
-        let values = |count: usize| pluralize(count, "personal value");
-        let sightings = &self.sightings;
-        Some(match (sightings.first_leak(), self.untested_reason()) {
-            (Some(leak), _) => {
-                let first = self.describe_leak(leak.value, leak.sighting);
-                let text = format!("{} leaked; first: {first}", values(sightings.leaked_count()));
-                Verdict::Violated(text, Some(leak.sighting.seq))
-            }
-            (None, Some(reason)) => Verdict::Untested(reason),
-            (None, None) => {
-                let mut checked = format!("{} stayed at home", values(sightings.personal_count()));
-                let homeless = self.homeless.iter().filter(|value| !sightings.is_personal(value));
-                if let count @ 1.. = homeless.count() {
-                    checked += &format!("; {} without a region unchecked", values(count));
-                }
-                if let count @ 1.. = sightings.short_count() {
-                    checked += &format!("; {} too short to find inside other text", values(count));
-                }
-                let unchecked =
-                    self.unreadable_statements + self.derivations.unchecked_statements();
-                Verdict::holds_except(checked, unchecked, "statement")
-            }
+        // A leak that was found is real, however many others the checker may have missed.
+        if let Some(leak) = self.sightings.first_leak() {
+            let values = describe_count(self.sightings.leaked_count());
+            let first = self.describe_leak(leak.value, leak.sighting);
+            let text = format!("{values} leaked; first: {first}");
+            return Some(Verdict::Violated(text, Some(leak.sighting.seq)));
+        }
+        Some(match self.untested_reason() {
+            Some(reason) => Verdict::Untested(reason),
+            None => self.passing_verdict(),
         })
     }
 
     fn status(&self, _: Time) -> Status {
-        if let Some(reason) = self.untested_reason().filter(|_| self.sightings.leaked_count() == 0)
+        if self.sightings.leaked_count() == 0
+            && let Some(reason) = self.untested_reason()
         {
             return vec![("Waiting", reason.into())];
         }

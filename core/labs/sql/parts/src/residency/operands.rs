@@ -113,9 +113,14 @@ pub(super) fn text_operands(tokens: &[Token<'_>]) -> BTreeSet<String> {
             let is_function = tokens.get(position + 1).is_some_and(|next| next.is("("));
             let is_type = previous.is_some_and(|previous| previous.is_any(&["::", "as"]));
             // The `p` of `p.region` only qualifies a column, whereas `p.*` is the whole row.
-            let is_qualifier = matches!(&tokens[position + 1..], [dot, column, ..] if dot.is(".") && !column.is("*"));
+            let is_qualifier = match &tokens[position + 1..] {
+                [dot, column, ..] => dot.is(".") && !column.is("*"),
+                _ => false,
+            };
             let is_value = !(is_function || is_type || is_qualifier || token.is_any(&KEYWORDS));
-            search.names.extend(token.name().filter(|_| is_value));
+            if is_value {
+                search.names.extend(token.name());
+            }
         }
     }
     search.end_expression();

@@ -5,8 +5,9 @@
 //!
 //! Two people can share a value, and it may then be in the home of either. If an American is also
 //! called Kim, the INSERT of her row looks like a leak of the European Kim until that row exists. A
-//! new row therefore excuses the literals that were seen in its region. It excuses no query result
-//! and no stored row, and a row that merely moves excuses nothing.
+//! new row therefore *excuses* the literals that were seen in its region: they no longer count as
+//! leaks. It excuses no query result and no stored row, since those had the value from an earlier
+//! row. A row that merely moves excuses nothing, or a later move would hide a real leak.
 //!
 //! A sighting of a text that is not personal also counts for each value that the text mentions.
 //! Such a leak is withdrawn if the mention turns out to be a part of another person's longer value.
@@ -24,9 +25,9 @@ use shardlab_sql::Value;
 /// The kind of place in which a text was seen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Medium {
-    /// A statement, a request to a shard, or the receipt for a write. A shard sends the receipt
-    /// before it reports the rows that it wrote.
-    Request,
+    /// A message that a value can pass through on its way into a new row: a statement, a request to
+    /// a shard, or the receipt for a write, which a shard sends before it reports the written rows.
+    WritePath,
     /// Any other message, such as the result of a query.
     OtherMessage,
     Disk,
