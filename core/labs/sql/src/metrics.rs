@@ -195,7 +195,7 @@ impl SqlMetrics {
             let requests: i64 =
                 outcomes.iter().flatten().map(|count| count.millionths / 1_000_000).sum();
             let deferred: i64 =
-                self.parts.iter().map(|(_, part)| part.deferred_rows(template)).sum();
+                self.parts.iter().map(|part| part.observer.deferred_rows(template)).sum();
             value.millionths += deferred / requests.max(1);
         }
         Some(value)
@@ -466,7 +466,7 @@ impl MetricsCollector for SqlMetrics {
         self.statements.unknown_value_reason(keyword, name, now).or_else(|| {
             // `vacuous_reason` covers the whole cluster. The name may belong to another cluster.
             let name = name?;
-            let is_part = self.parts.iter().any(|(part, _)| *part.name == *name);
+            let is_part = self.parts.iter().any(|part| *part.deployment.name == *name);
             let is_template = self.workload.by_kind().any(|(template, _)| template == name);
             samples::missing_reason(keyword, &|other| self.object_metric(other, name, now))
                 .filter(|_| is_part || is_template)

@@ -12,7 +12,7 @@ use crate::geography::{Geography, RegionId};
 use crate::kind::{BackgroundWork, option_help};
 use crate::{
     ClusterOptions, Observation, Observer, Part, PartContext, PartKind, PartSpec, Payload, Status,
-    Tables, Verdict,
+    StatusLine, Tables, Verdict,
 };
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
@@ -194,6 +194,6 @@ impl Observer for ChargeChecker {
             format!("${} to {to}", format_price(*price))
         };
         let prices: Vec<String> = self.spec.prices.iter().map(describe).collect();
-        Vec::from([("Per GB", prices.join(", "))])
+        Vec::from([StatusLine::new("Per GB", prices.join(", "))])
     }
 }

@@ -86,8 +86,21 @@ impl Verdict {
     }
 }
 
-/// The summary that the page shows for a part, as labels with their values.
-pub type Status = Vec<(&'static str, String)>;
+/// The summary that the page shows for a part.
+pub type Status = Vec<StatusLine>;
+
+/// One line of a part's summary, such as "Hit rate" with the value "93 %".
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct StatusLine {
+    pub label: &'static str,
+    pub value: String,
+}
+
+impl StatusLine {
+    pub(crate) fn new(label: &'static str, value: String) -> Self {
+        Self { label, value }
+    }
+}
 
 /// Derives the metrics, status and verdict of one deployed part from the events of a run.
 ///
@@ -155,7 +168,7 @@ pub trait Observer: DynClone + Debug {
     /// Evaluates an invariant at the end of the run. `None` if it does not concern this part.
     fn verdict(&self, keyword: &str, tables: Tables<'_>) -> Option<Verdict>;
 
-    /// Up to five labelled values, such as ("Hit rate", "93 %").
+    /// Up to five lines for the part's card on the page.
     fn status(&self, now: Time) -> Status;
 }
 dyn_clone::clone_trait_object!(Observer);
@@ -175,7 +188,7 @@ pub(super) fn status_of_metrics(
     let mut status = Status::new();
     for line in lines {
         if let Some(value) = observer.metric(line.keyword, now) {
-            status.push((line.label, value.format()));
+            status.push(StatusLine::new(line.label, value.format()));
         }
     }
     status

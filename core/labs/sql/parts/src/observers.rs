@@ -43,9 +43,9 @@ fn combine(keyword: &str, left: Number, right: Number) -> Number {
 
 /// A deployed part with its observer.
 #[derive(Clone, Debug)]
-struct ObservedPart {
-    deployment: Rc<Deployment>,
-    observer: Box<dyn Observer>,
+pub struct ObservedPart {
+    pub deployment: Rc<Deployment>,
+    pub observer: Box<dyn Observer>,
 }
 
 impl ObservedPart {
@@ -95,9 +95,9 @@ pub struct Observers {
 }
 
 impl Observers {
-    /// Maps each deployment to its observer, in the order of deployment.
-    pub fn iter(&self) -> impl Iterator<Item = (&Deployment, &dyn Observer)> {
-        self.parts.iter().map(|part| (&*part.deployment, &*part.observer))
+    /// The parts in the order of their deployment.
+    pub fn iter(&self) -> impl Iterator<Item = &ObservedPart> {
+        self.parts.iter()
     }
 
     /// The first few distinct errors.
@@ -216,7 +216,7 @@ impl Observers {
     pub fn metric(&self, keyword: &str, name: Option<&str>, now: Time) -> Option<Number> {
         let mut combined: Option<Number> = None;
         let (mut weighted_sum, mut total_weight) = (0_i128, 0_i128);
-        for (deployment, observer) in self.iter() {
+        for ObservedPart { deployment, observer } in &self.parts {
             if name.is_some_and(|name| *deployment.name != *name) {
                 continue;
             }
@@ -245,8 +245,9 @@ impl Observers {
         name: Option<&str>,
         now: Time,
     ) -> Option<&'static str> {
-        let mut named = self.iter().filter(|(part, _)| name.is_none_or(|name| *part.name == *name));
-        let reason = named.find_map(|(_, observer)| observer.unknown_value_reason(keyword))?;
+        let mut named =
+            self.iter().filter(|part| name.is_none_or(|name| *part.deployment.name == *name));
+        let reason = named.find_map(|part| part.observer.unknown_value_reason(keyword))?;
         let has_finding = self
             .metric(keyword, name, now)
             .is_some_and(|value| value.unit == DisplayUnit::Count && value.millionths > 0);
@@ -282,19 +283,20 @@ impl Observers {
         damaged: &BTreeSet<String>,
         repeating: &BTreeSet<PartId>,
     ) -> Option<Verdict> {
-        let verdicts = self.iter().enumerate().filter_map(|(index, (_, observer))| {
-            let relies_on_damaged_table =
-                damaged.iter().any(|table| observer.relies_on_rows(table));
-            Some(match observer.verdict(keyword, tables)? {
-                Verdict::Holds(_) if relies_on_damaged_table => {
-                    Verdict::Untested("the shards have lost committed data")
-                }
-                Verdict::Holds(_) if repeating.contains(&PartId(index as u16)) => {
-                    Verdict::Untested("a shard executed one of the part's writes twice")
-                }
-                verdict => verdict,
-            })
-        });
+        let verdicts =
+            self.iter().enumerate().filter_map(|(index, ObservedPart { observer, .. })| {
+                let relies_on_damaged_table =
+                    damaged.iter().any(|table| observer.relies_on_rows(table));
+                Some(match observer.verdict(keyword, tables)? {
+                    Verdict::Holds(_) if relies_on_damaged_table => {
+                        Verdict::Untested("the shards have lost committed data")
+                    }
+                    Verdict::Holds(_) if repeating.contains(&PartId(index as u16)) => {
+                        Verdict::Untested("a shard executed one of the part's writes twice")
+                    }
+                    verdict => verdict,
+                })
+            });
         match verdicts.max() {
             None | Some(Verdict::Holds(_)) if self.refusal(keyword, tables).is_some() => {
                 Some(Verdict::Untested("a part was not deployed"))

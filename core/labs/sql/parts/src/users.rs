@@ -12,7 +12,7 @@ use crate::geography::RegionId;
 use crate::kind::{BackgroundWork, option_help};
 use crate::{
     Call, ClusterOptions, Observation, Observer, Part, PartContext, PartKind, PartSpec, Payload,
-    Status, Tables, Verdict, unhandled_option,
+    Status, StatusLine, Tables, Verdict, unhandled_option,
 };
 use alloc::boxed::Box;
 use alloc::rc::Rc;
@@ -197,8 +197,8 @@ impl Observer for UsersObserver {
 
     fn status(&self, now: Time) -> Status {
         vec![
-            ("Now in", self.spec.itinerary[self.spec.stop_at(now)].clone()),
-            ("Requests", Number::count(self.requests).format()),
+            StatusLine::new("Now in", self.spec.itinerary[self.spec.stop_at(now)].clone()),
+            StatusLine::new("Requests", Number::count(self.requests).format()),
         ]
     }
 }

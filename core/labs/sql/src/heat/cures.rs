@@ -136,10 +136,9 @@ impl Advisor<'_> {
         trade_off: &'static str,
     ) -> Option<Cure> {
         let kind = KINDS.iter().find(|kind| kind.command.keyword.eq_ignore_ascii_case(label))?;
-        let is_deployed = self
-            .parts
-            .iter()
-            .any(|(part, _)| part.kind().command == kind.command && *part.name == *table);
+        let is_deployed = self.parts.iter().any(|part| {
+            part.deployment.kind().command == kind.command && *part.deployment.name == *table
+        });
         let needs_quotes = identifier(table) != table;
         let command =
             self.cluster.scoped_command(&format!("{} {table}{options}", kind.command.keyword));

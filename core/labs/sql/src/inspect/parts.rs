@@ -22,10 +22,15 @@ pub struct PartView {
 pub(super) fn part_views(view: LabView<'_, Process>, memory: Option<u64>) -> Vec<PartView> {
     let parts = view.lab_metrics().into_iter().flat_map(|metrics| metrics.parts.iter());
     parts
-        .map(|(deployment, observer)| PartView {
-            title: deployment.kind().title,
-            name: deployment.name.to_string(),
-            status: observer.status(view.cluster.now()),
+        .map(|part| PartView {
+            title: part.deployment.kind().title,
+            name: part.deployment.name.to_string(),
+            status: part
+                .observer
+                .status(view.cluster.now())
+                .into_iter()
+                .map(|line| (line.label, line.value))
+                .collect(),
         })
         .chain(memory.and_then(|bytes| memory_view(view, bytes)))
         .collect()

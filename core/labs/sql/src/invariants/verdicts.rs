@@ -97,8 +97,8 @@ fn buffer_count(keyword: &str, cluster: Observed<'_, Process>) -> u64 {
     let reads_view = views.keys().any(|view| workload.audit_mentions(view));
     let parts = cluster.metrics.parts.iter();
     parts
-        .filter(|(deployment, _)| reads_view || workload.audit_mentions(&deployment.name))
-        .filter_map(|(_, observer)| observer.metric(keyword, cluster.now))
+        .filter(|part| reads_view || workload.audit_mentions(&part.deployment.name))
+        .filter_map(|part| part.observer.metric(keyword, cluster.now))
         .map(|count| count.millionths.unsigned_abs() / 1_000_000)
         .sum()
 }
@@ -311,7 +311,7 @@ impl Invariant<Process> for SqlInvariant {
 
     fn is_applicable(self, cluster: Observed<'_, Process>) -> bool {
         let Self::Part(keyword) = self else { return true };
-        let kinds = cluster.metrics.parts.iter().map(|(deployment, _)| deployment.kind());
+        let kinds = cluster.metrics.parts.iter().map(|part| part.deployment.kind());
         kinds.flat_map(|kind| kind.invariants).any(|invariant| invariant.keyword == keyword)
             || part_refusal(keyword, cluster).is_some()
     }

@@ -16,7 +16,7 @@ use super::history::{History, Moment, Period, UnappliedShares};
 use super::restore::{Restore, Restorer};
 use super::{Backup, Dump, Event, INVARIANT};
 use crate::tables::is_repeated_report;
-use crate::{Observation, Observer, Redirected, Status, Tables, Verdict};
+use crate::{Observation, Observer, Redirected, Status, StatusLine, Tables, Verdict};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use alloc::{format, vec};
@@ -257,11 +257,15 @@ impl Observer for BackupObserver {
     fn status(&self, _: Time) -> Status {
         let shards = self.catalog.layout.shard_count();
         let mut status = vec![
-            ("Shards copied", format!("{} of {shards}", self.copied_shards)),
-            ("Pinned versions", Number::count(self.pinned.unwrap_or(0)).format()),
-            ("Restored", pluralize(self.restorer.restored_rows, "row")),
+            StatusLine::new("Shards copied", format!("{} of {shards}", self.copied_shards)),
+            StatusLine::new("Pinned versions", Number::count(self.pinned.unwrap_or(0)).format()),
+            StatusLine::new("Restored", pluralize(self.restorer.restored_rows, "row")),
         ];
-        status.extend(self.restorer.discrepancy().map(|amount| ("Discrepancy", amount.format())));
+        status.extend(
+            self.restorer
+                .discrepancy()
+                .map(|amount| StatusLine::new("Discrepancy", amount.format())),
+        );
         status
     }
 }

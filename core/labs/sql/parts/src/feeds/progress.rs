@@ -21,7 +21,7 @@ use super::delta::Checksum;
 use super::subscription::Subscription;
 use crate::observer::STALL_TIME;
 use crate::tables::is_repeated_report;
-use crate::{Observation, Status, Tables, Verdict};
+use crate::{Observation, Status, StatusLine, Tables, Verdict};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -256,10 +256,10 @@ impl Progress {
 
     pub(super) fn status(&self, now: Time) -> Status {
         vec![
-            ("Source", self.source.clone()),
-            ("Applied", Number::count(self.applied).format()),
-            ("Backlog", Number::count(self.backlog()).format()),
-            ("Lag", Number::time(self.lag(now).0).format()),
+            StatusLine::new("Source", self.source.clone()),
+            StatusLine::new("Applied", Number::count(self.applied).format()),
+            StatusLine::new("Backlog", Number::count(self.backlog()).format()),
+            StatusLine::new("Lag", Number::time(self.lag(now).0).format()),
         ]
     }
 }

@@ -19,7 +19,7 @@ use super::delta::Checksum;
 use super::lost_writes::LostWrites;
 use super::progress::{Progress, table_checksum};
 use super::standby::{INVARIANT, Standby};
-use crate::{Observation, Observer, Status, Tables, Verdict};
+use crate::{Observation, Observer, Status, StatusLine, Tables, Verdict};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -268,9 +268,9 @@ impl Observer for StandbyObserver {
     fn status(&self, now: Time) -> Status {
         let Some(recovery_time) = self.recovery_time(now) else { return self.progress.status(now) };
         vec![
-            ("Promoted", self.copy.clone()),
-            ("Lost writes", self.lost_writes().format()),
-            ("Recovery time", recovery_time.format()),
+            StatusLine::new("Promoted", self.copy.clone()),
+            StatusLine::new("Lost writes", self.lost_writes().format()),
+            StatusLine::new("Recovery time", recovery_time.format()),
         ]
     }
 }

@@ -19,7 +19,10 @@ use super::{FollowSpec, matched_no_row};
 use crate::keyed::{compared_value, has_async_index};
 use crate::session::ClientId;
 use crate::shape::literal;
-use crate::{Observation, Observer, Payload, SentMessage, Sql, Status, StoredRow, Tables, Verdict};
+use crate::{
+    Observation, Observer, Payload, SentMessage, Sql, Status, StatusLine, StoredRow, Tables,
+    Verdict,
+};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -309,9 +312,9 @@ impl Observer for HomeObserver {
     fn status(&self, _: Time) -> Status {
         let count = |count| Number::count(count).format();
         vec![
-            ("Requests", count(self.requests)),
-            ("Sent abroad", count(self.requests_abroad)),
-            ("Rows moved", count(self.moves)),
+            StatusLine::new("Requests", count(self.requests)),
+            StatusLine::new("Sent abroad", count(self.requests_abroad)),
+            StatusLine::new("Rows moved", count(self.moves)),
         ]
     }
 }

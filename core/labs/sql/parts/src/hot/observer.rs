@@ -17,7 +17,7 @@ use super::{HotSpec, Mode};
 use crate::renames::FollowedTable;
 use crate::shape::literal;
 use crate::tables::is_repeated_report;
-use crate::{Observation, Observer, SentMessage, Status, Tables, Verdict};
+use crate::{Observation, Observer, SentMessage, Status, StatusLine, Tables, Verdict};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::string::{String, ToString};
@@ -316,20 +316,23 @@ impl Observer for HotObserver {
     fn status(&self, _: Time) -> Status {
         let Stats { hottest, detected, redirected, merged, .. } = &self.stats;
         let mut status = match self.spec.mode {
-            Mode::Detect => vec![("Hot keys so far", detected.len().to_string())],
+            Mode::Detect => vec![StatusLine::new("Hot keys so far", detected.len().to_string())],
             Mode::Salt => vec![
-                ("Salted keys", self.describe_keys()),
-                ("Salted writes", redirected.to_string()),
-                ("Merged reads", merged.to_string()),
+                StatusLine::new("Salted keys", self.describe_keys()),
+                StatusLine::new("Salted writes", redirected.to_string()),
+                StatusLine::new("Merged reads", merged.to_string()),
             ],
             Mode::Copy => vec![
-                ("Copied keys", self.describe_keys()),
-                ("Reads from copies", redirected.to_string()),
-                ("Writes to copies", self.copies.copy_writes.to_string()),
+                StatusLine::new("Copied keys", self.describe_keys()),
+                StatusLine::new("Reads from copies", redirected.to_string()),
+                StatusLine::new("Writes to copies", self.copies.copy_writes.to_string()),
             ],
         };
         if self.spec.detects_keys() {
-            status.push(("Hottest now", hottest.as_ref().map_or("none".into(), HotKey::describe)));
+            status.push(StatusLine::new(
+                "Hottest now",
+                hottest.as_ref().map_or("none".into(), HotKey::describe),
+            ));
         }
         status
     }

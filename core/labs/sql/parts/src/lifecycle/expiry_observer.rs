@@ -19,7 +19,7 @@
 use super::expiry::ExpirySpec;
 use super::{age_of, is_unreadable_time};
 use crate::tables::is_repeated_report;
-use crate::{Observation, Observer, Redirected, Status, Tables, Verdict};
+use crate::{Observation, Observer, Redirected, Status, StatusLine, Tables, Verdict};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -361,8 +361,9 @@ impl Observer for ExpiryObserver {
     }
 
     fn status(&self, now: Time) -> Status {
-        let mut status = vec![("Rows deleted", Number::count(self.deleted).format())];
-        status.extend(self.lag(now).map(|lag| ("Longest delay", lag.format())));
+        let mut status =
+            vec![StatusLine::new("Rows deleted", Number::count(self.deleted).format())];
+        status.extend(self.lag(now).map(|lag| StatusLine::new("Longest delay", lag.format())));
         status
     }
 }

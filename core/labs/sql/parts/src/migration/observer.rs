@@ -20,7 +20,9 @@
 use super::event::{Event, Released};
 use super::{INVARIANT, Migration, Release, Step};
 use crate::shape::literal;
-use crate::{AppliedRequest, Observation, Observer, Status, TableSnapshot, Tables, Verdict};
+use crate::{
+    AppliedRequest, Observation, Observer, Status, StatusLine, TableSnapshot, Tables, Verdict,
+};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -261,11 +263,14 @@ impl Observer for MigrationObserver {
         let (both, dropped) =
             (self.expanded.difference(&self.contracted).count(), self.contracted.len());
         vec![
-            ("Step", self.step.map_or("waiting", Step::name).into()),
-            ("Application", self.release.behavior().into()),
-            ("v1: old column", pluralize(self.shard_count.saturating_sub(both + dropped), "shard")),
-            ("v2: both columns", pluralize(both, "shard")),
-            ("v3: old dropped", pluralize(dropped, "shard")),
+            StatusLine::new("Step", self.step.map_or("waiting", Step::name).into()),
+            StatusLine::new("Application", self.release.behavior().into()),
+            StatusLine::new(
+                "v1: old column",
+                pluralize(self.shard_count.saturating_sub(both + dropped), "shard"),
+            ),
+            StatusLine::new("v2: both columns", pluralize(both, "shard")),
+            StatusLine::new("v3: old dropped", pluralize(dropped, "shard")),
         ]
     }
 }

@@ -38,7 +38,7 @@ use super::texts::visit_value;
 use crate::geography::Geography;
 use crate::{
     AppliedRequest, Disks, LogPositions, Observation, Observer, Redirected, SentMessage, Status,
-    Tables, Verdict,
+    StatusLine, Tables, Verdict,
 };
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
@@ -360,17 +360,17 @@ impl Observer for Checker {
         if self.sightings.leaked_count() == 0
             && let Some(reason) = self.untested_reason()
         {
-            return vec![("Waiting", reason.into())];
+            return vec![StatusLine::new("Waiting", reason.into())];
         }
-        let counts = [
-            ("Personal values", self.sightings.personal_count()),
-            ("Seen abroad", self.sightings.leaked_count()),
-            ("Stored abroad", self.sightings.stored_abroad_count()),
+        let format_count = |count: usize| Number::count(count as u64).format();
+        let mut status = vec![
+            StatusLine::new("Personal values", format_count(self.sightings.personal_count())),
+            StatusLine::new("Seen abroad", format_count(self.sightings.leaked_count())),
+            StatusLine::new("Stored abroad", format_count(self.sightings.stored_abroad_count())),
         ];
-        let mut status =
-            Vec::from(counts.map(|(label, count)| (label, Number::count(count as u64).format())));
         if let Some(leak) = self.sightings.first_leak() {
-            status.push(("First leak", self.describe_leak(leak.value, leak.sighting)));
+            status
+                .push(StatusLine::new("First leak", self.describe_leak(leak.value, leak.sighting)));
         }
         status
     }

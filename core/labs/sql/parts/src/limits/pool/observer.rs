@@ -8,7 +8,7 @@
 
 use super::{INVARIANT, QueuedTask};
 use crate::limits::LimitEvent;
-use crate::{Observation, Observer, Status, Tables, Verdict};
+use crate::{Observation, Observer, Status, StatusLine, Tables, Verdict};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::ToString;
 use alloc::{format, vec, vec::Vec};
@@ -130,9 +130,9 @@ impl Observer for PoolObserver {
 
     fn status(&self, now: Time) -> Status {
         vec![
-            ("Connections", self.connections_by_shard().sum::<u64>().to_string()),
-            ("Waits", self.waits.to_string()),
-            ("Longest wait", Number::time(self.peak_wait(now).0).format()),
+            StatusLine::new("Connections", self.connections_by_shard().sum::<u64>().to_string()),
+            StatusLine::new("Waits", self.waits.to_string()),
+            StatusLine::new("Longest wait", Number::time(self.peak_wait(now).0).format()),
         ]
     }
 }

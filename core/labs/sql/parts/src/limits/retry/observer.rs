@@ -8,7 +8,7 @@
 //! only `MAX_SAVED_RETRIES`.
 
 use super::{INVARIANT, MAX_SAVED_RETRIES, MILLION, RetrySpec};
-use crate::{Observation, Observer, Payload, Status, Tables, Verdict};
+use crate::{Observation, Observer, Payload, Status, StatusLine, Tables, Verdict};
 use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString};
 use alloc::{format, vec};
@@ -158,9 +158,9 @@ impl Observer for RetryObserver {
 
     fn status(&self, _: Time) -> Status {
         vec![
-            ("Statements", self.statements.to_string()),
-            ("Retries", self.retries.to_string()),
-            ("Denied", self.denied.to_string()),
+            StatusLine::new("Statements", self.statements.to_string()),
+            StatusLine::new("Retries", self.retries.to_string()),
+            StatusLine::new("Denied", self.denied.to_string()),
         ]
     }
 }

@@ -12,7 +12,7 @@
 
 use super::{INVARIANT, MIN_BURST, Throttle};
 use crate::limits::{Access, LimitEvent, MILLION};
-use crate::{Observation, Observer, Status, Tables, Verdict};
+use crate::{Observation, Observer, Status, StatusLine, Tables, Verdict};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::{String, ToString};
 use alloc::{format, vec, vec::Vec};
@@ -149,9 +149,12 @@ impl Observer for ThrottleObserver {
     fn status(&self, _: Time) -> Status {
         let worst = self.throttled.iter().max_by_key(|(_, count)| **count);
         vec![
-            ("Served", self.served.len().to_string()),
-            ("Throttled", self.throttled.values().sum::<u64>().to_string()),
-            ("Most throttled", worst.map_or("none".into(), |(shard, _)| format!("s{shard}"))),
+            StatusLine::new("Served", self.served.len().to_string()),
+            StatusLine::new("Throttled", self.throttled.values().sum::<u64>().to_string()),
+            StatusLine::new(
+                "Most throttled",
+                worst.map_or("none".into(), |(shard, _)| format!("s{shard}")),
+            ),
         ]
     }
 }
