@@ -106,7 +106,8 @@ impl KeyedChange {
 fn field(table: &Table, row: &Row, column: &str) -> Value {
     let value = match table.column_position(column) {
         Some(position) => row.get(position),
-        None => row.last().filter(|_| column == ROW_ID),
+        None if column == ROW_ID => row.last(),
+        None => None,
     };
     value.cloned().unwrap_or(Value::Null)
 }

@@ -63,10 +63,14 @@
 //!
 //! # Modules
 //!
-//! `sql`, `shape` and `usage` tell a part what a statement does. `admission`, `prepared` and
-//! `takeover` deal with unsafe commands, prepared statements and lost workers, and `bugs` lists the
-//! planted bugs. Most modules that define none of the types above implement one part or a family of
-//! them.
+//! - The parts themselves: `saga`, `lifecycle` (expiry and retention), `feeds`
+//!   (consumers and standbys), `migration`, `backup`, `buffer`, `cache`, `hot`, `users`,
+//!   `follow_user`, `residency`, `egress` and `limits`.
+//! - Running them: `kind` parses a deployment, and `admission` refuses unsafe ones. `host` passes
+//!   the calls along, `context` and `node` carry the effects, and `takeover` replaces lost workers.
+//! - Understanding statements: `sql`, `shape`, `usage` and `prepared`.
+//! - Checking: `observer` and `observers`, which see the database through `tables` and `cluster`.
+//!   `bugs` lists the planted bugs.
 #![no_std]
 
 extern crate alloc;
@@ -171,6 +175,9 @@ pub const KINDS: &[PartKind] = &[
 ];
 
 /// Whether an error comes from a fault, a conflict or overload, so that a retry may succeed.
+///
+/// After some of these errors, such as 08007 and 40003, the statement may have committed. Only an
+/// idempotent statement can therefore be retried on this evidence alone.
 fn is_transient(error: &shardlab_sql::SqlError) -> bool {
     const TRANSIENT_CLASSES: [&str; 5] = [
         "08", // connection exception
@@ -205,7 +212,7 @@ pub trait PartSpec: Debug {
     }
 
     /// The table that the background work of the part called `name` changes, apart from the tables
-    /// in its `user_statements`.
+    /// in its `user_statements`. Most parts are named after that table, hence the default.
     fn written_table<'a>(&'a self, name: &'a str) -> Option<&'a str> {
         Some(name)
     }
@@ -270,7 +277,8 @@ pub trait Part: DynClone + Debug {
         None
     }
 
-    /// Follows `start` on `clients` if the part was already running there before a crash.
+    /// Tells the part that it has lost its earlier state in a crash. This is called right after
+    /// [`PartSpec::start`], only on the node `clients`, and only if the part ran there before.
     fn on_recovery(&mut self) {}
 
     /// Precedes every successful result on this node, for a part that derives state from the

@@ -24,9 +24,10 @@ use shardlab_sql::catalog::Catalog;
 use shardlab_sql::shard::Change;
 
 /// The number of distinct alerts that are kept for display.
-const MAX_ERRORS: usize = 3;
+const MAX_ALERTS: usize = 3;
 
-/// The counts that describe the worst backup, so that their sum means nothing.
+/// The counts that describe the worst backup, so that their sum means nothing. Every count or size
+/// that is not listed here is taken for a total.
 const PEAK_AMOUNTS: [&str; 2] = ["pinned-versions", "restore-discrepancy"];
 
 /// Adds up two parts' values of a metric if it is a total, and otherwise picks the greater.
@@ -89,7 +90,8 @@ pub struct Observers {
     /// A part was deployed, the schema changed or a standby was promoted since the last
     /// `reload_rows`.
     needs_rows: bool,
-    errors: Vec<Rc<str>>,
+    /// The first few distinct problems that parts have reported to the user.
+    alerts: Vec<Rc<str>>,
     /// The promotions of standbys so far, which also redirect the parts that are deployed later.
     redirections: Vec<Rc<dyn Payload>>,
 }
@@ -100,9 +102,9 @@ impl Observers {
         self.parts.iter()
     }
 
-    /// The first few distinct errors.
+    /// The first few distinct alerts, which the page shows as the errors of the parts.
     pub fn errors(&self) -> impl Iterator<Item = &str> {
-        self.errors.iter().map(Rc::as_ref)
+        self.alerts.iter().map(Rc::as_ref)
     }
 
     /// Passes a trace event that does not come from a part to every observer.
@@ -138,9 +140,9 @@ impl Observers {
     }
 
     /// Records a problem that a part has reported to the user.
-    pub fn on_alert(&mut self, meta: EventMeta, error: &Rc<str>) {
-        if self.errors.len() < MAX_ERRORS && !self.errors.contains(error) {
-            self.errors.push(Rc::clone(error));
+    pub fn on_alert(&mut self, meta: EventMeta, alert: &Rc<str>) {
+        if self.alerts.len() < MAX_ALERTS && !self.alerts.contains(alert) {
+            self.alerts.push(Rc::clone(alert));
         }
         self.on_event(meta, Observation::Other);
     }
@@ -172,6 +174,7 @@ impl Observers {
         if let Some(part) = PartId::of_session(&txn.client)
             && let Some(owner) = self.parts.get_mut(usize::from(part.0))
         {
+            // Every shard reports a change to its copy of a reference table, and one report counts.
             let is_original = |change: &&Rc<Change>| {
                 let table = self.catalog.tables.get(&*change.table);
                 table.is_none_or(|table| !is_repeated_report(table, shard))
@@ -179,6 +182,7 @@ impl Observers {
             let originals = Vec::from_iter(changes.iter().filter(is_original).cloned());
             owner.observer.on_own_commit(meta, txn.id, &originals);
         }
+        // The parts run their autocommit statements on sessions that they all share.
         let part_query = ClientId::is_shared(&txn.client).then_some(txn.id);
         self.notify(meta, Observation::Committed { shard, txn: txn.id, changes, part_query });
     }
@@ -186,7 +190,8 @@ impl Observers {
     /// Reports the catalog that the controllers have stored, if it is a new version.
     pub fn report_catalog(&mut self, meta: EventMeta, catalog: &Rc<Catalog>) {
         if catalog.version > self.catalog.version {
-            (self.catalog, self.needs_rows) = (Rc::clone(catalog), true);
+            self.catalog = Rc::clone(catalog);
+            self.needs_rows = true;
             self.notify(meta, Observation::Catalog(catalog));
         }
     }
@@ -214,24 +219,30 @@ impl Observers {
     /// The metric of the parts with this name, or of all. Totals are added up, quotients such as a
     /// hit rate are averaged by their weights, and any other metric is the maximum.
     pub fn metric(&self, keyword: &str, name: Option<&str>, now: Time) -> Option<Number> {
-        let mut combined: Option<Number> = None;
+        let mut sum_or_maximum: Option<Number> = None;
         let (mut weighted_sum, mut total_weight) = (0_i128, 0_i128);
-        for ObservedPart { deployment, observer } in &self.parts {
-            if name.is_some_and(|name| *deployment.name != *name) {
-                continue;
-            }
+        for observer in self.named(name) {
             let Some(value) = observer.metric(keyword, now) else { continue };
             let weight = i128::from(observer.metric_weight(keyword));
             weighted_sum += i128::from(value.millionths) * weight;
             total_weight += weight;
-            combined = Some(combined.map_or(value, |earlier| combine(keyword, earlier, value)));
+            sum_or_maximum =
+                Some(sum_or_maximum.map_or(value, |earlier| combine(keyword, earlier, value)));
         }
-        let combined = combined?;
-        // Only quotients have weights, so any other metric has a total weight of zero.
-        Some(match weighted_sum.checked_div(total_weight) {
-            Some(mean) => Number { millionths: mean as i64, ..combined },
-            None => combined,
-        })
+        let mut combined = sum_or_maximum?;
+        // Only quotients have weights.
+        let is_quotient = total_weight > 0;
+        if is_quotient {
+            combined.millionths = (weighted_sum / total_weight) as i64;
+        }
+        Some(combined)
+    }
+
+    /// The observers of the parts with this name, or of all.
+    fn named(&self, name: Option<&str>) -> impl Iterator<Item = &dyn Observer> {
+        let has_name =
+            move |part: &&ObservedPart| name.is_none_or(|name| *part.deployment.name == *name);
+        self.parts.iter().filter(has_name).map(|part| &*part.observer)
     }
 
     /// The reason why the combined metric of the parts with this name, or of all, is unknown.
@@ -245,9 +256,8 @@ impl Observers {
         name: Option<&str>,
         now: Time,
     ) -> Option<&'static str> {
-        let mut named =
-            self.iter().filter(|part| name.is_none_or(|name| *part.deployment.name == *name));
-        let reason = named.find_map(|part| part.observer.unknown_value_reason(keyword))?;
+        let reason =
+            self.named(name).find_map(|observer| observer.unknown_value_reason(keyword))?;
         let has_finding = self
             .metric(keyword, name, now)
             .is_some_and(|value| value.unit == DisplayUnit::Count && value.millionths > 0);

@@ -77,7 +77,7 @@ impl Shape {
             Statement::Update(update) => Some(Self::of_update(update)),
             Statement::Delete(delete) => {
                 // With USING, a column in the condition may belong to another table.
-                let filter = delete.filter.as_ref().filter(|_| delete.using.is_empty());
+                let filter = if delete.using.is_empty() { delete.filter.as_ref() } else { None };
                 Some(Self::new(&delete.table, Operation::Delete, filter))
             }
             Statement::Truncate(truncate) => {
@@ -124,9 +124,10 @@ impl Shape {
             && query.limit.is_none()
             && query.offset.is_none()
             && query.is_read_only();
-        let operation = selected_columns(&select.items)
-            .filter(|_| is_plain)
-            .map_or(Operation::Query, Operation::Select);
+        let operation = match selected_columns(&select.items) {
+            Some(columns) if is_plain => Operation::Select(columns),
+            _ => Operation::Query,
+        };
         is_single.then(|| Self::new(table, operation, select.filter.as_ref()))
     }
 
@@ -140,7 +141,7 @@ impl Shape {
             }
         };
         // With FROM, a column in the condition may belong to another table.
-        let filter = update.filter.as_ref().filter(|_| update.from.is_empty());
+        let filter = if update.from.is_empty() { update.filter.as_ref() } else { None };
         Self::new(&update.table, operation, filter)
     }
 }

@@ -109,7 +109,9 @@ impl<'s> Finder<'_, 's> {
                 JoinConstraint::Cross | JoinConstraint::On(_) => {}
             },
             Node::Expr(expr) => match &expr.kind {
-                ExprKind::Column { name, .. } => _ = usage.read.insert(&name.text),
+                ExprKind::Column { name, .. } => {
+                    usage.read.insert(&name.text);
+                }
                 ExprKind::Composite(composite) => {
                     usage.reads_all_columns |= matches!(**composite, CompositeExpr::WholeRow(_));
                 }
@@ -219,15 +221,23 @@ impl<'s> Relations<'s> {
 
     fn visit(&mut self, node: Node<'s>) {
         match node {
-            Node::Cte(cte) => _ = self.ctes.insert(&cte.name.text),
+            Node::Cte(cte) => {
+                self.ctes.insert(&cte.name.text);
+            }
             Node::Source(source) => {
                 if let TableRefKind::Named(name) = &source.kind {
                     self.used.insert(&name.text);
                 }
             }
-            Node::Statement(Statement::Insert(insert)) => _ = self.used.insert(&insert.table.text),
-            Node::Statement(Statement::Update(update)) => _ = self.used.insert(&update.table.text),
-            Node::Statement(Statement::Delete(delete)) => _ = self.used.insert(&delete.table.text),
+            Node::Statement(Statement::Insert(insert)) => {
+                self.used.insert(&insert.table.text);
+            }
+            Node::Statement(Statement::Update(update)) => {
+                self.used.insert(&update.table.text);
+            }
+            Node::Statement(Statement::Delete(delete)) => {
+                self.used.insert(&delete.table.text);
+            }
             Node::Statement(Statement::Truncate(truncate)) => {
                 self.used.extend(truncate.tables.iter().map(|name| &*name.text));
             }

@@ -14,7 +14,9 @@ use super::{Cutoff, SESSION, parse_age};
 use crate::bugs::PartBug;
 use crate::kind::{BackgroundWork, option_help};
 use crate::shape::{identifier, literal};
-use crate::{ClusterOptions, Observer, Part, PartContext, PartKind, PartResult, PartSpec};
+use crate::{
+    ClusterOptions, Observer, Part, PartContext, PartKind, PartResult, PartSpec, unhandled_option,
+};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -95,7 +97,8 @@ fn parse(table: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<dyn Part
             "ttl" => ttl = Some(parse_age(reader)?),
             "column" => column = reader.word("a column")?,
             "batch" => batch = reader.count("a batch size", 1, 1_000)? as usize,
-            _ => poll = reader.interval("a poll interval")?,
+            "poll" => poll = reader.interval("a poll interval")?,
+            other => return unhandled_option(other, reader),
         }
     }
     let Some(ttl) = ttl else { return reader.expected_next("a lifetime, as in `, ttl 1s`") };
@@ -171,7 +174,9 @@ impl Part for Expiry {
     }
 
     fn on_result(&mut self, token: u64, result: PartResult, cx: &mut PartContext<'_>) {
-        self.cutoff.has_found_table |= result.is_ok();
+        if result.is_ok() {
+            self.cutoff.on_success();
+        }
         match (token, result) {
             // The check follows the SELECT, because its reply brings the catalog up to date.
             (SELECT, Ok(_)) if cx.is_row_id_hidden(&self.spec.table) => cx.report_error(format!(

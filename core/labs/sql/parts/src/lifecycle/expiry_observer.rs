@@ -5,8 +5,8 @@
 //!
 //! A table may reference itself with ON DELETE CASCADE, so that an expired comment takes its
 //! younger replies with it. The shards do not say why they deleted a row, so a young row is left
-//! unchecked if the same transaction has deleted its parent. The same goes for a cascade that returns
-//! through other tables.
+//! unchecked if the same transaction has deleted its parent. The same goes for a cascade that
+//! returns through other tables.
 //!
 //! `expiry-lag` includes the rows that are still waiting for their deletion. It would otherwise
 //! stay low for as long as the worker is down.
@@ -213,8 +213,10 @@ impl ExpiryObserver {
     }
 
     fn on_committed(&mut self, now: Time, shard: usize, changes: &[Rc<Change>]) {
-        let target = self.target.clone().filter(|target| !is_repeated_report(&target.table, shard));
-        let Some(Target { table, .. }) = target else { return };
+        let Some(Target { table, .. }) = self.target.clone() else { return };
+        if is_repeated_report(&table, shard) {
+            return;
+        }
         // An overdue row counts even if the application deletes or refreshes it before the worker.
         self.max_age = self.peak_age(now);
         for change in changes.iter().filter(|change| *change.table == *table.name) {
@@ -346,8 +348,11 @@ impl Observer for ExpiryObserver {
     }
 
     fn verdict(&self, keyword: &str, tables: Tables<'_>) -> Option<Verdict> {
+        if keyword != "safe-expiry" {
+            return None;
+        }
         let violation = self.violation.as_ref().or_else(|| self.unexplained_deletion(tables));
-        (keyword == "safe-expiry").then(|| match (violation, self.deleted) {
+        Some(match (violation, self.deleted) {
             (Some(violation), _) => violation.clone(),
             (None, 0) => Verdict::Untested("no row was deleted by expiry"),
             (None, count) if count == self.unchecked => {

@@ -96,6 +96,11 @@ impl Cutoff {
         })
     }
 
+    /// Notes that the table exists, so that its absence is an error from now on.
+    fn on_success(&mut self) {
+        self.has_found_table = true;
+    }
+
     /// Switches to integer bounds if the column rejected a timestamp, and reports permanent errors.
     fn on_error(&mut self, part: &str, error: &SqlError, cx: &mut PartContext<'_>) {
         match error.state {

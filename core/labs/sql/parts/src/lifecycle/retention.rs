@@ -11,6 +11,7 @@ use crate::kind::{BackgroundWork, option_help};
 use crate::shape::identifier;
 use crate::{
     ClusterOptions, Deployment, Observer, Part, PartContext, PartKind, PartResult, PartSpec,
+    unhandled_option,
 };
 use alloc::boxed::Box;
 use alloc::format;
@@ -81,8 +82,9 @@ pub(crate) const KIND: PartKind = PartKind {
 
 /// 25 %, in millionths.
 const DEFAULT_COLD_PRICE: u32 = 250_000;
-/// The token of the timer. A statement's token is the index of its rule.
+/// The token of the only timer.
 const POLL_TIMER: u64 = 0;
+/// A statement's token is the index of its rule. Statements and timers have separate tokens.
 const FIRST_RULE: u64 = 0;
 
 /// One half of a policy: dropping or archiving the partitions that have reached an age.
@@ -116,7 +118,8 @@ fn parse(table: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<dyn Part
             "drop-after" => spec.drop_after = Some(parse_age(reader)?),
             "cold-after" => spec.cold_after = Some(parse_age(reader)?),
             "cold-price" => spec.cold_price = reader.fraction("a relative price")?,
-            _ => spec.poll = reader.interval("a poll interval")?,
+            "poll" => spec.poll = reader.interval("a poll interval")?,
+            other => return unhandled_option(other, reader),
         }
     }
     match (spec.cold_after, spec.drop_after) {
@@ -145,7 +148,10 @@ impl PartSpec for RetentionSpec {
 
     fn conflict(&self, other: &Deployment) -> Option<&'static str> {
         // Archiving alone keeps every row, and so conflicts with nothing.
-        self.drop_after?;
+        let drops_rows = self.drop_after.is_some();
+        if !drops_rows {
+            return None;
+        }
         if other.spec.copied_table() == Some(&*self.table) {
             return Some(
                 "the standby would keep the dropped rows, and revive them at its promotion",
@@ -181,8 +187,10 @@ impl Retention {
     /// Runs the rule at `index`. Waits for the next poll after the last rule, or if another worker
     /// is on duty. Both statements are idempotent, so a failed one is left to that poll.
     fn apply_rule(&self, index: u64, cx: &mut PartContext<'_>) {
-        let rule = self.spec.rules().nth(index as usize);
-        let Some(Rule { verb, age }) = rule.filter(|_| cx.is_on_duty()) else {
+        if !cx.is_on_duty() {
+            return cx.set_timer(POLL_TIMER, self.spec.poll);
+        }
+        let Some(Rule { verb, age }) = self.spec.rules().nth(index as usize) else {
             return cx.set_timer(POLL_TIMER, self.spec.poll);
         };
         let (table, cutoff) = (identifier(&self.spec.table), self.cutoff.literal(age, cx.now()));
@@ -197,9 +205,11 @@ impl Part for Retention {
     }
 
     fn on_result(&mut self, index: u64, result: PartResult, cx: &mut PartContext<'_>) {
-        self.cutoff.has_found_table |= result.is_ok();
-        if let Err(error) = result {
-            self.cutoff.on_error(&format!("retention {}", self.spec.table), &error, cx);
+        match result {
+            Ok(_) => self.cutoff.on_success(),
+            Err(error) => {
+                self.cutoff.on_error(&format!("retention {}", self.spec.table), &error, cx);
+            }
         }
         self.apply_rule(index + 1, cx);
     }

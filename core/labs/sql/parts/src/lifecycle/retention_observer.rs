@@ -1,7 +1,9 @@
 //! Measures the tiers of a table, and checks the age of the rows in each dropped partition.
 //!
 //! Dropping partitions is a schema change that advances the start of the table's time range. When a
-//! part commits one, the newest row of each partition that it passes must be `drop-after` old.
+//! part commits one, every row in the dropped partitions must be at least `drop-after` old. For
+//! example, under `drop-after 3s`, a drop at 10 s must not remove a row from 8 s. Checking the
+//! newest row of each partition is enough.
 //!
 //! A partition is either in the *hot* tier, on the shards' local disks, or in the cheaper *cold*
 //! tier. The crate root defines *part* and *observer*.
@@ -27,14 +29,16 @@ struct Tiers {
     cold: u64,
 }
 
-/// Checks `safe-retention`, and measures the size and cost of the local and cold tiers.
+/// Checks `safe-retention`, and measures the size and cost of the hot and cold tiers.
 #[derive(Clone, Debug)]
 pub(super) struct RetentionObserver {
     spec: Rc<RetentionSpec>,
     sizes: PartitionSizes,
     dropped_rows: u64,
-    /// The latest schema change that a part has staged. Users may drop partitions at any age.
-    own_version: Timestamp,
+    /// The version of the latest schema change that any part has staged. Only such changes are
+    /// checked, because users may drop partitions at any age. One version is enough, since schema
+    /// changes hold a cluster-wide lock and so commit one at a time.
+    staged_version: Timestamp,
     violation: Option<Verdict>,
 }
 
@@ -44,7 +48,7 @@ impl RetentionObserver {
             spec,
             sizes: PartitionSizes::default(),
             dropped_rows: 0,
-            own_version: Timestamp::ZERO,
+            staged_version: Timestamp::ZERO,
             violation: None,
         }
     }
@@ -88,14 +92,14 @@ impl Observer for RetentionObserver {
 
     fn observe(&mut self, meta: EventMeta, observation: Observation<'_>) {
         match observation {
-            Observation::Catalog(catalog) if catalog.version == self.own_version => {
+            Observation::Catalog(catalog) if catalog.version == self.staged_version => {
                 self.check_drop(meta, catalog);
             }
             Observation::Applied(applied) => {
                 if let ShardRequest::StageSchema { version, .. } = *applied.request
                     && PartId::of_session(&applied.context.txn.client).is_some()
                 {
-                    self.own_version = self.own_version.max(version);
+                    self.staged_version = self.staged_version.max(version);
                 }
             }
             Observation::Committed { shard, changes, .. } => {
@@ -128,6 +132,7 @@ impl Observer for RetentionObserver {
     }
 
     fn has_rows_to_expire(&self, tables: Tables<'_>) -> bool {
+        // Even a young row counts, because its partition will age and be dropped.
         let has_rows = self.sizes.range(i64::MIN, i64::MAX).next().is_some();
         // `sizes` lacks the rows of a commit that is still being applied.
         self.spec.drop_after.is_some() && (has_rows || !tables.is_settled())

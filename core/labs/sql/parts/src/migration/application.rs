@@ -87,8 +87,11 @@ impl Part for Application {
     }
 
     fn on_call(&mut self, call: Call, cx: &mut PartContext<'_>) -> Option<Call> {
-        let pinned = self.transactions.get(&call.session).filter(|_| call.in_block);
-        let release = pinned.copied().unwrap_or(self.release);
+        // A transaction block keeps the release under which it began.
+        let release = match self.transactions.get(&call.session) {
+            Some(pinned) if call.in_block => *pinned,
+            _ => self.release,
+        };
         let sql = match self.rewritten(&call.sql, cx.catalog, release) {
             Ok(Some(text)) => Sql::from(text),
             Ok(None) => call.sql.clone(),

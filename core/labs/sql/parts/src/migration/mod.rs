@@ -26,7 +26,7 @@ pub(crate) use event::Released;
 
 use super::{Deployment, Observer, Part, PartContext, PartKind, PartSpec};
 use crate::kind::{BackgroundWork, option_help};
-use crate::{ClientId, ClusterOptions};
+use crate::{ClientId, ClusterOptions, unhandled_option};
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::rc::Rc;
@@ -210,8 +210,11 @@ pub fn migration_source<'p>(
     table: &str,
     parts: &'p [Rc<Deployment>],
 ) -> Option<&'p str> {
+    if !ClientId::is_shared(client) {
+        return None;
+    }
     let mut writers = parts.iter().filter(|part| *part.name == *table || table == CHECKPOINT_TABLE);
-    writers.find_map(|part| part.spec.migrated_column()).filter(|_| ClientId::is_shared(client))
+    writers.find_map(|part| part.spec.migrated_column())
 }
 
 const ROW_IDS_HIDDEN: &str = "the column `rowid` hides the row IDs that the backfill needs";
@@ -286,11 +289,13 @@ fn parse(table: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<dyn Part
                 let Some((name, data_type)) = text.split_once(' ') else {
                     return reader.expected("a column and its type in quotes");
                 };
-                (spec.new, spec.new_type) = (name.into(), data_type.into());
+                spec.new = name.into();
+                spec.new_type = data_type.into();
             }
             "steps" => spec.steps = with_implicit_steps(&parse_steps(reader)?),
             "wave" => spec.wave = reader.count("a number of shards", 1, 128)?,
-            _ => spec.batch = reader.count("a number of rows", 1, 1_000)?,
+            "batch" => spec.batch = reader.count("a number of rows", 1, 1_000)?,
+            other => return unhandled_option(other, reader),
         }
     }
     spec.validate().or_else(|message| reader.fail(message))?;
@@ -321,9 +326,13 @@ fn with_implicit_steps(listed: &[Step]) -> Vec<Step> {
     let mut steps = vec![Step::Reserve];
     for step in listed {
         steps.push(*step);
-        steps.extend((*step == Step::Backfill).then_some(Step::Verify));
+        if *step == Step::Backfill {
+            steps.push(Step::Verify);
+        }
     }
-    steps.extend(listed.contains(&Step::Contract).then_some(Step::Reclaim));
+    if listed.contains(&Step::Contract) {
+        steps.push(Step::Reclaim);
+    }
     steps
 }
 

@@ -94,7 +94,9 @@ impl MigrationObserver {
             Event::Started(step) | Event::Resumed(step, _) => {
                 self.step = Some(step);
                 self.started_at.get_or_insert(meta.at);
-                self.finished_at = self.finished_at.or((step == Step::Done).then_some(meta.at));
+                if step == Step::Done {
+                    self.finished_at.get_or_insert(meta.at);
+                }
             }
             Event::Backfilled { rows, .. } => self.backfilled_rows += rows,
             Event::Retried => self.retries += 1,
@@ -105,8 +107,11 @@ impl MigrationObserver {
     fn on_released(&mut self, seq: u32, release: Release) {
         self.release = release;
         if release >= Release::ReadNew {
-            let (snapshot, overwritten) = (self.last_commit, BTreeMap::new());
-            self.switches.push(Switch { snapshot, seq, overwritten });
+            self.switches.push(Switch {
+                snapshot: self.last_commit,
+                seq,
+                overwritten: BTreeMap::new(),
+            });
         }
     }
 
@@ -260,8 +265,8 @@ impl Observer for MigrationObserver {
     }
 
     fn status(&self, _: Time) -> Status {
-        let (both, dropped) =
-            (self.expanded.difference(&self.contracted).count(), self.contracted.len());
+        let both = self.expanded.difference(&self.contracted).count();
+        let dropped = self.contracted.len();
         vec![
             StatusLine::new("Step", self.step.map_or("waiting", Step::name).into()),
             StatusLine::new("Application", self.release.behavior().into()),

@@ -165,7 +165,9 @@ impl Runner {
     }
 
     fn enter_step(&mut self, index: usize, cx: &mut PartContext<'_>) {
-        (self.step_index, self.next_shard, self.is_last_wave) = (index, 0, false);
+        self.step_index = index;
+        self.next_shard = 0;
+        self.is_last_wave = false;
         cx.trace(Event::Started(self.step()));
         self.save_checkpoint(cx);
     }
@@ -209,7 +211,8 @@ impl Runner {
         if let Some(&[Value::Integer(step @ 0..), Value::Integer(shard @ 0..)]) =
             checkpoint.map(|row| &row[..])
         {
-            (self.step_index, self.next_shard) = (step as usize, shard as u64);
+            self.step_index = step as usize;
+            self.next_shard = shard as u64;
             cx.trace(Event::Resumed(self.step(), self.next_shard));
             return self.start_wave(cx);
         }
@@ -298,6 +301,7 @@ impl Runner {
                 self.is_last_wave = true;
                 return self.finish_shard(cx);
             }
+            // The scenario may create the table later.
             (Purpose::AwaitTable, _, SqlState::UndefinedTable) => {}
             _ if crate::is_transient(error) || self.has_reported => cx.trace(Event::Retried),
             _ => {
@@ -315,7 +319,8 @@ impl Part for Runner {
     fn on_result(&mut self, token: u64, result: PartResult, cx: &mut PartContext<'_>) {
         let Some(task) = self.tasks.remove(&token) else { return };
         match result {
-            // The table has gained such a column since the migration began.
+            // Since the migration began, the table has gained a column called `rowid`. The batch
+            // then holds that column's values instead of row IDs.
             Ok(_)
                 if matches!(task.purpose, Purpose::SelectBatch)
                     && cx.is_row_id_hidden(&self.spec.table) =>

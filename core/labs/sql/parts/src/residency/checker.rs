@@ -180,7 +180,7 @@ impl Checker {
     }
 
     /// Records the constants of a catalog, unless the node has just seen this version. They came
-    /// from statements, and a default is a value of future rows, so they count as on the write path.
+    /// from statements, and a default is a value of future rows, so they are on the write path.
     fn record_catalog(&mut self, node: NodeId, catalog: &Catalog) {
         if self.catalog_versions.insert(node, catalog.version) != Some(catalog.version) {
             catalog

@@ -23,8 +23,8 @@ mod sightings;
 mod texts;
 
 use super::{Observer, Part, PartContext, PartKind, PartSpec};
-use crate::ClusterOptions;
 use crate::kind::{BackgroundWork, option_help};
+use crate::{ClusterOptions, unhandled_option};
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::rc::Rc;
@@ -91,8 +91,8 @@ fn parse(table: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<dyn Part
         match reader.one_of(&["personal", "home-column", "report-only"])? {
             "personal" => rule.personal_columns = reader.names("a column")?,
             "home-column" => rule.home_column = reader.word("a column")?.into(),
-            // The only other option is `report-only`.
-            _ => rule.is_report_only = true,
+            "report-only" => rule.is_report_only = true,
+            other => return unhandled_option(other, reader),
         }
     }
     if rule.personal_columns.is_empty() {

@@ -1,9 +1,9 @@
 //! Checks whether sagas can carry on from a promoted standby of their table.
 //!
-//! A standby is an asynchronous copy, so it may lack the latest progress. For example, if a step
-//! commits just before the source is lost, the copy still says that the step is due, and the worker
-//! runs it again. Every transition on the copy looks legal, so only a comparison of the two tables
-//! reveals the problem.
+//! The standby's table, the *copy*, is updated asynchronously and may lack the latest progress. For
+//! example, if a step commits just before the source is lost, the copy still says that the step is
+//! due, and the worker runs it again. Every transition on the copy looks legal, so only a
+//! comparison of the two tables reveals the problem.
 //!
 //! The parent module explains a saga's progress, and the crate root defines *standby*, *source* and
 //! *row ID*.
@@ -42,8 +42,8 @@ struct SagaRow {
 
 impl Failover {
     /// Whether the copy took over with the last progress of every saga that had begun on the
-    /// source.
-    pub(super) fn kept_progress(&self, spec: &SagaSpec, tables: Tables<'_>) -> bool {
+    /// source. A table that cannot be read gives no such assurance, so the answer is then false.
+    pub(super) fn has_kept_progress(&self, spec: &SagaSpec, tables: Tables<'_>) -> bool {
         let source = sagas_at(spec, tables, &spec.table, Timestamp::MAX);
         let copy = sagas_at(spec, tables, &self.copy, self.snapshot);
         let initial = Progress { step: 0, state: State::Running };
@@ -54,7 +54,8 @@ impl Failover {
         })
     }
 
-    /// The sagas that are open in the copy.
+    /// The sagas that are open in the copy. They only feed the metrics, so a table that cannot be
+    /// read counts as empty.
     pub(super) fn open_sagas(&self, spec: &SagaSpec, tables: Tables<'_>) -> Vec<CopiedSaga> {
         let source = sagas_at(spec, tables, &spec.table, Timestamp::MAX).unwrap_or_default();
         let copy = sagas_at(spec, tables, &self.copy, Timestamp::MAX).unwrap_or_default();
@@ -67,7 +68,8 @@ impl Failover {
     }
 }
 
-/// The sagas of a table by their keys, because the copy has its own row IDs.
+/// The sagas of a table by their keys, because the copy has its own row IDs. `None` if the table or
+/// its progress columns do not exist at `snapshot`.
 fn sagas_at(
     spec: &SagaSpec,
     tables: Tables<'_>,

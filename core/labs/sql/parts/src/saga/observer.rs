@@ -177,7 +177,8 @@ impl SagaObserver {
         let new = OpenSaga { first_seen: now, progress, advanced_at: now, table_created_at };
         let saga = Rc::make_mut(&mut self.open).entry(row_id).or_insert(new);
         if saga.progress != progress {
-            (saga.progress, saga.advanced_at) = (progress, now);
+            saga.progress = progress;
+            saga.advanced_at = now;
         }
     }
 
@@ -285,7 +286,7 @@ impl SagaObserver {
                 && matches!(row.last(), Some(Value::Integer(id)) if !self.open.contains_key(id))
         };
         self.failover.as_ref().is_some_and(|failover| {
-            !failover.kept_progress(&self.spec, tables)
+            !failover.has_kept_progress(&self.spec, tables)
                 || tables.rows(&failover.copy).any(|stored| is_forgotten(stored.row))
         })
     }
@@ -309,23 +310,23 @@ impl SagaObserver {
 
     /// The reason why legal transitions do not show that the sagas were atomic, if there is one.
     fn untested_reason(&self, tables: Tables<'_>) -> Option<&'static str> {
-        Some(if self.is_stalled(tables.now()) {
-            "unfinished sagas stopped advancing"
+        if self.is_stalled(tables.now()) {
+            Some("unfinished sagas stopped advancing")
         } else if self.has_abandoned_saga {
-            "a half-done saga was deleted or given an unknown state"
+            Some("a half-done saga was deleted or given an unknown state")
         } else if self.completed + self.compensated == 0 {
-            "no saga finished"
+            Some("no saga finished")
         } else if self.open.values().any(|saga| self.is_stuck(saga, tables.now())) {
-            "a saga is stuck on a step or compensation"
+            Some("a saga is stuck on a step or compensation")
         } else if self.has_dropped_saga() {
-            "the table of a half-done saga was dropped or renamed"
+            Some("the table of a half-done saga was dropped or renamed")
         } else if self.is_broken_by_failover(tables) {
-            "the promoted standby lacked the progress of a saga, or never resumed one"
+            Some("the promoted standby lacked the progress of a saga, or never resumed one")
         } else if self.has_foreign_progress || self.commits.has_advanced_two_sagas() {
-            "the progress of a saga was changed from outside"
+            Some("the progress of a saga was changed from outside")
         } else {
-            return None;
-        })
+            None
+        }
     }
 
     fn describe_checked(&self, transitions: usize) -> String {
@@ -342,8 +343,12 @@ impl SagaObserver {
 
     /// The time after which a saga should have made its next move.
     fn patience(&self, saga: &OpenSaga) -> Duration {
-        let next = self.spec.next(saga.progress).filter(|_| saga.progress.state == State::Running);
-        next.map_or(Duration::ZERO, |next| next.step.wait) + self.spec.poll + STALL_TIME
+        // Only a step has a delay, and a compensation has none.
+        let delay = match self.spec.next(saga.progress) {
+            Some(next) if saga.progress.state == State::Running => next.step.wait,
+            _ => Duration::ZERO,
+        };
+        delay + self.spec.poll + STALL_TIME
     }
 
     /// Whether the worker has stopped advancing all sagas.
@@ -374,7 +379,8 @@ impl Observer for SagaObserver {
                 if table.as_ref().map(identity) != self.table.as_ref().map(identity) {
                     self.finished = Rc::default();
                 }
-                (self.catalog, self.table) = (Rc::clone(catalog), table);
+                self.catalog = Rc::clone(catalog);
+                self.table = table;
                 self.columns = self.table.as_deref().and_then(ProgressColumns::of);
             }
             Observation::Committed { shard, .. }
@@ -431,7 +437,11 @@ impl Observer for SagaObserver {
     /// change has rewritten.
     fn reload_rows(&mut self, tables: Tables<'_>) {
         self.load_inherited(tables);
-        let Some(table) = self.table.clone().filter(|_| self.failover.is_none()) else { return };
+        // After a failover, `open` holds row IDs of the standby, which the source's do not match.
+        if self.failover.is_some() {
+            return;
+        }
+        let Some(table) = self.table.clone() else { return };
         let has_worker_begun = self.commits.last_seq().is_some();
         let mut vanished = BTreeMap::clone(&self.open);
         for StoredRow { row, .. } in tables.rows(&table.name) {

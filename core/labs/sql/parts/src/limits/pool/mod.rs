@@ -14,7 +14,10 @@ pub use pools::{Pools, QueuedTask};
 
 use super::{Limits, next_option};
 use crate::kind::{BackgroundWork, option_help};
-use crate::{ClusterOptions, Deployment, Observer, Part, PartContext, PartId, PartKind, PartSpec};
+use crate::{
+    ClusterOptions, Deployment, Observer, Part, PartContext, PartId, PartKind, PartSpec,
+    unhandled_option,
+};
 use alloc::{boxed::Box, format, rc::Rc, string::String};
 use shardlab_base::command_doc;
 use shardlab_base::text::{InvariantDoc, MetricDoc, ParseResult, Reader};
@@ -85,7 +88,11 @@ pub struct DeployedPool {
 fn parse(_: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<dyn PartSpec>> {
     let mut spec = PoolSpec { size: 10, max_connections: 100 };
     while let Some(option) = next_option(reader, KIND.options)? {
-        let field = if option == "size" { &mut spec.size } else { &mut spec.max_connections };
+        let field = match option {
+            "size" => &mut spec.size,
+            "max-connections" => &mut spec.max_connections,
+            other => return unhandled_option(other, reader),
+        };
         *field = reader.count("a number of connections", 1, 10_000)?;
     }
     Ok(Rc::new(spec))

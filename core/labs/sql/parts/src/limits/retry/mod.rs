@@ -16,6 +16,7 @@ use crate::bugs::PartBug;
 use crate::kind::{BackgroundWork, option_help};
 use crate::{
     Call, ClusterOptions, Deployment, Observer, Part, PartContext, PartKind, PartResult, PartSpec,
+    unhandled_option,
 };
 use alloc::collections::BTreeMap;
 use alloc::{boxed::Box, rc::Rc, string::String};
@@ -88,7 +89,8 @@ fn parse(_: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<dyn PartSpec
         match option {
             "attempts" => spec.attempts = reader.count("a number of attempts", 1, 20)?,
             "backoff" => spec.backoff = reader.duration("a pause")?,
-            _ => spec.budget = Some(reader.fraction("a share")?.into()),
+            "budget" => spec.budget = Some(reader.fraction("a share")?.into()),
+            other => return unhandled_option(other, reader),
         }
     }
     if spec.backoff > Duration::seconds(60) {

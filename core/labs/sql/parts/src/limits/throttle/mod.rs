@@ -15,7 +15,10 @@ pub use buckets::{Buckets, OverLimit};
 use super::{Limits, MILLION, next_option};
 use crate::bugs::PartBug;
 use crate::kind::{BackgroundWork, option_help};
-use crate::{ClusterOptions, Deployment, Observer, Part, PartContext, PartId, PartKind, PartSpec};
+use crate::{
+    ClusterOptions, Deployment, Observer, Part, PartContext, PartId, PartKind, PartSpec,
+    unhandled_option,
+};
 use alloc::{boxed::Box, format, rc::Rc, string::String};
 use shardlab_base::text::{InvariantDoc, MetricDoc, ParseResult, Reader, Unit};
 use shardlab_base::{Duration, Time, command_doc};
@@ -126,7 +129,8 @@ fn parse(_: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<dyn PartSpec
             "writes" => spec.writes = parse_rate(reader)?,
             "provisioned" => spec.provisioned = Some(parse_rate(reader)?),
             "burst" => spec.burst = reader.duration("a burst duration")?,
-            _ => spec.is_adaptive = true,
+            "adaptive" => spec.is_adaptive = true,
+            other => return unhandled_option(other, reader),
         }
     }
     if !(MIN_BURST..=MAX_BURST).contains(&spec.burst) {

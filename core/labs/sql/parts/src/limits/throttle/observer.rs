@@ -106,7 +106,10 @@ impl ThrottleObserver {
 impl Observer for ThrottleObserver {
     fn observe(&mut self, meta: EventMeta, observation: Observation<'_>) {
         let Observation::Own(event) = observation else { return };
-        self.throttle = self.throttle.or(event.get().copied());
+        // Every application node reports the settings. They are the same, so the first is kept.
+        if self.throttle.is_none() {
+            self.throttle = event.get::<Throttle>().copied();
+        }
         match event.get() {
             Some(LimitEvent::Served { accesses, period }) => {
                 // `period` is on the gateway's clock, so only its length is used.
