@@ -1,30 +1,44 @@
-//! Learns the personal values from the table's rows, and recognises them wherever they reappear.
+//! Checks a residency rule: learns the personal values from the table's rows, and searches for them
+//! in every message and on every disk.
 //!
-//! A value often travels before any row has it, as a literal of an UPDATE or as a column default.
-//! `sightings` therefore remembers where each text has been, and checks it once a row reveals its
-//! *home*, the region in which it must stay.
+//! A value often travels before any row has it. For example, `insert into people values ('eu',
+//! 'Kim')` may pass through a gateway in `us` while `Kim` is still just a text. The checker
+//! therefore *records* every text that it sees, with its place. Once it *learns* from a row that
+//! `Kim` is personal and belongs in `eu`, `sightings` turns the earlier record into a leak.
 //!
-//! A row does not say which columns it has, and logs and transfers hold rows from before and after
-//! a schema change. Values are therefore learned only from the writes and commits of the current
-//! schema.
+//! Only text can be recognized. The number 42 in a message may be an age, but just as well a row
+//! count or a key. A rule that names a column of another type is therefore untested unless a leak
+//! is found. The same goes for a run that computes new text from a personal column (`derivations`).
 //!
-//! Only text can be recognised. The number 42 in a message may be an age, but just as well a row
-//! count or a key. A rule that names a column of another type is therefore untested, and never
-//! holds. The same goes for a run in which a statement computes new text from a personal column.
+//! # Which rows can be learned from
 //!
-//! The parent module gives an example, and the crate root defines *untested*, *standby* and *row
-//! event*.
+//! A row does not say which columns it has. After `drop column plan`, an old row in a log may have
+//! its plan where the name is now, and learning from it would make `gold` a personal value. Logs,
+//! transfers and results are therefore only searched. Values are learned from these sources:
+//!
+//! - Writes, as they are sent to a shard or applied there. They name their schema version, and
+//!   those from before the last change of the columns are skipped.
+//! - Commits. A schema change first waits on every shard for the earlier transactions to end, so
+//!   none of them commits after it.
+//! - The table's committed rows at deployment and after each schema change, which are read under
+//!   the same catalog as the positions of the columns.
+//! - The written rows that a serializable transaction reports to the metadata service. They name no
+//!   version, but a schema change waits for the running transactions. This is the one source that
+//!   can be outdated: the change does not wait for a gateway that has lost its lease.
+//!
+//! The parent module defines a value's *home*. The crate root defines *untested*, *standby* and
+//! *row event*.
 
 use super::Rule;
 use super::contents::{catalog_in, visit_message};
-use super::operands::text_operands;
+use super::derivations::Derivations;
 use super::schema::{Schema, Source};
 use super::sightings::{Medium, Sighting, Sightings};
 use super::texts::visit_value;
 use crate::geography::Geography;
 use crate::{
     AppliedRequest, Disks, LogPositions, Observation, Observer, Redirected, SentMessage, Status,
-    Tables, Verdict,
+    StatusLine, Tables, Verdict,
 };
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
@@ -36,7 +50,6 @@ use shardlab_base::{NodeId, NodeTable, Role, Time};
 use shardlab_runtime::lab::EventMeta;
 use shardlab_runtime::lab::hooks::Transmission;
 use shardlab_sql::catalog::Catalog;
-use shardlab_sql::parse::scanner::{Token, scan};
 use shardlab_sql::shard::{ShardRequest, ShardResponse};
 use shardlab_sql::txn::Timestamp;
 use shardlab_sql::value::Row;
@@ -51,24 +64,24 @@ fn unpadded_text(value: &Value) -> Option<Rc<str>> {
     }
 }
 
-/// The number of views, expression indexes and generated columns. Those that precede the rule were
-/// defined by statements that the checker has not seen.
-fn count_computed_definitions(catalog: &Catalog) -> u64 {
-    let mut count = catalog.views.len();
-    for table in catalog.tables.values() {
-        count += table.indexes.iter().filter(|index| !index.key_exprs.is_empty()).count();
-        count += table.columns.iter().filter(|column| column.generated.is_some()).count();
-    }
-    count as u64
+fn describe_count(count: usize) -> String {
+    pluralize(count, "personal value")
 }
 
-/// The tables and views that a statement names other than as the target of an INSERT.
-fn read_relations(tokens: &[Token<'_>], catalog: &Catalog) -> Vec<String> {
-    let sources = tokens.windows(2).filter(|pair| !pair[0].is("into"));
-    let names = sources.filter_map(|pair| pair[1].name());
-    names
-        .filter(|name| catalog.tables.contains_key(name) || catalog.views.contains_key(name))
-        .collect()
+/// Classifies a message by whether a row that does not exist yet could justify its texts.
+///
+/// Suppose that a European Kim is known, and an American Kim is being inserted in `us`. The INSERT,
+/// the gateway's request and the shard's receipt can each carry the name before the checker learns
+/// of the new row. They look like leaks until then, so `sightings` *excuses* them, that is,
+/// withdraws those leaks, once the row appears. A query result in `us` must have taken the name
+/// from the European row, and remains a leak whatever is inserted later.
+fn medium_of(message: &SentMessage<'_>) -> Medium {
+    match message {
+        SentMessage::Statement { .. }
+        | SentMessage::ShardRequest { .. }
+        | SentMessage::ShardResponse(ShardResponse::Receipt(_)) => Medium::WritePath,
+        _ => Medium::OtherMessage,
+    }
 }
 
 /// The observer of a `residency` rule, which checks `resident-data`.
@@ -83,16 +96,10 @@ pub(super) struct Checker {
     /// Whether a standby has replaced the table, so that new rows go where they are not learned.
     is_replaced: bool,
     /// The personal values of rows that name no region.
-    homeless: Rc<BTreeSet<Rc<str>>>,
-    /// Whether a statement has computed new text from a personal column, as `upper(email)` does.
-    has_derived_values: bool,
-    /// Whether a statement may have done so through an alias or a whole row, as `p::text` does.
-    may_have_derived_values: bool,
-    /// `None` until the checker has seen a catalog.
-    catalog: Option<Rc<Catalog>>,
-    /// The statements that could not be scanned completely, or that may have computed new text from
-    /// a personal value under another name.
-    unchecked_statements: u64,
+    values_without_region: Rc<BTreeSet<Rc<str>>>,
+    derivations: Derivations,
+    /// The statements with text that could not be decoded, and so was not searched.
+    unreadable_statements: u64,
     sightings: Sightings,
     /// How far the nodes' Raft logs have been searched.
     scanned: LogPositions,
@@ -109,17 +116,12 @@ impl Checker {
 
     /// Finds the rule's columns after a schema change, and notes anything that leaves it untested.
     fn follow_schema(&mut self, tables: Tables<'_>) {
-        let catalog = tables.catalog();
-        if self.catalog.is_none() {
-            self.unchecked_statements += count_computed_definitions(catalog);
-        }
-        self.catalog = Some(Rc::new(Catalog::clone(catalog)));
-
+        self.derivations.on_catalog(tables.catalog());
         let knows_values = self.sightings.personal_count() > 0;
         self.schema.follow(&self.rule, tables, knows_values);
     }
 
-    /// Records the personal values of a row, if it belongs to the rule's table.
+    /// Learns the personal values of a row, if it belongs to the rule's table.
     fn learn(&mut self, table: Option<&str>, row: &[Value]) {
         let is_source = |source: &&Source| table == Some(&*source.table.name);
         let Some(source) = self.schema.source.as_ref().filter(is_source) else { return };
@@ -131,8 +133,8 @@ impl Checker {
             let Some(text) = unpadded_text(value).filter(|text| !text.is_empty()) else { continue };
             if let Some(home) = home {
                 self.sightings.add_home(&text, home, row_id);
-            } else if !self.homeless.contains(&text) {
-                Rc::make_mut(&mut self.homeless).insert(text);
+            } else if !self.values_without_region.contains(&text) {
+                Rc::make_mut(&mut self.values_without_region).insert(text);
             }
         }
     }
@@ -149,57 +151,21 @@ impl Checker {
         }
     }
 
-    /// Notes a statement that computes new text, in which a personal value could travel unseen. An
-    /// operand with another name may be an alias or a copy of a personal column.
-    fn note_derived_values(&mut self, sql: &str) {
-        let tokens: Vec<Token<'_>> = scan(sql).collect();
-        let operands = text_operands(&tokens);
-        if operands.iter().any(|name| self.is_personal_column(name)) {
-            self.has_derived_values = true;
-        } else if !operands.is_empty()
-            && let Some(catalog) = &self.catalog
-        {
-            let relations = read_relations(&tokens, catalog);
-            self.may_have_derived_values |=
-                operands.iter().any(|name| self.may_be_personal_alias(name, &relations, catalog));
-            self.unchecked_statements += u64::from(!relations.is_empty());
-        }
-    }
-
-    /// Whether a personal column has this name, in the rule or after a rename.
-    fn is_personal_column(&self, name: &str) -> bool {
-        let has_name = |source: &Source| {
-            let position = source.table.column_position(name);
-            position.is_some_and(|position| source.personal.contains(&position))
-        };
-        self.rule.personal_columns.iter().any(|column| column == name)
-            || self.schema.source.as_ref().is_some_and(has_name)
-    }
-
-    /// Whether `name` may stand for personal data in a statement that reads `relations`. A name
-    /// that none of the tables declares is an alias or a whole row, and a view may hide any table.
-    fn may_be_personal_alias(&self, name: &str, relations: &[String], catalog: &Catalog) -> bool {
-        let may_read_rule_table = relations.iter().any(|relation| {
-            relation == self.schema.followed.name() || catalog.views.contains_key(relation)
-        });
-        let mut tables = relations.iter().filter_map(|relation| catalog.tables.get(relation));
-        may_read_rule_table && tables.all(|table| table.column_position(name).is_none())
-    }
-
-    /// Whether the message carries new rows that have the table's present columns.
-    fn has_current_rows(&self, message: &SentMessage<'_>) -> bool {
+    /// Whether the rows in the message can be taken to have the table's present columns.
+    fn can_learn_from(&self, message: &SentMessage<'_>) -> bool {
         match message {
             SentMessage::ShardRequest { context, request } => {
                 matches!(request, ShardRequest::Write { .. })
                     && context.schema_version >= self.schema.columns_version
             }
+            // These hold the writes of serializable transactions; see the module's header.
             SentMessage::MetadataRequests(_) => true,
             _ => false,
         }
     }
 
     /// Records that the texts in `values` have appeared on `node`.
-    fn check(&mut self, node: NodeId, medium: Medium, table: Option<&str>, values: &[Value]) {
+    fn record(&mut self, node: NodeId, medium: Medium, table: Option<&str>, values: &[Value]) {
         let region = self.geography.region_of(node);
         // Without a region, `clients` stands for users everywhere.
         if region.is_none() && self.nodes.get(node).is_none_or(|info| info.role == Role::Client) {
@@ -213,10 +179,12 @@ impl Checker {
         }
     }
 
-    /// The constants of a catalog came from statements, so they are judged as literals are.
-    fn check_catalog(&mut self, node: NodeId, catalog: &Catalog) {
+    /// Records the constants of a catalog, unless the node has just seen this version. They came
+    /// from statements, and a default is a value of future rows, so they are on the write path.
+    fn record_catalog(&mut self, node: NodeId, catalog: &Catalog) {
         if self.catalog_versions.insert(node, catalog.version) != Some(catalog.version) {
-            catalog.visit_values(&mut |_, values| self.check(node, Medium::Request, None, values));
+            catalog
+                .visit_values(&mut |_, values| self.record(node, Medium::WritePath, None, values));
         }
     }
 
@@ -228,31 +196,63 @@ impl Checker {
         format!("'{value}' {place} of {} ({region}){source}", self.nodes.name(leak.node))
     }
 
+    /// The verdict of a run without leaks, which admits to everything that was not searched.
+    fn passing_verdict(&self) -> Verdict {
+        let sightings = &self.sightings;
+        let mut checked = format!("{} stayed at home", describe_count(sightings.personal_count()));
+        // Another row may have given the same value a home.
+        let without_region =
+            self.values_without_region.iter().filter(|value| !sightings.is_personal(value)).count();
+        if without_region > 0 {
+            checked += &format!("; {} without a region unchecked", describe_count(without_region));
+        }
+        let too_short = sightings.short_count();
+        if too_short > 0 {
+            checked +=
+                &format!("; {} too short to find inside other text", describe_count(too_short));
+        }
+        let unchecked = self.unreadable_statements + self.derivations.unchecked_statements();
+        Verdict::holds_except(checked, unchecked, "statement")
+    }
+
     /// The reason why the absence of leaks would prove nothing, if there is one.
     fn untested_reason(&self) -> Option<&'static str> {
-        Some(if self.schema.has_other_type {
-            "a personal column is not text, and only text can be recognized in other places"
-        } else if self.has_derived_values {
-            "a statement computes new text from a personal column, which cannot be recognized in \
-             other places"
-        } else if self.may_have_derived_values {
-            "a statement computes new text from an alias or a whole row, which may hold personal \
-             values"
-        } else if self.schema.has_lost_column {
-            "one of the columns was dropped"
+        if self.schema.has_other_type {
+            return Some(
+                "a personal column is not text, and only text can be recognized in other places",
+            );
+        }
+        self.derivations
+            .untested_reason()
+            .or_else(|| self.lost_track_reason())
+            .or_else(|| self.nothing_to_leak_reason())
+    }
+
+    /// The reason why new personal values may have gone where the checker does not learn them.
+    fn lost_track_reason(&self) -> Option<&'static str> {
+        if self.schema.has_lost_column {
+            Some("one of the columns was dropped")
         } else if self.is_replaced {
-            "a standby has replaced the table"
+            Some("a standby has replaced the table")
         } else if self.schema.has_reused_name {
-            "another table or column has taken over a name in the rule"
-        } else if self.sightings.personal_count() == 0 && self.schema.source.is_none() {
-            "the table or one of the columns does not exist"
-        } else if self.sightings.personal_count() == 0 {
-            "no row has personal text and names a region"
-        } else if self.geography.names.len() < 2 {
-            "the cluster has no other region"
+            Some("another table or column has taken over a name in the rule")
         } else {
-            return None;
-        })
+            None
+        }
+    }
+
+    /// The reason why no database, however careless, could have broken the rule in this run.
+    fn nothing_to_leak_reason(&self) -> Option<&'static str> {
+        let has_values = self.sightings.personal_count() > 0;
+        if !has_values && self.schema.source.is_none() {
+            Some("the table or one of the columns does not exist")
+        } else if !has_values {
+            Some("no row has personal text and names a region")
+        } else if self.geography.names.len() < 2 {
+            Some("the cluster has no other region")
+        } else {
+            None
+        }
     }
 }
 
@@ -264,14 +264,18 @@ impl Observer for Checker {
                 for change in changes {
                     change.visit_values(&mut |table, row| {
                         self.learn(table, row);
-                        self.check(meta.node, Medium::Disk, table, row);
+                        self.record(meta.node, Medium::Disk, table, row);
                     });
                 }
             }
             Observation::Applied(applied) => self.learn_uncommitted(applied),
             Observation::OtherPart(event) => {
-                self.is_replaced |=
-                    event.get::<Redirected>().is_some_and(|event| event.from == self.rule.table);
+                if let Some(Redirected { from, .. }) = event.get::<Redirected>() {
+                    // The standby's command uses the table's name at that time, which a rename may
+                    // have made different from the name in the rule.
+                    self.is_replaced |=
+                        *from == self.rule.table || **from == *self.schema.followed.name();
+                }
             }
             _ => {}
         }
@@ -279,27 +283,22 @@ impl Observer for Checker {
 
     fn on_sent(&mut self, message: &SentMessage<'_>, Transmission { sent, to, .. }: Transmission) {
         self.last_seq = sent.seq;
-        // A new row may later excuse a text in a request, but not one in another message.
-        let medium = match message {
-            SentMessage::Statement { .. } | SentMessage::ShardRequest { .. } => Medium::Request,
-            SentMessage::ShardResponse(ShardResponse::Receipt(_)) => Medium::Request,
-            _ => Medium::OtherMessage,
-        };
-        let has_current_rows = self.has_current_rows(message);
+        let medium = medium_of(message);
+        let can_learn = self.can_learn_from(message);
         let is_readable = visit_message(message, &mut |table, values| {
-            if has_current_rows {
+            if can_learn {
                 self.learn(table, values);
             }
-            self.check(to, medium, table, values);
-            self.check(sent.node, medium, table, values);
+            self.record(to, medium, table, values);
+            self.record(sent.node, medium, table, values);
         });
-        self.unchecked_statements += u64::from(!is_readable);
+        self.unreadable_statements += u64::from(!is_readable);
         if let SentMessage::Statement { text, .. } = message {
-            self.note_derived_values(text);
+            self.derivations.on_statement(text, &self.rule, &self.schema);
         }
         if let Some(catalog) = catalog_in(message) {
-            self.check_catalog(to, catalog);
-            self.check_catalog(sent.node, catalog);
+            self.record_catalog(to, catalog);
+            self.record_catalog(sent.node, catalog);
         }
     }
 
@@ -310,7 +309,8 @@ impl Observer for Checker {
     }
 
     fn inspect(&mut self, nodes: &NodeTable, disks: &dyn Disks, geography: &Rc<Geography>) {
-        (self.geography, self.nodes) = (Rc::clone(geography), nodes.clone());
+        self.geography = Rc::clone(geography);
+        self.nodes = nodes.clone();
         // The rule may come after the data. A value must be known before its copies are visited.
         if let Some(table) = self.schema.followed.table.clone() {
             for row in core::mem::take(&mut self.reloaded_rows) {
@@ -319,7 +319,7 @@ impl Observer for Checker {
         }
         let mut scanned = core::mem::take(&mut self.scanned);
         disks.visit_new_values(&mut scanned, &mut |node, table, values| {
-            self.check(node, Medium::Disk, table, values);
+            self.record(node, Medium::Disk, table, values);
         });
         self.scanned = scanned;
     }
@@ -336,50 +336,41 @@ impl Observer for Checker {
 
     fn unknown_value_reason(&self, keyword: &str) -> Option<&'static str> {
         let is_own_metric = matches!(keyword, "residency-violations" | "stored-abroad");
-        self.untested_reason().filter(|_| is_own_metric)
+        if is_own_metric { self.untested_reason() } else { None }
     }
 
     fn verdict(&self, keyword: &str, _: Tables<'_>) -> Option<Verdict> {
         if keyword != "resident-data" || self.rule.is_report_only {
             return None;
         }
-        let values = |count: usize| pluralize(count, "personal value");
-        let sightings = &self.sightings;
-        Some(match (sightings.first_leak(), self.untested_reason()) {
-            (Some(leak), _) => {
-                let first = self.describe_leak(leak.value, leak.sighting);
-                let text = format!("{} leaked; first: {first}", values(sightings.leaked_count()));
-                Verdict::Violated(text, Some(leak.sighting.seq))
-            }
-            (None, Some(reason)) => Verdict::Untested(reason),
-            (None, None) => {
-                let mut checked = format!("{} stayed at home", values(sightings.personal_count()));
-                let homeless = self.homeless.iter().filter(|value| !sightings.is_personal(value));
-                if let count @ 1.. = homeless.count() {
-                    checked += &format!("; {} without a region unchecked", values(count));
-                }
-                if let count @ 1.. = sightings.short_count() {
-                    checked += &format!("; {} too short to find inside other text", values(count));
-                }
-                Verdict::holds_except(checked, self.unchecked_statements, "statement")
-            }
+        // A leak that was found is real, however many others the checker may have missed.
+        if let Some(leak) = self.sightings.first_leak() {
+            let values = describe_count(self.sightings.leaked_count());
+            let first = self.describe_leak(leak.value, leak.sighting);
+            let text = format!("{values} leaked; first: {first}");
+            return Some(Verdict::Violated(text, Some(leak.sighting.seq)));
+        }
+        Some(match self.untested_reason() {
+            Some(reason) => Verdict::Untested(reason),
+            None => self.passing_verdict(),
         })
     }
 
     fn status(&self, _: Time) -> Status {
-        if let Some(reason) = self.untested_reason().filter(|_| self.sightings.leaked_count() == 0)
+        if self.sightings.leaked_count() == 0
+            && let Some(reason) = self.untested_reason()
         {
-            return vec![("Waiting", reason.into())];
+            return vec![StatusLine::new("Waiting", reason.into())];
         }
-        let counts = [
-            ("Personal values", self.sightings.personal_count()),
-            ("Seen abroad", self.sightings.leaked_count()),
-            ("Stored abroad", self.sightings.stored_abroad_count()),
+        let format_count = |count: usize| Number::count(count as u64).format();
+        let mut status = vec![
+            StatusLine::new("Personal values", format_count(self.sightings.personal_count())),
+            StatusLine::new("Seen abroad", format_count(self.sightings.leaked_count())),
+            StatusLine::new("Stored abroad", format_count(self.sightings.stored_abroad_count())),
         ];
-        let mut status =
-            Vec::from(counts.map(|(label, count)| (label, Number::count(count as u64).format())));
         if let Some(leak) = self.sightings.first_leak() {
-            status.push(("First leak", self.describe_leak(leak.value, leak.sighting)));
+            status
+                .push(StatusLine::new("First leak", self.describe_leak(leak.value, leak.sighting)));
         }
         status
     }

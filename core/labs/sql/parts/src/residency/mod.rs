@@ -7,13 +7,15 @@
 //! The part enforces nothing. Its observer (`checker`) learns the personal values from the table,
 //! and searches for them. `contents` lists the values in messages, `texts` extracts their pieces of
 //! text, `mentions` finds the values inside a longer piece, and `sightings` remembers where each
-//! piece has been. `operands` notices the statements that turn a value into text which the search
-//! would not recognize, and `schema` follows the rule's columns through schema changes.
+//! piece has been. `derivations` and `operands` notice the statements that turn a value into text
+//! which the search would not recognize, and `schema` follows the rule's columns through schema
+//! changes.
 //!
 //! The crate root defines *part* and *observer*.
 
 mod checker;
 mod contents;
+mod derivations;
 mod mentions;
 mod operands;
 mod schema;
@@ -21,8 +23,8 @@ mod sightings;
 mod texts;
 
 use super::{Observer, Part, PartContext, PartKind, PartSpec};
-use crate::ClusterOptions;
 use crate::kind::{BackgroundWork, option_help};
+use crate::{ClusterOptions, unhandled_option};
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::rc::Rc;
@@ -89,8 +91,8 @@ fn parse(table: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<dyn Part
         match reader.one_of(&["personal", "home-column", "report-only"])? {
             "personal" => rule.personal_columns = reader.names("a column")?,
             "home-column" => rule.home_column = reader.word("a column")?.into(),
-            // The only other option is `report-only`.
-            _ => rule.is_report_only = true,
+            "report-only" => rule.is_report_only = true,
+            other => return unhandled_option(other, reader),
         }
     }
     if rule.personal_columns.is_empty() {

@@ -12,7 +12,7 @@
 
 use super::{INVARIANT, MIN_BURST, Throttle};
 use crate::limits::{Access, LimitEvent, MILLION};
-use crate::{Observation, Observer, Status, Tables, Verdict};
+use crate::{Observation, Observer, Status, StatusLine, Tables, Verdict};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::{String, ToString};
 use alloc::{format, vec, vec::Vec};
@@ -106,7 +106,10 @@ impl ThrottleObserver {
 impl Observer for ThrottleObserver {
     fn observe(&mut self, meta: EventMeta, observation: Observation<'_>) {
         let Observation::Own(event) = observation else { return };
-        self.throttle = self.throttle.or(event.get().copied());
+        // Every application node reports the settings. They are the same, so the first is kept.
+        if self.throttle.is_none() {
+            self.throttle = event.get::<Throttle>().copied();
+        }
         match event.get() {
             Some(LimitEvent::Served { accesses, period }) => {
                 // `period` is on the gateway's clock, so only its length is used.
@@ -149,9 +152,12 @@ impl Observer for ThrottleObserver {
     fn status(&self, _: Time) -> Status {
         let worst = self.throttled.iter().max_by_key(|(_, count)| **count);
         vec![
-            ("Served", self.served.len().to_string()),
-            ("Throttled", self.throttled.values().sum::<u64>().to_string()),
-            ("Most throttled", worst.map_or("none".into(), |(shard, _)| format!("s{shard}"))),
+            StatusLine::new("Served", self.served.len().to_string()),
+            StatusLine::new("Throttled", self.throttled.values().sum::<u64>().to_string()),
+            StatusLine::new(
+                "Most throttled",
+                worst.map_or("none".into(), |(shard, _)| format!("s{shard}")),
+            ),
         ]
     }
 }
