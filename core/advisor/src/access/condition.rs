@@ -86,24 +86,41 @@ impl Walker<'_> {
             as_composite(condition)
             && *operator == QuantifiedOperator::Compare(Comparison::Equal)
         {
+            self.reject_missing_column(left)?;
             return Ok(vec![EqualTerms { left: self.term(left)?, right: self.elements(right)? }]);
         }
         self.term(condition).map(|_| Vec::new())
     }
 
-    /// The fields of a comparison's operand; a scalar is a row of one field. An unknown column is
-    /// an error here, because ignoring it might hide a filter on the shard key.
+    /// The fields of a comparison's operand; a scalar is a row of one field.
     fn row(&mut self, expr: &Expr) -> Result<Vec<TermId>> {
         match &expr.kind {
-            ExprKind::Row(fields) => self.terms(fields),
+            ExprKind::Row(fields) => {
+                // A quoted name may be one of MySQL's double-quoted strings.
+                for field in fields.iter().filter(|field| !is_quoted_name(field)) {
+                    self.reject_missing_column(field)?;
+                }
+                self.terms(fields)
+            }
             ExprKind::Subquery(query) => {
                 let columns = self.preserving_rows(|walker| walker.query(query))?;
                 Ok(column_terms(&columns))
             }
+            _ => {
+                self.reject_missing_column(expr)?;
+                self.terms([expr])
+            }
+        }
+    }
+
+    /// Fails if the operand of a comparison is a column that does not exist. Ignoring that column
+    /// might hide a filter on the shard key.
+    fn reject_missing_column(&self, operand: &Expr) -> Result<()> {
+        match &operand.kind {
             ExprKind::Column { table, name } if self.is_missing(table.as_ref(), name) => {
                 Err(not_in_schema("column", name))
             }
-            _ => self.terms([expr]),
+            _ => Ok(()),
         }
     }
 

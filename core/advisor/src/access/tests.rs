@@ -73,6 +73,15 @@ fn an_or_restricts_only_the_columns_of_all_its_branches() {
 }
 
 #[test]
+fn a_comparison_with_an_unknown_column_is_not_understood() {
+    for condition in ["shop = $1", "shop = any($1)", "(shop, id) = ($1, $2)"] {
+        let sql = format!("select * from orders where {condition}");
+        let shape = analyze(&input(SCHEMA, vec![template(&sql, 1)])).shapes.remove(0);
+        assert_eq!(shape.unwrap_err(), "column `shop` is not in the schema", "{condition}");
+    }
+}
+
+#[test]
 fn a_range_is_marked_but_binds_nothing() {
     let shape = shape("select * from orders where total between $1 and $2 limit $3");
     assert_eq!(shape.accesses[0].ranges, [TOTAL]);
