@@ -132,7 +132,8 @@ impl Classes {
         }
         let mut parameters: Vec<usize> =
             terms().flat_map(|term| &term.parameters).copied().collect();
-        // Nested alternatives can repeat parameters, and would otherwise grow exponentially.
+        // Nested alternatives can repeat parameters, and would otherwise grow exponentially. A list
+        // without repetitions is never cut, since it cannot exceed the statement's parameters.
         parameters.truncate(self.shape.parameters.len());
         self.add(if parameters.is_empty() { Binding::Constant } else { Binding::List(parameters) })
     }

@@ -6,6 +6,8 @@
 //! limits neither column. A condition that is not recognized implies nothing, and is only searched
 //! for subqueries.
 //!
+//! To *equate* two terms puts them in one class, which can route the statement. To *associate* them
+//! only notes which column a parameter belongs to, so that the simulation can invent its arguments.
 //! The parent module defines accesses, terms and bindings.
 
 use super::Binding;
@@ -38,7 +40,7 @@ fn is_quoted_name(expr: &Expr) -> bool {
 
 impl Walker<'_> {
     /// Records the equalities that a WHERE or ON condition implies.
-    pub(super) fn filter(&mut self, condition: &Expr) -> Result<()> {
+    pub(super) fn record_condition(&mut self, condition: &Expr) -> Result<()> {
         for equality in self.implied(condition)? {
             self.classes.equate(equality);
         }
@@ -54,7 +56,7 @@ impl Walker<'_> {
             ExprKind::Chain(left, rest) => match &rest[..] {
                 [(BinaryOp::Compare(Comparison::Equal), right)] => walker.membership(left, [right]),
                 [(BinaryOp::Compare(operator), right)] if *operator != Comparison::NotEqual => {
-                    walker.range(left, &[right])
+                    walker.mark_range(left, &[right])
                 }
                 _ => walker.other_condition(condition),
             },
@@ -64,14 +66,17 @@ impl Walker<'_> {
             }
             ExprKind::Between { operands, negated: false } => {
                 let (value, low, high) = &**operands;
-                walker.range(value, &[low, high])
+                walker.mark_range(value, &[low, high])
             }
             ExprKind::InList { operand, list, negated: false } => walker.membership(operand, list),
             ExprKind::InSubquery { operand, query, negated: false } => {
                 walker.semi_join(operand, query)
             }
             // The subquery records its own conditions, which may also filter the outer tables.
-            ExprKind::Exists(query) => walker.query(query).map(|_| Vec::new()),
+            ExprKind::Exists(query) => {
+                let _output_columns = walker.query(query)?;
+                Ok(Vec::new())
+            }
             _ => walker.other_condition(condition),
         })
     }
@@ -89,11 +94,12 @@ impl Walker<'_> {
             self.reject_missing_column(left)?;
             return Ok(vec![EqualTerms { left: self.term(left)?, right: self.elements(right)? }]);
         }
-        self.term(condition).map(|_| Vec::new())
+        self.visit([condition])?;
+        Ok(Vec::new())
     }
 
     /// The fields of a comparison's operand; a scalar is a row of one field.
-    fn row(&mut self, expr: &Expr) -> Result<Vec<TermId>> {
+    fn operand_fields(&mut self, expr: &Expr) -> Result<Vec<TermId>> {
         match &expr.kind {
             ExprKind::Row(fields) => {
                 // A quoted name may be one of MySQL's double-quoted strings.
@@ -132,11 +138,12 @@ impl Walker<'_> {
         !may_exist_unlisted && self.resolve(qualifier, &name.text).is_none()
     }
 
-    /// Like `row`, but a quoted name that is no column is one of MySQL's double-quoted strings.
+    /// Like `operand_fields`, but a quoted name that is no column is taken for one of MySQL's
+    /// double-quoted strings. A template does not record its dialect, so the rule applies to all.
     fn right_operand(&mut self, expr: &Expr) -> Result<Vec<TermId>> {
-        match self.row(expr) {
+        match self.operand_fields(expr) {
             Err(_) if is_quoted_name(expr) => Ok(vec![self.classes.add(Binding::Constant)]),
-            row => row,
+            fields => fields,
         }
     }
 
@@ -146,7 +153,7 @@ impl Walker<'_> {
         left: &Expr,
         list: impl IntoIterator<Item = &'e Expr>,
     ) -> Result<Equalities> {
-        let fields = self.row(left)?;
+        let fields = self.operand_fields(left)?;
         let rows = list.into_iter().map(|item| self.right_operand(item));
         let rows = rows.collect::<Result<Vec<_>>>()?;
         Ok(equate_fields(&fields, &self.alternative_rows(&rows)))
@@ -163,14 +170,15 @@ impl Walker<'_> {
         {
             return Ok(Vec::new());
         }
-        let fields = self.row(left)?;
+        let fields = self.operand_fields(left)?;
         let columns = self.query(query)?;
         Ok(equate_fields(&fields, &column_terms(&columns)))
     }
 
     /// Marks the columns of a comparison such as `<` or BETWEEN, which implies no equality.
-    fn range(&mut self, left: &Expr, bounds: &[&Expr]) -> Result<Equalities> {
-        let fields = self.row(left)?;
+    /// Each bound is only associated with its column: `price < $1` shows that `$1` is a price.
+    fn mark_range(&mut self, left: &Expr, bounds: &[&Expr]) -> Result<Equalities> {
+        let fields = self.operand_fields(left)?;
         for bound in bounds {
             let limits = self.right_operand(bound)?;
             for (&field, &limit) in fields.iter().zip(&limits) {
@@ -191,7 +199,8 @@ impl Walker<'_> {
         let mut alternatives: BTreeMap<TermId, Vec<TermId>> = BTreeMap::new();
         for branch in self.preserving_rows(|walker| walker.implied_by_each(branches))? {
             // The term that this branch equates with each term, in both directions. A branch must
-            // count only once for a term, so the last of several equalities wins.
+            // count only once for a term, so the last of several equalities wins. Each of them
+            // holds on its own, so dropping the others can only overestimate the shards.
             let mut counterparts = BTreeMap::new();
             for EqualTerms { left, right } in branch {
                 counterparts.insert(left, right);

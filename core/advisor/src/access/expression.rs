@@ -88,6 +88,13 @@ impl Walker<'_> {
         exprs.into_iter().map(|expr| self.term(expr)).collect()
     }
 
+    /// Walks expressions whose values cannot route the statement. They still matter, because their
+    /// subqueries add accesses and their comparisons associate parameters with columns.
+    pub(super) fn visit<'e>(&mut self, exprs: impl IntoIterator<Item = &'e Expr>) -> Result<()> {
+        let _unused_terms = self.terms(exprs)?;
+        Ok(())
+    }
+
     /// The term that stands for an expression. Subqueries in it add their accesses to the shape.
     pub(super) fn term(&mut self, expr: &Expr) -> Result<TermId> {
         self.nested(|walker| match &expr.kind {
@@ -105,9 +112,11 @@ impl Walker<'_> {
             ExprKind::Cast(operand, _) => walker.term(operand),
             ExprKind::Call(call) => walker.call(call),
             ExprKind::Subquery(query) => walker.subquery(query),
+            // One subquery may supply several columns, and must add its accesses only once.
             ExprKind::SubqueryColumn { query, position: 0, .. } => walker.subquery(query),
             ExprKind::Exists(query) | ExprKind::InSubquery { query, .. } => {
-                walker.subquery(query)?;
+                // The subquery adds its accesses, but the test's value is not that of its column.
+                let _first_column = walker.subquery(query)?;
                 Ok(walker.classes.add(Binding::Free))
             }
             _ => walker.operator(expr),
@@ -126,7 +135,7 @@ impl Walker<'_> {
     /// The term of any expression that has no rule of its own, including literals.
     fn operator(&mut self, expr: &Expr) -> Result<TermId> {
         if let Some(CompositeExpr::ArraySubquery(query)) = as_composite(expr) {
-            self.subquery(query)?;
+            let _element = self.subquery(query)?;
             return Ok(self.classes.add(Binding::Free));
         }
         let terms = self.terms(operands(expr))?;

@@ -71,7 +71,7 @@ impl Walker<'_> {
         self.scoped(|walker| {
             walker.declare_ctes(&query.with)?;
             let columns = walker.set_operand(&query.first)?;
-            walker.terms(query.order_by.iter().map(|key| &key.expr).chain(&query.limit))?;
+            walker.visit(query.order_by.iter().map(|key| &key.expr).chain(&query.limit))?;
             if query.set_operations.is_empty() {
                 return Ok(columns);
             }
@@ -124,7 +124,7 @@ impl Walker<'_> {
 
     fn select(&mut self, select: &Select) -> Result<Columns> {
         self.filtered_tables(&select.from, select.filter.as_ref())?;
-        self.terms(select.group_by.iter().chain(&select.having))?;
+        self.visit(select.group_by.iter().chain(&select.having))?;
         self.select_list(&select.items)
     }
 
@@ -138,7 +138,7 @@ impl Walker<'_> {
             self.joined_tables(tables)?;
         }
         if let Some(condition) = condition {
-            self.filter(condition)?;
+            self.record_condition(condition)?;
         }
         Ok(())
     }
@@ -167,10 +167,14 @@ impl Walker<'_> {
     fn joined_tables(&mut self, tables: &TableWithJoins) -> Result<()> {
         let left_start = self.sources().len();
         self.table_ref(&tables.first)?;
-        tables.joins.iter().try_for_each(|join| match join.kind {
-            JoinKind::Left => self.preserving_rows(|walker| walker.join(left_start, join)),
-            _ => self.join(left_start, join),
-        })
+        for join in &tables.joins {
+            match join.kind {
+                // The condition of a LEFT JOIN filters only the right side, which `join` adds.
+                JoinKind::Left => self.preserving_rows(|walker| walker.join(left_start, join))?,
+                _ => self.join(left_start, join)?,
+            }
+        }
+        Ok(())
     }
 
     /// Walks the right operand and the condition of a join. The left operand consists of the
@@ -183,9 +187,9 @@ impl Walker<'_> {
         let equalities: Vec<EqualTerms> = match &join.on {
             // The condition of a RIGHT or FULL join is taken to filter neither side.
             JoinConstraint::On(on) if matches!(join.kind, JoinKind::Right | JoinKind::Full) => {
-                return self.preserving_rows(|walker| walker.filter(on));
+                return self.preserving_rows(|walker| walker.record_condition(on));
             }
-            JoinConstraint::On(on) => return self.filter(on),
+            JoinConstraint::On(on) => return self.record_condition(on),
             JoinConstraint::Cross => Vec::new(),
             JoinConstraint::Using(names) => {
                 names.iter().filter_map(|name| common_column(left, right, &name.text)).collect()
@@ -242,7 +246,7 @@ impl Walker<'_> {
 
     /// The columns of a function such as `json_to_recordset`. Their values are unknown.
     fn json_records(&mut self, records: &JsonRecords) -> Result<Columns> {
-        self.term(&records.document)?;
+        self.visit([&records.document])?;
         let columns = records.columns.iter().map(|(name, _)| NamedTerm {
             name: name.text.clone(),
             term: self.classes.add(Binding::Free),

@@ -116,7 +116,10 @@ fn rewrite(catalog: &Catalog<'_>, tokens: &[&str]) -> String {
             .or_else(|| simplify(previous, rest))
             .unwrap_or_else(|| Edit::replace(1, tokens[position]));
         match rest[0] {
-            "(" => outer_clauses.push(core::mem::take(&mut clause)),
+            "(" => {
+                outer_clauses.push(clause);
+                clause = Clause::None;
+            }
             ")" => clause = outer_clauses.pop().unwrap_or_default(),
             // The FROM of `IS DISTINCT FROM` or of `extract(year FROM t)` begins no clause.
             "from" if previous == "distinct" || clause == Clause::None => {}

@@ -101,12 +101,15 @@ impl Walker<'_> {
             }
         }
         // The clause's WHERE cannot route the INSERT, but may contain subqueries.
-        self.terms(filter)?;
-        Ok(())
+        self.visit(filter)
     }
 
     /// Whether the column is part of the unique key on which the rows conflict. The old and the new
     /// row agree on such a column, so `SET id = excluded.id` changes nothing.
+    ///
+    /// The assigned value is not inspected: an upsert is assumed to do no more than restate the key
+    /// that it conflicts on, so the rare `SET id = $2` goes unnoticed. If the statement names no
+    /// key, as in MySQL, every unique key counts.
     fn is_conflict_column(&self, target: &ConflictTarget, term: TermId) -> bool {
         let Some(origin) = self.classes.origin(term) else { return false };
         let table = &self.catalog.schema.tables[origin.table];

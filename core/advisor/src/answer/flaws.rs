@@ -18,9 +18,6 @@ const MIN_HOT_SHARD_FILL: f64 = 0.5;
 /// A hot value also has more than this multiple of the mean value's share.
 const MIN_HOT_TO_MEAN: f64 = 2.0;
 
-/// The kind of flaw of a key that has too few values.
-pub(super) const LOW_CARDINALITY: &str = "low-cardinality";
-
 const EMAIL: &str = "An e-mail address is a poor key for five reasons: it changes, which moves \
     the rows; it clusters by domain, which skews any placement by range or domain; it is personal \
     data, which keys spread to logs and other tables; it varies in case, so one address can hash \
@@ -35,23 +32,47 @@ const RISING: &str = "Values rise over time. Hashing spreads them, but sharding 
 const RISING_IN_RUNS: &str = "Values rise over time and repeat, so current inserts go to one \
     shard even under hashing. Use a column that varies between concurrent inserts.";
 
+/// The kinds of flaw. Warnings are sorted in this order, which is that of their keywords.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum FlawKind {
+    Hot,
+    LowCardinality,
+    Monotonic,
+    Mutable,
+    Nullable,
+    Personal,
+}
+
+impl FlawKind {
+    /// The value for `KeyWarning::kind`.
+    pub(super) fn keyword(self) -> &'static str {
+        match self {
+            Self::Hot => "hot",
+            Self::LowCardinality => "low-cardinality",
+            Self::Monotonic => "monotonic",
+            Self::Mutable => "mutable",
+            Self::Nullable => "nullable",
+            Self::Personal => "personal",
+        }
+    }
+}
+
 /// A reason not to shard by a key.
 pub(super) struct Flaw {
-    /// The value for `KeyWarning::kind`.
-    pub kind: &'static str,
+    pub kind: FlawKind,
     pub message: String,
     /// Whether the flaw does no harm under the recommended hashing, and would only under ranges.
     pub is_harmless: bool,
 }
 
 impl Flaw {
-    fn harmful(kind: &'static str, message: impl Into<String>) -> Self {
+    fn harmful(kind: FlawKind, message: impl Into<String>) -> Self {
         Self { kind, message: message.into(), is_harmless: false }
     }
 }
 
 /// The risks of a key of two columns. One mutable or personal column taints the whole key, whereas
-/// it is monotonic or a category only if both are. The figures are upper bounds: there are no
+/// it is monotonic or a category only if both are. The numbers are upper bounds: there are no
 /// more pairs than combinations of values, and a pair is no more frequent than either value.
 pub(super) fn combine(left: &KeyRisk, right: &KeyRisk) -> KeyRisk {
     let smaller = |first: Option<f64>, second: Option<f64>| Some(first?.min(second?));
@@ -73,25 +94,29 @@ pub(super) fn combine(left: &KeyRisk, right: &KeyRisk) -> KeyRisk {
 pub(super) fn flaws(risk: &KeyRisk, shards: f64) -> Vec<Flaw> {
     let mut flaws = Vec::new();
     if risk.is_mutable {
-        flaws.push(Flaw::harmful("mutable", MUTABLE));
+        flaws.push(Flaw::harmful(FlawKind::Mutable, MUTABLE));
     }
     if risk.is_personal {
-        flaws.push(Flaw::harmful("personal", if risk.is_email { EMAIL } else { PERSONAL }));
+        flaws.push(Flaw::harmful(FlawKind::Personal, if risk.is_email { EMAIL } else { PERSONAL }));
     }
     if let Some(message) = hot_value(risk, shards) {
-        flaws.push(Flaw::harmful("hot", message));
+        flaws.push(Flaw::harmful(FlawKind::Hot, message));
     }
     if let Some(message) = few_values(risk, shards) {
-        flaws.push(Flaw::harmful(LOW_CARDINALITY, message));
+        flaws.push(Flaw::harmful(FlawKind::LowCardinality, message));
     }
     if risk.is_monotonic {
         let message = if risk.repeats { RISING_IN_RUNS } else { RISING };
-        flaws.push(Flaw { kind: "monotonic", message: message.into(), is_harmless: !risk.repeats });
+        flaws.push(Flaw {
+            kind: FlawKind::Monotonic,
+            message: message.into(),
+            is_harmless: !risk.repeats,
+        });
     }
     if risk.null_share > MAX_NULL_SHARE {
         let share = percent(risk.null_share);
         let message = format!("The key is NULL in {share} of the rows. Fill it in first.");
-        flaws.push(Flaw::harmful("nullable", message));
+        flaws.push(Flaw::harmful(FlawKind::Nullable, message));
     }
     flaws
 }

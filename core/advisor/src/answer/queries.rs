@@ -65,8 +65,9 @@ pub(super) fn queries(
 }
 
 /// The condition that would give a table's shard key, such as `orders.customer_id = ?`.
-fn key_filter(placed: &TableDesign) -> String {
-    let conditions = placed.key.iter().map(|column| format!("{}.{column} = ?", placed.table));
+fn key_filter(table_design: &TableDesign) -> String {
+    let conditions =
+        table_design.key.iter().map(|column| format!("{}.{column} = ?", table_design.table));
     conditions.collect::<Vec<_>>().join(" AND ")
 }
 
@@ -109,8 +110,7 @@ impl Statement<'_> {
         &self.advisor.input.schema.tables[access.table]
     }
 
-    /// The design of the accessed table.
-    fn placed(&self, access: &Access) -> &TableDesign {
+    fn table_design(&self, access: &Access) -> &TableDesign {
         &self.design.tables[access.table]
     }
 
@@ -123,12 +123,16 @@ impl Statement<'_> {
     /// nothing. Two sharded accesses with the same classes are joined on their keys.
     fn key_classes(&self, access: &Access) -> Option<Vec<usize>> {
         let table = self.table(access);
-        self.placed(access).key.iter().map(|name| access.class_of(table.position(name)?)).collect()
+        self.table_design(access)
+            .key
+            .iter()
+            .map(|name| access.class_of(table.position(name)?))
+            .collect()
     }
 
     /// Whether one of `columns` is part of the accessed table's shard key.
     fn includes_key(&self, access: &Access, columns: &[usize]) -> bool {
-        let (table, key) = (self.table(access), &self.placed(access).key);
+        let (table, key) = (self.table(access), &self.table_design(access).key);
         columns.iter().any(|&column| key.contains(&table.columns[column].name))
     }
 
@@ -138,7 +142,7 @@ impl Statement<'_> {
         if access.operation == Operation::Read {
             return None;
         }
-        let TableDesign { table, key, placement, backfill, .. } = self.placed(access);
+        let TableDesign { table, key, placement, backfill, .. } = self.table_design(access);
         let key = list(key);
         if access.operation == Operation::Insert
             && let Some(relation) = backfill
@@ -178,8 +182,8 @@ impl Statement<'_> {
             (!self.is_local_join(left, right)).then(|| Finding {
                 problem: format!(
                     "Rows of {} are matched with rows of {} across shards.",
-                    self.placed(left).table,
-                    self.placed(right).table
+                    self.table_design(left).table,
+                    self.table_design(right).table
                 ),
                 change: self.join_remedy(left, right),
             })
@@ -189,7 +193,8 @@ impl Statement<'_> {
     /// Whether one side is a reference table, or both sides are joined on their keys. Unsharded
     /// tables have empty keys, and so are local to each other.
     fn is_local_join(&self, left: &Access, right: &Access) -> bool {
-        let is_reference = |access: &Access| self.placed(access).placement == Placement::Reference;
+        let is_reference =
+            |access: &Access| self.table_design(access).placement == Placement::Reference;
         let left_key = self.key_classes(left);
         is_reference(left)
             || is_reference(right)
@@ -206,7 +211,7 @@ impl Statement<'_> {
         };
         let has_two_owners = joins_key_of(left, right) || joins_key_of(right, left);
         let has_insert = [left.operation, right.operation].contains(&Operation::Insert);
-        let (left, right) = (self.placed(left), self.placed(right));
+        let (left, right) = (self.table_design(left), self.table_design(right));
         if has_insert {
             "Read the rows first, then insert them with explicit keys.".into()
         } else if left.table == right.table {
@@ -232,8 +237,8 @@ impl Statement<'_> {
         if !self.key_classes(access)?.iter().any(is_list) {
             return None;
         }
-        let placed = self.placed(access);
-        let (table, key) = (&placed.table, list(&placed.key));
+        let table_design = self.table_design(access);
+        let (table, key) = (&table_design.table, list(&table_design.key));
         let change = if access.operation == Operation::Read {
             "Keep the list short or cache the rows; a long list reaches every shard."
         } else {
@@ -264,21 +269,21 @@ impl Statement<'_> {
             return None;
         }
         let table = self.table(access);
-        let mut indexes = self.placed(access).global_indexes.iter();
+        let mut indexes = self.table_design(access).global_indexes.iter();
         indexes.find(|name| table.position(name).is_some_and(|column| self.gives(access, column)))
     }
 
     /// The problem of an access that lacks its shard key.
     fn missing_key(&self, access: &Access) -> Finding {
-        let placed = self.placed(access);
-        let (table, key) = (&self.table(access).name, list(&placed.key));
+        let table_design = self.table_design(access);
+        let (table, key) = (&self.table(access).name, list(&table_design.key));
         let Some(index) = self.global_index(access) else {
             return Finding {
                 problem: format!("Without a value for {table}.{key}, it goes to every shard."),
                 change: self.scatter_remedy(access),
             };
         };
-        let filter = key_filter(placed);
+        let filter = key_filter(table_design);
         let change = match self.advisor.options.target {
             // These targets consult a global index by themselves.
             Target::Vitess | Target::CockroachDb => format!("Add {filter} where it is known."),
@@ -290,8 +295,8 @@ impl Statement<'_> {
 
     /// The most specific change that would keep an access from going to every shard.
     fn scatter_remedy(&self, access: &Access) -> String {
-        let (table, placed) = (self.table(access), self.placed(access));
-        let (key, filter) = (list(&placed.key), key_filter(placed));
+        let (table, table_design) = (self.table(access), self.table_design(access));
+        let (key, filter) = (list(&table_design.key), key_filter(table_design));
         let names =
             |columns: &[usize]| list(columns.iter().map(|&column| &table.columns[column].name));
         let given: Vec<usize> =

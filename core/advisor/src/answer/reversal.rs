@@ -6,7 +6,8 @@
 //! rest. The gap is 0.6, and it closes when those calls reach 50 %.
 //!
 //! If no mix of statements closes the gap, the answer is the factor by which the runner-up's best
-//! part of the cost would have to count more.
+//! part of the cost would have to count more. A design's cost is a sum of named parts; see
+//! `search::CostPart`. The crate's documentation defines calls, finalists and pins.
 
 use super::{decimal, list, percent, understood_calls};
 use crate::Advisor;

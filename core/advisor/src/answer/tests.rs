@@ -1,6 +1,6 @@
 //! Tests of the report's sentences, on inputs whose figures can be worked out by hand.
 
-use super::flaws::flaws;
+use super::flaws::{FlawKind, flaws};
 use super::list;
 use crate::fixtures::{advise, input, pin_key, template};
 use crate::model::Template;
@@ -59,7 +59,7 @@ fn a_value_is_hot_if_it_fills_half_a_shard_and_stands_out() {
             distinct: Some(distinct),
             ..KeyRisk::default()
         };
-        flaws(&risk, shards).iter().any(|flaw| flaw.kind == "hot")
+        flaws(&risk, shards).iter().any(|flaw| flaw.kind == FlawKind::Hot)
     };
     // A value with 10 % of the rows fills 40 % of one of four shards, and 80 % of one of eight.
     assert!(!is_hot(0.1, 1000.0, 4.0));

@@ -2,8 +2,9 @@
 //!
 //! Sharding is needed only when larger servers and read replicas are not enough. This module
 //! derives the data size and the rates of reads and writes from the input, scales them by the
-//! expected growth, and asks the planner for the remedy. Logged execution times lower the assumed
-//! throughput: for example, 16 cores complete at most 1,600 calls a second if each takes 10 ms.
+//! expected growth, and asks the planner, `shardlab_capacity`, for the remedy. Logged execution
+//! times lower the assumed throughput: for example, 16 cores complete at most 1,600 calls a second
+//! if each takes 10 ms.
 //!
 //! Either the size or the traffic alone can show that sharding is needed, but the verdict not to
 //! shard requires both to be known.
@@ -152,6 +153,7 @@ impl Load {
         let min_writes = (reads / MAX_READS_PER_WRITE).max(1.0);
         let writes = monthly_requests(&self.writes, SERVER_WRITES).max(min_writes);
         let inputs = [
+            // The planner takes the writes per month, and the reads per write.
             ("writes", writes),
             ("reads", reads / writes),
             ("peak", if self.is_average() { PEAK_TO_AVERAGE } else { 1.0 }),
@@ -182,7 +184,7 @@ impl Load {
 
     /// A sentence on the size and the rates that the input shows.
     fn observations(&self, tables: &[Table]) -> String {
-        let mut figures: Vec<String> = Vec::new();
+        let mut quantities: Vec<String> = Vec::new();
         if let Some(bytes) = self.bytes {
             let mut size = format_bytes(bytes);
             if tables.iter().any(|table| table.bytes.is_none() && table.rows.is_some()) {
@@ -192,13 +194,13 @@ impl Load {
             if sized < tables.len() {
                 size += &format!(" in {sized} of {} tables", tables.len());
             }
-            figures.push(size);
+            quantities.push(size);
         }
         if self.seconds.is_some() {
-            figures.push(format!("{} reads/s", decimal(self.rate(&self.reads))));
-            figures.push(format!("{} writes/s", decimal(self.rate(&self.writes))));
+            quantities.push(format!("{} reads/s", decimal(self.rate(&self.reads))));
+            quantities.push(format!("{} writes/s", decimal(self.rate(&self.writes))));
         }
-        format!("The input shows {}.", list(figures))
+        format!("The input shows {}.", list(quantities))
     }
 
     /// Sentences on the assumed server and the assumed peak.
@@ -249,7 +251,7 @@ fn decide(load: &Load, plan: Option<&Plan>) -> Decision {
         let headline = "Shard: one server is not enough".into();
         return Decision { should_shard: Some(true), headline };
     };
-    // The plan took any unknown figure for zero, so it rules sharding out only if both are known.
+    // The plan took any unknown quantity for zero, so it rules sharding out only if both are known.
     if load.seconds.is_none() {
         undecided("The data size is no reason to shard; the traffic is unknown")
     } else if load.bytes.is_none() {
@@ -259,9 +261,10 @@ fn decide(load: &Load, plan: Option<&Plan>) -> Decision {
     }
 }
 
-/// Decides whether to shard, and explains the figures and assumptions behind the decision.
+/// Decides whether to shard, and explains the numbers and assumptions behind the decision.
 pub(super) fn verdict(advisor: &Advisor) -> Verdict {
-    let (load, growth) = (Load::of(advisor), advisor.options.growth);
+    let load = Load::of(advisor);
+    let growth = advisor.options.growth;
     let plan = load.plan(growth);
     let Decision { should_shard, headline } = decide(&load, plan.as_ref());
 

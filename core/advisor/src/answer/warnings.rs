@@ -6,9 +6,9 @@
 //!
 //! A column by which most lookups filter, such as an e-mail address, looks like the obvious key. If
 //! the design uses another key, the column's flaws are reported too, since the user may be tempted
-//! to choose it.
+//! to choose it. The crate's documentation defines calls, co-location groups and backfills.
 
-use super::flaws::{Flaw, LOW_CARDINALITY, MIN_VALUES_PER_SHARD, combine, flaws};
+use super::flaws::{Flaw, FlawKind, MIN_VALUES_PER_SHARD, combine, flaws};
 use super::{list, percent};
 use crate::Advisor;
 use crate::access::{Binding, Operation};
@@ -60,7 +60,7 @@ impl<'a> KeyReview<'a> {
         for candidate in &mut candidates {
             if let Some(risk) = self.risk(&candidate.table, &candidate.key) {
                 let found = flaws(&risk, self.shards());
-                candidate.risks = found.iter().map(|flaw| flaw.kind.into()).collect();
+                candidate.risks = found.iter().map(|flaw| flaw.kind.keyword().into()).collect();
             }
         }
         candidates
@@ -94,14 +94,16 @@ impl<'a> KeyReview<'a> {
     }
 
     fn about_chosen_keys(&self) -> ChosenKeyWarnings {
-        let fine_groups = self.groups_with_enough_values();
+        let groups_with_enough_values = self.groups_with_enough_values();
         let (mut harmful, mut harmless) = (Warnings::default(), Warnings::default());
         for placed in &self.design.tables {
             let Some(risk) = self.risk(&placed.table, &placed.key) else { continue };
             let group = placed.group.as_str();
             for flaw in flaws(&risk, self.shards()) {
                 // A table that uses few of its group's values does not make the key a coarse one.
-                if flaw.kind == LOW_CARDINALITY && fine_groups.contains(group) {
+                if flaw.kind == FlawKind::LowCardinality
+                    && groups_with_enough_values.contains(group)
+                {
                     continue;
                 }
                 // A harmless flaw is mentioned once for the whole design, and not for each group.
@@ -198,7 +200,7 @@ struct Warnings<'a> {
 /// The properties that two warnings must share to be merged.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Topic<'a> {
-    kind: &'static str,
+    kind: FlawKind,
     subject: Subject<'a>,
 }
 
@@ -221,8 +223,12 @@ struct MergedWarning<'a> {
 impl<'a> Warnings<'a> {
     fn add(&mut self, subject: Subject<'a>, table: &'a str, key: &[String], flaw: Flaw) {
         let Flaw { kind, message, .. } = flaw;
-        let warning =
-            KeyWarning { table: table.into(), column: key.join(", "), kind: kind.into(), message };
+        let warning = KeyWarning {
+            table: table.into(),
+            column: key.join(", "),
+            kind: kind.keyword().into(),
+            message,
+        };
         self.by_topic
             .entry(Topic { kind, subject })
             .and_modify(|merged| merged.other_tables.push(table))
