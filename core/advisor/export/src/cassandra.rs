@@ -4,6 +4,9 @@
 //! clustering columns, which order the rows of a partition. The shard key becomes the former, and
 //! the rest of the primary key the latter. For example, `orders` with the key `id`, sharded by
 //! `customer_id`, gets `PRIMARY KEY (customer_id, id)`.
+//!
+//! To copy the rows, the user's PostgreSQL prints each as an INSERT, which is piped into cqlsh. The
+//! constraints that Cassandra lacks have already been dropped and reported by `plan`.
 
 use crate::ddl;
 use crate::migration::transfer::{self, Pipeline};
@@ -69,8 +72,9 @@ fn column_names(names: &[String]) -> String {
     join(names, ", ", |name| column_name(name))
 }
 
-/// Given a SQL expression for a text, returns one that the source evaluates to its CQL literal. The
-/// literal is hexadecimal if cqlsh could misread the text.
+/// Wraps `text`, a SQL expression that yields a string, so that PostgreSQL yields the CQL literal
+/// for that string instead. A string that cqlsh could misread is written in hexadecimal, so `a*`
+/// becomes `blobAsText(0x612a)`; see `column_name`.
 fn text_literal(text: &str) -> String {
     format!(
         "CASE WHEN {text} COLLATE \"C\" ~ '[*[:cntrl:]]' \
@@ -116,11 +120,16 @@ fn column_type(kind: Kind) -> &'static str {
 
 /// An expression that the PostgreSQL source evaluates to the column's CQL literal.
 fn cql_value(column: &Column) -> String {
-    match column_type(column.kind) {
-        "blob" => format!("'0x' || encode({}, 'hex')", identifier(&column.name)),
-        "timestamp" => transfer::as_milliseconds(column),
-        "text" => text_literal(&transfer::as_text(column)),
-        "date" => transfer::as_literal(&transfer::as_text(column)),
-        _ => transfer::as_text(column),
+    match column.kind {
+        Kind::Bytes => format!("'0x' || encode({}, 'hex')", identifier(&column.name)),
+        Kind::Timestamp => transfer::as_milliseconds(column),
+        Kind::Text | Kind::Enum | Kind::Json | Kind::Array | Kind::Other => {
+            text_literal(&transfer::as_text(column))
+        }
+        Kind::Date => transfer::as_literal(&transfer::as_text(column)),
+        // These need no quotes. CQL's `decimal` has no NaN, so that value cannot be copied.
+        Kind::Integer | Kind::Numeric | Kind::Float | Kind::Boolean | Kind::Uuid => {
+            transfer::as_text(column)
+        }
     }
 }

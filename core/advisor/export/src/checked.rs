@@ -1,4 +1,8 @@
-//! Passes every SQL fragment of a schema through `fragment`.
+//! Makes the SQL text in an untrusted schema safe to export.
+//!
+//! A schema holds *fragments* of SQL, such as defaults, CHECK conditions and types, which a
+//! superuser will run. This module passes each through `fragment`, which parses it and prints it
+//! again. For example, the default `now()` passes, and `pg_read_file('/etc/passwd')` does not.
 //!
 //! A fragment that is rejected is left out, and listed in `Schema::omitted`. The report and the
 //! runbook show that list among the repairs. A column without its default is still useful, so one
@@ -93,7 +97,9 @@ impl Checker<'_> {
             };
             let is_kept =
                 self.reprint(sql, |sql| fragment::prerequisite(sql, &mut created), &subject);
-            self.omitted_types.extend(name.filter(|_| !is_kept));
+            if !is_kept && let Some(name) = name {
+                self.omitted_types.insert(name);
+            }
             is_kept
         });
     }
@@ -141,8 +147,13 @@ impl Checker<'_> {
         });
         for (role, expression) in [("Default", default), ("Generated value", generated)] {
             let subject = format!("{role} of {name}");
-            expression.take_if(|sql| !self.reprint(sql, fragment::expression, &subject));
+            if let Some(sql) = expression
+                && !self.reprint(sql, fragment::expression, &subject)
+            {
+                *expression = None;
+            }
         }
+        // Labels are quoted as literals, and no literal of PostgreSQL can hold a NUL.
         if enum_labels.iter().any(|label| label.contains('\0')) {
             enum_labels.retain(|label| !label.contains('\0'));
             self.omit(&format!("A label of {name}"), &Rejection::Character, LEAVE_OUT);
@@ -154,10 +165,15 @@ impl Checker<'_> {
     fn check_index(&mut self, index: &mut Index) -> bool {
         let Index { name, expression, predicate, columns: _, is_unique: _, is_primary: _ } = index;
         let subject = format!("Index {name}");
-        expression.as_mut().is_none_or(|sql| self.reprint(sql, fragment::index_keys, &subject))
-            && predicate
-                .as_mut()
-                .is_none_or(|sql| self.reprint(sql, fragment::expression, &subject))
+        if let Some(keys) = expression
+            && !self.reprint(keys, fragment::index_keys, &subject)
+        {
+            return false;
+        }
+        match predicate {
+            Some(condition) => self.reprint(condition, fragment::expression, &subject),
+            None => true,
+        }
     }
 
     fn check_foreign_key(&mut self, relation: &mut Relation) {

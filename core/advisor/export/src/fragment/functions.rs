@@ -151,9 +151,13 @@ pub(super) fn check_calls(tokens: &[Token]) -> Result<()> {
                 NameAfterParentheses::Alias
             });
         }
-        expects_alias =
-            token.is_any(")") && open_parentheses.pop() == Some(NameAfterParentheses::Alias);
+        expects_alias = false;
+        if token.is_any(")") {
+            let closed = open_parentheses.pop();
+            expects_alias = closed == Some(NameAfterParentheses::Alias);
+        }
     }
+    // The exceptions above never excuse an administrative function.
     check_for_administration(tokens)
 }
 

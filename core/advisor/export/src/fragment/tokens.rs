@@ -2,7 +2,7 @@
 //!
 //! This module performs the first and the last step of checking a fragment. A token holds its
 //! decoded value, not its spelling, so `$$a$$` and `'a'` become the same token and are both printed
-//! as `'a'`.
+//! as `'a'`. The parent module explains why a fragment's own text is never copied.
 
 use super::{Rejection, Result, parse_one};
 use crate::quote::{identifier, is_valid_name, postgres_literal};
@@ -79,7 +79,8 @@ pub(super) fn tokenize(text: &str) -> Result<Vec<Token>> {
         // Lexemes are slices of the source, so a gap between their addresses was white space or a
         // comment.
         let range = lexeme.as_bytes().as_ptr_range();
-        let follows_space = previous_end.replace(range.end) != Some(range.start);
+        let follows_space = previous_end != Some(range.start);
+        previous_end = Some(range.end);
         tokens.push(Token { kind, text, depth: expected_brackets.len(), follows_space });
         match lexeme {
             "(" => expected_brackets.push(")"),
@@ -148,7 +149,7 @@ pub(super) fn print(tokens: &[Token]) -> String {
     let mut sql = String::new();
     let mut previous = None;
     for token in tokens {
-        if let Some(previous) = previous.replace(token.kind) {
+        if let Some(previous) = previous {
             let pair = [previous, token.kind];
             let may_touch = pair.contains(&Kind::Punctuation) && !pair.contains(&Kind::Colon);
             if token.follows_space || !may_touch {
@@ -160,6 +161,7 @@ pub(super) fn print(tokens: &[Token]) -> String {
             Kind::String => sql += &postgres_literal(&token.text),
             _ => sql += &token.text,
         }
+        previous = Some(token.kind);
     }
     sql
 }

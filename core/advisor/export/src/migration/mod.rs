@@ -23,7 +23,7 @@ pub(crate) struct Deployment {
     pub requirements: &'static str,
     /// Shell commands that create the tables.
     pub create: String,
-    /// Shell commands to run after the rows are copied.
+    /// Shell commands to run after the rows are copied; empty if there are none.
     pub finish: String,
     /// Behavior that differs from a single server's, in Markdown.
     pub differences: &'static [&'static str],

@@ -110,7 +110,8 @@ fn repairs_step(plan: &Plan) -> String {
 
 fn backfill_step(design: &Design) -> String {
     let rows = backfills(design).into_iter().map(|step| {
-        let (relation, key) = (step.relation, design.tables[step.table].key.join(", "));
+        let relation = step.relation;
+        let key = design.tables[step.table].key.join(", ");
         [relation.table.clone(), key, relation.parent.clone(), relation.columns.join(", ")]
     });
     let order = markdown_table(["Table", "New column", "Copied from", "Through"], rows);
@@ -143,8 +144,10 @@ fn application_step(plan: &Plan, deployment: &Deployment) -> String {
             .map(|lookup| [&lookup.table.name, &owner.name, &lookup.column].map(String::clone))
     });
     let lookups = markdown_table(["Lookup table", "Finds rows of", "By"], rows);
+    if lookups.is_empty() {
+        return list;
+    }
     let usage = match plan.target {
-        _ if lookups.is_empty() => return list,
         Target::Vitess => "VTGate maintains the lookup tables and routes by them.",
         Target::Postgres => {
             "Triggers maintain the lookup tables, but the planner does not use them. Read the \

@@ -25,7 +25,8 @@ impl Dialect {
     /// The scripts that add and fill the backfilled keys, if the design has any. They are separate
     /// files, because the application must start to write the columns between the two.
     pub(super) fn backfill(&self, migrated: &Schema, design: &Design) -> Vec<ExportFile> {
-        let (mut additions, mut updates) = (Vec::new(), Vec::new());
+        let mut additions = Vec::new();
+        let mut updates = Vec::new();
         for Backfill { table, parent, relation } in backfills(design) {
             let Some(definition) = migrated.tables.get(table) else { continue };
             let key_columns = design.tables[table].key.iter().zip(&design.tables[parent].key);

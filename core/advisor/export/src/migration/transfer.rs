@@ -35,7 +35,7 @@ pub(crate) struct JsonField {
 
 /// The tables to copy. These include the lookup tables, unless the target fills them on insert.
 pub(crate) fn all_rows(plan: &Plan) -> Vec<Rows<'_>> {
-    let fills_lookups = matches!(plan.target, Target::Postgres | Target::Vitess);
+    let target_fills_lookups = matches!(plan.target, Target::Postgres | Target::Vitess);
     let mut all = Vec::new();
     for table in &plan.tables {
         let mut from = identifier(&table.name);
@@ -45,9 +45,11 @@ pub(crate) fn all_rows(plan: &Plan) -> Vec<Rows<'_>> {
             let value = "md5(tableoid::text || ctid::text)::uuid";
             from = format!("(SELECT *, {value} AS {} FROM {from}) t", identifier(key));
         }
-        for lookup in table.lookups.iter().filter(|_| !fills_lookups) {
-            let from = format!("{from} WHERE {} IS NOT NULL", identifier(&lookup.column));
-            all.push(Rows { table: &lookup.table, from });
+        if !target_fills_lookups {
+            for lookup in &table.lookups {
+                let from = format!("{from} WHERE {} IS NOT NULL", identifier(&lookup.column));
+                all.push(Rows { table: &lookup.table, from });
+            }
         }
         all.push(Rows { table, from });
     }

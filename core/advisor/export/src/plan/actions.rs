@@ -41,31 +41,49 @@ pub(super) fn repair_actions(
     is_reference_to_local: bool,
     target: Target,
 ) {
-    let has_lookups = !table.design.global_indexes.is_empty();
-    let includes_shard_key =
-        table.shard_key().iter().any(|column| relation.columns.contains(column));
-    let all_actions = &WRITING_ACTIONS[..];
-    // ON DELETE CASCADE removes the child row, whereas the others change its referencing columns.
-    let column_changing_actions: Vec<_> =
-        WRITING_ACTIONS.into_iter().filter(|action| *action != "ON DELETE CASCADE").collect();
-    let (unsafe_actions, reason) = match target {
-        Target::CockroachDb => return,
-        Target::Citus if is_reference_to_local => {
-            (all_actions, "Citus does not cascade from a local to a reference table.")
-        }
-        Target::Vitess if table.is_reference() => {
-            (all_actions, "Cascades are not in the binary log that feeds the copies.")
-        }
-        _ if has_lookups => {
-            (all_actions, "A cascade on a shard would bypass the table's global indexes.")
-        }
-        _ if includes_shard_key => (
-            &column_changing_actions[..],
-            "The action could change the shard key without moving the row.",
-        ),
-        _ => return,
-    };
-    remove_clauses(table, relation, unsafe_actions, reason, WITHOUT_ACTION);
+    if let Some(UnsafeActions { clauses, reason }) =
+        unsafe_actions(table, relation, is_reference_to_local, target)
+    {
+        remove_clauses(table, relation, &clauses, reason, WITHOUT_ACTION);
+    }
+}
+
+/// The actions that a foreign key must not have, with the reason that the user is given.
+struct UnsafeActions {
+    clauses: Vec<&'static str>,
+    reason: &'static str,
+}
+
+/// Returns `None` if every action is safe. The rules that forbid all actions come first, because
+/// the last rule forbids only some.
+fn unsafe_actions(
+    table: &PlannedTable,
+    relation: &Relation,
+    is_reference_to_local: bool,
+    target: Target,
+) -> Option<UnsafeActions> {
+    let forbid_all = |reason| Some(UnsafeActions { clauses: WRITING_ACTIONS.to_vec(), reason });
+    if target == Target::CockroachDb {
+        // CockroachDB performs actions across nodes, and maintains its own global indexes.
+        return None;
+    }
+    if target == Target::Citus && is_reference_to_local {
+        return forbid_all("Citus does not cascade from a local to a reference table.");
+    }
+    if target == Target::Vitess && table.is_reference() {
+        return forbid_all("Cascades are not in the binary log that feeds the copies.");
+    }
+    if !table.design.global_indexes.is_empty() {
+        return forbid_all("A cascade on a shard would bypass the table's global indexes.");
+    }
+    if table.shard_key().iter().any(|column| relation.columns.contains(column)) {
+        // ON DELETE CASCADE removes the child row, whereas the others change its columns.
+        let clauses =
+            WRITING_ACTIONS.into_iter().filter(|action| *action != "ON DELETE CASCADE").collect();
+        let reason = "The action could change the shard key without moving the row.";
+        return Some(UnsafeActions { clauses, reason });
+    }
+    None
 }
 
 /// Removes the clauses that MySQL's InnoDB does not implement from a kept foreign key.
@@ -106,6 +124,10 @@ fn remove_clauses(
         return;
     }
     table.record_repair(&format!("{} {lost}", describe(relation)), reason, repair);
-    let kept = clauses.iter().fold(relation.actions.clone(), |kept, lost| kept.replace(lost, ""));
+    let mut kept = relation.actions.clone();
+    for clause in clauses {
+        kept = kept.replace(clause, "");
+    }
+    // Closes the gaps that the clauses have left.
     relation.actions = Vec::from_iter(kept.split_whitespace()).join(" ");
 }

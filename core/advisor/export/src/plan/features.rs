@@ -3,6 +3,9 @@
 //! A serial column gets a named sequence where the target has sequences, and is otherwise left to
 //! the application. Outside PostgreSQL's dialect, CHECK constraints and the defaults that cannot be
 //! translated are dropped. For Vitess, long key columns are shortened to fit an InnoDB index.
+//!
+//! The parent module gives the order of the repairs, and the crate's documentation defines
+//! *repair*, *target* and *lookup table*.
 
 use super::{Names, PlannedTable, is_relational, prefixed, speaks_postgres};
 use crate::mysql;
@@ -30,10 +33,12 @@ fn repair_sequence(table: &mut PlannedTable, column: &Column, target: Target, na
                             They are no longer consecutive.";
     let constraint = format!("Sequence of {}", column.name);
     if !is_relational(target) {
-        return table.record_repair(&constraint, "The target has no sequences.", GENERATE);
+        table.record_repair(&constraint, "The target has no sequences.", GENERATE);
+        return;
     }
     if target == Target::Vitess && !table.sequences.is_empty() {
-        return table.record_repair(&constraint, "Vitess allows one sequence per table.", GENERATE);
+        table.record_repair(&constraint, "Vitess allows one sequence per table.", GENERATE);
+        return;
     }
     let name = names.allocate(&format!("{}_{}_seq", table.name, column.name));
     match target {
@@ -74,6 +79,7 @@ fn drop_expressions(table: &mut PlannedTable, target: Target) {
     let mut computed = Vec::new();
     for column in &mut table.columns {
         let is_translated = target == Target::Vitess && mysql::default(column).is_some();
+        // `DEFAULT NULL`, possibly with a cast, is the same as no default.
         let has_default = column.default.as_ref().is_some_and(|sql| !sql.starts_with("NULL"));
         let was_generated = column.generated.take().is_some();
         if was_generated || (has_default && !is_translated) {

@@ -45,7 +45,8 @@ impl Writer {
         let mut line = String::from(prefix);
         for word in text.split_whitespace() {
             if line.len() + word.len() > WIDTH && line.len() > prefix.len() {
-                self.line(&core::mem::replace(&mut line, " ".repeat(prefix.len())));
+                self.line(&line);
+                line = " ".repeat(prefix.len());
             }
             line.extend([word, " "]);
         }
