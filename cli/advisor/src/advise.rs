@@ -2,6 +2,7 @@
 //!
 //! The command ranks the designs, simulates the finalists and prints the report. It can also write
 //! the export to a directory, and check a saved design against a new query log for use in CI.
+//! The crate `shardlab_advisor` defines *design*, *finalist*, *call* and *scatter*.
 
 use crate::Result;
 use crate::inputs::{InputArgs, in_file};
@@ -63,7 +64,7 @@ fn parse_share(text: &str) -> Result<f64> {
     }
 }
 
-/// Returns whether the design is within `--max-scatter`.
+/// Runs the command. Returns false if the design exceeds `--max-scatter`.
 pub fn advise(args: &AdviseArgs) -> Result<bool> {
     with_printable_error(run(args))
 }
@@ -96,9 +97,10 @@ fn run(args: &AdviseArgs) -> Result<bool> {
 fn is_within(report: &Report, limit: f64) -> Result<bool> {
     let coverage = &report.coverage;
     let estimate = report.candidates[0].estimated.scatter_share;
-    let scatter_among_understood = estimate
-        .filter(|_| coverage.understood_calls > 0)
-        .ok_or("--max-scatter needs a query log or pg_stat_statements")?;
+    let scatter_among_understood = match estimate {
+        Some(share) if coverage.understood_calls > 0 => share,
+        _ => return Err("--max-scatter needs a query log or pg_stat_statements".into()),
+    };
     let understood = coverage.understood_calls as f64 / coverage.calls as f64;
     let scatter = scatter_among_understood * understood;
     let unknown = 1.0 - understood;

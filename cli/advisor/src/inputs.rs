@@ -1,7 +1,8 @@
 //! The files and options that `advise` and `verify` share.
 //!
-//! A design that `advise --json` saved is restored by pinning every one of its choices. Options on
-//! the command line then override the saved ones.
+//! A *pin* fixes a choice for one table, which the search would otherwise make. A design that
+//! `advise --json` saved is restored by pinning every one of its choices. Options on the command
+//! line then override the saved ones.
 
 use crate::Result;
 use clap::builder::{PossibleValuesParser, RangedU64ValueParser};
@@ -146,15 +147,18 @@ impl InputArgs {
 fn pin_all_choices(TableDesign { table, placement, key, global_indexes, .. }: TableDesign) -> Pin {
     // For a table with a key, the placement stays open. It changes from `Backfill` to `Sharded`
     // once the user has added the column, and the saved design must remain valid then.
-    let (placement, key) =
-        if placement.has_key() { (None, Some(key)) } else { (Some(placement), None) };
-    Pin { table, placement, key, global_indexes: Some(global_indexes) }
+    let global_indexes = Some(global_indexes);
+    if placement.has_key() {
+        Pin { table, placement: None, key: Some(key), global_indexes }
+    } else {
+        Pin { table, placement: Some(placement), key: None, global_indexes }
+    }
 }
 
 fn find_or_add_pin<'a>(pins: &'a mut Vec<Pin>, table: &str) -> &'a mut Pin {
-    let position = pins.iter().position(|pin| pin.table == table).unwrap_or_else(|| {
+    let position = pins.iter().position(|pin| pin.table == table).unwrap_or(pins.len());
+    if position == pins.len() {
         pins.push(Pin { table: table.into(), ..Pin::default() });
-        pins.len() - 1
-    });
+    }
     &mut pins[position]
 }

@@ -11,11 +11,13 @@ use std::process::Command;
 
 /// Ports only name the socket files, so they cannot conflict with other servers.
 const FIRST_PORT: u16 = 5432;
+/// The data is temporary, so it needs neither durability nor vacuuming.
 const COMMON_SETTINGS: [&str; 3] = ["fsync=off", "autovacuum=off", "timezone=UTC"];
 
 /// Independent, empty servers with the superuser `postgres`.
 #[derive(Debug)]
 pub struct Postgres {
+    /// Declared before the directory, so that the servers stop before their files are removed.
     processes: Vec<Process>,
     directory: Directory,
     /// The user and group to run as in place of root, which PostgreSQL refuses.

@@ -103,7 +103,8 @@ impl Process {
     }
 
     fn output(&self) -> Result<String> {
-        let (mut log, mut bytes) = (&self.log, Vec::new());
+        let mut log = &self.log;
+        let mut bytes = Vec::new();
         log.rewind()?;
         log.read_to_end(&mut bytes)?;
         Ok(String::from_utf8_lossy(&bytes).into_owned())
@@ -132,6 +133,7 @@ fn stop(child: &Mutex<Child>, signal: Option<&str>) {
             thread::sleep(POLL_INTERVAL);
         }
     }
+    // A destructor cannot report a failure. Waiting reaps the process, so that no zombie remains.
     let _ = child.kill();
     let _ = child.wait();
 }

@@ -105,11 +105,16 @@ impl Skipped {
 
 impl StatementCheck {
     pub(super) fn record(&mut self, call: Call) {
-        let (requests, simulator_shards) = match call {
-            Call::Compared { requests, simulator_shards } => (requests, simulator_shards),
-            Call::Refused(reason) => return self.refused.record(reason),
-            Call::NotCompared(reason) => return self.not_compared.record(reason),
-        };
+        match call {
+            Call::Compared { requests, simulator_shards } => {
+                self.record_comparison(requests, simulator_shards);
+            }
+            Call::Refused(reason) => self.refused.record(reason),
+            Call::NotCompared(reason) => self.not_compared.record(reason),
+        }
+    }
+
+    fn record_comparison(&mut self, requests: Vec<Request>, simulator_shards: Option<u64>) {
         // Before the first call, `None` is only the default. Afterwards, it means that some call's
         // count was unknown, which makes the sum unknown for good.
         let sum = if self.compared == 0 { Some(0) } else { self.simulator_shards };

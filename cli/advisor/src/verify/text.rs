@@ -48,17 +48,15 @@ impl Verification {
         title: &str,
         remark: fn(&StatementCheck) -> Option<String>,
     ) -> Result {
-        let mut items = self
-            .statements
-            .iter()
-            .filter_map(|check| Some((&check.sql, remark(check)?)))
-            .peekable();
-        if items.peek().is_some() {
+        if self.statements.iter().any(|check| remark(check).is_some()) {
             writeln!(out, "\n{title}")?;
         }
-        items.try_for_each(|(sql, remark)| {
-            writeln!(out, "  {}\n    {}", abbreviate(sql), single_line(&remark))
-        })
+        for check in &self.statements {
+            if let Some(text) = remark(check) {
+                writeln!(out, "  {}\n    {}", abbreviate(&check.sql), single_line(&text))?;
+            }
+        }
+        Ok(())
     }
 
     fn write_summary(&self, out: &mut Formatter<'_>) -> Result {
@@ -141,7 +139,9 @@ fn single_line(text: &str) -> String {
 fn abbreviate(sql: &str) -> String {
     let mut chars: Vec<char> = single_line(sql).chars().collect();
     if chars.len() > SQL_WIDTH {
-        chars.splice(SQL_WIDTH / 3..chars.len() - SQL_WIDTH * 2 / 3, ['…']);
+        let head_end = SQL_WIDTH / 3;
+        let tail_start = chars.len() - SQL_WIDTH * 2 / 3;
+        chars.splice(head_end..tail_start, ['…']);
     }
     chars.into_iter().collect()
 }

@@ -78,6 +78,7 @@ impl MongoClient {
 impl Drop for MongoClient {
     fn drop(&mut self) {
         if let Self::Relayed(child) = self {
+            // The relay may have ended already, and a destructor cannot report a failure.
             let _ = child.kill();
             let _ = child.wait();
         }
@@ -87,7 +88,9 @@ impl Drop for MongoClient {
 fn exchange(stream: &mut TcpStream, body: &[u8]) -> Result<Document> {
     let length = (HEADER_BYTES + body.len()) as u32;
     // Only one request is in flight, so its ID can be fixed.
-    let (request_id, response_to, flags) = (1, 0, 0);
+    let request_id = 1;
+    let response_to = 0;
+    let flags = 0;
     let header = [length, request_id, response_to, OP_MSG, flags].map(u32::to_le_bytes);
     stream.write_all(&[header.as_flattened(), &[BODY_SECTION], body].concat())?;
     // The reply's header can be skipped, because a BSON document starts with its own length.

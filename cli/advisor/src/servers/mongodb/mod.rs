@@ -16,6 +16,7 @@ use std::process::Command;
 /// A router, a config server and shards. Each replica set has one member.
 #[derive(Debug)]
 pub struct MongoDb {
+    /// Declared before the directory, so that the servers stop before their files are removed.
     _processes: Vec<Process>,
     _directory: Directory,
     router_port: u16,
@@ -24,9 +25,10 @@ pub struct MongoDb {
 impl MongoDb {
     pub fn start(bin_dir: &Path, shards: usize) -> Result<Self> {
         let directory = Directory::new("mongodb")?;
-        // The first port is the router's, the second the config server's, and the rest the shards'.
         let ports = free_ports(shards + 2)?;
-        let (router_port, members) = (ports[0], &ports[1..]);
+        let router_port = ports[0];
+        // The ports of the replica sets: first the config server's, and then those of the shards.
+        let members = &ports[1..];
         let mut processes = Vec::new();
         for (member, port) in members.iter().enumerate() {
             let role = if member == 0 { "--configsvr" } else { "--shardsvr" };
@@ -40,6 +42,7 @@ impl MongoDb {
         let mut mongos = command(&bin_dir.join("mongos"), directory.path(), router_port);
         let router = Process::spawn(mongos.args(["--configdb", &seed_list(members[0])]))?;
         let mut client = connect(&router, router_port)?;
+        // The config server is skipped. `addShard` is retried until its replica set has a primary.
         for (process, port) in processes.iter().zip(members).skip(1) {
             process.wait_until(|| client.run("admin", doc! { "addShard": seed_list(*port) }))?;
         }

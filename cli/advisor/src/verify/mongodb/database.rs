@@ -34,9 +34,10 @@ impl Database {
             .into());
         }
         // MongoDB creates a database with its first write, so only the drop needs to be arranged.
+        let url = url.to_owned();
         let registered = Cleanup::acquire(
-            || Ok((url.to_owned(), name.clone())),
-            move |(url, name)| {
+            || Ok(name.clone()),
+            move |name| {
                 let drop_database =
                     || MongoClient::connect(&url)?.run(&name, doc! { "dropDatabase": 1 });
                 if needs_drop && let Err(error) = drop_database() {
@@ -77,10 +78,9 @@ impl Database {
                 strings(&self.find_config("databases", doc! { "_id": &self.name })?, "primary")?
             }
         };
+        let first_range = |shard: &String| owners.iter().position(|owner| owner == shard);
         let mut order = self.shard_names.clone();
-        order.sort_by_key(|shard| {
-            owners.iter().position(|owner| owner == shard).unwrap_or(usize::MAX)
-        });
+        order.sort_by_key(|shard| first_range(shard).unwrap_or(owners.len()));
         Ok(order)
     }
 

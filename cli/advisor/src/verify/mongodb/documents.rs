@@ -57,12 +57,13 @@ pub fn to_bson(value: &Value, data_type: Type) -> Bson {
 /// A query filter with the scan's equalities and ranges. Other conditions are removed from the
 /// scan, so that the prediction uses only what MongoDB is told.
 pub(super) fn filter(scan: &mut Scan) -> Document {
-    let translated = scan
-        .conditions
-        .iter()
-        .filter_map(|condition| Some((condition.clone(), translate(scan, condition)?)));
-    let (conditions, terms): (Vec<_>, Vec<_>) = translated.unzip();
-    scan.conditions = conditions;
+    let mut terms = Vec::new();
+    for condition in std::mem::take(&mut scan.conditions) {
+        if let Some(term) = translate(scan, &condition) {
+            terms.push(term);
+            scan.conditions.push(condition);
+        }
+    }
     if terms.is_empty() {
         Document::new()
     } else {
@@ -74,11 +75,12 @@ pub(super) fn filter(scan: &mut Scan) -> Document {
 fn translate(scan: &Scan, condition: &PlanExpr) -> Option<Document> {
     // The scanned column that an operand names, if it is just a column.
     let column = |expr: &PlanExpr| {
-        scan.table.columns.get(scan.columns.iter().position(|id| *expr == Expr::Column(*id))?)
+        let position = scan.columns.iter().position(|id| *expr == Expr::Column(*id))?;
+        scan.table.columns.get(position)
     };
     let convert =
         |operand: &PlanExpr, value: &Value| Some(to_bson(value, column(operand)?.data_type));
-    // Unlike in SQL, a comparison with null can match.
+    // NULL is not translated, because in MongoDB, unlike in SQL, a comparison with it can match.
     let constant = |operand: &PlanExpr, expr: &PlanExpr| {
         convert(operand, expr.literal().filter(|literal| !literal.is_null())?)
     };

@@ -98,7 +98,8 @@ impl Deployment<'_> {
 
     /// Loads a table's rows, counts them on each shard, and probes a key update.
     fn check_table(&mut self, design: &TableDesign) -> Result<TableCheck> {
-        let (table, collection) = (self.experiment.table(&design.table)?, name(&design.table));
+        let table = self.experiment.table(&design.table)?;
+        let collection = name(&design.table);
         let mut rows = self.experiment.rows(&table.name);
         // MongoDB has no reference tables, and stores only the copy of the first shard.
         if table.is_reference() {

@@ -42,11 +42,12 @@ impl Database {
         let name = &endpoint.database;
         let create = || {
             admin.batch_execute(&format!("CREATE DATABASE {name} TEMPLATE template0"))?;
-            Ok((server.clone(), name.clone()))
+            Ok(name.clone())
         };
-        let created = Cleanup::acquire(create, move |(server, name)| {
+        let cleanup_server = server.clone();
+        let created = Cleanup::acquire(create, move |name| {
             if needs_drop {
-                drop_database(&server, &name);
+                drop_database(&cleanup_server, &name);
             }
         })?;
         let mut client = server.clone().dbname(name).connect(NoTls)?;

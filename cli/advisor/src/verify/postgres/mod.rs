@@ -117,7 +117,8 @@ impl Deployment {
             };
             table.sharding.columns.iter().map(pair).collect::<Vec<_>>().join(separator)
         };
-        let (database, name) = (&mut self.coordinator, identifier(name));
+        let database = &mut self.coordinator;
+        let name = identifier(name);
         let by_new_key = format!("{name} WHERE {}", key(new, " AND "));
         let before = database.count(&by_new_key)?;
         let update = format!("UPDATE {name} SET {} WHERE {}", key(new, ", "), key(old, " AND "));

@@ -5,7 +5,8 @@
 //! others depend on the data, so the statement is executed with `RETURNING *` to see its rows.
 //!
 //! For example, an INSERT into `users`, sharded by `id` with a global index on `email`, contacts
-//! the shard of the new `id` and the shard to which the new address hashes.
+//! the shard of the new `id` and the shard to which the new address hashes. The export implements
+//! that index as a *lookup table*, which is sharded by `email` and has one *entry* for each user.
 
 use crate::Result;
 use crate::verify::scans::{parse, scans, simulator_error, written_table};
@@ -246,15 +247,19 @@ impl Predictor<'_> {
     /// The values in the serial columns of an inserted row, from which the real sequences must
     /// continue. A sequence yields only positive values, so others were given explicitly.
     fn serials(&self, table: &Table, row: &[Value]) -> Vec<SerialValue> {
-        let serial = |(column, value): (&Column, &Value)| match value {
-            Value::Integer(value @ 1..) if column.is_serial => Some(SerialValue {
-                table: table.name.clone(),
-                column: column.name.clone(),
-                value: *value,
-            }),
-            _ => None,
-        };
-        self.declared_columns(table).iter().zip(row).filter_map(serial).collect()
+        let mut serials = Vec::new();
+        for (column, value) in self.declared_columns(table).iter().zip(row) {
+            if column.is_serial
+                && let Value::Integer(value @ 1..) = value
+            {
+                serials.push(SerialValue {
+                    table: table.name.clone(),
+                    column: column.name.clone(),
+                    value: *value,
+                });
+            }
+        }
+        serials
     }
 
     /// Whether an INSERT may leave a shard key or an indexed column to a function such as `now()`,

@@ -31,8 +31,10 @@ type Bound<'a> = ColumnComparison<'a, ColumnId>;
 /// `a > 5` and `a <= 5` do.
 fn is_empty_range(low: Bound<'_>, high: Bound<'_>) -> bool {
     use Comparison::{Equal, Greater, GreaterEqual, Less, LessEqual, NotEqual};
+    if low.column != high.column {
+        return false;
+    }
     match (low.op, high.op) {
-        _ if low.column != high.column => false,
         (Equal, NotEqual) => low.value == high.value,
         // Two inclusive bounds still admit a value if they are equal, as in `a >= 5 AND a <= 5`.
         (Equal | GreaterEqual, Equal | LessEqual) => low.value > high.value,

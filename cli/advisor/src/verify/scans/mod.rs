@@ -49,6 +49,7 @@ impl Scan {
     /// The shards that may hold matching rows. Empty for a reference table, of which the
     /// coordinator has its own copy.
     pub(super) fn shards(&self, shard_count: usize) -> Result<Shards> {
+        // The planner must not route through a global index, since the target would not.
         let table = Rc::new(Table { indexes: Vec::new(), ..(*self.table).clone() });
         let node = |operation| LogicalPlan { operation, columns: self.columns.clone() };
         let scan = node(LogicalOp::Scan(table));
@@ -115,12 +116,13 @@ pub(super) fn scans(cluster: &Cluster, statement: &Statement) -> Result<Vec<Scan
         let stated = push_down_filters(plan.clone(), Vec::new(), &column_info);
         stated.for_each_scan(&mut |scan| {
             if let LogicalOp::Scan(table) = &scan.operation {
-                let (table, column_info) = (Rc::clone(table), Rc::clone(&column_info));
-                let columns = scan.columns.clone();
-                scans.insert(
-                    columns[0],
-                    Scan { table, columns, conditions: Vec::new(), column_info },
-                );
+                let unfiltered = Scan {
+                    table: Rc::clone(table),
+                    columns: scan.columns.clone(),
+                    conditions: Vec::new(),
+                    column_info: Rc::clone(&column_info),
+                };
+                scans.insert(scan.columns[0], unfiltered);
             }
         });
         add_conditions(&mut scans, &stated, Pass::Stated);
