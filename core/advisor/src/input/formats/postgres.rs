@@ -107,7 +107,8 @@ pub(super) fn detect(head: &str) -> Option<Detected> {
 /// The first number after a `[`, which is where common values of `log_line_prefix` have the process
 /// ID. Empty if there is none.
 fn process_id(prefix: &str) -> &str {
-    let bracketed = prefix.split('[').skip(1);
+    // With the prefix `[%t] [%p]`, the first such number is the year, which all sessions share.
+    let bracketed = prefix.split('[').skip(1).filter(|text| !starts_with_date(text));
     let mut numbers =
         bracketed.filter_map(|text| text.split(|symbol: char| !symbol.is_ascii_digit()).next());
     numbers.find(|digits| !digits.is_empty()).unwrap_or_default()

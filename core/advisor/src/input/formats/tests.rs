@@ -100,6 +100,17 @@ fn a_stderr_log_joins_a_statement_with_its_parameters_and_its_duration() {
 }
 
 #[test]
+fn a_bracketed_time_is_not_the_process_id() {
+    let log = parse(concat!(
+        "[2025-01-31 12:00:00 UTC] [7] LOG:  statement: begin\n",
+        "[2025-01-31 12:00:00 UTC] [7] LOG:  statement: select * from t where a = 1\n",
+        "[2025-01-31 12:00:00 UTC] [8] LOG:  statement: select * from t where a = 2\n",
+    ))
+    .unwrap();
+    assert_eq!(log.recorder.recording.sample.items().count(), 2);
+}
+
+#[test]
 fn a_slow_log_sums_times_and_rows() {
     let log = parse(concat!(
         "# Time: 250131  9:05:00\n",
