@@ -68,6 +68,12 @@ fn inserts_are_rows_after_a_schema_but_calls_among_queries() {
 }
 
 #[test]
+fn a_comment_does_not_hide_the_semicolon_before_it() {
+    let queries = parse("insert into t\nselect * from u; -- copy\n").unwrap();
+    assert_eq!(queries.source.summary, "1 call of 1 statement");
+}
+
+#[test]
 fn an_empty_copy_line_is_a_row_of_a_table_with_one_column() {
     for options in ["", " csv"] {
         let text = alloc::format!("copy t (a) from stdin{options};\nx\n\ny\n\\.\n");

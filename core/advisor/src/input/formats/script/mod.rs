@@ -66,7 +66,7 @@ pub(super) fn detect(head: &str) -> Option<Detected> {
         return None;
     }
     let delimiter =
-        if has_one_statement_per_line(head) { Delimiter::LineBreak } else { Delimiter::Semicolon };
+        if has_one_statement_per_line(head, syntax) { Delimiter::LineBreak } else { Delimiter::Semicolon };
     let script = Script {
         splitter: Splitter::new(syntax, delimiter),
         missing_trailer: dump.map(|tool| tool.trailer),
@@ -76,10 +76,17 @@ pub(super) fn detect(head: &str) -> Option<Detected> {
 }
 
 /// Recognizes a list of queries that has line breaks instead of semicolons.
-fn has_one_statement_per_line(head: &str) -> bool {
+fn has_one_statement_per_line(head: &str, syntax: Syntax) -> bool {
     let is_code = |line: &&str| !line.is_empty() && !line.starts_with("--");
     let mut lines = head.lines().map(str::trim_end).filter(is_code).take(HEAD_LINES);
-    lines.clone().count() > 1 && lines.all(|line| !line.ends_with(';') && is_statement(line))
+    lines.clone().count() > 1
+        && lines.all(|line| !ends_with_semicolon(line, syntax) && is_statement(line))
+}
+
+/// Whether a semicolon is the last character of a line, or its last token before a comment. The
+/// character is tested too, because a misread quote would hide the token.
+fn ends_with_semicolon(line: &str, syntax: Syntax) -> bool {
+    line.ends_with(';') || syntax.scan(line).last().is_some_and(|token| token.text == ";")
 }
 
 fn starts_with_statement(head: &str, syntax: Syntax) -> bool {
