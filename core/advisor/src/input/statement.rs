@@ -124,11 +124,18 @@ pub(super) fn classify(sql: &str, syntax: Syntax) -> Option<Statement<'_>> {
             query: &sql[tokens.find(|token| token.is("as"))?.end()..],
         },
         "execute" => Statement::Execute { name: tokens.next()?.text, arguments: tokens.rest() },
-        "set" if has("autocommit") => Statement::Autocommit(!has("0") && !has("off")),
+        "set" if has("autocommit") => Statement::Autocommit(enables_autocommit(tokens)),
         "create" | "alter" | "drop" => Statement::Definition,
         word if UTILITIES.contains(&word) => Statement::Utility,
         _ => Statement::Unknown,
     })
+}
+
+/// Whether a SET that names `autocommit` turns it on. The statement may set other variables too.
+fn enables_autocommit(tokens: Scanner<'_>) -> bool {
+    let mut assignment = tokens.skip_while(|token| !token.is("autocommit")).skip(1);
+    let value = assignment.find(|token| token.class != Class::Symbol && !token.is("to"));
+    !value.is_some_and(|value| value.is_any(&["0", "off", "'off'", "false"]))
 }
 
 /// Whether DDL concerns a table or a part of its definition. The other kinds, such as CREATE

@@ -74,6 +74,18 @@ fn a_comment_does_not_hide_the_semicolon_before_it() {
 }
 
 #[test]
+fn autocommit_follows_its_own_value_in_any_spelling() {
+    let transactions = |value: &str| {
+        let text = format!("set autocommit = {value};\nselect a from t;\nselect b from t;\n");
+        parse(&text).unwrap().recorder.recording.sample.items().count()
+    };
+    for value in ["0", "OFF", "'OFF'", "false"] {
+        assert_eq!(transactions(value), 1, "{value}");
+    }
+    assert_eq!(transactions("1, unique_checks = 0"), 2);
+}
+
+#[test]
 fn an_empty_copy_line_is_a_row_of_a_table_with_one_column() {
     for options in ["", " csv"] {
         let text = alloc::format!("copy t (a) from stdin{options};\nx\n\ny\n\\.\n");
