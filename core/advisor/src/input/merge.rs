@@ -9,9 +9,9 @@
 //! calls. If `pg_stat_statements` also reports 9,000, it has 9,000, with the values from the logs.
 
 use super::formats::{Contents, DATE_BYTES};
+use super::matching::fingerprint;
 use super::recorder::{Recording, add_counters};
 use super::statistics::parse_as;
-use super::template::fingerprint;
 use crate::model::{Template, Workload};
 use alloc::collections::BTreeMap;
 use alloc::format;

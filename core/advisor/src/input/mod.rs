@@ -6,8 +6,9 @@
 //! - `file` decompresses a file with `gzip` and passes it to one of the `formats`.
 //! - `recorder` counts the statements, which `statement` classifies and `template` separates from
 //!   their values. `rows` collects table rows. Both keep a uniform sample with `sampler`.
-//! - `assemble` combines the files. `schema` and `column` build the tables, `statistics` describes
-//!   their rows, `merge` joins the workloads, and `residue` removes leftover data from templates.
+//! - `assemble` combines the files. `schema` and `column` build the tables, or `type_inference` if
+//!   there is no DDL, and `statistics` describes their rows. `merge` joins the workloads with the
+//!   help of `matching`, and `residue` removes leftover data from templates.
 //!
 //! Two further steps work on a finished input. `validate` refuses an inconsistent one, and `redact`
 //! prepares one for a share link, replacing its values with the help of `pseudonym`.
@@ -27,6 +28,7 @@ mod column;
 mod file;
 mod formats;
 mod gzip;
+mod matching;
 mod merge;
 mod pseudonym;
 mod recorder;
@@ -40,6 +42,7 @@ mod statistics;
 mod template;
 #[cfg(test)]
 mod tests;
+mod type_inference;
 mod validate;
 
 use crate::model::Input;

@@ -6,7 +6,8 @@
 
 use super::Result;
 use super::sampler::Sampler;
-use super::statistics::{InferredType, column_stats, infer_type};
+use super::statistics::column_stats;
+use super::type_inference::{InferredType, infer_type};
 use crate::model::{Cell, Column, Kind, Table};
 use alloc::collections::BTreeMap;
 use alloc::collections::BTreeSet;

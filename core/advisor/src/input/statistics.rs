@@ -7,7 +7,7 @@
 //! The number of distinct values must be extrapolated. If every sampled value occurs only once, the
 //! column is taken to be unique. If every value repeats, the sample is taken to show them all.
 
-use super::formats::{DATE_BYTES, starts_with_date};
+use super::formats::starts_with_date;
 use crate::model::{ColumnStats, Kind};
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -42,23 +42,6 @@ struct SortKey<'a> {
     text: &'a str,
 }
 
-/// The type that the values of a CSV column suggest.
-#[derive(Clone, Copy)]
-pub(super) struct InferredType {
-    pub(super) sql_type: &'static str,
-    pub(super) kind: Kind,
-}
-
-/// The types to try before `text`, narrowest first.
-const INFERRED_TYPES: [InferredType; 6] = [
-    InferredType { sql_type: "bigint", kind: Kind::Integer },
-    InferredType { sql_type: "numeric", kind: Kind::Numeric },
-    InferredType { sql_type: "boolean", kind: Kind::Boolean },
-    InferredType { sql_type: "uuid", kind: Kind::Uuid },
-    InferredType { sql_type: "date", kind: Kind::Date },
-    InferredType { sql_type: "timestamp", kind: Kind::Timestamp },
-];
-
 /// Parses an array literal such as `{a,"b c"}`.
 pub(super) fn array_elements(text: &str) -> Option<Vec<String>> {
     let array = Array::parse(text, Type::Text).ok()?;
@@ -68,35 +51,6 @@ pub(super) fn array_elements(text: &str) -> Option<Vec<String>> {
 /// Casts text to a type as PostgreSQL would. Returns `None` if it is not valid for that type.
 pub(super) fn parse_as(text: &str, type_name: &str) -> Option<Value> {
     cast(&Value::text(text), Type::from_name(type_name, Dialect::Postgres)?, Dialect::Postgres).ok()
-}
-
-/// The narrowest type that holds all values.
-pub(super) fn infer_type(values: &[&str]) -> InferredType {
-    let holds_all = |candidate: &InferredType| {
-        let is_valid = |text: &&str| {
-            looks_like(text, candidate.kind) && parse_as(text, candidate.sql_type).is_some()
-        };
-        !values.is_empty() && values.iter().all(is_valid)
-    };
-    let fallback = InferredType { sql_type: "text", kind: Kind::Text };
-    INFERRED_TYPES.into_iter().find(holds_all).unwrap_or(fallback)
-}
-
-/// Whether `text` is written as a database would print this kind of value. A cast alone is too
-/// lenient: it would accept `yes` as a boolean and `007` as a number.
-fn looks_like(text: &str, kind: Kind) -> bool {
-    match kind {
-        // A leading zero or plus sign marks a code, such as a postal code or a phone number.
-        Kind::Integer | Kind::Numeric => {
-            !matches!(text.as_bytes(), [b'0', b'0'..=b'9', ..] | [b'+', ..])
-        }
-        Kind::Boolean => {
-            ["t", "f", "true", "false"].iter().any(|word| word.eq_ignore_ascii_case(text))
-        }
-        Kind::Uuid => text.len() == UUID_BYTES,
-        Kind::Date => text.len() == DATE_BYTES && starts_with_date(text),
-        _ => starts_with_date(text),
-    }
 }
 
 /// At most `limit` evenly spaced items, including the first and last. `limit` is at least 2.

@@ -2,6 +2,7 @@
 //! `cli/advisor/tests` covers whole inputs.
 
 use super::formats::Contents;
+use super::matching::{bindings_of_example, fingerprint};
 use super::merge::merge;
 use super::pseudonym::Pseudonyms;
 use super::recorder::{Event, Recorder};
@@ -9,8 +10,9 @@ use super::rows::match_header;
 use super::sampler::Sampler;
 use super::scanner::Syntax;
 use super::statement::is_application_query;
-use super::statistics::{column_stats, infer_type, quantiles};
-use super::template::{Slot, bindings_of_example, fingerprint, parameterize};
+use super::statistics::{column_stats, quantiles};
+use super::template::{Slot, parameterize};
+use super::type_inference::infer_type;
 use crate::model::{Column, Kind, Table};
 use alloc::string::String;
 use alloc::{format, vec, vec::Vec};

@@ -6,8 +6,9 @@
 //!
 //! NOT NULL and CHECK constraints are left out, because they never change the shards of a call.
 
-use super::definitions::{Indexes, UsedNames, identifiers, vendor_hash};
+use super::definitions::{Indexes, identifiers, vendor_hash};
 use super::scope::Scope;
+use super::used_names::UsedNames;
 use super::{Dataset, SESSION, comma_separated, describe_failure};
 use crate::export::migrated_schema;
 use crate::model::{Column, Design, Placement, Schema, Table, TableDesign, Target};

@@ -1,16 +1,14 @@
-//! DDL for the simulated database.
+//! Adapts the indexes of a table to a design, and writes them as DDL for the simulated database.
 //!
 //! Most targets enforce uniqueness only within a shard, so a unique index must gain the shard key:
 //! `UNIQUE (email)` becomes `UNIQUE (email, tenant_id)`. For CockroachDB, it becomes a global index
-//! instead. This module also selects the types, sequences and views that a simulation needs.
+//! instead.
 
 use super::comma_separated;
-use super::scope::Scope;
+use super::used_names::UsedNames;
 use crate::model::{Index, Table, TableDesign, Target};
-use alloc::collections::BTreeSet;
 use alloc::{format, string::String, vec::Vec};
 use shardlab_sql::quote_identifier;
-use shardlab_sql::{Dialect, parse::lexemes};
 
 /// The names as a SQL list, quoted where necessary.
 pub(super) fn identifiers<'n>(names: impl IntoIterator<Item = &'n String>) -> String {
@@ -149,80 +147,10 @@ fn is_unique(index: &Index) -> bool {
 /// `constraint name ` if a template may say ON CONFLICT ON CONSTRAINT with that name, or else an
 /// empty string.
 fn constraint_name(index: &Index, used: &UsedNames) -> String {
-    let has_constraint_keyword = used.words.contains("constraint");
+    let has_constraint_keyword = used.contains("constraint");
     if has_constraint_keyword && used.contains(&index.name) {
         format!("constraint {} ", quote_identifier(&index.name))
     } else {
         String::new()
-    }
-}
-
-/// The words of a scope's types, defaults and templates, which include every name they refer to.
-pub(super) struct UsedNames {
-    /// In lowercase.
-    words: BTreeSet<String>,
-}
-
-fn words(text: &str) -> impl Iterator<Item = String> {
-    let words = text.split(|symbol: char| !symbol.is_alphanumeric() && symbol != '_');
-    words.filter(|word| !word.is_empty()).map(str::to_lowercase)
-}
-
-impl UsedNames {
-    pub(super) fn new(scope: &Scope<'_>) -> Self {
-        let columns = scope.tables.iter().flat_map(|table| &scope.table(*table).columns);
-        let texts = columns.flat_map(|column| column.default.iter().chain([&column.sql_type]));
-        let templates = scope.templates.keys().map(|template| scope.sql(*template));
-        Self { words: texts.map(String::as_str).chain(templates).flat_map(words).collect() }
-    }
-
-    fn contains(&self, name: &str) -> bool {
-        !name.is_empty() && words(name).all(|word| self.words.contains(&word))
-    }
-
-    /// The CREATE statements whose objects are used, directly or by a later statement. The
-    /// names in those statements count as used from then on.
-    pub(super) fn select_definitions<'s>(&mut self, statements: &'s [String]) -> Vec<&'s str> {
-        let mut kept = Vec::new();
-        // A definition refers only to earlier ones, so one pass backwards finds all that it needs.
-        for sql in statements.iter().rev() {
-            if created_name(sql).is_some_and(|name| self.contains(name)) {
-                self.words.extend(words(sql));
-                kept.push(sql.as_str());
-            }
-        }
-        kept.reverse();
-        kept
-    }
-}
-
-/// The name, without its schema, of the type, domain, sequence or view that `sql` creates.
-fn created_name(sql: &str) -> Option<&str> {
-    let tokens = lexemes(sql, Dialect::Postgres).ok()?;
-    let is_kind =
-        |token: &&str| matches!(&*token.to_lowercase(), "type" | "domain" | "sequence" | "view");
-    let kind = tokens.iter().position(is_kind)?;
-    let mut path = &tokens[kind + 1..];
-    if let [first, second, _exists, rest @ ..] = path
-        && first.eq_ignore_ascii_case("if")
-        && second.eq_ignore_ascii_case("not")
-    {
-        path = rest;
-    }
-    match *path {
-        [_, ".", name, ..] | [name, ..] => Some(name),
-        [] => None,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn created_name_skips_both_if_not_exists_and_the_schema() {
-        for name in ["v", "public.v", "If Not Exists v", "if not exists public.v"] {
-            assert_eq!(created_name(&format!("create view {name} as select 1")), Some("v"));
-        }
     }
 }

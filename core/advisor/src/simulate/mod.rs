@@ -7,8 +7,8 @@
 //! - `sample` builds the rows and calls. The calls come from the log (`trace`) or are drawn by
 //!   their counts (`arguments` and `parameters`). `population` describes the tables to the row
 //!   generator.
-//! - `dataset` and `rewrite` adapt the sample to a design, and `database` and `definitions` load
-//!   it.
+//! - `dataset` adapts the sample to a design, changing its statements with `rewrite` and `editor`.
+//! - `database` loads the result, with the DDL that `definitions` writes and `used_names` selects.
 //! - `replay`, `skew` and `latency` measure the result, and `failure` describes errors.
 //!
 //! `scenario` is separate: it writes a playground scenario of a design, without the user's data.
@@ -23,6 +23,7 @@ mod arguments;
 mod database;
 mod dataset;
 mod definitions;
+mod editor;
 mod failure;
 mod latency;
 mod parameters;
@@ -36,6 +37,7 @@ mod skew;
 #[cfg(test)]
 mod tests;
 mod trace;
+mod used_names;
 
 pub use dataset::{Dataset, Statement};
 pub use failure::describe_failure;

@@ -7,12 +7,12 @@
 
 use super::comma_separated;
 use super::definitions::{identifiers, required_in_unique};
+use super::editor::Editor;
 use super::scope::Scope;
 use crate::access::Operation;
 use crate::model::Design;
 use alloc::{format, string::String, vec::Vec};
-use shardlab_sql::Dialect;
-use shardlab_sql::parse::{find_identifier, lexemes};
+use shardlab_sql::parse::find_identifier;
 
 /// Whether an INSERT has an ON CONFLICT clause.
 pub(super) fn is_upsert(sql: &str) -> bool {
@@ -131,120 +131,5 @@ impl Rewrite<'_> {
             }
             _ => {}
         }
-    }
-}
-
-/// The positions of two tokens in `INSERT INTO [schema.]name [AS alias] rest`.
-struct InsertTarget {
-    name: usize,
-    rest: usize,
-}
-
-/// Text to insert at a byte offset of the original statement.
-struct Insertion {
-    offset: usize,
-    text: String,
-}
-
-/// Inserts text between the tokens of a statement. A token is identified by its position.
-struct Editor<'s> {
-    sql: &'s str,
-    tokens: Vec<&'s str>,
-    insertions: Vec<Insertion>,
-}
-
-impl<'s> Editor<'s> {
-    fn new(sql: &'s str) -> Self {
-        Self {
-            sql,
-            tokens: lexemes(sql, Dialect::Postgres).unwrap_or_default(),
-            insertions: Vec::new(),
-        }
-    }
-
-    fn is(&self, token: usize, text: &str) -> bool {
-        self.tokens.get(token).is_some_and(|found| found.eq_ignore_ascii_case(text))
-    }
-
-    /// Whether a token is the identifier `name`, with or without quotes.
-    fn names(&self, token: usize, name: &str) -> bool {
-        self.tokens.get(token).is_some_and(|found| !find_identifier(found, name).is_empty())
-    }
-
-    /// Whether the list that opens at `parenthesis` contains the identifier `name`.
-    fn lists(&self, parenthesis: usize, name: &str) -> bool {
-        self.level(parenthesis + 1).any(|token| self.names(token, name))
-    }
-
-    /// The number of items in the list that opens at `parenthesis`.
-    fn list_length(&self, parenthesis: usize) -> usize {
-        self.level(parenthesis + 1).filter(|token| self.is(*token, ",")).count() + 1
-    }
-
-    /// The target of the INSERT that begins at `start`, if one does.
-    fn insert_target(&self, start: usize) -> Option<InsertTarget> {
-        if !self.is(start, "insert") || !self.is(start + 1, "into") {
-            return None;
-        }
-        let has_schema = self.is(start + 3, ".");
-        let name = if has_schema { start + 4 } else { start + 2 };
-        let has_alias = self.is(name + 1, "as");
-        Some(InsertTarget { name, rest: if has_alias { name + 3 } else { name + 1 } })
-    }
-
-    /// The tokens from `start` to the end of the enclosing brackets, without those inside nested
-    /// ones. From the `a` in `(a, f(b)) c`, these are `a`, `,`, `f`, `(` and `)`.
-    fn level(&self, start: usize) -> impl Iterator<Item = usize> {
-        let depths = (start..self.tokens.len()).scan(0_usize, |depth, token| {
-            let opens = matches!(self.tokens[token], "(" | "[");
-            let closes = matches!(self.tokens[token], ")" | "]");
-            // The subtraction fails at the enclosing bracket, which ends the scan.
-            let token_depth = depth.checked_sub(usize::from(closes))?;
-            *depth = token_depth + usize::from(opens);
-            Some((token, token_depth))
-        });
-        depths.filter_map(|(token, depth)| (depth == 0).then_some(token))
-    }
-
-    /// The token before the first value of each VALUES row or select list.
-    fn row_starts(&self, start: usize) -> Vec<usize> {
-        let is_source =
-            |token: &usize| !self.is(*token, "conflict") && !self.is(*token, "returning");
-        let source = || self.level(start).take_while(is_source);
-        if let Some(values) = source().find(|token| self.is(*token, "values")) {
-            return source().filter(|token| *token > values && self.is(*token, "(")).collect();
-        }
-        let selects = source().filter(|token| self.is(*token, "select"));
-        selects.filter_map(|select| self.select_list_start(select)).collect()
-    }
-
-    /// The last token of `SELECT [DISTINCT [ON (…)]]`.
-    fn select_list_start(&self, select: usize) -> Option<usize> {
-        if !self.is(select + 1, "distinct") {
-            Some(select)
-        } else if self.is(select + 2, "on") {
-            // At this level, the closing parenthesis directly follows the opening one.
-            self.level(select + 3).nth(1)
-        } else {
-            Some(select + 1)
-        }
-    }
-
-    /// Inserts `text` after a token.
-    fn append(&mut self, token: usize, text: String) {
-        // Tokens are slices of `sql`, so their addresses give their offsets.
-        let token = self.tokens[token];
-        let token_start = token.as_ptr().addr() - self.sql.as_ptr().addr();
-        self.insertions.push(Insertion { offset: token_start + token.len(), text });
-    }
-
-    fn finish(mut self) -> String {
-        self.insertions.sort_by_key(|insertion| insertion.offset);
-        let (mut output, mut copied) = (String::new(), 0);
-        for Insertion { offset, text } in &self.insertions {
-            output.extend([&self.sql[copied..*offset], text]);
-            copied = *offset;
-        }
-        output + &self.sql[copied..]
     }
 }

@@ -8,11 +8,11 @@
 
 use super::csv::is_column_name;
 use super::{Contents, MAX_QUANTITY, ReportedStats, TableSize, decode, quantity, starts_with_date};
+use crate::input::matching::bindings_of_example;
 use crate::input::recorder::Event;
 use crate::input::scanner::Syntax;
 use crate::input::statement::{is_incomplete, is_statement};
 use crate::input::statistics::array_elements;
-use crate::input::template::bindings_of_example;
 use crate::input::{Result, truncated};
 use crate::model::ColumnStats;
 use alloc::borrow::Cow;

@@ -65,8 +65,11 @@ pub(super) fn detect(head: &str) -> Option<Detected> {
     if dump.is_none() && !starts_with_statement(head, syntax) {
         return None;
     }
-    let delimiter =
-        if has_one_statement_per_line(head, syntax) { Delimiter::LineBreak } else { Delimiter::Semicolon };
+    let delimiter = if has_one_statement_per_line(head, syntax) {
+        Delimiter::LineBreak
+    } else {
+        Delimiter::Semicolon
+    };
     let script = Script {
         splitter: Splitter::new(syntax, delimiter),
         missing_trailer: dump.map(|tool| tool.trailer),
