@@ -1,14 +1,15 @@
 //! Small inputs and assertions that the unit tests share.
 
 use crate::Advisor;
-use crate::input::read_all;
+use crate::input::{InMemoryFile, read_all};
 use crate::model::{Call, Input, Options, Pin, Template};
 use alloc::string::ToString;
 use alloc::{vec, vec::Vec};
 
 /// A schema with a workload of counted templates, as from `pg_stat_statements`.
 pub(crate) fn input(schema: &str, templates: Vec<Template>) -> Input {
-    let mut input = read_all(&[("schema.sql", schema.as_bytes())]).unwrap();
+    let mut input =
+        read_all(&[InMemoryFile { name: "schema.sql", bytes: schema.as_bytes() }]).unwrap();
     input.workload.templates = templates;
     input
 }

@@ -1,7 +1,7 @@
 //! Statement classification and relation inference.
 
 use shardlab_advisor::access::{Analysis, Binding, analyze};
-use shardlab_advisor::input::read_all;
+use shardlab_advisor::input::{InMemoryFile, read_all};
 use shardlab_advisor::model::Template;
 
 const SCHEMA: &str = "create table a (id int primary key, k int, t timestamp);
@@ -9,7 +9,8 @@ const SCHEMA: &str = "create table a (id int primary key, k int, t timestamp);
     create view v as select k as tenant from a;";
 
 fn analyzed(schema: &str, statements: &[&str]) -> Analysis {
-    let mut input = read_all(&[("schema.sql", schema.as_bytes())]).unwrap();
+    let mut input =
+        read_all(&[InMemoryFile { name: "schema.sql", bytes: schema.as_bytes() }]).unwrap();
     input.workload.templates = statements
         .iter()
         .map(|sql| Template { sql: (*sql).into(), calls: 1, ..Template::default() })

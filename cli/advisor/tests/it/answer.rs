@@ -2,14 +2,19 @@
 
 use shardlab_advisor::model::{Call, ColumnStats, Input, Options, Pin, Report, Template};
 use shardlab_advisor::risks::{KeyRisk, assess};
-use shardlab_advisor::{Advisor, access::analyze, input::read_all};
+use shardlab_advisor::{
+    Advisor,
+    access::analyze,
+    input::{InMemoryFile, read_all},
+};
 
 const SCHEMA: &str = "create table t (a int not null, b int not null, email text not null);";
 const BY_A: &str = "select * from t where a = $1";
 const BY_B: &str = "select * from t where b = $1";
 
 fn input(statements: &[(&str, u64)]) -> Input {
-    let mut input = read_all(&[("schema.sql", SCHEMA.as_bytes())]).unwrap();
+    let mut input =
+        read_all(&[InMemoryFile { name: "schema.sql", bytes: SCHEMA.as_bytes() }]).unwrap();
     input.workload.templates = statements
         .iter()
         .map(|(sql, calls)| Template { sql: (*sql).into(), calls: *calls, ..Template::default() })

@@ -1,6 +1,6 @@
 //! Reading, merging and redacting the advisor's input.
 
-use shardlab_advisor::input::{Reader, instantiate, read_all, redact};
+use shardlab_advisor::input::{InMemoryFile, Reader, instantiate, read_all, redact};
 use shardlab_advisor::model::{Input, Kind};
 use shardlab_sql::{Cluster, Settings};
 
@@ -13,7 +13,12 @@ const GZIP: &[u8] = b"\
     \x2b\xca\xcf\x55\xc8\x2f\x4a\x49\x2d\x2a\xb6\xe6\x02\x00\x13\x65\xe7\xea\x16\x00\x00\x00";
 
 fn read(texts: &[&str]) -> Result<Input, String> {
-    read_all(&texts.iter().map(|text| ("upload", text.as_bytes())).collect::<Vec<_>>())
+    read_all(
+        &texts
+            .iter()
+            .map(|text| InMemoryFile { name: "upload", bytes: text.as_bytes() })
+            .collect::<Vec<_>>(),
+    )
 }
 
 fn transactions(input: &Input) -> Vec<String> {

@@ -3,7 +3,11 @@
 use shardlab_advisor::model::{
     Call, ColumnStats, Design, Input, Options, Pin, Placement, Template,
 };
-use shardlab_advisor::{Advisor, input::read_all, simulate};
+use shardlab_advisor::{
+    Advisor,
+    input::{InMemoryFile, read_all},
+    simulate,
+};
 use shardlab_sql::{Cluster, Settings};
 
 const SCHEMA: &str = "
@@ -19,7 +23,8 @@ const ADD_LINE: &str =
     "insert into lines values ($1, $2, $3) on conflict (order_id, position) do nothing";
 
 fn input(templates: &[(&str, u64)]) -> Input {
-    let mut input = read_all(&[("schema.sql", SCHEMA.as_bytes())]).unwrap();
+    let mut input =
+        read_all(&[InMemoryFile { name: "schema.sql", bytes: SCHEMA.as_bytes() }]).unwrap();
     let template =
         |&(sql, calls): &(&str, u64)| Template { sql: sql.into(), calls, ..Default::default() };
     input.workload.templates = templates.iter().map(template).collect();

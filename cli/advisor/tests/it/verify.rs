@@ -2,7 +2,10 @@
 
 use shardlab_advisor::model::{Options, Pin, Placement, Target};
 use shardlab_advisor::simulate::Statement;
-use shardlab_advisor::{Advisor, input::read_all};
+use shardlab_advisor::{
+    Advisor,
+    input::{InMemoryFile, read_all},
+};
 use shardlab_advisor_cli::servers::{MongoClient, MongoDb, Package, Postgres};
 use shardlab_advisor_cli::verify::{Experiment, KeyUpdate, Servers, Verification};
 use shardlab_test_scale::report_skipped;
@@ -50,8 +53,11 @@ fn workload() -> Vec<String> {
 
 fn advisor(target: Target) -> Advisor {
     let log = workload().join(";\n") + ";\n";
-    let input =
-        read_all(&[("schema.sql", SCHEMA.as_bytes()), ("log.sql", log.as_bytes())]).unwrap();
+    let input = read_all(&[
+        InMemoryFile { name: "schema.sql", bytes: SCHEMA.as_bytes() },
+        InMemoryFile { name: "log.sql", bytes: log.as_bytes() },
+    ])
+    .unwrap();
     let placed = |table: &str, placement| Pin {
         table: table.into(),
         placement: Some(placement),

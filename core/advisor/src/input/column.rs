@@ -238,7 +238,7 @@ pub(super) fn convert(draft: &ColumnDraft, definitions: &Definitions, types: &Us
         kind,
         enum_labels,
         not_null: draft.not_null || is_serial,
-        default: default.filter(|_| !is_serial),
+        default: if is_serial { None } else { default },
         generated,
         is_serial,
         ..Column::default()

@@ -40,7 +40,10 @@ pub(super) enum Gzip {
     Header,
     Body(Member),
     /// The checksum and the length that the trailer must hold, in little-endian order.
-    Trailer([[u8; 4]; 2]),
+    Trailer {
+        checksum: u32,
+        length: u32,
+    },
 }
 
 /// A member that is being inflated, with the checksum and length of its output so far.
@@ -99,29 +102,31 @@ impl Gzip {
     /// Consumes all of `input` except an incomplete header or trailer.
     pub(super) fn push(&mut self, input: &mut &[u8], sink: Sink<'_>) -> Result<()> {
         loop {
-            *self = match self {
+            match self {
                 Self::Header => match skip_header(input) {
                     Some(rest) if input.starts_with(&MAGIC) => {
                         *input = rest;
-                        Self::Body(Member::new())
+                        *self = Self::Body(Member::new());
                     }
                     None if input.len() < MAX_HEADER_BYTES => return Ok(()),
                     _ => return Err(DAMAGED.into()),
                 },
                 Self::Body(member) => {
-                    if !member.inflate(input, sink)? {
+                    let has_ended = member.inflate(input, sink)?;
+                    if !has_ended {
                         return Ok(());
                     }
-                    Self::Trailer(
-                        [member.checksum.clone().finalize(), member.length].map(u32::to_le_bytes),
-                    )
+                    let checksum = member.checksum.clone().finalize();
+                    *self = Self::Trailer { checksum, length: member.length };
                 }
-                Self::Trailer(expected) => match input.split_off(..TRAILER_BYTES) {
-                    None => return Ok(()),
-                    Some(trailer) if trailer == expected.as_flattened() => Self::Header,
-                    Some(_) => return Err(format!("{DAMAGED}: its checksum does not match")),
-                },
-            };
+                Self::Trailer { checksum, length } => {
+                    let Some(trailer) = input.split_off(..TRAILER_BYTES) else { return Ok(()) };
+                    if trailer != [checksum.to_le_bytes(), length.to_le_bytes()].as_flattened() {
+                        return Err(format!("{DAMAGED}: its checksum does not match"));
+                    }
+                    *self = Self::Header;
+                }
+            }
         }
     }
 

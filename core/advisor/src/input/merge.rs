@@ -10,7 +10,7 @@
 
 use super::formats::{Contents, DATE_BYTES};
 use super::matching::fingerprint;
-use super::recorder::{Recording, add_counters};
+use super::recorder::{Recording, Usage};
 use super::statistics::parse_as;
 use crate::model::{Template, Workload};
 use alloc::collections::BTreeMap;
@@ -79,7 +79,10 @@ pub(super) fn merge(files: &mut [Contents]) -> Workload {
     for (recording, source) in recordings {
         if merger.is_other_traffic(&recording) {
             merger.add(recording);
-        } else if merger.overlay(recording) {
+            continue;
+        }
+        let shares_statements = merger.overlay(recording);
+        if shares_statements {
             source.summary += "; statements that another file also has are counted once";
         }
     }
@@ -103,7 +106,7 @@ fn totals_by_fingerprint(templates: &[Template]) -> BTreeMap<String, Template> {
     let mut totals = BTreeMap::new();
     for template in templates {
         let total = totals.entry(fingerprint(&template.sql)).or_default();
-        add_counters(total, template.calls, template.total_ms, template.total_rows);
+        Usage::of(template).add_to(total);
     }
     totals
 }
@@ -193,12 +196,7 @@ impl Merger {
             templates.iter().map(|template| template.sql.clone()).zip(0..).collect();
         let mut insert = |template: Template| match known.get(&template.sql) {
             Some(&number) => {
-                add_counters(
-                    &mut templates[number],
-                    template.calls,
-                    template.total_ms,
-                    template.total_rows,
-                );
+                Usage::of(&template).add_to(&mut templates[number]);
                 number
             }
             None => {

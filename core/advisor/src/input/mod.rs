@@ -104,10 +104,17 @@ impl Reader {
     }
 }
 
-/// Reads files that are already in memory, given as pairs of name and contents.
-pub fn read_all(files: &[(&str, &[u8])]) -> Result<Input> {
+/// A whole file that is already in memory.
+#[derive(Clone, Copy)]
+pub struct InMemoryFile<'a> {
+    pub name: &'a str,
+    pub bytes: &'a [u8],
+}
+
+/// Reads files that need no streaming.
+pub fn read_all(files: &[InMemoryFile<'_>]) -> Result<Input> {
     let mut reader = Reader::default();
-    for (name, bytes) in files {
+    for InMemoryFile { name, bytes } in files {
         reader.begin_file(name);
         reader.push(bytes)?;
         reader.end_file()?;

@@ -83,7 +83,10 @@ fn hide_quoted_strings(sql: &str, schema_names: &BTreeSet<String>) -> String {
     let own_names = certain_names(sql);
     let mut numbers = BTreeMap::new();
     rewrite(sql, |token| {
-        let text = token.name().filter(|_| token.class == Class::QuotedName)?;
+        if token.class != Class::QuotedName {
+            return None;
+        }
+        let text = token.name()?;
         if own_names.contains(&text) || schema_names.contains(&text.to_lowercase()) {
             return None;
         }
@@ -117,7 +120,9 @@ fn certain_names(sql: &str) -> BTreeSet<String> {
             || is_table
             || previous.is_any(&WORDS_BEFORE_NAME)
             || is_qualifier_or_function;
-        names.extend(token.name().filter(|_| is_name));
+        if is_name {
+            names.extend(token.name());
+        }
     }
     names
 }
@@ -140,10 +145,11 @@ fn extract_literals(sql: &str) -> Extracted {
             Class::Text => !expects_sequence(&sql[..token.start]),
             _ => false,
         };
-        is_value.then(|| {
-            literals.push(token.text.into());
-            format!("${}", last_parameter.saturating_add(literals.len()))
-        })
+        if !is_value {
+            return None;
+        }
+        literals.push(token.text.into());
+        Some(format!("${}", last_parameter.saturating_add(literals.len())))
     });
     Extracted { sql, literals }
 }

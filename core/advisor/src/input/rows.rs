@@ -3,6 +3,11 @@
 //! Rows arrive from dumps and CSV files, possibly before the schema, so they are first collected by
 //! `RowSource`. Once the tables are known, `TableRows` puts the cells in column order, combines the
 //! files and computes the column statistics.
+//!
+//! A dump names the table of its rows, but a CSV file does not. `match_header` assigns it to the
+//! table that has all columns of its header, and lets the file's name break a tie. For example,
+//! `users.csv` with the header `id,name` goes to `users` even if `teams` has those columns too. If
+//! there is no schema at all, `infer_table` makes up a table for the file.
 
 use super::Result;
 use super::sampler::Sampler;

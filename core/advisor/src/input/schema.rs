@@ -2,6 +2,9 @@
 //!
 //! The importer parses DDL into drafts without running it. This module resolves the names in those
 //! drafts, leaves out partitions in favor of their parents, and warns about what is lost.
+//!
+//! For example, `orders_2025 PARTITION OF orders` yields no table, because a design places `orders`
+//! as a whole. `Catalog` remembers the parent, so that the partition's rows count for `orders`.
 
 use super::column::{self, UserTypes};
 use super::count;
@@ -242,7 +245,10 @@ fn distinct<T: PartialEq>(items: impl Iterator<Item = T>) -> Vec<T> {
 /// Reads `CREATE TABLE child PARTITION OF parent` or `ALTER TABLE parent ATTACH PARTITION child`.
 fn parse_partition(sql: &str) -> Option<Partition> {
     let mut tokens = scan(sql);
-    tokens.find(|token| token.is("table"))?;
+    let has_table_keyword = tokens.any(|token| token.is("table"));
+    if !has_table_keyword {
+        return None;
+    }
     let table = table_name(&mut tokens)?;
     if tokens.eat("attach") && tokens.eat("partition") {
         Some(Partition { name: table_name(&mut tokens)?.name, parent: table })

@@ -162,7 +162,8 @@ pub(super) fn is_statement(sql: &str) -> bool {
 
 /// Splits at the semicolons outside quotes and comments, and drops blank statements.
 pub(super) fn split(sql: &str, syntax: Syntax) -> Vec<&str> {
-    let (mut statements, mut start) = (Vec::new(), 0);
+    let mut statements = Vec::new();
+    let mut start = 0;
     // Most log entries have no semicolon, and need not be scanned.
     if sql.contains(';') {
         for token in syntax.scan(sql).filter(|token| token.text == ";") {

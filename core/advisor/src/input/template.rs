@@ -12,7 +12,6 @@ use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use core::fmt::Write;
 use shardlab_sql::parse::LiteralContext;
 use shardlab_sql::quote_literal;
 
@@ -206,6 +205,6 @@ impl Builder {
         if self.sql.ends_with(char::is_alphanumeric) {
             self.sql.push(' ');
         }
-        let _ = write!(self.sql, "${number}");
+        self.sql += &format!("${number}");
     }
 }

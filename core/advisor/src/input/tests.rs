@@ -1,6 +1,7 @@
 //! Tests of the steps that all formats share. `formats::tests` covers the parsers, and
 //! `cli/advisor/tests` covers whole inputs.
 
+use super::InMemoryFile;
 use super::formats::Contents;
 use super::matching::{bindings_of_example, fingerprint};
 use super::merge::merge;
@@ -271,7 +272,10 @@ fn logs_of_different_days_add_up_and_counters_overlay_them() {
 fn a_migration_extends_the_schema_but_a_plain_log_does_not() {
     let keeps_literal = |script: &str| {
         let schema = "create table orders (id int primary key, email text);";
-        let files = [("schema.sql", schema.as_bytes()), ("other.sql", script.as_bytes())];
+        let files = [
+            InMemoryFile { name: "schema.sql", bytes: schema.as_bytes() },
+            InMemoryFile { name: "other.sql", bytes: script.as_bytes() },
+        ];
         format!("{:?}", super::read_all(&files).unwrap().schema).contains("secret")
     };
     let view = "create view v as select * from orders where email = 'secret';";

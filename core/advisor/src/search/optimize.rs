@@ -178,7 +178,8 @@ impl CostModel<'_> {
         self.drop_broken_backfills(state, &mut pending);
         for _ in 0..MAX_SWEEPS {
             for table in core::mem::take(&mut pending) {
-                if self.improve(state, table, held_group) {
+                let has_changed = self.improve(state, table, held_group);
+                if has_changed {
                     pending.extend(self.neighbors(table).filter(|&neighbor| neighbor != table));
                 }
             }

@@ -7,6 +7,9 @@
 //! For example, 100 calls of a query that joins `orders` and `items` count as 50 calls on each
 //! table, and as 50 filters on each of the joined columns.
 //!
+//! The later stages ask only whether two logged values are equal, so `value_hashes` reduces the
+//! arguments of a sampled call to hashes.
+//!
 //! The parent module defines assumed calls, and the crate's documentation defines templates,
 //! shapes, accesses and traced workloads.
 

@@ -11,7 +11,7 @@
 //! The crate's documentation defines templates, shapes, accesses and classes.
 
 use super::parameters::{ARRAY_LENGTH, Parameter, array, parameters};
-use super::sample::{RowId, SampledCall};
+use super::sample::{RowPosition, SampledCall};
 use super::scope::Scope;
 use crate::access::{Access, Binding, ColumnId, Equality, Operation, Shape};
 use crate::model::Call;
@@ -155,11 +155,16 @@ impl<'b, 'a> Binder<'b, 'a> {
     /// Picks or, for an INSERT, generates a row that agrees with the values chosen so far. Falls
     /// back to any loaded row.
     fn next_row(&mut self, access: &Access) -> Option<usize> {
-        let (table, population) = (access.table, &mut *self.population);
-        let known = access.equalities.iter().filter_map(|&Equality { column, class }| {
-            Some((column, population.cast(table, column, self.classes.get(&class)?)?))
-        });
-        let known: PartialRow = known.collect();
+        let table = access.table;
+        let population = &mut *self.population;
+        let mut known = PartialRow::new();
+        for &Equality { column, class } in &access.equalities {
+            if let Some(chosen) = self.classes.get(&class)
+                && let Some(value) = population.cast(table, column, chosen)
+            {
+                known.insert(column, value);
+            }
+        }
         let is_insert = access.operation == Operation::Insert;
         let mut new_row = None;
         if is_insert {
@@ -168,14 +173,15 @@ impl<'b, 'a> Binder<'b, 'a> {
             // access suggests that its values come from a query and not from the new row.
             self.sampled.may_conflict |= new_row.is_none() || self.shape.accesses.len() > 1;
         }
-        let (draw, rows) = (population.rng.next_u64(), &mut population.tables[table].rows);
+        let draw = population.rng.next_u64();
+        let rows = &mut population.tables[table].rows;
         let row = new_row
             .or_else(|| rows.choose(&known, draw))
             .or_else(|| rows.choose(&PartialRow::new(), draw))?;
 
         // Later accesses and arguments must agree with this row.
         if is_insert {
-            self.sampled.inserted.push(RowId { table, row });
+            self.sampled.inserted.push(RowPosition { table, row });
         }
         self.rows.entry(table).or_insert(row);
         for &Equality { column, class } in &access.equalities {

@@ -103,7 +103,8 @@ impl Database {
             columns_stored_as_text: 0,
             dropped_defaults: 0,
         };
-        let (mut used, target) = (UsedNames::new(scope), scope.advisor.options.target);
+        let target = scope.advisor.options.target;
+        let mut used = UsedNames::new(scope);
         // Views are created last but selected first, because they may use further types.
         let views = used.select_definitions(&schema.views);
         for sql in used.select_definitions(&schema.prerequisites) {
@@ -118,17 +119,18 @@ impl Database {
                 database.create_table(&body, design, target)
             };
             // If the engine refuses the table, it is tried again without defaults.
-            match [Defaults::Kept, Defaults::Omitted].into_iter().find(|defaults| create(*defaults))
-            {
-                Some(Defaults::Kept) => {}
-                Some(Defaults::Omitted) => {
+            let is_created = create(Defaults::Kept);
+            if !is_created {
+                let is_created_without_defaults = create(Defaults::Omitted);
+                if is_created_without_defaults {
                     database.tables_without_defaults += 1;
                     // The generated columns are now plain ones, which INSERTs must fill.
                     for column in &mut schema.tables[position].columns {
                         column.generated = None;
                     }
+                } else {
+                    database.refused_definitions += 1;
                 }
-                None => database.refused_definitions += 1,
             }
             indexes.statements.iter().for_each(|sql| database.define(sql));
         }
@@ -164,9 +166,12 @@ impl Database {
 
     /// Runs DDL that the simulation can do without.
     fn define(&mut self, sql: &str) {
-        self.refused_definitions += usize::from(self.run(sql).is_err());
+        if self.run(sql).is_err() {
+            self.refused_definitions += 1;
+        }
     }
 
+    /// Whether the engine accepts an expression. The expression is only described, not evaluated.
     fn supports(&mut self, expression: &str) -> bool {
         self.cluster.describe(SESSION, &format!("select {expression}"), &[]).is_ok()
     }
@@ -226,12 +231,16 @@ impl Database {
         let rule = match design.placement {
             Placement::Unsharded => "none".into(),
             Placement::Reference => "reference".into(),
-            _ => format!("hash ({})", identifiers(&design.key)),
+            Placement::Sharded | Placement::Backfill => {
+                format!("hash ({})", identifiers(&design.key))
+            }
         };
         let sql =
             format!("create table {} ({body}) shard by {rule}", quote_identifier(&design.table));
-        let vendor = vendor_hash(target).filter(|_| design.placement.has_key());
-        if vendor.is_some_and(|vendor| self.run(&format!("{sql} using {vendor}")).is_ok()) {
+        let vendor = if design.placement.has_key() { vendor_hash(target) } else { None };
+        if let Some(vendor) = vendor
+            && self.run(&format!("{sql} using {vendor}")).is_ok()
+        {
             return true;
         }
         let is_created = self.run(&sql).is_ok();
@@ -274,14 +283,15 @@ impl Database {
     /// Sentences for the report on how this database differs from the target.
     pub(super) fn notes(&self, target: Target, design: &Design) -> Vec<String> {
         let name = target.name();
-        let mut notes = Vec::from([match (vendor_hash(target), self.tables_with_own_hash) {
+        let hash_note = match (vendor_hash(target), self.tables_with_own_hash) {
             (None, _) => format!("Shardlab's own hash placed the rows; it lacks that of {name}."),
             (_, 0) => format!("The hash of {name} placed the rows."),
             (_, count) => format!(
                 "Shardlab lacks the hash of {name} for the keys of {}, and used its own there.",
                 pluralize(count, "table")
             ),
-        }]);
+        };
+        let mut notes = Vec::from([hash_note]);
         if design.tables.iter().any(|table| !table.global_indexes.is_empty()) {
             notes.push("Global indexes are synchronous and use Shardlab's own hash.".into());
             if !matches!(target, Target::Vitess | Target::CockroachDb) {

@@ -107,9 +107,11 @@ impl Migrated<'_> {
             let value = reserved.and_then(|reserved| self.value(table, reserved.row, column));
             literal(&value.unwrap_or(Value::Null))
         };
-        let (scope, design, template) = (&sample.scope, self.design, call.template);
+        let scope = &sample.scope;
+        let template = call.template;
         let sql = instantiate(scope.sql(template), &call.arguments);
-        let mut rewrite = Rewrite { scope, design, ignores_conflicts: *may_conflict, key };
+        let mut rewrite =
+            Rewrite { scope, design: self.design, ignores_conflicts: *may_conflict, key };
         Statement { template, sql: rewrite.apply(template, sql) }
     }
 }

@@ -72,15 +72,24 @@ impl<'s> Editor<'s> {
     /// The tokens from `start` to the end of the enclosing brackets, without those inside nested
     /// ones. From the `a` in `(a, f(b)) c`, these are `a`, `,`, `f`, `(` and `)`.
     pub(super) fn level(&self, start: usize) -> impl Iterator<Item = usize> {
-        let depths = (start..self.tokens.len()).scan(0_usize, |depth, token| {
-            let opens = matches!(self.tokens[token], "(" | "[");
-            let closes = matches!(self.tokens[token], ")" | "]");
-            // The subtraction fails at the enclosing bracket, which ends the scan.
-            let token_depth = depth.checked_sub(usize::from(closes))?;
-            *depth = token_depth + usize::from(opens);
-            Some((token, token_depth))
-        });
-        depths.filter_map(|(token, depth)| (depth == 0).then_some(token))
+        let mut tokens = Vec::new();
+        let mut depth = 0_usize;
+        for token in start..self.tokens.len() {
+            if matches!(self.tokens[token], ")" | "]") {
+                let closes_enclosing_bracket = depth == 0;
+                if closes_enclosing_bracket {
+                    break;
+                }
+                depth -= 1;
+            }
+            if depth == 0 {
+                tokens.push(token);
+            }
+            if matches!(self.tokens[token], "(" | "[") {
+                depth += 1;
+            }
+        }
+        tokens.into_iter()
     }
 
     /// The token before the first value of each VALUES row or select list.
@@ -115,9 +124,11 @@ impl<'s> Editor<'s> {
         self.insertions.push(Insertion { offset: token_start + token.len(), text });
     }
 
+    /// The statement with all insertions. Those at one offset stay in the order of `append`.
     pub(super) fn finish(mut self) -> String {
         self.insertions.sort_by_key(|insertion| insertion.offset);
-        let (mut output, mut copied) = (String::new(), 0);
+        let mut output = String::new();
+        let mut copied = 0;
         for Insertion { offset, text } in &self.insertions {
             output.extend([&self.sql[copied..*offset], text]);
             copied = *offset;

@@ -7,7 +7,7 @@
 
 use super::database::{Database, unsharded};
 use super::replay::WorkGuard;
-use super::sample::{Limits, Sample};
+use super::sample::{Limits, Sample, SamplingUnit};
 use super::scenario::{LABS, Setup, fits_scenario, setup};
 use super::{Dataset, Statement};
 use crate::Advisor;
@@ -17,7 +17,7 @@ use shardlab_lab_sql::command::to_scenario_line;
 use shardlab_lab_sql::{Process, fill};
 use shardlab_runtime::session::{MAX_SOURCE_BYTES, Session};
 
-const LIMITS: Limits = Limits { tables: 60, rows: 200, calls: 500, has_transactions: false };
+const LIMITS: Limits = Limits { tables: 60, rows: 200, calls: 500, unit: SamplingUnit::Call };
 /// With fewer calls, the 99th percentile would be just the maximum.
 const MIN_CALLS: usize = 100;
 const INTERVAL_MS: usize = 2;
@@ -67,7 +67,8 @@ pub(super) fn measure(advisor: &Advisor, design: &Design) -> Result<Latency, Str
     Ok(Latency { p99_ms: p99_micros as f64 / 1_000.0, conditions })
 }
 
-/// Shrinks the sample until it fits a scenario, with room for any design's keys and indexes.
+/// Halves the sample, at most twice, until it fits a scenario. The test uses the unsharded design,
+/// so that all finalists get the same sample. A third halving would leave fewer than `MIN_CALLS`.
 fn fitting_sample(advisor: &Advisor) -> Result<Sample<'_>, String> {
     let design = unsharded(&advisor.input.schema);
     for divisor in [1, 2, 4] {
@@ -86,7 +87,8 @@ fn script(sample: &mut Sample<'_>, design: &Design) -> Result<Script, String> {
     let dataset = Dataset::new(sample, design);
     let mut database = Database::load(&sample.scope, design, &dataset)?;
     let Setup { mut text, end_ms: mut time } = setup(&database)?;
-    let (mut calls, mut guard) = (0, WorkGuard::default());
+    let mut calls = 0;
+    let mut guard = WorkGuard::default();
     for Statement { template, sql } in dataset.transactions.iter().flatten() {
         if fits_scenario(sql) && guard.run(&mut database.cluster, *template, sql).is_ok() {
             let client = format!("app{}", calls % CLIENTS);

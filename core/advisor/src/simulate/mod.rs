@@ -48,13 +48,14 @@ use crate::model::{Design, Measurement, Metrics, Target};
 use alloc::{format, string::String, vec::Vec};
 use database::Database;
 use replay::Replay;
-use sample::{Limits, Sample};
-use scope::Scope;
+use sample::{Limits, Sample, SamplingUnit};
+use scope::{ALL_TEMPLATES, Scope};
 use shardlab_sql::Cluster;
 
 /// The session on which `Cluster::run` executes its statements.
 const SESSION: u32 = 0;
-const LIMITS: Limits = Limits { tables: 200, rows: 6_000, calls: 4_000, has_transactions: true };
+const LIMITS: Limits =
+    Limits { tables: 200, rows: 6_000, calls: 4_000, unit: SamplingUnit::Transaction };
 
 /// The rows and statements on which `measure` tests a design.
 #[must_use]
@@ -65,7 +66,7 @@ pub fn dataset(advisor: &Advisor, design: &Design) -> Dataset {
 /// Creates the design's tables with the target's hash, and loads the rows. Of a very large schema,
 /// only the tables that `dataset` fills are created.
 pub fn load(advisor: &Advisor, design: &Design, dataset: &Dataset) -> Result<Cluster, String> {
-    let scope = Scope::new(advisor, LIMITS.tables, usize::MAX);
+    let scope = Scope::new(advisor, LIMITS.tables, ALL_TEMPLATES);
     let mut database = Database::load(&scope, design, dataset)?;
     database.add_foreign_keys(&scope, design);
     Ok(database.cluster)

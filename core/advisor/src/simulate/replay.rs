@@ -80,8 +80,10 @@ impl Replay {
         let mut replay = Self { load: vec![0.0; cluster.shards().len()], ..Self::default() };
         for transaction in &dataset.transactions {
             let earlier_failures = replay.failed;
-            let shards: BTreeSet<_> =
-                transaction.iter().flat_map(|statement| replay.call(cluster, statement)).collect();
+            let mut shards = BTreeSet::new();
+            for statement in transaction {
+                shards.extend(replay.call(cluster, statement));
+            }
             let is_cross_shard = shards.len() > 1;
             let has_failed_call = replay.failed > earlier_failures;
             // A failed call might have touched a further shard. Its transaction therefore counts
@@ -147,7 +149,7 @@ impl Replay {
             shards_per_call: per_call(self.load.iter().sum()),
             cross_shard_share: shows_cross_shard_share
                 .then(|| self.cross_shard as f64 / self.transactions as f64),
-            load_skew: peak_to_mean(&self.load).filter(|_| shows_load_skew),
+            load_skew: if shows_load_skew { peak_to_mean(&self.load) } else { None },
             ..Metrics::default()
         }
     }

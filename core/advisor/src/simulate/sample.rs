@@ -4,7 +4,7 @@
 //! rows are made to fit their values. Without one, the rows come first and the calls take their
 //! arguments from them. Either way, the aim is that a call finds the rows that it asks for.
 
-use super::scope::Scope;
+use super::scope::{ALL_TEMPLATES, Scope};
 use super::{arguments, population, trace};
 use crate::Advisor;
 use crate::model::Call;
@@ -12,20 +12,28 @@ use alloc::{format, string::String, vec::Vec};
 use shardlab_base::number::pluralize;
 use shardlab_sql_datagen::Population;
 
-/// The size of a sample.
+/// The size of a sample, and the unit in which a log is cut down to it.
 #[derive(Clone, Copy)]
 pub(super) struct Limits {
     pub(super) tables: usize,
     /// The row budget, excluding the rows that calls and foreign keys ask for.
     pub(super) rows: usize,
     pub(super) calls: usize,
-    /// Whether to sample whole transactions of a log, as opposed to single calls.
-    pub(super) has_transactions: bool,
+    pub(super) unit: SamplingUnit,
+}
+
+/// The part of a log that is either kept or dropped as a whole.
+#[derive(Clone, Copy)]
+pub(super) enum SamplingUnit {
+    /// Needed to measure the share of cross-shard transactions.
+    Transaction,
+    /// Gives a small sample more variety, if its calls commit on their own anyway.
+    Call,
 }
 
 /// A row of the population, by the positions of its table and of the row in that table.
 #[derive(Clone, Copy)]
-pub(super) struct RowId {
+pub(super) struct RowPosition {
     pub(super) table: usize,
     pub(super) row: usize,
 }
@@ -35,7 +43,7 @@ pub(super) struct RowId {
 pub(super) struct SampledCall {
     pub(super) call: Call,
     /// The rows that the call inserts, in the order in which it lists them.
-    pub(super) inserted: Vec<RowId>,
+    pub(super) inserted: Vec<RowPosition>,
     /// Whether such a row may exist already, as when the sample lacks the DELETE before it.
     pub(super) may_conflict: bool,
 }
@@ -49,7 +57,7 @@ pub(super) struct Sample<'a> {
 
 impl<'a> Sample<'a> {
     pub(super) fn new(advisor: &'a Advisor, limits: Limits) -> Self {
-        let scope = Scope::new(advisor, limits.tables, usize::MAX);
+        let scope = Scope::new(advisor, limits.tables, ALL_TEMPLATES);
         let mut population = population::empty(&scope, limits.rows);
         let mut transactions;
         if advisor.input.workload.is_traced {
@@ -59,6 +67,7 @@ impl<'a> Sample<'a> {
         } else {
             population.fill();
             transactions = arguments::draw(&scope, &mut population, limits.calls);
+            // `fill` ends by adding missing parents, but the INSERTs have since reserved more rows.
             population.settle();
         }
         Self { scope, population, transactions }
@@ -68,7 +77,7 @@ impl<'a> Sample<'a> {
     pub(super) fn notes(&self) -> Vec<String> {
         let mut columns =
             self.scope.tables.iter().flat_map(|table| &self.scope.table(*table).columns);
-        let rows = match self.population.user_rows {
+        let rows_note = match self.population.user_rows {
             0 if columns.any(|column| column.stats.is_some()) => {
                 "The rows were generated from the statistics and relations.".into()
             }
@@ -78,7 +87,7 @@ impl<'a> Sample<'a> {
                 pluralize(count, "row")
             ),
         };
-        let calls = match self.transactions.len() {
+        let calls_note = match self.transactions.len() {
             0 => "There were no statements to replay.".into(),
             count if self.scope.advisor.input.workload.is_traced => format!(
                 "The run replayed {} from the log. Where the log does not name a row's parent, \
@@ -89,6 +98,6 @@ impl<'a> Sample<'a> {
                   cannot show load skew or cross-shard transactions."
                 .into(),
         };
-        [rows, calls].into_iter().chain(self.scope.note()).collect()
+        [rows_note, calls_note].into_iter().chain(self.scope.note()).collect()
     }
 }

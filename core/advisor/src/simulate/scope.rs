@@ -13,6 +13,9 @@ use alloc::{format, string::String, vec, vec::Vec};
 use core::cmp::Reverse;
 use shardlab_sql_datagen::population::Link;
 
+/// The `max_templates` of a scope that only its number of tables limits.
+pub(super) const ALL_TEMPLATES: usize = usize::MAX;
+
 /// The part of the schema and workload that is simulated. Tables and templates keep the numbers
 /// that they have in the input.
 pub(super) struct Scope<'a> {
@@ -26,6 +29,13 @@ pub(super) struct Scope<'a> {
     pub(super) links: Vec<Vec<Link>>,
     /// The number of each table, by name.
     positions: BTreeMap<&'a str, usize>,
+}
+
+/// A template that a scope could select.
+struct UnderstoodTemplate<'a> {
+    /// The position in `Workload::templates`.
+    template: usize,
+    shape: &'a Shape,
 }
 
 /// A relation with positions in place of names.
@@ -55,8 +65,8 @@ impl<'a> Scope<'a> {
 
         // A template is taken only if all of its tables fit.
         let mut templates: Vec<_> = scope.understood().collect();
-        templates.sort_by_key(|(template, _)| Reverse(scope.calls(*template)));
-        for (template, shape) in templates {
+        templates.sort_by_key(|understood| Reverse(scope.calls(understood.template)));
+        for UnderstoodTemplate { template, shape } in templates {
             let tables = shape.accesses.iter().map(|access| access.table).collect();
             if scope.templates.len() < max_templates && selection.try_add(tables) {
                 scope.templates.insert(template, shape);
@@ -142,11 +152,13 @@ impl<'a> Scope<'a> {
     }
 
     /// The templates that were analyzed, were called and use a table, with their shapes.
-    fn understood(&self) -> impl Iterator<Item = (usize, &'a Shape)> {
+    fn understood(&self) -> impl Iterator<Item = UnderstoodTemplate<'a>> {
         let shapes = self.advisor.analysis.shapes.iter().enumerate();
-        shapes
-            .filter_map(|(template, shape)| Some((template, shape.as_ref().ok()?)))
-            .filter(|(template, shape)| self.calls(*template) > 0 && !shape.accesses.is_empty())
+        shapes.filter_map(|(template, shape)| {
+            let shape = shape.as_ref().ok()?;
+            let has_effect = self.calls(template) > 0 && !shape.accesses.is_empty();
+            has_effect.then_some(UnderstoodTemplate { template, shape })
+        })
     }
 
     pub(super) fn table(&self, table: usize) -> &'a Table {
@@ -164,7 +176,8 @@ impl<'a> Scope<'a> {
 
     /// The templates' share of the understood calls.
     pub(super) fn share(&self, templates: impl Iterator<Item = usize>) -> f64 {
-        let total: f64 = self.understood().map(|(template, _)| self.calls(template) as f64).sum();
+        let total: f64 =
+            self.understood().map(|understood| self.calls(understood.template) as f64).sum();
         templates.fold(0.0, |sum, template| sum + self.calls(template) as f64) / total.max(1.0)
     }
 

@@ -86,9 +86,10 @@ fn skew_of_rows(
 
         // Only a sharded table has tenants. Without statistics, its keys were generated evenly and
         // say nothing about the real ones.
-        let Some(real_keys) = distinct[table].filter(|_| placed.placement.has_key()) else {
+        if !placed.placement.has_key() {
             continue;
-        };
+        }
+        let Some(real_keys) = distinct[table] else { continue };
         let key_columns = positions(&database.schema.tables[table], &placed.key);
         let counts = real_rows_by_key(rows, &key_columns, weight);
         let enough_keys = (real_keys * MIN_COVERAGE).min(MIN_KEYS_PER_SHARD * shards.len() as f64);

@@ -2,11 +2,11 @@
 
 use super::database::{Database, UsedIds, insert_head, unsharded};
 use super::rewrite::Rewrite;
-use super::sample::{Limits, Sample};
+use super::sample::{Limits, Sample, SamplingUnit};
 use super::scope::Scope;
 use super::skew::peak_to_mean;
 use crate::Advisor;
-use crate::input::read_all;
+use crate::input::{InMemoryFile, read_all};
 use crate::model::{Call, Column, Input, Options, Pin, Target, Template};
 use alloc::string::{String, ToString};
 use alloc::{format, vec, vec::Vec};
@@ -23,14 +23,15 @@ const READ_ORDER: &str = "select * from orders where id = $1";
 const READ_LINES: &str = "select * from lines where order_id = $1";
 const ADD_JOB: &str = "insert into jobs (id) values ($1)";
 const ADD_LINE: &str = "insert into lines (order_id, line_no) values ($1, $2)";
-const LIMITS: Limits = Limits { tables: 4, rows: 40, calls: 100, has_transactions: true };
+const LIMITS: Limits = Limits { tables: 4, rows: 40, calls: 100, unit: SamplingUnit::Transaction };
 
 fn template(sql: &str, calls: u64) -> Template {
     Template { sql: sql.into(), calls, ..Template::default() }
 }
 
 fn input(templates: Vec<Template>) -> Input {
-    let mut input = read_all(&[("schema.sql", SCHEMA.as_bytes())]).unwrap();
+    let mut input =
+        read_all(&[InMemoryFile { name: "schema.sql", bytes: SCHEMA.as_bytes() }]).unwrap();
     input.workload.templates = templates;
     input
 }

@@ -8,7 +8,7 @@
 //! The crate's documentation defines templates, shapes, accesses and classes.
 
 use super::rewrite::is_upsert;
-use super::sample::{Limits, RowId, SampledCall};
+use super::sample::{Limits, RowPosition, SampledCall, SamplingUnit};
 use super::scope::Scope;
 use crate::access::{Access, Binding, Equality, Operation, Shape};
 use crate::model::Call;
@@ -31,17 +31,22 @@ pub(super) fn draw(scope: &Scope<'_>, limits: Limits) -> Vec<Vec<SampledCall>> {
     let log = &scope.advisor.input.workload.sample;
     let in_scope = |call: &&Call| scope.templates.contains_key(&call.template);
     let total = log.iter().flatten().filter(in_scope).count() as u64;
-    let length = if limits.has_transactions { MAX_TRANSACTION_CALLS } else { 1 };
+    let piece_length = match limits.unit {
+        SamplingUnit::Transaction => MAX_TRANSACTION_CALLS,
+        SamplingUnit::Call => 1,
+    };
     // The population's generator is stream 0 of the same fixed seed.
     let mut rng = Rng::derive(0, 1);
     let sampled = |call: &Call| SampledCall { call: call.clone(), ..SampledCall::default() };
-    // Each piece is kept with the probability `limits.calls / total`, and so is each call in it.
-    log.iter()
-        .flat_map(|transaction| transaction.chunks(length))
-        .filter(|_| rng.below(total) < limits.calls as u64)
-        .map(|calls| Vec::from_iter(calls.iter().filter(in_scope).map(sampled)))
-        .filter(|calls| !calls.is_empty())
-        .collect()
+    let mut transactions = Vec::new();
+    for piece in log.iter().flat_map(|transaction| transaction.chunks(piece_length)) {
+        // A piece, and so each call in it, is kept with the probability `limits.calls / total`.
+        let is_kept = rng.below(total) < limits.calls as u64;
+        if is_kept && piece.iter().any(|call| in_scope(&call)) {
+            transactions.push(piece.iter().filter(in_scope).map(sampled).collect());
+        }
+    }
+    transactions
 }
 
 /// One access of a sampled call, whose rows have yet to be added.
@@ -97,15 +102,15 @@ fn add_row(
     sampled: &mut SampledCall,
 ) {
     let table = step.access.table;
-    let row_id = |row| RowId { table, row };
+    let row_position = |row| RowPosition { table, row };
     if step.creates {
         let existing = population.conflict(table, known);
         sampled.may_conflict |= existing.is_some();
         let row = existing.or_else(|| population.add(table, known, State::Inserted));
-        sampled.inserted.extend(row.map(row_id));
+        sampled.inserted.extend(row.map(row_position));
     } else if step.access.operation == Operation::Insert {
         // An upsert succeeds whether or not its row is loaded.
-        sampled.inserted.extend(population.find_or_add(table, known).map(row_id));
+        sampled.inserted.extend(population.find_or_add(table, known).map(row_position));
     } else {
         // A read, update or delete needs a loaded row, unless it names no values or some row, be
         // it loaded or inserted by the log, already has them.

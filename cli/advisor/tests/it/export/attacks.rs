@@ -7,7 +7,7 @@ use super::postgres::ENTER_ADDRESSES;
 use super::rehearsal::Rehearsal;
 use shardlab_advisor::export::fragment::is_system_relation;
 use shardlab_advisor::export::quote::literal;
-use shardlab_advisor::input::read_all;
+use shardlab_advisor::input::{InMemoryFile, read_all};
 use shardlab_advisor::model::{Call, Input, Target};
 use shardlab_advisor_cli::verify::Experiment;
 use std::fs::{self, Permissions};
@@ -73,7 +73,7 @@ fn targets() -> [(Target, &'static str); 3] {
 }
 
 fn read(sql: &str) -> Input {
-    read_all(&[("schema.sql", sql.as_bytes())]).unwrap()
+    read_all(&[InMemoryFile { name: "schema.sql", bytes: sql.as_bytes() }]).unwrap()
 }
 
 fn advised(sql: &str, target: Target) -> Case {

@@ -2,7 +2,10 @@
 
 use shardlab_advisor::export::{export, quote::identifier};
 use shardlab_advisor::model::{Design, Export, Options, Placement, Schema, TableDesign, Target};
-use shardlab_advisor::{Advisor, input::read_all};
+use shardlab_advisor::{
+    Advisor,
+    input::{InMemoryFile, read_all},
+};
 use shardlab_test_scale::corpora;
 use std::fs;
 
@@ -45,7 +48,8 @@ pub(super) fn with_names(sql: &str, suffix: &str) -> String {
 
 pub(super) fn fixture(suffix: &'static str) -> Case {
     let sql = with_names(include_str!("fixtures/schema.sql"), suffix);
-    let mut schema = read_all(&[("schema.sql", sql.as_bytes())]).unwrap().schema;
+    let mut schema =
+        read_all(&[InMemoryFile { name: "schema.sql", bytes: sql.as_bytes() }]).unwrap().schema;
     // Puts `crops` before its parent.
     schema.tables.sort_by_key(|table| table.name.clone());
     let names =
@@ -82,7 +86,8 @@ pub(super) fn all(target: Target) -> impl Iterator<Item = Case> {
     let schemas =
         paths.into_iter().flat_map(|path| [path.join("schema.sql"), path.join("schema-mysql.sql")]);
     [fixture(HOSTILE)].into_iter().chain(schemas.filter_map(move |path| {
-        let input = read_all(&[("schema.sql", &fs::read(&path).ok()?)]).unwrap();
+        let input = read_all(&[InMemoryFile { name: "schema.sql", bytes: &fs::read(&path).ok()? }])
+            .unwrap();
         let advisor = Advisor::new(input, Options { target, ..Options::default() }).unwrap();
         let design = advisor.ranking.candidates[0].design.clone();
         Some(Case {

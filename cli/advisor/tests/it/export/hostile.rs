@@ -5,7 +5,7 @@ use serde_json::Value;
 use shardlab_advisor::Advisor;
 use shardlab_advisor::export::quote::{identifier, literal};
 use shardlab_advisor::export::{checked_schema, export};
-use shardlab_advisor::input::read_all;
+use shardlab_advisor::input::{InMemoryFile, read_all};
 use shardlab_advisor::model::{Call, Column, ExportFile, Index, Input, Options, Schema, Target};
 use shardlab_advisor_cli::servers::run;
 use std::{fs, process::Command};
@@ -54,7 +54,7 @@ const SCHEMA: &str = "create table shops (id int primary key, name text);
     select * from orders where shop = 1; select * from shops where id = 1;\n";
 
 fn read(sql: &str) -> Input {
-    read_all(&[("schema.sql", sql.as_bytes())]).unwrap()
+    read_all(&[InMemoryFile { name: "schema.sql", bytes: sql.as_bytes() }]).unwrap()
 }
 
 /// Puts an attack into every field of the last table that holds SQL. Returns their number.

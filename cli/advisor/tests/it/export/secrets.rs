@@ -5,7 +5,7 @@
 
 use super::outputs::{advisor, outputs, text_of};
 use super::rehearsal::Rehearsal;
-use shardlab_advisor::input::{read_all, redact};
+use shardlab_advisor::input::{InMemoryFile, read_all, redact};
 use shardlab_advisor::model::{Input, Target};
 use shardlab_advisor_cli::verify::Experiment;
 
@@ -88,7 +88,12 @@ const DATA_FILES: [&str; 4] = [
 ];
 
 fn read(texts: &[&str]) -> Result<Input, String> {
-    read_all(&texts.iter().map(|text| ("upload", text.as_bytes())).collect::<Vec<_>>())
+    read_all(
+        &texts
+            .iter()
+            .map(|text| InMemoryFile { name: "upload", bytes: text.as_bytes() })
+            .collect::<Vec<_>>(),
+    )
 }
 
 #[track_caller]

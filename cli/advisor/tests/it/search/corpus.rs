@@ -1,7 +1,7 @@
 //! Scores the advice against the known keys of real schemas.
 
 use super::{advise, best, outline};
-use shardlab_advisor::input::read_all;
+use shardlab_advisor::input::{InMemoryFile, read_all};
 use shardlab_advisor::model::{Design, Input};
 use shardlab_test_scale::corpora;
 use std::{fs, path::Path};
@@ -28,7 +28,8 @@ struct Score {
 fn read(case: &Path, names: &[&str]) -> Input {
     let files: Vec<_> =
         names.iter().filter_map(|&name| Some((name, fs::read(case.join(name)).ok()?))).collect();
-    read_all(&files.iter().map(|file| (file.0, &file.1[..])).collect::<Vec<_>>()).unwrap()
+    read_all(&files.iter().map(|(name, bytes)| InMemoryFile { name, bytes }).collect::<Vec<_>>())
+        .unwrap()
 }
 
 /// `truth` is a row of `truth.csv`: table, alternative keys, placement and basis.

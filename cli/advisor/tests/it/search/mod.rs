@@ -7,10 +7,14 @@ mod planted;
 mod scale;
 
 use shardlab_advisor::model::{Design, Input, Options, Placement, Template};
-use shardlab_advisor::{Advisor, input::read_all};
+use shardlab_advisor::{
+    Advisor,
+    input::{InMemoryFile, read_all},
+};
 
 fn input(schema: &str, statements: &[(u64, &str)]) -> Input {
-    let mut input = read_all(&[("schema.sql", schema.as_bytes())]).unwrap();
+    let mut input =
+        read_all(&[InMemoryFile { name: "schema.sql", bytes: schema.as_bytes() }]).unwrap();
     let template =
         |&(calls, sql): &(u64, &str)| Template { sql: sql.into(), calls, ..Template::default() };
     input.workload.templates = statements.iter().map(template).collect();

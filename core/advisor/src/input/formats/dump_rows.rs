@@ -1,7 +1,9 @@
 //! Reads the rows in the INSERT and COPY statements of a dump.
 //!
-//! The statements are scanned, not run. Only literals yield values, and an INSERT with placeholders
-//! such as `$1` is not treated as data.
+//! The rows show the sizes of the tables and the distribution of their values. A dump may be far
+//! too large to run, so its statements are only scanned, and only literals yield values. For
+//! example, `INSERT INTO t VALUES (1, 'a', now())` gives the cells `1`, `a` and NULL. An INSERT
+//! with placeholders such as `$1` is not treated as data.
 
 use crate::input::rows::{RowSets, RowSource};
 use crate::input::scanner::{Class, Scanner, Syntax, scan, unescape};
@@ -52,9 +54,9 @@ impl CopyIn {
 
     /// Adds one data line, in COPY's text format or in CSV, to `rows`.
     pub(super) fn read(&mut self, line: &str, rows: &mut RowSets) {
+        let is_after_semicolon = take(&mut self.is_after_semicolon);
         // An empty line is a row only if there is one column: an empty string, or NULL in CSV.
-        let may_be_empty_row =
-            !take(&mut self.is_after_semicolon) && self.source.columns.len() <= 1;
+        let may_be_empty_row = !is_after_semicolon && self.source.columns.len() <= 1;
         if line.is_empty() && !may_be_empty_row {
             return;
         }
@@ -78,7 +80,9 @@ impl CopyIn {
 /// Adds the rows of INSERT … VALUES and returns their number; `None` for any other statement.
 pub(super) fn read_insert(sql: &str, syntax: Syntax, rows: &mut RowSets) -> Option<u64> {
     let mut tokens = syntax.scan(sql);
-    tokens.next().filter(|token| token.is_any(&["insert", "replace"]))?;
+    if !tokens.next()?.is_any(&["insert", "replace"]) {
+        return None;
+    }
     tokens.eat("ignore");
     tokens.eat("into");
     let source = row_source(&mut tokens)?;

@@ -24,8 +24,8 @@ pub(super) fn detect(head: &str) -> Option<Detected> {
     if lines().any(|line| line.starts_with("# Query_time:")) {
         return Some(Detected { name: "MySQL slow log", parser: Box::<SlowLog>::default() });
     }
-    lines().filter_map(GeneralLine::parse).find(GeneralLine::is_call)?;
-    Some(Detected { name: "MySQL general log", parser: Box::<GeneralLog>::default() })
+    let has_call = lines().filter_map(GeneralLine::parse).any(|line| line.is_call());
+    has_call.then(|| Detected { name: "MySQL general log", parser: Box::<GeneralLog>::default() })
 }
 
 /// The server writes these lines whenever it opens a log.

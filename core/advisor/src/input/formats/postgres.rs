@@ -28,6 +28,7 @@ const SQLSTATE_FIELD: usize = 12;
 const MESSAGE_FIELD: usize = 13;
 const DETAIL_FIELD: usize = 14;
 
+const SQLSTATE_BYTES: usize = 5;
 /// The SQLSTATE of success, which precedes each message if `log_error_verbosity` is `verbose`.
 const VERBOSE_PREFIX: &str = "00000: ";
 
@@ -35,9 +36,10 @@ const VERBOSE_PREFIX: &str = "00000: ";
 pub(super) fn is_csvlog(record: &[String]) -> bool {
     record.len() >= MIN_CSVLOG_FIELDS
         && starts_with_date(&record[TIME_FIELD])
-        && record[SQLSTATE_FIELD].len() == "00000".len()
+        && record[SQLSTATE_FIELD].len() == SQLSTATE_BYTES
 }
 
+/// Reads one record. The caller has checked that it is complete, so all fields exist.
 pub(super) fn read_csvlog(record: &[Vec<u8>], contents: &mut Contents) {
     let field = |position: usize| decode(&record[position]);
     let (time, session, transaction) =
@@ -77,7 +79,8 @@ fn read_message(message: &str, detail: &str, origin: &Event<'_>, contents: &mut 
 
 /// Parses `parameters: $1 = '7', $2 = NULL`.
 fn parameters(detail: &str) -> Bindings {
-    let (mut tokens, mut bindings) = (scan(detail), Bindings::new());
+    let mut tokens = scan(detail);
+    let mut bindings = Bindings::new();
     while let Some(name) = tokens.find(|token| token.class == Class::Parameter) {
         // The value follows the equals sign.
         if let Some(value) = tokens.nth(1)
@@ -100,8 +103,8 @@ struct StderrLog {
 
 /// Recognizes a stderr log.
 pub(super) fn detect(head: &str) -> Option<Detected> {
-    head.lines().take(HEAD_LINES).find(|line| line.contains("LOG:  "))?;
-    Some(Detected { name: "PostgreSQL log", parser: Box::<StderrLog>::default() })
+    let has_entry = head.lines().take(HEAD_LINES).any(|line| line.contains("LOG:  "));
+    has_entry.then(|| Detected { name: "PostgreSQL log", parser: Box::<StderrLog>::default() })
 }
 
 /// The first number after a `[`, which is where common values of `log_line_prefix` have the process
@@ -133,13 +136,18 @@ impl Format for StderrLog {
     fn push(&mut self, text: &str, contents: &mut Contents) -> Result<()> {
         for line in text.lines() {
             // A colon and two spaces follow the severity. A tab marks the continuation of an entry.
-            match line.split_once(":  ").filter(|_| !line.starts_with('\t')) {
+            let is_continuation = line.starts_with('\t');
+            let labeled = if is_continuation { None } else { line.split_once(":  ") };
+            match labeled {
                 Some((prefix, detail)) if prefix.ends_with("DETAIL") => self.detail = detail.into(),
                 Some((prefix, message)) => {
                     self.flush(contents);
                     self.prefix = prefix.into();
                     self.message = message.trim_start_matches(VERBOSE_PREFIX).into();
                 }
+                // A line with neither continues the entry too, since a copied log may have lost its
+                // tabs. Stray output of another program then spoils one call, which is visibly not
+                // understood, whereas dropping a real line could silently remove a WHERE clause.
                 None => {
                     let field =
                         if self.detail.is_empty() { &mut self.message } else { &mut self.detail };

@@ -92,7 +92,10 @@ impl Splitter {
         // An earlier call may have stopped within the statement, for lack of text.
         let is_at_statement_start = self.scanned == 0;
         if is_at_statement_start {
-            self.skip_client_commands()?;
+            let has_skipped_all = self.skip_client_commands();
+            if !has_skipped_all {
+                return None;
+            }
         }
         let delimiter_length = self.delimiter.text().len();
         let length = match self.delimiter {
@@ -105,8 +108,8 @@ impl Splitter {
     }
 
     /// Skips client commands and comments, except the version comments in which MySQL hides
-    /// statements. Returns `None` if the line of a command is incomplete.
-    fn skip_client_commands(&mut self) -> Option<()> {
+    /// statements. Returns false if the line of a command is incomplete.
+    fn skip_client_commands(&mut self) -> bool {
         loop {
             let rest = self.rest();
             let first = self.syntax.scan(rest).next();
@@ -118,10 +121,10 @@ impl Splitter {
             if !is_command && !sets_delimiter {
                 let statement_start = find_version_comment(&rest[..start]).unwrap_or(start);
                 self.consume(statement_start, /* terminator_length */ 0);
-                return Some(());
+                return true;
             }
             self.consume(start, /* terminator_length */ 0);
-            let command = self.next_line()?;
+            let Some(command) = self.next_line() else { return false };
             if sets_delimiter {
                 self.delimiter = match command.split_whitespace().nth(1) {
                     None | Some(";") => Delimiter::Semicolon,

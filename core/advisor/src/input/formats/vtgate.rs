@@ -24,6 +24,7 @@ const SQL_FIELD: usize = 12;
 const VARIABLES_FIELD: usize = 13;
 const SESSION_FIELD: usize = 18;
 
+/// The parser of a VTGate log, in which no entry spans lines.
 struct VtGateLog {
     /// The number of lines read, for error messages.
     lines: u64,
@@ -56,8 +57,9 @@ impl<'a> Entry<'a> {
 }
 
 pub(super) fn detect(head: &str) -> Option<Detected> {
-    Entry::parse(head.lines().next()?)?;
-    Some(Detected { name: "VTGate query log", parser: Box::new(VtGateLog { lines: 0 }) })
+    let starts_with_entry = head.lines().next().and_then(Entry::parse).is_some();
+    starts_with_entry
+        .then(|| Detected { name: "VTGate query log", parser: Box::new(VtGateLog { lines: 0 }) })
 }
 
 /// Converts the JSON bind variables of a log entry to SQL literals.
@@ -76,7 +78,8 @@ fn bindings(json: &str) -> Bindings {
         .collect()
 }
 
-/// Rewrites `IN ::list` as `IN (:list)`.
+/// Rewrites Vitess's list placeholder, `IN ::list`, as `IN (:list)`, which the parser accepts. The
+/// log is in MySQL's syntax, so `::` is never a cast.
 fn parenthesize_lists(sql: &str) -> String {
     rewrite(sql, |token| match token.text {
         "::" => Some("(:".into()),

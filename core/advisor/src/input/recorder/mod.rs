@@ -110,19 +110,29 @@ impl Recording {
     }
 }
 
-/// Adds to a template's totals. Its time and rows stay `None` until some entry reports them.
-pub(super) fn add_counters(
-    template: &mut Template,
+/// An amount to add to the totals of a template.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Usage {
     calls: u64,
     ms: Option<f64>,
     rows: Option<u64>,
-) {
-    template.calls = template.calls.saturating_add(calls);
-    if let Some(ms) = ms {
-        *template.total_ms.get_or_insert(0.0) += ms;
+}
+
+impl Usage {
+    /// The totals that `template` has so far.
+    pub(super) fn of(template: &Template) -> Self {
+        Self { calls: template.calls, ms: template.total_ms, rows: template.total_rows }
     }
-    if let Some(rows) = rows {
-        template.total_rows = Some(rows.saturating_add(template.total_rows.unwrap_or(0)));
+
+    /// The template's time and rows stay `None` until some entry reports them.
+    pub(super) fn add_to(self, template: &mut Template) {
+        template.calls = template.calls.saturating_add(self.calls);
+        if let Some(ms) = self.ms {
+            *template.total_ms.get_or_insert(0.0) += ms;
+        }
+        if let Some(rows) = self.rows {
+            template.total_rows = Some(rows.saturating_add(template.total_rows.unwrap_or(0)));
+        }
     }
 }
 
@@ -159,7 +169,7 @@ impl Recorder {
         // An event has one duration, even if it has several statements. Its last query gets it.
         if let Some(number) = session.awaiting_duration {
             let template = &mut self.recording.templates[number];
-            add_counters(template, /* calls */ 0, event.total_ms, event.total_rows);
+            Usage { calls: 0, ms: event.total_ms, rows: event.total_rows }.add_to(template);
         }
         // If the log has transaction IDs, the transaction ends only when the ID changes.
         if event.transaction.is_empty() && session.commits_each_statement() {
@@ -176,7 +186,7 @@ impl Recorder {
         let Some(session) = self.sessions.get_mut(session) else { return };
         if let Some(number) = session.awaiting_duration.take() {
             let template = &mut self.recording.templates[number];
-            add_counters(template, /* calls */ 0, ms, /* rows */ None);
+            Usage { ms, ..Usage::default() }.add_to(template);
         }
     }
 
@@ -221,7 +231,11 @@ impl Recorder {
             {
                 self.logged_ddl.extend([sql, "\n;"]);
             }
-            _ => {}
+            // A PREPARE or a definition gets here if it is over its limit or not of the schema.
+            Statement::Prepare { .. }
+            | Statement::Definition
+            | Statement::Utility
+            | Statement::Unknown => {}
         }
     }
 
@@ -230,12 +244,7 @@ impl Recorder {
         let resolved = self.index.resolve(sql, event.syntax, &mut recording.templates);
         let Some(ResolvedQuery { template, slots }) = resolved else { return };
         let calls = event.calls.unwrap_or(1);
-        add_counters(
-            &mut recording.templates[template],
-            calls,
-            /* ms */ None,
-            /* rows */ None,
-        );
+        Usage { calls, ..Usage::default() }.add_to(&mut recording.templates[template]);
         recording.observe_time(event.time);
         self.position += 1;
         session.awaiting_duration = Some(template);

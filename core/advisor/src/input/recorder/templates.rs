@@ -79,13 +79,16 @@ impl TemplateIndex {
             }
             sql = OVERFLOW_TEMPLATE.into();
         }
-        // The entry can exist only for the overflow template.
-        *self.numbers.entry(sql).or_insert_with_key(|sql| {
-            self.template_bytes += sql.len();
-            is_wanted.then(|| {
-                templates.push(Template { sql: sql.clone(), ..Template::default() });
-                templates.len() - 1
-            })
-        })
+        // Only the overflow template can be known at this point.
+        if let Some(number) = self.numbers.get(&sql) {
+            return *number;
+        }
+        let number = is_wanted.then_some(templates.len());
+        if is_wanted {
+            templates.push(Template { sql: sql.clone(), ..Template::default() });
+        }
+        self.template_bytes += sql.len();
+        self.numbers.insert(sql, number);
+        number
     }
 }

@@ -112,7 +112,8 @@ impl<'g> Generator<'g> {
     /// A table has one row per tenant if a unique key holds only tenants. Every column then has
     /// only that many values.
     fn limit_to_tenants(&mut self, table: usize) {
-        let (definition, tenants) = (self.scope.table(table), &mut self.tenants[table]);
+        let definition = self.scope.table(table);
+        let tenants = &mut self.tenants[table];
         let tenant_count = |key: &Vec<usize>| {
             let counts: Option<Vec<u64>> =
                 key.iter().map(|column| tenants.get(column).copied()).collect();

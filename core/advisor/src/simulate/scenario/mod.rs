@@ -95,6 +95,7 @@ pub(super) fn setup(database: &Database) -> Result<Setup, String> {
     let statement_ms = SETUP_MS_PER_STATEMENT + shards / SHARDS_PER_SETUP_MS;
     Ok(Setup {
         text: format!("sql      {shards} shards\nat {SETUP_START_MS}ms {run}\n"),
+        // The second `SETUP_START_MS` is a margin between the setup and the traffic.
         end_ms: 2 * SETUP_START_MS + database.script.len() * statement_ms,
     })
 }
@@ -137,7 +138,8 @@ fn workload(queries: &[Query], hot_share: Option<f64>) -> String {
 
 /// Drops comments and collapses white space.
 fn single_line(sql: &str) -> String {
-    let (mut line, mut previous_end) = (String::new(), None);
+    let mut line = String::new();
+    let mut previous_end = None;
     for token in lexemes(sql, Dialect::Postgres).unwrap_or_default() {
         // Tokens are slices of `sql`, so their addresses show whether anything lay between them.
         let range = token.as_bytes().as_ptr_range();

@@ -1,10 +1,10 @@
 //! Reads SQL files: dumps, migrations, lists of queries and mixtures of them.
 //!
-//! The reader splits a file into statements. It keeps definitions as the schema, reads COPY data as
-//! rows, and records queries as the workload.
+//! This module recognizes such a file, and divides it into statements and lines of COPY data.
+//! `statements` then sorts them into the schema, the rows and the workload.
 //!
-//! This module recognizes such a file, divides it into statements and lines of COPY data, and
-//! checks that it is complete. `statements` decides what each statement contributes.
+//! A truncated file would silently lose tables or filters, so it is refused. The signs are a dump
+//! without its closing comment, a COPY without its end marker, and an unfinished last statement.
 
 mod statements;
 
@@ -108,7 +108,10 @@ fn starts_with_statement(head: &str, syntax: Syntax) -> bool {
 
 impl Format for Script {
     fn push(&mut self, text: &str, contents: &mut Contents) -> Result<()> {
-        self.missing_trailer.take_if(|trailer| text.contains(*trailer));
+        // A batch consists of whole lines, so the trailer cannot be split between two.
+        if self.missing_trailer.is_some_and(|trailer| text.contains(trailer)) {
+            self.missing_trailer = None;
+        }
         self.splitter.push(text);
         loop {
             if let Some(copy) = &mut self.statements.copy {
@@ -144,10 +147,12 @@ impl Format for Script {
             if is_incomplete(rest, syntax) {
                 return truncated(&format!("the statement on line {line} is incomplete"));
             }
-            // A statement that was cut before its WHERE still parses. After other statements, a
-            // missing delimiter is therefore excused only if the last one fills one whole line.
+            // `DELETE FROM t WHERE id = 12` still parses if it is cut after `t` or `1`, or at a line
+            // break before WHERE. After other statements, a missing delimiter is therefore excused
+            // only if the last one is on a single line that has its line break.
             let fills_one_line = !contents.ends_mid_line && !rest.contains('\n');
             if self.statements.total > 0 && !fills_one_line {
+                // Unlike `truncated`, this message allows that the author left the semicolon out.
                 return Err(format!(
                     "the file seems truncated: the statement on line {line} has no semicolon; add \
                     one if it is complete"
