@@ -134,7 +134,9 @@ pub(super) fn classify(sql: &str, syntax: Syntax) -> Option<Statement<'_>> {
 /// Whether a SET that names `autocommit` turns it on. The statement may set other variables too.
 fn enables_autocommit(tokens: Scanner<'_>) -> bool {
     let mut assignment = tokens.skip_while(|token| !token.is("autocommit")).skip(1);
-    let value = assignment.find(|token| token.class != Class::Symbol && !token.is("to"));
+    // The name may recur before its value, as in `SET @old = @@autocommit, autocommit = 0`.
+    let value = assignment
+        .find(|token| token.class != Class::Symbol && !token.is_any(&["to", "autocommit"]));
     !value.is_some_and(|value| value.is_any(&["0", "off", "'off'", "false"]))
 }
 
