@@ -147,9 +147,9 @@ impl Format for Script {
             if is_incomplete(rest, syntax) {
                 return truncated(&format!("the statement on line {line} is incomplete"));
             }
-            // `DELETE FROM t WHERE id = 12` still parses if it is cut after `t` or `1`, or at a line
-            // break before WHERE. After other statements, a missing delimiter is therefore excused
-            // only if the last one is on a single line that has its line break.
+            // `DELETE FROM t WHERE id = 12` still parses if it is cut after `t` or `1`, or at a
+            // line break before WHERE. After other statements, a missing delimiter is therefore
+            // excused only if the last one is on a single line that has its line break.
             let fills_one_line = !contents.ends_mid_line && !rest.contains('\n');
             if self.statements.total > 0 && !fills_one_line {
                 // Unlike `truncated`, this message allows that the author left the semicolon out.
