@@ -6,8 +6,9 @@
 //! - `file` decompresses a file with `gzip` and passes it to one of the `formats`.
 //! - `recorder` counts the statements, which `statement` classifies and `template` separates from
 //!   their values. `rows` collects table rows. Both keep a uniform sample with `sampler`.
-//! - `assemble` combines the files. `schema` and `column` build the tables, `statistics` describes
-//!   their rows, `merge` joins the workloads, and `residue` removes leftover data from templates.
+//! - `assemble` combines the files. `schema` and `column` build the tables, or `type_inference` if
+//!   there is no DDL, and `statistics` describes their rows. `merge` joins the workloads with the
+//!   help of `matching`, and `residue` removes leftover data from templates.
 //!
 //! Two further steps work on a finished input. `validate` refuses an inconsistent one, and `redact`
 //! prepares one for a share link, replacing its values with the help of `pseudonym`.
@@ -27,6 +28,7 @@ mod column;
 mod file;
 mod formats;
 mod gzip;
+mod matching;
 mod merge;
 mod pseudonym;
 mod recorder;
@@ -40,6 +42,7 @@ mod statistics;
 mod template;
 #[cfg(test)]
 mod tests;
+mod type_inference;
 mod validate;
 
 use crate::model::Input;
@@ -101,10 +104,17 @@ impl Reader {
     }
 }
 
-/// Reads files that are already in memory, given as pairs of name and contents.
-pub fn read_all(files: &[(&str, &[u8])]) -> Result<Input> {
+/// A whole file that is already in memory.
+#[derive(Clone, Copy)]
+pub struct InMemoryFile<'a> {
+    pub name: &'a str,
+    pub bytes: &'a [u8],
+}
+
+/// Reads files that need no streaming.
+pub fn read_all(files: &[InMemoryFile<'_>]) -> Result<Input> {
     let mut reader = Reader::default();
-    for (name, bytes) in files {
+    for InMemoryFile { name, bytes } in files {
         reader.begin_file(name);
         reader.push(bytes)?;
         reader.end_file()?;

@@ -3,10 +3,16 @@
 //! Rows arrive from dumps and CSV files, possibly before the schema, so they are first collected by
 //! `RowSource`. Once the tables are known, `TableRows` puts the cells in column order, combines the
 //! files and computes the column statistics.
+//!
+//! A dump names the table of its rows, but a CSV file does not. `match_header` assigns it to the
+//! table that has all columns of its header, and lets the file's name break a tie. For example,
+//! `users.csv` with the header `id,name` goes to `users` even if `teams` has those columns too. If
+//! there is no schema at all, `infer_table` makes up a table for the file.
 
 use super::Result;
 use super::sampler::Sampler;
-use super::statistics::{InferredType, column_stats, infer_type};
+use super::statistics::column_stats;
+use super::type_inference::{InferredType, infer_type};
 use crate::model::{Cell, Column, Kind, Table};
 use alloc::collections::BTreeMap;
 use alloc::collections::BTreeSet;

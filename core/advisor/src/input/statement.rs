@@ -124,11 +124,20 @@ pub(super) fn classify(sql: &str, syntax: Syntax) -> Option<Statement<'_>> {
             query: &sql[tokens.find(|token| token.is("as"))?.end()..],
         },
         "execute" => Statement::Execute { name: tokens.next()?.text, arguments: tokens.rest() },
-        "set" if has("autocommit") => Statement::Autocommit(!has("0") && !has("off")),
+        "set" if has("autocommit") => Statement::Autocommit(enables_autocommit(tokens)),
         "create" | "alter" | "drop" => Statement::Definition,
         word if UTILITIES.contains(&word) => Statement::Utility,
         _ => Statement::Unknown,
     })
+}
+
+/// Whether a SET that names `autocommit` turns it on. The statement may set other variables too.
+fn enables_autocommit(tokens: Scanner<'_>) -> bool {
+    let mut assignment = tokens.skip_while(|token| !token.is("autocommit")).skip(1);
+    // The name may recur before its value, as in `SET @old = @@autocommit, autocommit = 0`.
+    let value = assignment
+        .find(|token| token.class != Class::Symbol && !token.is_any(&["to", "autocommit"]));
+    !value.is_some_and(|value| value.is_any(&["0", "off", "'off'", "false"]))
 }
 
 /// Whether DDL concerns a table or a part of its definition. The other kinds, such as CREATE
@@ -155,7 +164,8 @@ pub(super) fn is_statement(sql: &str) -> bool {
 
 /// Splits at the semicolons outside quotes and comments, and drops blank statements.
 pub(super) fn split(sql: &str, syntax: Syntax) -> Vec<&str> {
-    let (mut statements, mut start) = (Vec::new(), 0);
+    let mut statements = Vec::new();
+    let mut start = 0;
     // Most log entries have no semicolon, and need not be scanned.
     if sql.contains(';') {
         for token in syntax.scan(sql).filter(|token| token.text == ";") {

@@ -12,7 +12,6 @@ use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use core::fmt::Write;
 use shardlab_sql::parse::LiteralContext;
 use shardlab_sql::quote_literal;
 
@@ -206,50 +205,6 @@ impl Builder {
         if self.sql.ends_with(char::is_alphanumeric) {
             self.sql.push(' ');
         }
-        let _ = write!(self.sql, "${number}");
+        self.sql += &format!("${number}");
     }
-}
-
-/// Finds the values that `example` has in the place of each `$n` of `query`. For `id = $1` and
-/// `id = 7`, it binds `$1` to `7`. Returns `None` if the two differ in anything else.
-pub(super) fn bindings_of_example(query: &str, example: &str) -> Option<Bindings> {
-    let (mut expected, mut actual) = (scan(query), scan(example));
-    let mut bindings = Bindings::new();
-    while let Some(token) = expected.next() {
-        let first = actual.next()?;
-        if token.class != Class::Parameter {
-            if !first.is(token.text) {
-                return None;
-            }
-            continue;
-        }
-        // A value may have several tokens. It ends, outside any brackets, before the token that
-        // follows the parameter in `query`.
-        let follower = expected.peek();
-        let (mut depth, mut end) = (first.nesting(), first.end());
-        while let Some(next) = actual.peek() {
-            if depth <= 0 && follower.is_some_and(|follower| follower.is(next.text)) {
-                break;
-            }
-            actual.next();
-            depth += next.nesting();
-            end = next.end();
-        }
-        bindings.insert(token.text.into(), example[first.start..end].into());
-    }
-    Some(bindings)
-}
-
-/// A key for matching templates across files. It is equal for templates that differ only in
-/// spelling, values and the lengths of lists, because it keeps only names, keywords and operators.
-pub(super) fn fingerprint(sql: &str) -> String {
-    let is_significant = |token: &Token<'_>| match token.class {
-        Class::Word => !token.is_any(&["null", "true", "false", "as"]),
-        Class::Symbol => token.text.contains(['=', '<', '>', '+', '-', '*']),
-        class => class == Class::QuotedName,
-    };
-    scan(sql)
-        .filter(is_significant)
-        .map(|token| token.name().unwrap_or_else(|| token.text.into()) + " ")
-        .collect()
 }

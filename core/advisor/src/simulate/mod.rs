@@ -7,8 +7,8 @@
 //! - `sample` builds the rows and calls. The calls come from the log (`trace`) or are drawn by
 //!   their counts (`arguments` and `parameters`). `population` describes the tables to the row
 //!   generator.
-//! - `dataset` and `rewrite` adapt the sample to a design, and `database` and `definitions` load
-//!   it.
+//! - `dataset` adapts the sample to a design, changing its statements with `rewrite` and `editor`.
+//! - `database` loads the result, with the DDL that `definitions` writes and `used_names` selects.
 //! - `replay`, `skew` and `latency` measure the result, and `failure` describes errors.
 //!
 //! `scenario` is separate: it writes a playground scenario of a design, without the user's data.
@@ -23,6 +23,7 @@ mod arguments;
 mod database;
 mod dataset;
 mod definitions;
+mod editor;
 mod failure;
 mod latency;
 mod parameters;
@@ -36,6 +37,7 @@ mod skew;
 #[cfg(test)]
 mod tests;
 mod trace;
+mod used_names;
 
 pub use dataset::{Dataset, Statement};
 pub use failure::describe_failure;
@@ -46,13 +48,14 @@ use crate::model::{Design, Measurement, Metrics, Target};
 use alloc::{format, string::String, vec::Vec};
 use database::Database;
 use replay::Replay;
-use sample::{Limits, Sample};
-use scope::Scope;
+use sample::{Limits, Sample, SamplingUnit};
+use scope::{ALL_TEMPLATES, Scope};
 use shardlab_sql::Cluster;
 
 /// The session on which `Cluster::run` executes its statements.
 const SESSION: u32 = 0;
-const LIMITS: Limits = Limits { tables: 200, rows: 6_000, calls: 4_000, has_transactions: true };
+const LIMITS: Limits =
+    Limits { tables: 200, rows: 6_000, calls: 4_000, unit: SamplingUnit::Transaction };
 
 /// The rows and statements on which `measure` tests a design.
 #[must_use]
@@ -63,7 +66,7 @@ pub fn dataset(advisor: &Advisor, design: &Design) -> Dataset {
 /// Creates the design's tables with the target's hash, and loads the rows. Of a very large schema,
 /// only the tables that `dataset` fills are created.
 pub fn load(advisor: &Advisor, design: &Design, dataset: &Dataset) -> Result<Cluster, String> {
-    let scope = Scope::new(advisor, LIMITS.tables, usize::MAX);
+    let scope = Scope::new(advisor, LIMITS.tables, ALL_TEMPLATES);
     let mut database = Database::load(&scope, design, dataset)?;
     database.add_foreign_keys(&scope, design);
     Ok(database.cluster)

@@ -68,6 +68,24 @@ fn inserts_are_rows_after_a_schema_but_calls_among_queries() {
 }
 
 #[test]
+fn a_comment_does_not_hide_the_semicolon_before_it() {
+    let queries = parse("insert into t\nselect * from u; -- copy\n").unwrap();
+    assert_eq!(queries.source.summary, "1 call of 1 statement");
+}
+
+#[test]
+fn autocommit_follows_its_own_value_in_any_spelling() {
+    let transactions = |value: &str| {
+        let text = format!("set autocommit = {value};\nselect a from t;\nselect b from t;\n");
+        parse(&text).unwrap().recorder.recording.sample.items().count()
+    };
+    for value in ["0", "OFF", "'OFF'", "false"] {
+        assert_eq!(transactions(value), 1, "{value}");
+    }
+    assert_eq!(transactions("1, unique_checks = 0"), 2);
+}
+
+#[test]
 fn an_empty_copy_line_is_a_row_of_a_table_with_one_column() {
     for options in ["", " csv"] {
         let text = alloc::format!("copy t (a) from stdin{options};\nx\n\ny\n\\.\n");
@@ -97,6 +115,17 @@ fn a_stderr_log_joins_a_statement_with_its_parameters_and_its_duration() {
     // The first duration belongs to another session.
     assert_eq!(template.total_ms, Some(1.5));
     assert_eq!(sampled_arguments(&log), ["'x', NULL"]);
+}
+
+#[test]
+fn a_bracketed_time_is_not_the_process_id() {
+    let log = parse(concat!(
+        "[2025-01-31 12:00:00 UTC] [7] LOG:  statement: begin\n",
+        "[2025-01-31 12:00:00 UTC] [7] LOG:  statement: select * from t where a = 1\n",
+        "[2025-01-31 12:00:00 UTC] [8] LOG:  statement: select * from t where a = 2\n",
+    ))
+    .unwrap();
+    assert_eq!(log.recorder.recording.sample.items().count(), 2);
 }
 
 #[test]

@@ -1,10 +1,10 @@
 //! Reads SQL files: dumps, migrations, lists of queries and mixtures of them.
 //!
-//! The reader splits a file into statements. It keeps definitions as the schema, reads COPY data as
-//! rows, and records queries as the workload.
+//! This module recognizes such a file, and divides it into statements and lines of COPY data.
+//! `statements` then sorts them into the schema, the rows and the workload.
 //!
-//! This module recognizes such a file, divides it into statements and lines of COPY data, and
-//! checks that it is complete. `statements` decides what each statement contributes.
+//! A truncated file would silently lose tables or filters, so it is refused. The signs are a dump
+//! without its closing comment, a COPY without its end marker, and an unfinished last statement.
 
 mod statements;
 
@@ -65,8 +65,11 @@ pub(super) fn detect(head: &str) -> Option<Detected> {
     if dump.is_none() && !starts_with_statement(head, syntax) {
         return None;
     }
-    let delimiter =
-        if has_one_statement_per_line(head) { Delimiter::LineBreak } else { Delimiter::Semicolon };
+    let delimiter = if has_one_statement_per_line(head, syntax) {
+        Delimiter::LineBreak
+    } else {
+        Delimiter::Semicolon
+    };
     let script = Script {
         splitter: Splitter::new(syntax, delimiter),
         missing_trailer: dump.map(|tool| tool.trailer),
@@ -76,10 +79,17 @@ pub(super) fn detect(head: &str) -> Option<Detected> {
 }
 
 /// Recognizes a list of queries that has line breaks instead of semicolons.
-fn has_one_statement_per_line(head: &str) -> bool {
+fn has_one_statement_per_line(head: &str, syntax: Syntax) -> bool {
     let is_code = |line: &&str| !line.is_empty() && !line.starts_with("--");
     let mut lines = head.lines().map(str::trim_end).filter(is_code).take(HEAD_LINES);
-    lines.clone().count() > 1 && lines.all(|line| !line.ends_with(';') && is_statement(line))
+    lines.clone().count() > 1
+        && lines.all(|line| !ends_with_semicolon(line, syntax) && is_statement(line))
+}
+
+/// Whether a semicolon is the last character of a line, or its last token before a comment. The
+/// character is tested too, because a misread quote would hide the token.
+fn ends_with_semicolon(line: &str, syntax: Syntax) -> bool {
+    line.ends_with(';') || syntax.scan(line).last().is_some_and(|token| token.text == ";")
 }
 
 fn starts_with_statement(head: &str, syntax: Syntax) -> bool {
@@ -98,7 +108,10 @@ fn starts_with_statement(head: &str, syntax: Syntax) -> bool {
 
 impl Format for Script {
     fn push(&mut self, text: &str, contents: &mut Contents) -> Result<()> {
-        self.missing_trailer.take_if(|trailer| text.contains(*trailer));
+        // A batch consists of whole lines, so the trailer cannot be split between two.
+        if self.missing_trailer.is_some_and(|trailer| text.contains(trailer)) {
+            self.missing_trailer = None;
+        }
         self.splitter.push(text);
         loop {
             if let Some(copy) = &mut self.statements.copy {
@@ -134,10 +147,12 @@ impl Format for Script {
             if is_incomplete(rest, syntax) {
                 return truncated(&format!("the statement on line {line} is incomplete"));
             }
-            // A statement that was cut before its WHERE still parses. After other statements, a
-            // missing delimiter is therefore excused only if the last one fills one whole line.
+            // `DELETE FROM t WHERE id = 12` still parses if it is cut after `t` or `1`, or at a
+            // line break before WHERE. After other statements, a missing delimiter is therefore
+            // excused only if the last one is on a single line that has its line break.
             let fills_one_line = !contents.ends_mid_line && !rest.contains('\n');
             if self.statements.total > 0 && !fills_one_line {
+                // Unlike `truncated`, this message allows that the author left the semicolon out.
                 return Err(format!(
                     "the file seems truncated: the statement on line {line} has no semicolon; add \
                     one if it is complete"
