@@ -154,8 +154,7 @@ pub fn message(message: &Message, nodes: &NodeTable) -> String {
             Vec::from_iter(kinds).join(", ")
         }
         Message::MetadataReplies(batch) => {
-            let replies = batch.replies.iter().flat_map(|(_, replies)| replies);
-            let latest = replies.map(|reply| reply.now).max();
+            let latest = batch.replies().map(|reply| reply.now).max();
             format!("timestamp {}", latest.unwrap_or_default())
         }
         Message::Abandoned(txns) => {

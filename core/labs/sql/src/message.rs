@@ -193,17 +193,32 @@ impl Hash for MetadataCall {
     }
 }
 
-/// The answer to a batch of metadata calls, which has the replies to each call's requests.
+/// The replies to the requests of one [`MetadataCall`].
+#[derive(Clone, Debug)]
+pub struct AnsweredCall {
+    pub id: CallId,
+    pub replies: Vec<MetadataReply>,
+}
+
+/// The answer to a batch of metadata calls.
 #[derive(Clone, Debug)]
 pub struct MetadataReplies {
-    pub replies: Vec<(CallId, Vec<MetadataReply>)>,
+    /// In the order of the batch.
+    pub calls: Vec<AnsweredCall>,
     /// The latest assignment of shards to groups.
     pub configuration: Rc<Configuration>,
 }
 
+impl MetadataReplies {
+    /// The replies of all calls.
+    pub(crate) fn replies(&self) -> impl Iterator<Item = &MetadataReply> {
+        self.calls.iter().flat_map(|call| &call.replies)
+    }
+}
+
 impl Hash for MetadataReplies {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        for (id, replies) in &self.replies {
+        for AnsweredCall { id, replies } in &self.calls {
             (id, replies.last().map(|reply| reply.now)).hash(state);
         }
     }
@@ -228,7 +243,7 @@ impl Message {
                 })
             }
             Self::MetadataReplies(batch) => {
-                let mut replies = batch.replies.iter().flat_map(|(_, replies)| replies);
+                let mut replies = batch.replies();
                 replies.all(|reply| matches!(reply.response, Ok(Gossip { .. } | Retention { .. })))
             }
             _ => false,
@@ -262,7 +277,7 @@ impl Message {
                 let requests = calls.iter().flat_map(|call| &*call.requests);
                 requests.map(|request| request.item_count() as u64).sum()
             }
-            Self::MetadataReplies(batch) => batch.replies.len() as u64,
+            Self::MetadataReplies(batch) => batch.calls.len() as u64,
             Self::Abandoned(txns) => txns.len() as u64,
             Self::Work { rows, .. } => *rows,
             _ => 0,

@@ -20,7 +20,7 @@ pub(crate) use round::RequestSlot;
 
 use crate::config::ClusterConfig;
 use crate::machine::ProcessContext;
-use crate::message::MetadataReplies;
+use crate::message::{AnsweredCall, MetadataReplies};
 use crate::work::WorkQueue;
 use crate::{Message, Process, Timer};
 use alloc::boxed::Box;
@@ -148,7 +148,7 @@ impl Gateway {
         ctx: &mut ProcessContext<'_>,
     ) {
         self.router.on_metadata_replies(from, batch);
-        for (id, replies) in &batch.replies {
+        for AnsweredCall { id, replies } in &batch.calls {
             self.on_heartbeat_reply(*id, replies, ctx);
             self.update_round(*id, ctx, |round, router, ctx| {
                 round.on_metadata(*id, replies, router, ctx);

@@ -179,9 +179,11 @@ impl Router {
 
     pub(super) fn on_metadata_replies(&mut self, from: NodeId, batch: &MetadataReplies) {
         self.controller_leader = Some(from);
-        batch.replies.iter().for_each(|(id, _)| self.calls.on_answered(*id));
-        if let Some((first_call, _)) = batch.replies.first() {
-            self.batches.retain(|sent| sent.first_call != *first_call);
+        for call in &batch.calls {
+            self.calls.on_answered(call.id);
+        }
+        if let Some(first) = batch.calls.first() {
+            self.batches.retain(|sent| sent.first_call != first.id);
         }
         if batch.configuration.epoch > self.configuration.epoch {
             self.configuration = Rc::clone(&batch.configuration);

@@ -87,9 +87,9 @@ pub(crate) fn sent_message(message: &Message) -> SentMessage<'_> {
             SentMessage::MetadataRequests(calls.iter().flat_map(|call| &*call.requests).collect())
         }
         Message::MetadataReplies(batch) => {
-            let last = batch.replies.last().and_then(|(_, replies)| replies.last());
+            let last = batch.calls.last().and_then(|call| call.replies.last());
             SentMessage::MetadataReplies {
-                replies: batch.replies.iter().flat_map(|(_, replies)| replies).collect(),
+                replies: batch.replies().collect(),
                 catalog: last.map(|reply| &*reply.catalog),
             }
         }

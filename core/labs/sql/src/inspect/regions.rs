@@ -83,8 +83,8 @@ pub fn region_map_view(view: LabView<'_, Process>) -> Option<RegionMapView> {
                 to,
                 round_trip: Duration(outbound.0.saturating_add(inbound.0)),
                 is_partitioned: cluster.are_partitioned(sender, receiver),
-                bytes: transfer.bytes((source.id, target.id)),
-                price: format_price(transfer.price((source.id, target.id))),
+                bytes: transfer.bytes(source.id, target.id),
+                price: format_price(transfer.price(source.id, target.id)),
             });
         }
     }

@@ -46,9 +46,9 @@ impl<'w> ClusterState<'w> {
     pub(crate) fn new(view: LabView<'w, Process>) -> Option<Self> {
         let config = view.cluster.nodes().find_map(|node| view.cluster.config(node))?;
         // Every server polls the controllers for shard maps, which helps while those are down.
-        let polled = running_servers(view).map(|(_, server)| server.configurations());
+        let polled = running_servers(view).map(|running| running.server.configurations());
         let controllers =
-            running_servers(view).filter_map(|(_, server)| server.replica(CONTROLLER));
+            running_servers(view).filter_map(|running| running.server.replica(CONTROLLER));
         let histories =
             polled.chain(controllers.map(|replica| replica.state().controller.configs_after(0)));
         let configurations = histories.max_by_key(|history| history.len()).unwrap_or_default();
@@ -87,7 +87,7 @@ impl<'w> ClusterState<'w> {
 
 fn latest_stores(view: LabView<'_, Process>) -> Stores<'_> {
     let mut replicas: Vec<_> =
-        running_servers(view).flat_map(|(_, server)| server.replicas()).collect();
+        running_servers(view).flat_map(|running| running.server.replicas()).collect();
     replicas.sort_by_key(|(_, replica)| replica.node().applied_index());
     // A later entry replaces an earlier one of the same group.
     let mut stores = Stores::new();
@@ -111,11 +111,17 @@ fn holders<'w>(stores: &Stores<'w>) -> BTreeMap<ShardId, Holder<'w>> {
     holders
 }
 
+/// A storage node or controller that is up.
+pub(super) struct RunningServer<'w> {
+    pub(super) node: NodeId,
+    pub(super) server: &'w SqlServer,
+}
+
 pub(super) fn running_servers(
     view: LabView<'_, Process>,
-) -> impl Iterator<Item = (NodeId, &SqlServer)> {
+) -> impl Iterator<Item = RunningServer<'_>> {
     view.cluster.nodes().filter_map(move |node| match view.cluster.machine(node)? {
-        Process::Server(server) => Some((node, &**server)),
+        Process::Server(server) => Some(RunningServer { node, server }),
         _ => None,
     })
 }

@@ -55,7 +55,7 @@ impl ClusterState<'_> {
     pub(super) fn replica_views(&self, group: GroupId, members: &[NodeId]) -> Vec<NodeView> {
         // A deposed leader may not know of its successor yet, so the highest term wins.
         let claims = running_servers(self.view)
-            .filter_map(|(node, server)| Some((server.leader_term(group)?, node)));
+            .filter_map(|running| Some((running.server.leader_term(group)?, running.node)));
         let leader = claims.max().map(|(_, node)| node);
         // A drained node keeps leading until its replacement has caught up.
         let departing = leader.filter(|node| !members.contains(node));

@@ -123,31 +123,44 @@ fn check_survival(versions: &TableVersions, copies: &ShardCopies) -> Check {
 /// Checks the table's rows, all their copies if it is a reference table, and its global indexes.
 fn check_table(versions: &TableVersions, copies: &ShardCopies) -> Check {
     let TableVersions { table, shard_count, .. } = versions;
-    let stored_rows = versions.latest().map(|stored| (stored.shard, stored.row.clone()));
+    let stored_rows =
+        versions.latest().map(|stored| PlacedRow { shard: stored.shard, row: stored.row.clone() });
     check_rows(&table.name, stored_rows, copies)?;
     if table.is_reference() {
-        let everywhere =
-            versions.rows().flat_map(|row| (0..*shard_count).map(|shard| (shard, row.clone())));
+        let everywhere = versions
+            .rows()
+            .flat_map(|row| (0..*shard_count).map(|shard| PlacedRow { shard, row: row.clone() }));
         check_rows(&table.name, everywhere, copies)?;
     }
     for index in table.indexes.iter().filter(|index| index.scope == IndexScope::Global) {
         let Some(backing) = &index.backing_table else { continue };
         let entries = versions.latest().filter_map(|stored| index.global_entry(table, stored.row));
-        let placed = entries.map(|entry| (backing.sharding.shard(&entry, *shard_count), entry));
+        let placed = entries.map(|entry| PlacedRow {
+            shard: backing.sharding.shard(&entry, *shard_count),
+            row: entry,
+        });
         check_rows(&backing.name, placed, copies)?;
     }
     Ok(())
 }
 
-/// Checks that every copy of every shard stores exactly the `expected` rows, which come with their
-/// shards and in the order of row IDs.
+/// A row or global index entry, and the shard that must store it.
+struct PlacedRow {
+    shard: usize,
+    row: Row,
+}
+
+/// Checks that every copy of every shard stores exactly the `expected` rows, which come in the
+/// order of row IDs.
 fn check_rows(
     table: &str,
-    expected: impl Iterator<Item = (usize, Row)>,
+    expected: impl Iterator<Item = PlacedRow>,
     copies: &ShardCopies,
 ) -> Check {
     let mut by_shard: BTreeMap<usize, Vec<Row>> = BTreeMap::new();
-    expected.for_each(|(shard, row)| by_shard.entry(shard).or_default().push(row));
+    for PlacedRow { shard, row } in expected {
+        by_shard.entry(shard).or_default().push(row);
+    }
     if let Some(shard) = by_shard.keys().find(|shard| !copies.contains_key(shard)) {
         return Err(format!("no disk has s{shard} any more, which held a part of {table}"));
     }

@@ -148,8 +148,8 @@ impl FinalState {
 }
 
 /// The shards that a group serves, by index.
-fn served_shards(group: &GroupStore<SqlService>) -> impl Iterator<Item = (usize, &ShardStore)> {
-    group.served().filter_map(|id| Some((id.index(), group.served_shard(id)?)))
+fn served_shards(group: &GroupStore<SqlService>) -> BTreeMap<usize, &ShardStore> {
+    group.served().filter_map(|id| Some((id.index(), group.served_shard(id)?))).collect()
 }
 
 /// The most up-to-date log of a group by Raft's election rule, without its corrupt records.

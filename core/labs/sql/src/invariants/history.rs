@@ -16,7 +16,7 @@
 use super::Check;
 use super::compare::format_row;
 use super::schema_change::{Rows, SchemaChange};
-use super::versions::TableVersions;
+use super::versions::{LatestRow, TableVersions};
 use crate::parts::ColumnRename;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -89,7 +89,7 @@ impl Epoch {
             parents.contains(values) || converted().is_some_and(|key| parents.contains(&key))
         };
         let mut orphans = Vec::new();
-        for (row_id, row) in child.rows_by_id() {
+        for LatestRow { row_id, row, .. } in child.originals() {
             let values = project(row, &key.columns);
             if !values.iter().any(Value::is_null) && !has_parent(&values) {
                 orphans.push(Orphan { row_id, key: values });
@@ -188,7 +188,7 @@ impl History {
     fn inherit_exemptions(&mut self, before: &Epoch) {
         for (name, detached) in &self.current.tables {
             let Some(root) = before.root_of_partition(name) else { continue };
-            for (row_id, _) in detached.rows_by_id() {
+            for LatestRow { row_id, .. } in detached.originals() {
                 if self.exempt_rows.contains(&(root.table.created_at, row_id)) {
                     Rc::make_mut(&mut self.exempt_rows).insert((detached.table.created_at, row_id));
                 }
@@ -311,12 +311,12 @@ fn extends(old: &TableVersions, table: &Table, rows: &Rows) -> bool {
         let is_same_user_type = type_id(old).is_some() && type_id(old) == type_id(new);
         old.data_type == new.data_type && (old.refinement == new.refinement || is_same_user_type)
     };
-    let is_kept = |(row_id, row): (i64, &Row)| {
+    let is_kept = |LatestRow { row_id, row, .. }: LatestRow<'_>| {
         rows.get(&row_id).is_some_and(|new| new.get(..width) == row.get(..width))
     };
     old.table.created_at == table.created_at
         && width <= table.columns.len()
         && old.table.columns.iter().zip(&table.columns).all(has_same_type)
-        && old.rows_by_id().count() == rows.len()
-        && old.rows_by_id().all(is_kept)
+        && old.originals().count() == rows.len()
+        && old.originals().all(is_kept)
 }

@@ -12,7 +12,7 @@
 use super::Check;
 use super::compare::{check_same_rows, format_row};
 use super::history::Epoch;
-use super::versions::TableVersions;
+use super::versions::{LatestRow, TableVersions};
 use crate::parts::ColumnRename;
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -143,9 +143,10 @@ impl SchemaChange {
             derived.check = self.attach(before, table, &mut derived.rows);
         } else if let Some(root) = before.root_of_partition(&table.name) {
             // DETACH PARTITION turns a partition into a table.
-            let rows =
-                root.rows_by_id().filter(|(_, row)| root.table.is_in_partition(row, &table.name));
-            derived.rows.extend(rows.map(|(row_id, row)| (row_id, Rc::clone(row))));
+            let rows = root
+                .originals()
+                .filter(|stored| root.table.is_in_partition(stored.row, &table.name));
+            derived.rows.extend(rows.map(|stored| (stored.row_id, Rc::clone(stored.row))));
         }
         if let Some(staged) = staged.filter(|_| derived.check.is_ok()) {
             derived.check = check_staged(&table.name, staged, &derived.rows);
@@ -180,7 +181,7 @@ impl SchemaChange {
         };
         let keeps_columns =
             sources.len() == old.table.columns.len() && sources.iter().enumerate().all(is_in_place);
-        for (row_id, row) in old.rows_by_id() {
+        for LatestRow { row_id, row, .. } in old.originals() {
             if removed.iter().any(|partition| old.table.is_in_partition(row, partition)) {
                 continue;
             }

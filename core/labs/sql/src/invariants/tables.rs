@@ -32,8 +32,7 @@ impl CommittedTables for CheckedTables<'_> {
     fn rows(&self, table: &str) -> Box<dyn Iterator<Item = StoredRow<'_>> + '_> {
         let versions = self.commits.history.current.tables.get(table);
         Box::new(versions.into_iter().flat_map(|versions| {
-            let originals = versions.latest().filter(|latest| versions.is_original(latest.shard));
-            originals.map(|latest| StoredRow { shard: latest.shard, row: latest.row })
+            versions.originals().map(|latest| StoredRow { shard: latest.shard, row: latest.row })
         }))
     }
 

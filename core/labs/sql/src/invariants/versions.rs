@@ -141,6 +141,7 @@ impl TableVersions {
         self.chain(head).find(|version| version.timestamp <= snapshot)?.row.as_ref()
     }
 
+    /// The entries of all pages: each chain with the position of its newest version.
     fn heads(&self) -> impl Iterator<Item = (&ChainId, &u32)> {
         self.pages.values().flat_map(|page| &page.heads)
     }
@@ -158,14 +159,13 @@ impl TableVersions {
         })
     }
 
-    /// The newest rows with their IDs, without the copies of a reference table.
-    pub(super) fn rows_by_id(&self) -> impl Iterator<Item = (i64, &Row)> {
-        let originals = self.latest().filter(|stored| self.is_original(stored.shard));
-        originals.map(|stored| (stored.row_id, stored.row))
+    /// Like `latest`, but with only one copy of each row of a reference table.
+    pub(super) fn originals(&self) -> impl Iterator<Item = LatestRow<'_>> {
+        self.latest().filter(|stored| self.is_original(stored.shard))
     }
 
     pub(super) fn rows(&self) -> impl Iterator<Item = &Row> {
-        self.rows_by_id().map(|(_, row)| row)
+        self.originals().map(|stored| stored.row)
     }
 
     pub(super) fn rows_at(&self, snapshot: Timestamp) -> Vec<&Row> {

@@ -16,18 +16,16 @@ use shardlab_runtime::lab::ClusterView;
 use shardlab_runtime::lab::hooks::Transmission;
 use shardlab_workload::{Outcome, TrafficEvent};
 
-/// From one region to another.
-type Route = (RegionId, RegionId);
-
 /// The traffic and prices of the routes between a cluster's regions.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct TransferMetrics {
     pub(crate) geography: Rc<Geography>,
     /// The number of nodes when `geography` was last updated.
     known_nodes: usize,
-    bytes: BTreeMap<Route, u64>,
+    /// By the sending and the receiving region, as is `prices`.
+    bytes: BTreeMap<(RegionId, RegionId), u64>,
     /// The prices that differ from the default; see `price`.
-    prices: BTreeMap<Route, u64>,
+    prices: BTreeMap<(RegionId, RegionId), u64>,
     /// The sum of size times price. Heartbeats are left out, because they do not grow with the
     /// load.
     workload_cost: u128,
@@ -66,25 +64,29 @@ impl TransferMetrics {
         transmission: Transmission,
         in_workload: bool,
     ) -> Option<Charge> {
-        let Transmission { sent, to, bytes } = transmission;
-        let route = self.geography.region_of(sent.node).zip(self.geography.region_of(to));
-        let route = route.filter(|(from, to)| from != to)?;
+        let Transmission { sent, to: recipient, bytes } = transmission;
+        let from = self.geography.region_of(sent.node)?;
+        let to = self.geography.region_of(recipient)?;
+        if from == to {
+            return None;
+        }
+        let route = (from, to);
         *self.bytes.entry(route).or_default() += u64::from(bytes);
         if !in_workload || BACKGROUND_KINDS.contains(&message.kind()) {
             return None;
         }
-        let price = self.price(route);
+        let price = self.price(from, to);
         self.workload_cost += u128::from(bytes) * u128::from(price);
         Some(Charge { route, price })
     }
 
-    pub(crate) fn bytes(&self, route: Route) -> u64 {
-        self.bytes.get(&route).copied().unwrap_or(0)
+    pub(crate) fn bytes(&self, from: RegionId, to: RegionId) -> u64 {
+        self.bytes.get(&(from, to)).copied().unwrap_or(0)
     }
 
     /// In millionths of a dollar per gigabyte.
-    pub(crate) fn price(&self, route: Route) -> u64 {
-        self.prices.get(&route).copied().unwrap_or(DEFAULT_PRICE)
+    pub(crate) fn price(&self, from: RegionId, to: RegionId) -> u64 {
+        self.prices.get(&(from, to)).copied().unwrap_or(DEFAULT_PRICE)
     }
 
     pub(crate) fn get(&self, keyword: &str) -> Option<Number> {

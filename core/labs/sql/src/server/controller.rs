@@ -17,7 +17,7 @@
 use super::{SqlHandler, SqlServer, Token, locality};
 use crate::Message;
 use crate::machine::ProcessContext;
-use crate::message::{MetadataCall, MetadataReplies};
+use crate::message::{AnsweredCall, MetadataCall, MetadataReplies};
 use crate::service::LogCommand;
 use alloc::collections::VecDeque;
 use alloc::rc::Rc;
@@ -122,13 +122,14 @@ pub(super) fn serve(
             Some(identity) => service.handle_call(identity, &call.requests, ctx.now),
             None => call.requests.iter().map(|request| service.handle(request, ctx.now)).collect(),
         };
-        (call.id, replies)
+        AnsweredCall { id: call.id, replies }
     };
     let replies =
-        Rc::new(MetadataReplies { replies: calls.iter().map(handle).collect(), configuration });
+        Rc::new(MetadataReplies { calls: calls.iter().map(handle).collect(), configuration });
     // Asking the gateways for heartbeats spares a waiting statement the rest of a tick.
-    let mut answered = calls.iter().zip(&replies.replies);
-    let needs_reports = answered.any(|(call, (_, replies))| awaits_reports(service, call, replies));
+    let mut answered = calls.iter().zip(&replies.calls);
+    let needs_reports =
+        answered.any(|(call, answer)| awaits_reports(service, call, &answer.replies));
     held.push_back(HeldReplies { revision: service.durable().revision, recipient: from, replies });
     if needs_reports {
         for gateway in config.gateways.iter() {

@@ -17,7 +17,7 @@
 use super::{SqlServer, Token, shard};
 use crate::Message;
 use crate::machine::ProcessContext;
-use crate::message::{AbandonedTxn, CallId, MetadataCall, MetadataReplies};
+use crate::message::{AbandonedTxn, AnsweredCall, CallId, MetadataCall, MetadataReplies};
 use crate::service::LogCommand;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
@@ -138,7 +138,7 @@ pub(super) fn on_reply(
     batch: &MetadataReplies,
     ctx: &mut ProcessContext<'_>,
 ) {
-    let [(id, replies)] = &batch.replies[..] else { return };
+    let [AnsweredCall { id, replies }] = &batch.calls[..] else { return };
     let [MetadataReply { now, response: Ok(MetadataResponse::Retention { live, horizon }), .. }] =
         &replies[..]
     else {

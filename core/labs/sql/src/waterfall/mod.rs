@@ -27,7 +27,7 @@ use serde::Serialize;
 use shardlab_base::Time;
 use shardlab_runtime::session::Session;
 use shardlab_sql::parse::scanner::starts_with_keyword;
-use window::{Event, Window};
+use window::{Event, MessageSend, Window};
 pub(crate) use window::{sent, traced};
 
 /// The activities between a statement's start and its completion.
@@ -92,19 +92,22 @@ pub fn of_statement(session: &Session, seq: u32) -> Option<Waterfall> {
 fn statement_spans(window: &Window<'_>, outcome: &StatementOutcome) -> Option<Vec<Span>> {
     let client = &outcome.client;
     let requests = || {
-        window.messages().filter_map(|(event, message)| match message {
+        window.sends().filter_map(|MessageSend { event, message }| match message {
             Message::Statement(request) if request.client == *client => Some((event, request)),
             _ => None,
         })
     };
-    requests().next()?;
+    let was_sent = requests().next().is_some();
+    if !was_sent {
+        return None;
+    }
     // The client may have retransmitted, and the first copy that arrived is the one that ran.
     let delivered = requests().find_map(|(send, request)| Some((window.delivery(send)?, request)));
     let Some((arrival, request)) = delivered else {
         let label = "Send to the gateway: no reply".into();
         return Some([Span::new(SpanKind::Unanswered, label, window.start, window.end)].into());
     };
-    let reply = window.messages().find_map(|(event, message)| {
+    let reply = window.sends().find_map(|MessageSend { event, message }| {
         let Message::Result { connection, seq, .. } = message else { return None };
         (*connection == request.connection && *seq == request.seq).then_some(event)
     });
@@ -123,10 +126,13 @@ fn task_spans(
     arrival: &Event,
     reply: Option<&Event>,
 ) -> Vec<Span> {
-    let (mut spans, mut now, mut needs_plan) = (Vec::new(), arrival.at, is_planned(outcome));
+    let mut spans = Vec::new();
+    let mut now = arrival.at;
+    let mut needs_plan = is_planned(outcome);
     for round in rounds::of_task(window, outcome, arrival, reply) {
         // Planning needs the catalog, which arrives with the snapshot. It takes no simulated time.
-        if !round.is_timestamp() && core::mem::take(&mut needs_plan) {
+        if needs_plan && !round.is_timestamp() {
+            needs_plan = false;
             spans.push(Span::new(SpanKind::Gateway, "Plan".into(), now, now));
         }
         spans.extend(gap(window, now, round.first_send()));

@@ -5,7 +5,7 @@
 //! its first sending to the arrival of its first reply, so that retransmissions lengthen a call
 //! instead of adding one. A call without a reply lasts until the statement ends.
 
-use super::window::{Event, Window, sent, traced};
+use super::window::{Event, MessageSend, Window, sent, traced};
 use super::{Span, SpanKind, replication};
 use crate::event::StatementOutcome;
 use crate::message::{CallId, ShardCall};
@@ -30,6 +30,12 @@ const MAX_OVERVIEW_REQUESTS: usize = 8;
 enum Request<'s> {
     Shard(&'s ShardCall),
     Metadata(&'s MetadataRequest),
+}
+
+/// One of the calls that a message carries.
+struct SentCall<'s> {
+    id: CallId,
+    request: Request<'s>,
 }
 
 /// The course of one request.
@@ -65,9 +71,11 @@ pub(super) fn of_task<'s>(
     reply: Option<&Event>,
 ) -> Vec<Round<'s>> {
     let Some(task) = find_task(window, outcome, arrival, reply) else { return Vec::new() };
-    let (mut calls, end) = (BTreeMap::new(), reply.map_or(window.end, |reply| reply.at));
-    for (first_send, message) in window.messages() {
-        for (id, request) in requests(message).into_iter().filter(|(id, _)| id.task == task) {
+    let end = reply.map_or(window.end, |reply| reply.at);
+    let mut calls = BTreeMap::new();
+    for MessageSend { event: first_send, message } in window.sends() {
+        let own_calls = sent_calls(message).into_iter().filter(|call| call.id.task == task);
+        for SentCall { id, request } in own_calls {
             calls.entry(id).or_insert(Call {
                 request,
                 first_send,
@@ -98,24 +106,23 @@ fn find_task(
     reply: Option<&Event>,
 ) -> Option<u64> {
     let running = arrival.seq..reply.map_or(u32::MAX, |reply| reply.seq);
-    let messages = || {
+    let gateway_sends = || {
         window
-            .messages()
-            .filter(|(event, _)| event.node == arrival.node && running.contains(&event.seq))
+            .sends()
+            .filter(|send| send.event.node == arrival.node && running.contains(&send.event.seq))
     };
-    let in_transaction = messages().find(|(_, message)| {
-        matches!(message, Message::Shard(_, call)
+    let in_transaction = gateway_sends().find(|send| {
+        matches!(send.message, Message::Shard(_, call)
             if !call.is_stale_read() && Some(call.context.txn.id) == outcome.trace.txn)
     });
-    let caused_by_arrival = messages().filter(|(event, _)| {
+    let caused_by_arrival = gateway_sends().filter(|send| {
         let mut local_causes =
-            window.ancestors(event).take_while(|cause| cause.node == arrival.node);
+            window.ancestors(send.event).take_while(|cause| cause.node == arrival.node);
         local_causes.any(|cause| cause.seq == arrival.seq)
     });
-    in_transaction.into_iter().chain(caused_by_arrival).find_map(|(_, message)| {
-        let (id, _) = requests(message).pop()?;
-        Some(id.task)
-    })
+    let mut clues = in_transaction.into_iter().chain(caused_by_arrival);
+    let call = clues.find_map(|send| sent_calls(send.message).pop())?;
+    Some(call.id.task)
 }
 
 /// A round's metadata call shares its ID with the first shard call, so it gets a slot of its own.
@@ -123,14 +130,15 @@ fn metadata_id(id: CallId) -> CallId {
     CallId { slot: u32::MAX, ..id }
 }
 
-/// The calls in a message, by ID. A metadata call is represented by its last request.
-fn requests(message: &Message) -> Vec<(CallId, Request<'_>)> {
+/// The calls in a message. A metadata call is represented by its last request.
+fn sent_calls(message: &Message) -> Vec<SentCall<'_>> {
     match message {
-        Message::Shard(_, call) => [(call.id, Request::Shard(call))].into(),
+        Message::Shard(_, call) => [SentCall { id: call.id, request: Request::Shard(call) }].into(),
         Message::Metadata(calls) => calls
             .iter()
             .filter_map(|call| {
-                Some((metadata_id(call.id), Request::Metadata(call.requests.last()?)))
+                let request = Request::Metadata(call.requests.last()?);
+                Some(SentCall { id: metadata_id(call.id), request })
             })
             .collect(),
         _ => Vec::new(),
@@ -155,7 +163,8 @@ fn record_progress<'s>(
             && let Some(delivery) =
                 window.delivery(event).filter(|delivery| delivery.at <= call.end)
         {
-            (call.reply, call.end) = (Some(event), delivery.at);
+            call.reply = Some(event);
+            call.end = delivery.at;
             call.applied = call.applied.or(applied);
         }
     };
@@ -164,8 +173,8 @@ fn record_progress<'s>(
         Some(Message::MetadataReplies(batch)) => {
             // The metadata service replies only after committing, so the reply stands in for that
             // event.
-            for (id, _) in &batch.replies {
-                answer(metadata_id(*id), Some(Applied { group: CONTROLLER, event }));
+            for answered in &batch.calls {
+                answer(metadata_id(answered.id), Some(Applied { group: CONTROLLER, event }));
             }
         }
         _ => {}

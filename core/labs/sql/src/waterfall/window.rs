@@ -27,6 +27,13 @@ pub(crate) fn traced(event: &Event) -> Option<&SqlEvent> {
     payload.get::<Process>()
 }
 
+/// A message, and the event in which it was sent.
+#[derive(Clone, Copy)]
+pub(super) struct MessageSend<'s> {
+    pub(super) event: &'s Event,
+    pub(super) message: &'s Message,
+}
+
 /// The events of one cluster from the start of a statement to its completion.
 pub(super) struct Window<'s> {
     pub(super) start: Time,
@@ -68,9 +75,8 @@ impl<'s> Window<'s> {
         self.nodes.get(node).map_or("", |entry| &entry.short_name)
     }
 
-    /// Each event that sends a message, with that message.
-    pub(super) fn messages(&self) -> impl Iterator<Item = (&'s Event, &'s Message)> {
-        self.events.iter().filter_map(|event| Some((*event, sent(event)?)))
+    pub(super) fn sends(&self) -> impl Iterator<Item = MessageSend<'s>> {
+        self.events.iter().filter_map(|event| Some(MessageSend { event, message: sent(event)? }))
     }
 
     pub(super) fn effects(&self, cause: &Event) -> impl Iterator<Item = &'s Event> {
