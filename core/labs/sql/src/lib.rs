@@ -23,6 +23,12 @@
 //! - A *script* is the SQL that a scenario gives to a named client, as in `ann: run "select 1"`. A
 //!   *workload* is generated traffic (`shardlab_workload`). Only *scripted* statements have their
 //!   plans and results recorded in the trace.
+//! - A workload's *set-up* creates and loads its tables. An *audit* is a read-only transaction with
+//!   which the workload checks them, periodically and in a *final audit* after its last request.
+//! - A *part* is a component that a scenario deploys around the database, such as a cache. Its
+//!   *observer* measures and checks it from outside the simulated system.
+//! - A *planted bug* is a deliberate error that a scenario can enable to test the checkers.
+//! - An expectation is *untested* if the run could not have shown it to be false.
 //! - An *application node* connects to the gateways: `clients`, a cache node or a worker.
 //! - A *block* is a transaction block, from BEGIN to COMMIT or ROLLBACK.
 //! - The *engine* is the gateway of `shardlab_sql`, which does no I/O. It turns a statement into a

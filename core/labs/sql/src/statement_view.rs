@@ -39,7 +39,6 @@ impl CompletionStatus {
             StatementResult::Done(_) => Self::Succeeded,
             StatementResult::Partial { .. } => Self::Partial,
             StatementResult::Error(_) => Self::Failed,
-
             StatementResult::TimedOut(_) | StatementResult::Unknown(_) => Self::TimedOut,
         }
     }

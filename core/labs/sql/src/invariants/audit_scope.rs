@@ -1,19 +1,20 @@
 //! Decides whether a user's audit read anything that could have violated it.
 //!
-//! An audit passes if its queries return nothing, which they trivially do on empty tables. At least one
-//! query must therefore read a table that had a row while the workload ran. One is enough, because
-//! another may well watch a table of errors that should stay empty.
+//! A user's *audit* consists of queries that the workload runs to look for inconsistent rows. It
+//! passes if they return nothing, which they trivially do on empty tables. At least one query must
+//! therefore read a table that had a row while the workload ran. One is enough, because another may
+//! well watch a table of errors that should stay empty.
 //!
-//! If the workload is meant to write, its traffic must also have made a write that could have changed
-//! the result of a query: an insert or a delete in a table that the query scans, or an update of a
-//! column in its `ReadSet`. For example, `select * from accounts where balance < 0` says nothing
-//! about a workload that only inserts into `log`, or only updates `accounts.nickname`.
+//! If the workload is meant to write, its traffic must also have made a write that could have
+//! changed the result of a query: an insert or a delete in a table that the query scans, or an
+//! update of a column in its `ReadSet`. For example, `select * from accounts where balance < 0`
+//! says nothing about a workload that only inserts into `log`, or only updates `accounts.nickname`.
 //!
-//! A migration's backfill also copies the rows of the set-up, so it counts only once the traffic has
-//! updated the column that it copies.
+//! A migration's backfill also copies the rows of the set-up, so it counts only once the traffic
+//! has updated the column that it copies.
 //!
-//! The queries are bound at each audit. Whatever happens to the tables after a workload's last audit
-//! therefore does not affect its verdict.
+//! The queries are bound at each audit. Whatever happens to the tables after a workload's last
+//! audit therefore does not affect its verdict.
 
 use super::history::Epoch;
 use crate::parts::ColumnRename;
@@ -94,7 +95,9 @@ pub(super) struct AuditScopes {
     filled: BTreeSet<Relation>,
     /// The writes by or on behalf of requests since `workload` started.
     changed: BTreeMap<Relation, Writes>,
+    /// The scope of the latest audit of `workload`.
     current: Option<Scope>,
+    /// The scopes of the last audits of the workloads before it.
     earlier: Vec<Scope>,
 }
 

@@ -23,6 +23,8 @@
 //! - The *history* is the checkers' own copy of the database, with every committed version of every
 //!   row. An *epoch* of it is the period between two schema changes.
 //! - The *reference* is a single-node database that is loaded from one snapshot of the history.
+//! - A workload's *audit* (see `lib.rs`) is a set of SQL queries. The module `audit` and its type
+//!   `Audit` are unrelated to it: they compare the shards' stored rows with the history.
 //! - A write *intent* is an uncommitted row on a shard.
 //! - A commit is *in flight* while some shard has yet to apply it. The history is *settled* up to a
 //!   timestamp if no such commit can change it.

@@ -1,7 +1,8 @@
 //! Turns the checkers' findings into verdicts.
 //!
-//! An invariant without a violation passes only if the run could have shown one. `evidence_gap`
-//! states for each invariant what the run must contain at least.
+//! An invariant without a violation passes only if the run could have shown one. Otherwise it is
+//! *untested*, for a reason that is called its *gap*. `evidence_gap` states for each invariant what
+//! the run must contain at least. `mod.rs` and `lib.rs` define audits and the other terms.
 //!
 //! For example, `atomic-commits` finds nothing wrong in a run that only reads. That proves nothing,
 //! so it is reported as untested, with the gap "no transaction committed a change to a row".
@@ -9,7 +10,7 @@
 use super::Checkers;
 use super::audit_scope::Scope;
 use super::cleanup::Cleanup;
-use crate::metrics::early_audits::PendingWork;
+use crate::metrics::early_audits::EarlyAuditCause;
 use crate::parts::Verdict;
 use crate::{Process, keywords};
 use alloc::collections::BTreeSet;
@@ -54,18 +55,18 @@ fn part_refusal(keyword: &str, cluster: Observed<'_, Process>) -> Option<String>
     cluster.metrics.parts.refusal(keyword, &cluster.monitor.tables(cluster.now)).map(String::from)
 }
 
-/// The background work that was pending during an audit on which the verdict rests. Such an audit
-/// is not the last word, whether it passed or failed.
+/// The reason why an audit on which the verdict rests was early (see `metrics::early_audits`). The
+/// invariant is then untested, whether that audit passed or failed.
 ///
 /// An `audit` must hold in every state, unlike a `final-audit`. The backlog of a part therefore
 /// neither excuses its failure, nor devalues its pass on the last state that the run reached.
-fn pending_work(cluster: Observed<'_, Process>) -> Option<PendingWork> {
+fn early_audit_cause(cluster: Observed<'_, Process>) -> Option<EarlyAuditCause> {
     let (workload, invariant) = (&cluster.monitor.workload, TrafficInvariant::ConsistentTables);
-    let during_audit = |seq| cluster.metrics.early_audits.pending_at(seq);
+    let during_audit = |seq| cluster.metrics.early_audits.cause_at(seq);
     let at_end = || {
         let is_pending = workload.has_open_final_audit()
             && cluster.monitor.has_audit_backlog(&cluster.metrics.parts, cluster.now);
-        is_pending.then_some(PendingWork::Part)
+        is_pending.then_some(EarlyAuditCause::PartBacklog)
     };
     if workload.holds(invariant) {
         workload.closing_audits().into_iter().find_map(during_audit).or_else(at_end)
@@ -73,14 +74,16 @@ fn pending_work(cluster: Observed<'_, Process>) -> Option<PendingWork> {
         at_end()
     } else {
         let failure_seq = workload.evidence(invariant).pop()?;
-        during_audit(failure_seq).filter(|work| *work == PendingWork::Index)
+        during_audit(failure_seq).filter(|cause| *cause == EarlyAuditCause::AsyncIndex)
     }
 }
 
 fn early_audit_gap(cluster: Observed<'_, Process>) -> Option<EvidenceGap> {
-    let reason = match pending_work(cluster)? {
-        PendingWork::Index => "the deciding audit read an asynchronous index, which may lag",
-        PendingWork::Part => {
+    let reason = match early_audit_cause(cluster)? {
+        EarlyAuditCause::AsyncIndex => {
+            "the deciding audit read an asynchronous index, which may lag"
+        }
+        EarlyAuditCause::PartBacklog => {
             "a write buffer, consumer, standby, saga, migration, row expiry or retention policy \
              had unfinished work on the audited tables during a workload's last audit"
         }
@@ -119,8 +122,8 @@ fn empty_tables_gap(cluster: Observed<'_, Process>) -> Option<EvidenceGap> {
     cluster.monitor.audit_scopes.contains(Scope::OnlyEmptyTables).then(|| EvidenceGap::new(reason))
 }
 
-/// Writes that change nothing that an audit reads cannot violate an audit's condition. The other gaps take
-/// precedence, because they may explain why nothing changed.
+/// Writes that change nothing that an audit reads cannot violate its condition. Empty tables and
+/// write buffers are reported first, because they may explain why nothing changed.
 fn ineffective_writes_gap(cluster: Observed<'_, Process>) -> Option<EvidenceGap> {
     let reason = "the templates write, but no row changed in the audited tables as a result, \
                   or only in columns on which no audit depends";
@@ -168,14 +171,16 @@ impl Checkers {
 
     /// The reason why `cleaned-up` is untested, if it is.
     fn cleanup_gap(&self) -> Option<&'static str> {
-        let audit = self.audit.as_ref().filter(|audit| audit.unavailable_shards == 0);
+        let are_all_shards_up =
+            self.audit.as_ref().is_some_and(|audit| audit.unavailable_shards == 0);
+        let has_metadata = self.audit.as_ref().is_some_and(|audit| audit.has_metadata);
         if self.cleanup.leftovers.count > 0 {
             None
         } else if !self.progress.has_evidence() {
             Some("no transaction that wrote or locked has ended, and no shard moved")
-        } else if audit.is_none() {
+        } else if !are_all_shards_up {
             Some("a shard had no up-to-date replica running at the end")
-        } else if self.commits.count > 0 && audit.is_some_and(|audit| !audit.has_metadata) {
+        } else if self.commits.count > 0 && !has_metadata {
             Some("the metadata is lost")
         } else if !self.cleanup.lost_commands.is_empty() {
             Some(
@@ -205,6 +210,7 @@ impl SqlInvariant {
                 .then(|| EvidenceGap::new("no transaction committed a change to a row")),
             Self::CleanedUp => cluster.monitor.cleanup_gap().map(EvidenceGap::new),
             Self::Workload(invariant @ TrafficInvariant::ConsistentTables) => {
+                // A violation needs no further evidence, and only an early audit can excuse it.
                 if !workload.holds(invariant) {
                     return early_audit_gap(cluster);
                 }
@@ -291,8 +297,9 @@ impl Invariant<Process> for SqlInvariant {
             Self::CorrectResults => results.violations.count == 0,
             Self::AtomicCommits => commits.violations.count == 0,
             Self::CleanedUp => cleanup.leftovers.count == 0,
+            // An early audit's failure is no violation. `evidence_gap` reports it as untested.
             Self::Workload(invariant @ TrafficInvariant::ConsistentTables) => {
-                workload.holds(invariant) || pending_work(cluster).is_some()
+                workload.holds(invariant) || early_audit_cause(cluster).is_some()
             }
             Self::Workload(invariant) => workload.holds(invariant),
             Self::Part(keyword) => {

@@ -1,6 +1,7 @@
 //! Runs a workload's audit on the final state of the shards.
 //!
-//! Most scenarios keep their traffic running until the end, so the workload's own final audit never
+//! A workload checks its tables with the queries of an *audit*, for the last time after its traffic
+//! has stopped. Most scenarios keep their traffic running until the end, so that final audit never
 //! starts. The same queries then run here, on an unsharded database that is loaded with the rows
 //! that the shards actually store. This takes no simulated time and does not change the trace.
 
@@ -22,6 +23,7 @@ use shardlab_workload::{EvidenceGap, TrafficChecker};
 pub(super) struct FinalTables<'a> {
     pub(super) history: &'a History,
     pub(super) copies: &'a ShardCopies,
+    /// The result of comparing `copies` with `history`.
     pub(super) audit: &'a Audit,
     pub(super) budget: BudgetRef,
     /// The value of `now()` in the audit's queries.

@@ -2,10 +2,11 @@
 //!
 //! A cache that was never hit has no stale hits, and a backup that never ended has no duration.
 //! An expectation on either is untested: it neither passes on the zero nor fails on the absence.
+//! `keywords::METRICS` describes the metrics.
 
 use shardlab_base::number::Number;
 
-/// Explains why `keyword` has no samples, given the values of the metrics of the same subject.
+/// Explains why `keyword` has no samples, given the other metrics of its cluster, part or template.
 pub(super) fn missing_reason(
     keyword: &str,
     value_of: &dyn Fn(&str) -> Option<Number>,
@@ -50,9 +51,11 @@ pub(super) fn missing_reason(
         "stale-hits" | "cache-staleness" => {
             // Either there was no hit, or there is a cache whose hits could not be checked.
             let has_cache = value_of("cache-hit-rate").is_some();
-            let unchecked = if_absent("no cache hit could be compared with the committed writes");
+            if !has_cache {
+                return None;
+            }
             if_zero(&[keyword, "cache-hit-rate"], "no read hit the cache")
-                .or(unchecked.filter(|_| has_cache))
+                .or(if_absent("no cache hit could be compared with the committed writes"))
         }
         "writes-per-flush" | "flush-delay" => if_zero(&["writes-per-flush"], "no flush has ended"),
         "lost-increments" | "unflushed-writes" => {
