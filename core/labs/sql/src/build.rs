@@ -10,6 +10,7 @@ use crate::dispatch::{command_report, command_reporter};
 use crate::geography::{self, Geography, Placement};
 use crate::hosting::admission;
 use crate::{Process, Spec, keywords};
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -188,13 +189,17 @@ impl Setup for Spec {
         let geography = Geography::new(builder, &nodes);
         let mut placement_error = None;
         // Only follower reads choose a replica by its distance from the gateway.
-        let readers = gateways.iter().filter(|_| self.max_staleness.is_some());
-        let pairs = readers.flat_map(|gateway| storage_nodes.iter().map(|node| (*gateway, *node)));
+        let mut distances = BTreeMap::new();
+        if self.max_staleness.is_some() {
+            for &gateway in gateways.iter() {
+                for &node in storage_nodes.iter() {
+                    distances.insert((gateway, node), builder.max_round_trip(&[gateway, node]));
+                }
+            }
+        }
         let config = Rc::new(ClusterConfig {
             spec: *self,
-            distances: pairs
-                .map(|(gateway, node)| ((gateway, node), builder.max_round_trip(&[gateway, node])))
-                .collect(),
+            distances,
             round_trip: builder.max_round_trip(&nodes),
             layout: ClusterLayout {
                 initial_config: Rc::new(self.initial_configuration(
@@ -248,7 +253,7 @@ impl Setup for Spec {
         // If no controller is running, another node reports the command (see `dispatch`).
         let reporter =
             command_reporter(config, |node| builder.world().power(node) == PowerState::Up);
-        if let Some(node) = reporter.filter(|_| was_sent) {
+        if was_sent && let Some(node) = reporter {
             let is_down = |other: NodeId| builder.world().power(other) == PowerState::Down;
             let report = command_report(config, command_id, is_down);
             builder.request(node, report);

@@ -96,7 +96,8 @@ pub fn is_keyword(word: &str) -> bool {
 pub fn completions<'t>(text_before_cursor: &'t str, tables: &[TableView]) -> Completions<'t> {
     let rest = text_before_cursor
         .trim_end_matches(|character: char| character.is_alphanumeric() || character == '_');
-    let (prefix, mut candidates) = (&text_before_cursor[rest.len()..], Vec::new());
+    let prefix = &text_before_cursor[rest.len()..];
+    let mut candidates = Vec::new();
     // Inside a string or a comment, the last token is not the word before the cursor.
     let last_token = scan(text_before_cursor).with_comments().last();
     if prefix.is_empty() || last_token.is_some_and(|token| token.class != Class::Word) {

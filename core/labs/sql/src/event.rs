@@ -222,7 +222,7 @@ impl StatementOutcome {
         // Inside a block, ROLLBACK TO SAVEPOINT may still rescue the transaction.
         let has_ended = !self.in_block;
         let has_committed = self.trace.commit.is_some();
-        self.trace.txn.filter(|_| is_rollback && has_ended && !has_committed)
+        if is_rollback && has_ended && !has_committed { self.trace.txn } else { None }
     }
 
     /// The result as a database driver would report it.

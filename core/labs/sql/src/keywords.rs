@@ -355,13 +355,20 @@ const DATABASE_INVARIANTS: &[InvariantDoc] = &[
 /// The invariants that are checked even without an `expect`. These are all but `cleaned-up`,
 /// because a script may leave a transaction open on purpose.
 pub const IMPLICIT_INVARIANTS: &[&str] = &{
-    // The database's other four invariants come first.
-    let mut all = [CORRECT_RESULTS; INVARIANTS.len() - 1];
-    (all[1], all[2], all[3]) = (ATOMIC_COMMITS, INVARIANTS[0].keyword, INVARIANTS[1].keyword);
-    // The parts' invariants follow. They are one place later in `INVARIANTS`, after `cleaned-up`.
-    let mut index = 4;
-    while index < all.len() {
-        all[index] = INVARIANTS[index + 1].keyword;
+    const DATABASE: [&str; DATABASE_INVARIANTS.len() - 1] = [
+        CORRECT_RESULTS,
+        ATOMIC_COMMITS,
+        workload::INVARIANTS[0].keyword,
+        workload::INVARIANTS[1].keyword,
+    ];
+    let (_, part_invariants) = INVARIANTS.split_at(DATABASE_INVARIANTS.len());
+    // Concatenates the two lists by hand, because a constant cannot use iterators.
+    let mut all = [""; INVARIANTS.len() - 1];
+    let (database, parts) = all.split_at_mut(DATABASE.len());
+    database.copy_from_slice(&DATABASE);
+    let mut index = 0;
+    while index < parts.len() {
+        parts[index] = part_invariants[index].keyword;
         index += 1;
     }
     all

@@ -468,8 +468,10 @@ impl MetricsCollector for SqlMetrics {
             let name = name?;
             let is_part = self.parts.iter().any(|(part, _)| *part.name == *name);
             let is_template = self.workload.by_kind().any(|(template, _)| template == name);
+            if !is_part && !is_template {
+                return None;
+            }
             samples::missing_reason(keyword, &|other| self.object_metric(other, name, now))
-                .filter(|_| is_part || is_template)
         })
     }
 
@@ -526,6 +528,7 @@ impl MetricHooks for Spec {
             metrics.shard_load.on_sent(call);
         } else if let Message::ShardReply(reply) = message {
             metrics.shard_load.on_reply(reply);
+            metrics.follower_reads += u64::from(reply.is_from_follower);
         }
         let in_workload = metrics.workload.has_traffic();
         if let Some(charge) = metrics.transfer.on_sent(message, transmission, in_workload) {
@@ -544,7 +547,5 @@ impl MetricHooks for Spec {
                 metrics.hedges.on_result(*connection, *seq, outcome);
             }
         }
-        metrics.follower_reads +=
-            u64::from(matches!(message, Message::ShardReply(reply) if reply.is_from_follower));
     }
 }

@@ -20,6 +20,9 @@ pub const MAX_MACHINES: u32 = 192;
 const MAX_MEMORY_BYTES: u64 = 1 << 40;
 const MAX_LOG_BYTES: u64 = 1 << 30;
 
+/// The staleness bound of the follower reads that `hedge` implies.
+const DEFAULT_HEDGE_STALENESS: Duration = Duration::seconds(1);
+
 /// When to send a read to a second replica (Dean and Barroso, "The Tail at Scale", 2013).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HedgePolicy {
@@ -101,7 +104,8 @@ impl Spec {
     /// The initial number of Raft groups: by default one per shard, or per machine if fewer.
     #[must_use]
     pub fn groups(&self) -> u32 {
-        self.groups.unwrap_or(self.shards.min(self.machines.unwrap_or(MAX_GROUPS)).min(MAX_GROUPS))
+        let max_groups = self.machines.unwrap_or(MAX_GROUPS).min(MAX_GROUPS);
+        self.groups.unwrap_or(self.shards.min(max_groups))
     }
 
     /// The initial number of storage nodes: by default one per replica.
@@ -149,8 +153,13 @@ impl Spec {
             }
         }
         // Only a follower can answer a hedged read, so `hedge` turns follower reads on.
-        spec.max_staleness = spec.max_staleness.or(spec.hedge.map(|_| Duration::seconds(1)));
-        spec.validate().or_else(|message| reader.fail(message)).map(|()| spec)
+        if spec.hedge.is_some() && spec.max_staleness.is_none() {
+            spec.max_staleness = Some(DEFAULT_HEDGE_STALENESS);
+        }
+        match spec.validate() {
+            Ok(()) => Ok(spec),
+            Err(message) => reader.fail(message),
+        }
     }
 
     /// Rejects options that contradict each other.

@@ -137,7 +137,8 @@ impl StatementView {
             StatementResult::Error(error) => error.render(&outcome.text),
             _ => display::describe_outcome(outcome),
         };
-        let (mut columns, mut row_count) = (Vec::new(), 0);
+        let mut columns = Vec::new();
+        let mut row_count = 0;
         if let Some(reply) = outcome.result.reply() {
             let is_number = |index: usize| {
                 let mut cells =
@@ -147,7 +148,8 @@ impl StatementView {
             columns = reply.columns.iter().cloned().zip((0..).map(is_number)).collect();
             row_count = reply.rows.len();
         }
-        let (cost, mut plan) = (&outcome.cost, Vec::new());
+        let cost = &outcome.cost;
+        let mut plan = Vec::new();
         if let Some(tree) = &outcome.plan {
             flatten_plan(tree, 0, cost, &mut plan);
         }

@@ -155,10 +155,15 @@ impl Clients {
             return self.parts.respond(Caller::Workload(client), Err(error));
         }
         let session = ClientId::Workload(client);
-        // The set-up and the audits run beside the metadata service.
-        let controller = self.config.layout.controllers.first().filter(|_| client == ADMIN_CLIENT);
-        self.pool
-            .locate(&session, controller.and_then(|node| self.config.geography.region_of(*node)));
+        // The set-up and the audits run beside the metadata service. The other clients start from
+        // this node's region, although a part may then place them elsewhere.
+        let region = match self.config.layout.controllers.first() {
+            Some(controller) if client == ADMIN_CLIENT => {
+                self.config.geography.region_of(*controller)
+            }
+            _ => None,
+        };
+        self.pool.locate(&session, region);
         let call = Call {
             sql: sql.into(),
             region: None,
@@ -213,8 +218,8 @@ impl Clients {
             self.parts.prepared.record(session, &outcome.text);
         }
         if let Some(caller) = self.callers.remove(session) {
-            if let Some((workload, client)) =
-                self.workload.as_mut().zip(self.parts.client_served(caller))
+            if let Some(workload) = &mut self.workload
+                && let Some(client) = self.parts.client_served(caller)
             {
                 workload.add_cost(client, &outcome.cost.totals);
             }

@@ -220,7 +220,8 @@ impl Pool {
         };
         self.next_connection += 1;
         self.owners.insert(connection.id, client.clone());
-        Some(*self.sessions.get_mut(client)?.connection.insert(connection))
+        self.sessions.get_mut(client)?.connection = Some(connection);
+        Some(connection)
     }
 
     fn disconnect(&mut self, client: &ClientId) {

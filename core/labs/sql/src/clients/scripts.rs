@@ -74,9 +74,10 @@ impl Clients {
 
     /// Starts the script's next statement, unless one is running.
     fn start_next(&mut self, name: &Rc<str>, ctx: &mut ProcessContext<'_>) {
-        let Some(script) = self.scripts.get_mut(name).filter(|script| !script.is_running) else {
+        let Some(script) = self.scripts.get_mut(name) else { return };
+        if script.is_running {
             return;
-        };
+        }
         let Some(next) = script.queue.pop_front() else { return };
         script.is_running = true;
         let expects_block = script.status.in_txn_block;

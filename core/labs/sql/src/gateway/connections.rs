@@ -119,7 +119,8 @@ impl Gateway {
         ctx: &mut ProcessContext<'_>,
     ) {
         let from = self.owner(request.connection);
-        let (connections, id) = (&mut self.connections, request.connection);
+        let id = request.connection;
+        let connections = &mut self.connections;
         let peer = connections.peers.entry(from).or_default();
         if request.epoch != peer.epoch || peer.last_ping.has_closed(id) {
             return ctx.send(from, Message::Pong(peer.epoch));
@@ -180,8 +181,10 @@ impl Gateway {
         if ping.sent_at < peer.last_ping.sent_at {
             return;
         }
-        let (has_restarted, epoch) = (ping.booted_at != peer.last_ping.booted_at, peer.epoch);
-        (peer.last_ping, peer.last_heard) = (Rc::clone(ping), ctx.now);
+        let has_restarted = ping.booted_at != peer.last_ping.booted_at;
+        let epoch = peer.epoch;
+        peer.last_ping = Rc::clone(ping);
+        peer.last_heard = ctx.now;
         self.close_connections(from, |id| ping.has_closed(id), ctx);
         if has_restarted {
             self.reset_connections(from, ctx);

@@ -2,10 +2,10 @@
 //!
 //! On every tick, a gateway reports its open transactions to the metadata service. The reply brings
 //! a recent timestamp, from which follower reads choose their snapshot, and names one live gateway
-//! as the *worker*. The worker finishes prepared transactions that others have left behind, and
-//! runs *duties*: ordinary statements that the cluster needs. For example, it runs `refresh index`
-//! for each asynchronous index, and `alter cluster add shard` when a new group has no shard to
-//! take.
+//! as the *worker* (unrelated to the nodes that run parts). The worker finishes prepared
+//! transactions that others have left behind, and runs *duties*: ordinary statements that the
+//! cluster needs. For example, it runs `refresh index` for each asynchronous index, and
+//! `alter cluster add shard` when a new group has no shard to take.
 //!
 //! All of this remains safe if two gateways briefly both act as the worker.
 
@@ -27,6 +27,7 @@ use shardlab_sql::txn::{Timestamp, TxnId};
 
 /// Followers learn a closed timestamp within about this many ticks.
 const CLOSED_LAG_TICKS: u64 = 3;
+/// Bounds the heartbeats that are remembered while the controllers are silent.
 const MAX_UNANSWERED_HEARTBEATS: usize = 32;
 const ADD_SHARD: &str = "alter cluster add shard";
 
@@ -153,7 +154,8 @@ impl Gateway {
     /// Chooses the newest snapshot that followers probably have, within the staleness bound.
     pub(super) fn update_stale_snapshot(&mut self, now: Time) {
         let Some(bound) = self.config.spec.max_staleness else { return };
-        let (timestamps, lag) = (&mut self.duties.timestamps, self.config.ticks(CLOSED_LAG_TICKS));
+        let lag = self.config.ticks(CLOSED_LAG_TICKS);
+        let timestamps = &mut self.duties.timestamps;
         let is_older = |sample: Option<&TimestampSample>, age| {
             sample.is_some_and(|sample| now.since(sample.requested_at) > age)
         };
@@ -166,7 +168,8 @@ impl Gateway {
 
     /// The statements that the cluster needs, each with the delay before and between attempts.
     fn needed_statements(&self) -> BTreeMap<String, Duration> {
-        let (catalog, mut needed) = (self.engine.catalog(), BTreeMap::new());
+        let catalog = self.engine.catalog();
+        let mut needed = BTreeMap::new();
         for (name, _) in catalog.feeds.iter().filter(|(_, feed)| feed.is_for_index) {
             needed.insert(
                 format!("refresh index {}", shardlab_sql::quote_identifier(name)),

@@ -129,9 +129,11 @@ impl RequestSlot {
             timeout = timeout.scaled(LOCK_WAIT_PERCENT);
         }
         // Only the first attempt of a follower read is hedged. Otherwise, silence means broadcast.
-        self.next = Some(match router.hedge_delay().filter(|_| attempt == Attempt::Nearest) {
-            Some(delay) => NextAttempt { attempt: Attempt::Hedge, due_at: ctx.now + delay },
-            None => NextAttempt { attempt: Attempt::Broadcast, due_at: ctx.now + timeout },
+        self.next = Some(match router.hedge_delay() {
+            Some(delay) if attempt == Attempt::Nearest => {
+                NextAttempt { attempt: Attempt::Hedge, due_at: ctx.now + delay }
+            }
+            _ => NextAttempt { attempt: Attempt::Broadcast, due_at: ctx.now + timeout },
         });
     }
 
@@ -313,8 +315,10 @@ impl PendingRound {
     pub(super) fn unresponsive(&self) -> Vec<Peer> {
         let unanswered = self.slots.iter().filter(|slot| slot.next.is_some());
         let shards = unanswered.map(|slot| Peer::Shard(slot.call.shard));
-        let peers: BTreeSet<Peer> =
-            shards.chain(self.metadata_call.as_ref().map(|_| Peer::Controller)).collect();
+        let mut peers: BTreeSet<Peer> = shards.collect();
+        if self.metadata_call.is_some() {
+            peers.insert(Peer::Controller);
+        }
         peers.into_iter().collect()
     }
 

@@ -112,9 +112,8 @@ impl Task {
 
     /// Traces that a scripted statement waits, unless it has already said so for the same clients.
     fn report_blocked(&mut self, blockers: Rc<[Rc<str>]>, ctx: &mut ProcessContext<'_>) {
-        if let Some(request) =
-            self.origin.scripted().filter(|_| self.blockers.as_ref() != Some(&blockers))
-        {
+        let is_reported = self.blockers.as_ref() == Some(&blockers);
+        if !is_reported && let Some(request) = self.origin.scripted() {
             self.blockers = Some(Rc::clone(&blockers));
             ctx.trace(SqlEvent::Blocked {
                 client: request.client.clone(),
@@ -164,7 +163,9 @@ impl Gateway {
         let step = task.job.step(&mut self.engine, responses);
 
         // Resharding takes many rounds, so each of its steps extends the deadline.
-        if let Some((progress, request)) = task.job.progress().zip(task.origin.statement()) {
+        if let Some(progress) = task.job.progress()
+            && let Some(request) = task.origin.statement()
+        {
             let mut timeout = self.config.statement_timeout();
             let holds_back_others = progress.phase == ReshardPhase::CutOver;
             if !holds_back_others {

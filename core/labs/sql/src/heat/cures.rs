@@ -1,5 +1,9 @@
 //! Chooses the cures that suit a hot key's mix of reads and writes.
 //!
+//! A key that gets a large share of the statements overloads its shard, and further shards do not
+//! help. A *cure* is a change to the scenario that relieves such a key. The page offers cures for
+//! the selected *cell* of the heat map, which is one row of shards during one period of time.
+//!
 //! Each cure helps one kind of statement, and is offered if that kind makes up enough of the key's
 //! sample. For example, a post that gets 99 reads for each like can be cached or copied to every
 //! shard, whereas one that gets mostly likes needs a write buffer or a salted counter. Moving the

@@ -1,6 +1,10 @@
-//! Groups a cell's statements by the shard key that they name.
+//! Groups the statements in a cell of the heat map by the shard key that they name.
 //!
-//! For each key, it also counts the kinds of statements from which `cures` decides what would help.
+//! A busy shard may have one hot key or many ordinary ones, and the remedies differ. This module
+//! therefore parses the cell's sampled statements. For example, if `posts` is sharded by `id`, both
+//! `select * from posts where id = 7` and `update posts set likes = likes + 1 where id = 7` count
+//! for `posts.id = 7`, as a point read and an increment. From these kinds of statements, `cures`
+//! decides what would help.
 
 use super::series::Sample;
 use crate::parts::hot::shard_key;

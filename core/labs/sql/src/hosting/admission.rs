@@ -1,4 +1,12 @@
 //! Turns the scenario's commands into requests, or into refusals where a part objects to them.
+//!
+//! A part, such as a cache, may conflict with one that is already deployed, or depend on its tables
+//! staying where they are. A command that would break it becomes a `Request::Refuse`, whose
+//! recipient traces an alert.
+//!
+//! The node `clients` deploys the parts, and forgets them if it crashes. The list of accepted parts
+//! is therefore kept in the runtime's `ClusterConfig`, and is sent along with the next deployment
+//! or workload after such a crash.
 
 use crate::config::ClusterConfig;
 use crate::event::Alert;

@@ -21,7 +21,7 @@ const MAX_SCANNED_EVENTS: u32 = 20_000;
 /// The shard requests of the last second.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct ActivityView {
-    /// By shard ID; idle shards are absent.
+    /// By shard ID; shards that were sent nothing are absent.
     pub requests_per_second: BTreeMap<usize, u64>,
     pub row_copies: Vec<RowCopyView>,
 }
@@ -52,18 +52,24 @@ pub fn activity_view(session: &Session, cluster: usize) -> ActivityView {
     let window_start = session.seq_after(Time(now.0.saturating_sub(WINDOW_MICROS)));
     let start = window_start.max(end.saturating_sub(MAX_SCANNED_EVENTS));
     let is_shortened = start > window_start;
-    let oldest = trace.get(start).filter(|_| is_shortened);
-    let covered_micros = oldest.map_or(WINDOW_MICROS, |event| now.since(event.at).0.max(1));
+    let covered_micros = match trace.get(start) {
+        Some(oldest) if is_shortened => now.since(oldest.at).0.max(1),
+        _ => WINDOW_MICROS,
+    };
 
     let nodes = session.cluster_nodes::<Process>(cluster);
-    let (mut counts, mut copies) = (BTreeMap::<usize, u64>::new(), BTreeSet::new());
-    let mut seen = BTreeSet::new();
+    let mut counts = BTreeMap::<usize, u64>::new();
+    let mut copies = BTreeSet::new();
+    let mut seen_calls = BTreeSet::new();
     for event in trace.since(start).take((end - start) as usize) {
         let SimEventKind::Sent { to, message, .. } = &event.kind else { continue };
-        let message = message.get::<Process>().filter(|_| nodes.contains(event.node));
-        let Some(Message::Shard(group, call)) = message else { continue };
+        if !nodes.contains(event.node) {
+            continue;
+        }
+        let Some(Message::Shard(group, call)) = message.get::<Process>() else { continue };
         // Retransmissions and lock waits are not further load.
-        let is_new = !matches!(call.request, ShardRequest::AwaitLock(_)) && seen.insert(call.id);
+        let is_lock_wait = matches!(call.request, ShardRequest::AwaitLock(_));
+        let is_new = !is_lock_wait && seen_calls.insert(call.id);
         *counts.entry(call.shard.index()).or_default() += u64::from(is_new);
         copies.extend(match call.request {
             // Exported rows flow against the direction of the request.

@@ -72,7 +72,8 @@ fn table_view(table: &Table, shards: &[Option<&ShardStore>]) -> TableView {
     let partitions: Vec<_> = shards.iter().map(|shard| shard.map(size)).collect();
     let rows = partitions.iter().flatten().map(|size| size.rows);
     let columns: Vec<String> = table.columns.iter().map(|column| column.name.clone()).collect();
-    let tenant_column = table.sharding.columns.first().filter(|_| table.sharding.rule.has_key());
+    let tenant_column =
+        if table.sharding.rule.has_key() { table.sharding.columns.first() } else { None };
     TableView {
         name: table.name.clone(),
         columns: column_views(table),

@@ -83,7 +83,9 @@ pub(super) fn run(
     violations.record(disk_fault_seq, check_catalog(history, metadata));
     for (name, versions) in &history.current.tables {
         let stored = check_survival(versions, copies).and_then(|()| check_table(versions, copies));
-        audit.damaged_tables.extend(stored.is_err().then(|| name.clone()));
+        if stored.is_err() {
+            audit.damaged_tables.insert(name.clone());
+        }
         violations.record(disk_fault_seq, stored);
         violations.record(None, versions.check_unique(Timestamp::MAX));
         violations.record(None, history.check_foreign_keys(versions));

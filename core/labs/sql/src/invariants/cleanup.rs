@@ -134,13 +134,13 @@ impl CleanupChecker {
             SqlEvent::Completed(outcome) => {
                 let script = self.scripts.entry(Rc::clone(&outcome.client)).or_default();
                 let txn = outcome.trace.txn.or(script.open_txn).or(script.failed_txn);
-                let block = txn.filter(|_| outcome.in_block);
                 let has_failed = !matches!(outcome.result, StatementResult::Done(_));
-                *script = Script {
-                    is_running: false,
-                    open_txn: block.filter(|_| !has_failed),
-                    failed_txn: block.filter(|_| has_failed),
-                };
+                *script = Script::default();
+                if outcome.in_block && has_failed {
+                    script.failed_txn = txn;
+                } else if outcome.in_block {
+                    script.open_txn = txn;
+                }
                 self.touch(txn, now);
             }
             SqlEvent::CommandReceived { id, command } => {
@@ -269,7 +269,8 @@ impl CleanupChecker {
         let Some(config) = cluster.nodes().find_map(|node| cluster.config(node)) else {
             return cleanup;
         };
-        let (now, active_time) = (cluster.now(), config.ticks(ACTIVE_TICKS));
+        let now = cluster.now();
+        let active_time = config.ticks(ACTIVE_TICKS);
         let is_recent = |at: Time| now.since(at) <= active_time;
         let mut overdue = BTreeMap::new();
         for Unfinished { work, owner, description } in unfinished_work(state) {

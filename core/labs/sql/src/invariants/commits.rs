@@ -243,7 +243,9 @@ impl CommitChecker {
             }
         }
         let check = self.history.apply(shard, change);
-        self.damaged_tables.extend(check.is_err().then(|| String::from(&*change.table)));
+        if check.is_err() {
+            self.damaged_tables.insert(String::from(&*change.table));
+        }
         check
     }
 
@@ -373,6 +375,7 @@ impl CommitChecker {
         };
         let refreshes = self.changes_to(index, snapshot).map(|committed| committed.txn);
         let complete_until = refreshes.fold(feed.created_at, Timestamp::max);
+        // A row from before a schema change has other columns, so its key is unknown.
         let may_have_entry = |row: &Row| {
             let has_other_columns = row.len() != table.columns.len() + 1;
             has_other_columns || definition.global_entry(table, row).is_some()

@@ -55,11 +55,14 @@ impl FinalState {
         cluster: &ClusterView<'_, Process>,
         applied: &BTreeMap<GroupId, Index>,
     ) -> Self {
-        let (mut replicas, mut missing) = (Vec::new(), applied.clone());
+        let mut replicas = Vec::new();
+        let mut missing = applied.clone();
         for node in cluster.nodes() {
             let Some(Process::Server(server)) = cluster.machine(node) else { continue };
             for (group, replica) in server.replicas() {
-                if Some(&replica.node().applied_index()) >= applied.get(&group) {
+                let index = replica.node().applied_index();
+                let is_up_to_date = applied.get(&group).is_none_or(|committed| index >= *committed);
+                if is_up_to_date {
                     let state = Rc::clone(replica.state());
                     replicas.push(Replica { source: Source::Memory, state });
                     missing.remove(&group);

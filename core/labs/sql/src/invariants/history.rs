@@ -148,7 +148,8 @@ impl History {
             Epoch { catalog: Rc::clone(catalog), author, began_at: now, ..Epoch::default() };
         let before = Rc::new(core::mem::replace(&mut self.current, epoch));
         self.past.push(Rc::clone(&before));
-        let (mut check, previous) = (Ok(()), before.catalog.version);
+        let previous = before.catalog.version;
+        let mut check = Ok(());
         // A gateway that has cached the lost catalog restores it with its next schema change.
         if core::mem::take(&mut self.is_catalog_lost) && change.base_version < previous {
             check =
@@ -198,8 +199,10 @@ impl History {
 
     /// Adds `table` to the current epoch, with the rows that it has after the schema change.
     fn carry_over(&mut self, before: &Epoch, table: &Rc<Table>, change: &SchemaChange) -> Check {
-        let (name, catalog) = (&table.name, Rc::clone(&self.current.catalog));
-        let (old, shard_count) = (before.tables.get(name), catalog.layout.shard_count());
+        let name = &table.name;
+        let catalog = Rc::clone(&self.current.catalog);
+        let shard_count = catalog.layout.shard_count();
+        let old = before.tables.get(name);
         // An unaffected table keeps its versions.
         if let Some(old) = old.filter(|old| old.table == *table && old.shard_count == shard_count)
             && !change.may_rewrite(before, table)
@@ -234,8 +237,7 @@ impl History {
     /// Checks that no asynchronous unique index has admitted a duplicate in any epoch. A later
     /// schema change may have dropped the index, or discarded the old versions of the rows.
     pub(super) fn check_async_unique(&self) -> Check {
-        let epochs = self.past.iter_from(0).map(|epoch| &**epoch).chain([&self.current]);
-        epochs
+        self.epochs()
             .flat_map(|epoch| epoch.tables.values())
             .try_for_each(TableVersions::check_async_unique)
     }
@@ -277,7 +279,7 @@ impl History {
         let epoch = epochs.next()?;
         let is_concurrent =
             earliest <= epoch.began_at && epoch.first_commit.is_none_or(|first| first > snapshot);
-        epochs.next().filter(|_| is_concurrent)
+        if is_concurrent { epochs.next() } else { None }
     }
 }
 

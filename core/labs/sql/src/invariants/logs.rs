@@ -76,6 +76,15 @@ struct Write {
     is_lost: bool,
 }
 
+/// Whether an entry that a replica has applied is news to the checkers.
+pub(super) enum AppliedEntry {
+    AlreadySeen,
+    New {
+        /// The commits that have vanished from the log since the previous entry.
+        lost_commits: Vec<ShardCommit>,
+    },
+}
+
 /// The entries that the checkers have seen, by group.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Logs {
@@ -88,15 +97,14 @@ pub(super) struct Logs {
 }
 
 impl Logs {
-    /// Notes that `node` has applied an entry. Returns `None` if the entry was seen before, and
-    /// otherwise the commits that have vanished from the log since the previous one.
+    /// Notes that `node` has applied an entry.
     pub(super) fn on_applied(
         &mut self,
         node: NodeId,
         group: GroupId,
         index: Index,
         cluster: &ClusterView<'_, Process>,
-    ) -> Option<Vec<ShardCommit>> {
+    ) -> AppliedEntry {
         let replica = match cluster.machine(node) {
             Some(Process::Server(server)) => server.replica(group),
             _ => None,
@@ -105,12 +113,14 @@ impl Logs {
         let position = Position { index, term: term_at(index) };
         let Some(log) = self.groups.get_mut(&group) else {
             self.groups.insert(group, GroupLog { last: position, commits: CowLog::default() });
-            return Some(Vec::new());
+            return AppliedEntry::New { lost_commits: Vec::new() };
         };
         // An index that was seen before is new only if a later leader has written it again.
         let is_newer = |term: Option<Term>, seen: Position| {
             term.zip(seen.term).is_some_and(|(new, old)| new > old)
         };
+        // A leader never truncates its own log, so a shorter one means that it has lost its disk's
+        // latest writes and then won the same term again.
         let has_reused_term = replica.is_some_and(|replica| {
             let raft = replica.node();
             raft.leader() == Some(node)
@@ -119,7 +129,7 @@ impl Logs {
         });
         let has_new_term = has_reused_term || is_newer(position.term, log.last);
         if index <= log.last.index && !has_new_term {
-            return None;
+            return AppliedEntry::AlreadySeen;
         }
         log.last = position;
         // An earlier entry is lost if the new one is not after it, or if it has been overwritten.
@@ -132,7 +142,7 @@ impl Logs {
             }
         }
         let lost = log.commits.iter_from(0).rev().take_while(|entry| is_lost(entry.position));
-        Some(lost.map(|entry| entry.commit).collect())
+        AppliedEntry::New { lost_commits: lost.map(|entry| entry.commit).collect() }
     }
 
     /// Notes the commit or the write in the latest entry of `group`.

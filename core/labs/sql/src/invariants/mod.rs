@@ -80,7 +80,7 @@ use cleanup::{Cleanup, CleanupChecker};
 use commits::CommitChecker;
 use early_acks::EarlyAcks;
 use final_state::FinalState;
-use logs::Logs;
+use logs::{AppliedEntry, Logs};
 use prepared::PreparedChecker;
 use refused_writes::RefusedWrites;
 use results::ResultChecker;
@@ -142,6 +142,14 @@ impl Violations {
     }
 }
 
+/// Whether each invariant that is checked during the run has been violated so far.
+#[derive(PartialEq, Eq)]
+struct ViolationFlags {
+    atomic_commits: bool,
+    correct_results: bool,
+    consistent_tables: bool,
+}
+
 /// The state of all checkers of one cluster, other than the parts' observers.
 #[derive(Clone, Debug, Default)]
 pub struct Checkers {
@@ -195,8 +203,8 @@ fn latest_request<'c>(
     })
 }
 
-/// The time that `now()` would return in a statement. Gateways supply it from their own clocks, which
-/// may be skewed, and they have stamped the rows by those clocks too.
+/// The time that `now()` would return in a statement. Gateways supply it from their own clocks,
+/// which may be skewed, and they have stamped the rows by those clocks too.
 fn gateway_wall_clock(cluster: &ClusterView<'_, Process>) -> Time {
     let config = cluster.nodes().find_map(|node| cluster.config(node));
     let gateways = config.map_or(&[][..], |config| &config.gateways);
@@ -221,13 +229,12 @@ impl Checkers {
         parts.has_backlog(&self.tables(now), |part| inputs.may_be_changed_by(part))
     }
 
-    /// Whether each invariant that is checked during the run has been violated so far.
-    fn violation_flags(&self) -> [bool; 3] {
-        [
-            self.commits.violations.count > 0,
-            self.results.violations.count > 0,
-            !self.workload.holds(TrafficInvariant::ConsistentTables),
-        ]
+    fn violation_flags(&self) -> ViolationFlags {
+        ViolationFlags {
+            atomic_commits: self.commits.violations.count > 0,
+            correct_results: self.results.violations.count > 0,
+            consistent_tables: !self.workload.holds(TrafficInvariant::ConsistentTables),
+        }
     }
 
     /// Passes an event to the checkers. The result is that for `atomic-commits`, since the other
@@ -239,10 +246,10 @@ impl Checkers {
         cluster: &ClusterView<'_, Process>,
     ) -> Check {
         if let SqlEvent::Sharding(ShardingEvent::Applied { group, index, .. }) = event {
-            let Some(lost) = self.logs.on_applied(meta.node, *group, *index, cluster) else {
-                return Ok(());
-            };
-            self.commits.lost.extend(lost);
+            match self.logs.on_applied(meta.node, *group, *index, cluster) {
+                AppliedEntry::AlreadySeen => return Ok(()),
+                AppliedEntry::New { lost_commits } => self.commits.lost.extend(lost_commits),
+            }
         }
         self.progress.observe(event, meta.at);
         match event {
@@ -296,7 +303,9 @@ impl Checkers {
         outcome: &Rc<StatementOutcome>,
         cluster: &ClusterView<'_, Process>,
     ) -> Check {
-        if let Some(txn) = outcome.trace.txn.filter(|_| outcome.result.reply().is_some()) {
+        if outcome.result.reply().is_some()
+            && let Some(txn) = outcome.trace.txn
+        {
             self.logs.on_acknowledged(txn, cluster);
         }
         self.results.on_completed(meta.seq, outcome, &self.commits);
@@ -498,7 +507,8 @@ impl Monitor<Process> for Checkers {
 
         // Complete the commits in flight, on copies of the shards and of the commit checker. The
         // parts' observers never see these commits, so they keep the original.
-        let (mut copies, mut settled) = (state.shard_copies(), self.commits.clone());
+        let mut copies = state.shard_copies();
+        let mut settled = self.commits.clone();
         let catalog_version = self.commits.history.current.catalog.version;
         let early_acks = EarlyAcks::predict(&self.logs, &self.commits, catalog_version, cluster);
         copies.extend(early_acks.shards.into_iter().map(|(shard, store)| (shard, vec![store])));

@@ -109,7 +109,8 @@ fn check_page(
     for peers in sorted.chunk_by(|left, right| is_tie(left, right, keys)) {
         let skipped = offset.min(peers.len());
         let (chosen, rest) = actual.split_at(actual.len().min(peers.len() - skipped));
-        (actual, offset) = (rest, offset - skipped);
+        actual = rest;
+        offset -= skipped;
         if !chosen.is_empty() {
             check_subset(
                 chosen.iter().map(|row| &row[..]).collect(),

@@ -191,7 +191,8 @@ impl PreparedChecker {
         let Some(request) = self.running.remove(client) else { return Ok(()) };
         let check = match &outcome.result {
             StatementResult::Done(_) => {
-                let committed = outcome.trace.txn.filter(|_| outcome.trace.commit.is_some());
+                let committed =
+                    if outcome.trace.commit.is_some() { outcome.trace.txn } else { None };
                 self.on_decided(seq, &request, committed, commits)
             }
             StatementResult::Error(error) if error.state == SqlState::UndefinedObject => {
@@ -281,9 +282,9 @@ impl PreparedChecker {
             }
         }
         // The shards roll back in the background, and none of them may commit instead.
-        match candidates[0].block.txn.filter(|_| is_certain && *decision == Decision::Rollback) {
-            Some(id) => commits.on_rolled_back(id),
-            None => Ok(()),
+        match candidates[0].block.txn {
+            Some(id) if is_certain && *decision == Decision::Rollback => commits.on_rolled_back(id),
+            _ => Ok(()),
         }
     }
 

@@ -79,8 +79,12 @@ pub(super) fn table_fill(step: &Step, commits: &CommitChecker) -> Option<Replay>
     let Statement::CreateTable(create) = &*step.statement else { return None };
     // Declared columns would convert the values.
     let is_plain = create.columns.is_empty() && !create.with_no_data;
-    let query = create.query.as_deref().filter(|query| is_plain && query.is_read_only())?;
-    let (reply, trace) = (step.outcome.result.reply()?, &step.outcome.trace);
+    let query = create.query.as_deref()?;
+    if !is_plain || !query.is_read_only() {
+        return None;
+    }
+    let reply = step.outcome.result.reply()?;
+    let trace = &step.outcome.trace;
     let snapshot = trace.snapshot?;
     let table = commits.history.epoch_at(snapshot).table_created_at(trace.txn?)?;
     let rows = table.rows_at(snapshot).into_iter().map(|row| row[..row.len() - 1].into()).collect();

@@ -105,7 +105,8 @@ impl ResultChecker {
         now: Time,
     ) {
         let session = self.sessions.entry(Rc::clone(client)).or_default();
-        (session.running, session.started_at) = (statement, Some(now));
+        session.running = statement;
+        session.started_at = Some(now);
     }
 
     /// Ends all sessions. A transaction whose COMMIT was running may still commit.
@@ -246,7 +247,8 @@ impl ResultChecker {
 
     /// Adds a query or write to a replay of its own or to that of its transaction, if possible.
     fn add_data_step(&mut self, session: &mut Session, step: Step, commits: &CommitChecker) {
-        let (txn, Some(snapshot)) = (step.outcome.trace.txn, step.outcome.trace.snapshot) else {
+        let txn = step.outcome.trace.txn;
+        let Some(snapshot) = step.outcome.trace.snapshot else {
             self.unchecked += 1;
             return;
         };

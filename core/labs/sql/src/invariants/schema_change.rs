@@ -96,7 +96,10 @@ impl SchemaChange {
         };
         let target = before.catalog.table(&alter.name.text);
         let is_target = target.is_some_and(|target| target.created_at == table.created_at);
-        let mut actions: Vec<_> = alter.actions.iter().filter(|_| is_target).collect();
+        if !is_target {
+            return Vec::new();
+        }
+        let mut actions: Vec<_> = alter.actions.iter().collect();
         // As in PostgreSQL, columns are dropped before the other actions run.
         actions.sort_by_key(|action| !matches!(action, Action::DropColumn(..)));
         actions
@@ -133,7 +136,7 @@ impl SchemaChange {
         // The rows of CREATE TABLE AS are a query's result, which is for `correct-results` to
         // check.
         let is_opaque = matches!(self.statement.as_deref(), None | Some(Statement::CreateTable(_)));
-        if let Some(rows) = staged.filter(|_| is_opaque) {
+        if is_opaque && let Some(rows) = staged {
             let unchecked_values = rows.len() * table.columns.len();
             return Derived { rows: rows.clone(), unchecked_values, check: Ok(()) };
         }
@@ -148,7 +151,9 @@ impl SchemaChange {
                 .filter(|stored| root.table.is_in_partition(stored.row, &table.name));
             derived.rows.extend(rows.map(|stored| (stored.row_id, Rc::clone(stored.row))));
         }
-        if let Some(staged) = staged.filter(|_| derived.check.is_ok()) {
+        if derived.check.is_ok()
+            && let Some(staged) = staged
+        {
             derived.check = check_staged(&table.name, staged, &derived.rows);
         }
         derived

@@ -79,10 +79,11 @@ fn unfinished_migrations(state: &FinalState) -> BTreeMap<ShardId, String> {
         // A group takes part if it awaits the shard, is copying it, or keeps a copy to hand over.
         let served: BTreeSet<ShardId> = group.served().collect();
         let unserved = group.shards.keys().copied().filter(|shard| !served.contains(shard));
-        let awaited = unserved.filter(|_| !group.is_settled());
+        let awaited: Vec<ShardId> =
+            if group.is_settled() { Vec::new() } else { unserved.collect() };
         let incoming = group.incoming.keys().map(|migration| migration.shard);
         let outgoing = group.outgoing_shards().map(|outgoing| outgoing.shard);
-        for shard in awaited.chain(incoming).chain(outgoing) {
+        for shard in awaited.into_iter().chain(incoming).chain(outgoing) {
             let name = group_name(group.id());
             let description = format!("{name} has an unfinished migration of s{}", shard.0);
             migrations.entry(shard).or_insert(description);

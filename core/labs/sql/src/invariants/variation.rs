@@ -219,8 +219,9 @@ impl<'c> Analysis<'c> {
         use Aggregate::{Max, Min, Mode, Percentile};
         let chooses =
             fold.distinct || matches!(fold.function, Min | Max | Mode | Percentile { .. });
-        let arguments = fold.arguments.iter().filter(|_| chooses);
+        let arguments = if chooses { &fold.arguments[..] } else { &[] };
         let sources: Vec<_> = arguments
+            .iter()
             .map(|argument| Candidates { input: fold.input, expr: argument.clone() })
             .collect();
         let spelling = self.spelling_variation(fold.column, &sources);

@@ -19,7 +19,11 @@ pub(super) struct HedgeCounts {
 impl HedgeCounts {
     pub(super) fn on_result(&mut self, connection: u32, seq: u64, outcome: &StatementOutcome) {
         let hedges = &outcome.hedge_stats.hedges;
-        if !hedges.is_empty() && self.last_seq.insert(connection, seq) != Some(seq) {
+        if hedges.is_empty() {
+            return;
+        }
+        let is_retransmission = self.last_seq.insert(connection, seq) == Some(seq);
+        if !is_retransmission {
             self.hedges += hedges.len() as u64;
             self.won += hedges.iter().filter(|hedge| hedge.won).count() as u64;
         }

@@ -59,7 +59,9 @@ impl<K: Ord> Pauses<K> {
     }
 
     fn end(&mut self, key: &K, at: Time) {
-        self.longest = self.longest.max(self.started.remove(key).map(|start| at.since(start)));
+        if let Some(start) = self.started.remove(key) {
+            self.longest = self.longest.max(Some(at.since(start)));
+        }
     }
 
     fn longest(&self, now: Time) -> Option<Number> {
@@ -104,7 +106,10 @@ impl MigrationMetrics {
 
     /// Updates a shard's row counts from the receipt of a transaction that has ended.
     pub(super) fn on_call(&mut self, AppliedCall { call, response, effects, .. }: &AppliedCall) {
-        let (ShardResponse::Receipt(receipt), Some(_)) = (response, effects.ended) else { return };
+        let ShardResponse::Receipt(receipt) = response else { return };
+        if effects.ended.is_none() {
+            return;
+        }
         for (table, count) in &receipt.row_counts.tables {
             self.row_counts.entry(Rc::clone(table)).or_default().insert(call.shard, *count);
         }

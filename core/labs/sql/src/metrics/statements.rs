@@ -207,7 +207,10 @@ impl Stats {
         self.hedges += hedge_stats.hedges.len() as u64;
         self.hedges_won += hedge_stats.hedges.iter().filter(|hedge| hedge.won).count() as u64;
         self.last = Some(Rc::clone(outcome));
-        self.running.take_if(|running| running.client == client);
+        // In the total, another client may have started a statement since.
+        if self.running.as_ref().is_some_and(|running| running.client == client) {
+            self.running = None;
+        }
     }
 
     /// Whether `last` is out of date. A statement that repeats may be in flight at any time, so its

@@ -30,7 +30,10 @@ impl TransactionMetrics {
 
     pub(super) fn on_call(&mut self, AppliedCall { call, effects, .. }: &AppliedCall) {
         let Some(outcome) = effects.ended else { return };
-        self.resolved.extend(self.abandoned.take(&call.context.txn.id));
+        let txn = call.context.txn.id;
+        if self.abandoned.remove(&txn) {
+            self.resolved.insert(txn);
+        }
         if let Outcome::Committed(_) = outcome {
             self.one_phase_commits += u64::from(call.request.commits_in_one_phase());
             self.two_phase_commits +=

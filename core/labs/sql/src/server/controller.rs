@@ -91,7 +91,9 @@ pub(super) fn on_calls(
 /// Drops the service and its held replies unless this node still leads in the same term.
 pub(super) fn resign_if_deposed(server: &mut SqlServer) {
     let term = server.leader_term(CONTROLLER);
-    server.handler.metadata.take_if(|leader| Some(leader.term) != term);
+    if server.handler.metadata.as_ref().is_some_and(|leader| Some(leader.term) != term) {
+        server.handler.metadata = None;
+    }
 }
 
 /// Handles calls once leadership in `term` is confirmed.

@@ -113,6 +113,8 @@ fn relocate(
                 server.submit(configuration.epoch, &Rc::new(conditional), ctx);
             }
         }
+        // A leader transfer ignores single shards, and a move ignores the group's total. A shard
+        // that the shard map has given to another group is moving already.
         _ => {}
     }
 }
@@ -132,8 +134,10 @@ pub(super) fn admit(
     let (config, configuration) =
         (&server.handler.config, super::controller::configuration(server));
     let region = |group| region_of_group(&config.geography, configuration.group(group)?);
+    if config.has_bug(Bug::IgnorePins) {
+        return true;
+    }
     let reason = match (config.spec.placement, command) {
-        _ if config.has_bug(Bug::IgnorePins) => return true,
         (Placement::Pinned, ControllerCommand::Move(shard, to))
             if configuration.owner(*shard).and_then(region) != region(*to) =>
         {

@@ -170,7 +170,9 @@ impl Handler for SqlHandler {
             Some(Token::Shard(pending)) => Some(pending),
             _ => None,
         };
-        if let Some((memory, applied)) = server.handler.memory.as_mut().zip(applied) {
+        if let Some(memory) = &mut server.handler.memory
+            && let Some(applied) = applied
+        {
             memory.on_commit(&applied.effects.changes);
         }
         shard::on_applied(server, applied, pending, ctx);
@@ -183,7 +185,9 @@ impl Handler for SqlHandler {
         _: ProposalError,
         ctx: &mut ProcessContext<'_>,
     ) {
-        if let Some(leader) = server.handler.metadata.as_mut().filter(|_| group == CONTROLLER) {
+        if group == CONTROLLER
+            && let Some(leader) = &mut server.handler.metadata
+        {
             leader.forget_proposal();
         }
         // The caller gets the same answer as for a read: this node is not the leader.

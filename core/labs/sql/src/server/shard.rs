@@ -33,6 +33,7 @@ use shardlab_sql::txn::Timestamp;
 /// A parked request is dropped after this many ticks. Its gateway retransmits if it still waits.
 const MAX_PARKED_TICKS: u64 = 20;
 
+/// The number of query results that are kept to answer retransmissions.
 const MAX_RECENT_READS: usize = 256;
 
 /// Identifies a call and its retransmissions.
@@ -90,7 +91,7 @@ pub(super) struct Requests {
     pub(super) floor: Timestamp,
     /// The calls that are being handled, whose retransmissions are ignored.
     unanswered: BTreeSet<CallKey>,
-    /// The calls that wait for another log entry or for a fresh timestamp, in arrival order.
+    /// The calls that wait for another log entry, a fresh timestamp or the cold tier.
     parked: Vec<PendingCall>,
     /// The latest query results. An overloaded node has retransmissions in its queue, and would
     /// collapse if it executed them again.
@@ -374,6 +375,7 @@ pub(super) fn on_applied(
             applied.effects.rows_processed,
             ctx,
         ),
+        // Another node proposed the entry, so there is CPU time to charge but no reply to send.
         (Some(applied), None) => {
             drop(requests.work.charge(applied.effects.rows_processed, None, ctx));
         }
@@ -391,8 +393,8 @@ pub(super) fn retry_parked(server: &mut SqlServer, ctx: &mut ProcessContext<'_>)
 
 /// Drops the calls that have been parked for too long, and retries the others.
 pub(super) fn expire_parked(server: &mut SqlServer, ctx: &mut ProcessContext<'_>) {
-    let (limit, requests) =
-        (server.handler.config.ticks(MAX_PARKED_TICKS), &mut server.handler.requests);
+    let limit = server.handler.config.ticks(MAX_PARKED_TICKS);
+    let requests = &mut server.handler.requests;
     for expired in
         requests.parked.extract_if(.., |parked| ctx.now.since(parked.received_at) > limit)
     {
