@@ -18,8 +18,7 @@
 use crate::event::StatementOutcome;
 use crate::parts::ClientId;
 use alloc::collections::BTreeMap;
-use shardlab_base::hash::Unhashed;
-use shardlab_workload::{ADMIN_CLIENT, TrafficEvent};
+use shardlab_workload::{ADMIN_CLIENT, TrafficEvent, Unhashed};
 
 /// The reason why an audit may not have seen all the effects of the workload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
