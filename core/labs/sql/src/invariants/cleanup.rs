@@ -14,15 +14,16 @@
 //!
 //! Slow work can stand still for just as long, for instance behind a disk that takes seconds to
 //! sync. Before it reports such work, the checker therefore lets a copy of the cluster run on for
-//! up to a minute. Whatever ends in the copy belongs to the third class. So does work that is
-//! visibly waiting for something that ends by itself, such as a throttle or a backup, because that
-//! can take longer.
+//! up to a minute (`lookahead`). Whatever ends in the copy belongs to the third class. So does work
+//! that is visibly waiting for something that ends by itself, such as a throttle or a backup,
+//! because that can take longer.
 //!
 //! A migration that never began leaves nothing behind either, so the invariant is also untested if
 //! the controllers did not execute an operator's command. The same goes for a replica that has not
 //! moved yet, because the logs do not show how its copy advances.
 
 use super::final_state::FinalState;
+use super::lookahead::stuck_work;
 use super::prepared::PreparedChecker;
 use super::unfinished::{
     Unfinished, Work, metadata_work, unfinished_replica_moves, unfinished_work,
@@ -50,10 +51,7 @@ use shardlab_sql::shard::ShardRequest;
 use shardlab_sql::txn::{TxnId, TxnRef};
 
 /// Work counts as advancing for this many ticks after its latest progress.
-const ACTIVE_TICKS: u64 = 3;
-
-/// The times after the end of the run at which a copy of the cluster is searched for overdue work.
-const LOOKAHEAD_SECONDS: [u64; 5] = [1, 3, 10, 30, 60];
+pub(super) const ACTIVE_TICKS: u64 = 3;
 
 /// What the final state shows about `cleaned-up`.
 #[derive(Clone, Debug, Default)]
@@ -379,41 +377,6 @@ impl CleanupChecker {
         let undelivered = is_any_undelivered.then(|| String::from("a command"));
         names.chain(undelivered).map(|name| format!("{name} was never executed")).collect()
     }
-}
-
-/// The `suspects` that would not end even if the run went on.
-///
-/// A busy cluster exhausts the lookahead within seconds. That is long enough for a recovery, but a
-/// slow disk may not have finished its write by then, so no work is known to be stuck in that case.
-fn stuck_work(
-    mut suspects: BTreeSet<Work>,
-    state: &FinalState,
-    config: &ClusterConfig,
-    cluster: &ClusterView<'_, Process>,
-) -> BTreeSet<Work> {
-    if suspects.is_empty() {
-        return suspects;
-    }
-    let mut lookahead = cluster.look_ahead();
-    for seconds in LOOKAHEAD_SECONDS {
-        lookahead.run_until(cluster.now() + Duration::seconds(seconds));
-        let later = state.collect_later(&lookahead.cluster());
-        let remaining = unfinished_work(&later).into_iter().map(|unfinished| unfinished.work);
-        suspects = remaining.filter(|work| suspects.contains(work)).collect();
-        if suspects.is_empty() {
-            break;
-        }
-    }
-    if lookahead.is_exhausted() && has_slow_disk(config, &lookahead.cluster()) {
-        suspects.clear();
-    }
-    suspects
-}
-
-/// Whether some disk takes so long to write that the work behind it seems to stand still.
-fn has_slow_disk(config: &ClusterConfig, cluster: &ClusterView<'_, Process>) -> bool {
-    let active_time = config.ticks(ACTIVE_TICKS);
-    cluster.nodes().any(|node| cluster.disk_write_latency(node) > active_time)
 }
 
 /// The longest that a healthy cluster takes to notice and resolve abandoned work: the gateway's

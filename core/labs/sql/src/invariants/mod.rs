@@ -12,7 +12,7 @@
 //! - `refused_writes` finds commits that lack a write which a shard had refused.
 //! - `results` replays scripted statements on a `reference` database loaded from that copy.
 //! - `audit` compares the copy with the `final_state` of the shards at the end of the run.
-//! - `cleanup` decides whether the work that is `unfinished` in that state is stuck.
+//! - `cleanup` uses a `lookahead` to decide whether the `unfinished` work in that state is stuck.
 //! - `shardlab_workload` checks the workload's histories and audits as a black box, and
 //!   `workload_audit` gives it the final state. `audit_scope` decides whether its audits read any
 //!   row that matters, and `audit_inputs` finds the background work that concerns them.
@@ -45,6 +45,7 @@ mod early_acks;
 mod final_state;
 mod history;
 mod logs;
+mod lookahead;
 mod ordering;
 mod prepared;
 mod reference;
