@@ -47,8 +47,9 @@ impl CompletionStatus {
 /// Everything that the page shows about one statement, except for its rows.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct StatementView {
-    /// Sequence number and time of the completion event.
-    pub event: (u32, Time),
+    /// Sequence number of the completion event.
+    pub seq: u32,
+    pub completed_at: Time,
     pub client: String,
     pub text: String,
     pub status: CompletionStatus,
@@ -57,14 +58,31 @@ pub struct StatementView {
     /// Whether it is a read-only query that can be run again.
     pub is_rerunnable: bool,
     pub latency: Duration,
-    /// Column names, each with whether the column is numeric.
-    pub columns: Vec<(String, bool)>,
+    pub columns: Vec<ResultColumn>,
     /// The rows themselves are fetched with `CompletedStatement::cells`.
     pub row_count: usize,
     pub plan: Vec<PlanLine>,
     pub shards: Vec<ShardCostView>,
-    /// Rows and bytes sent over the network.
-    pub transferred: (u64, u64),
+    /// Rows sent between the gateway and the shards, in both directions.
+    pub transferred_rows: u64,
+    pub transferred_bytes: u64,
+}
+
+/// A column of a statement's result.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct ResultColumn {
+    pub name: String,
+    /// Whether the first rows have only numbers and NULLs in this column.
+    pub is_numeric: bool,
+}
+
+/// The costs by which the page compares two executions of a query.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub struct CostSummary {
+    pub shards_contacted: u64,
+    pub rows_scanned: u64,
+    pub transferred_bytes: u64,
+    pub latency: Duration,
 }
 
 /// One operator of a plan, with the planner's estimate and the measured cost of its stage.
@@ -145,7 +163,9 @@ impl StatementView {
                     reply.rows.iter().take(TYPE_SAMPLE_ROWS).filter_map(|row| row.get(index));
                 cells.all(Value::is_number_or_null)
             };
-            columns = reply.columns.iter().cloned().zip((0..).map(is_number)).collect();
+            for (index, name) in reply.columns.iter().enumerate() {
+                columns.push(ResultColumn { name: name.clone(), is_numeric: is_number(index) });
+            }
             row_count = reply.rows.len();
         }
         let cost = &outcome.cost;
@@ -163,7 +183,8 @@ impl StatementView {
             hedge_won: hedges.iter().rfind(|hedge| hedge.shard == index).map(|hedge| hedge.won),
         };
         Self {
-            event: (completed.seq, completed.at),
+            seq: completed.seq,
+            completed_at: completed.at,
             client: String::from(&*outcome.client),
             text: String::from(&*outcome.text),
             status: CompletionStatus::from_result(&outcome.result),
@@ -174,7 +195,8 @@ impl StatementView {
             row_count,
             plan,
             shards: (0..cost.shard_count).map(shard_view).collect(),
-            transferred: (cost.sum(|entry| entry.rows), cost.sum(|entry| entry.bytes)),
+            transferred_rows: cost.sum(|entry| entry.rows),
+            transferred_bytes: cost.sum(|entry| entry.bytes),
         }
     }
 }
@@ -206,22 +228,20 @@ impl CompletedStatement {
     /// Whether this is a successful read-only query, which is safe to run again.
     #[must_use]
     pub fn is_rerunnable(&self) -> bool {
-        let reply = self.outcome.result.reply();
-        reply.is_some_and(|reply| {
-            reply.command_tag.starts_with("SELECT") && !reply.columns.is_empty()
-        }) && self.outcome.plan.is_some()
+        let Some(reply) = self.outcome.result.reply() else { return false };
+        let is_query = reply.command_tag.starts_with("SELECT") && !reply.columns.is_empty();
+        is_query && self.outcome.plan.is_some()
     }
 
-    /// Shards contacted, rows scanned, bytes transferred and latency in microseconds.
     #[must_use]
-    pub fn cost_summary(&self) -> [u64; 4] {
+    pub fn cost_summary(&self) -> CostSummary {
         let cost = &self.outcome.cost;
-        [
-            cost.shards.len() as u64,
-            cost.sum(|entry| entry.rows_scanned),
-            cost.sum(|entry| entry.bytes),
-            self.outcome.latency.0,
-        ]
+        CostSummary {
+            shards_contacted: cost.shards.len() as u64,
+            rows_scanned: cost.sum(|entry| entry.rows_scanned),
+            transferred_bytes: cost.sum(|entry| entry.bytes),
+            latency: self.outcome.latency,
+        }
     }
 }
 
@@ -244,7 +264,13 @@ pub fn latest_queries(completed: &[CompletedStatement]) -> Vec<&CompletedStateme
 pub struct QueriesAroundDdl<'a> {
     pub ddl: &'a CompletedStatement,
     /// For each query that ran on both sides of `ddl`, its latest executions before and after.
-    pub executions: Vec<[&'a CompletedStatement; 2]>,
+    pub executions: Vec<ExecutionPair<'a>>,
+}
+
+/// Two executions whose costs are compared.
+pub struct ExecutionPair<'a> {
+    pub before: &'a CompletedStatement,
+    pub after: &'a CompletedStatement,
 }
 
 /// Finds the last ALTER or index statement. Returns `None` unless a query ran on both sides of it.
@@ -259,7 +285,7 @@ pub fn queries_around_ddl(completed: &[CompletedStatement]) -> Option<QueriesAro
     for after in latest_queries(&completed[index..]) {
         if let Some(before) = earlier.iter().find(|query| query.outcome.text == after.outcome.text)
         {
-            executions.push([*before, after]);
+            executions.push(ExecutionPair { before, after });
         }
     }
     (!executions.is_empty()).then(|| QueriesAroundDdl { ddl: &completed[index], executions })

@@ -11,7 +11,7 @@ use crate::dry_run::run_on_copy;
 use crate::event::{SqlEvent, StatementOutcome};
 use crate::inspect::{self, SqlClusterView, WorkloadView};
 use crate::metrics::CompletedStatement;
-use crate::statement_view::{self, CompletionStatus, StatementView};
+use crate::statement_view::{self, CompletionStatus, CostSummary, ExecutionPair, StatementView};
 use crate::waterfall::traced;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -54,20 +54,19 @@ pub struct Baseline {
     pub plan_changed: bool,
 }
 
-/// The costs of two executions, each as shards contacted, rows scanned, bytes transferred and
-/// latency in microseconds.
+/// The costs of two executions of a query.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct CostComparison {
     /// SQL text of the second execution.
     pub text: String,
     /// Costs of the first execution.
-    pub before: [u64; 4],
+    pub before: CostSummary,
     /// Costs of the second execution.
-    pub after: [u64; 4],
+    pub after: CostSummary,
 }
 
 impl CostComparison {
-    fn new([before, after]: [&CompletedStatement; 2]) -> Self {
+    fn new(ExecutionPair { before, after }: ExecutionPair<'_>) -> Self {
         Self {
             text: after.outcome.text.to_string(),
             before: before.cost_summary(),
@@ -182,7 +181,9 @@ pub fn baselines(session: &Session, seq: u32) -> Vec<Baseline> {
 /// Compares the costs of two statements.
 #[must_use]
 pub fn compare_costs(session: &Session, before_seq: u32, after_seq: u32) -> Option<CostComparison> {
-    Some(CostComparison::new([&find(session, before_seq)?, &find(session, after_seq)?]))
+    let before = &find(session, before_seq)?;
+    let after = &find(session, after_seq)?;
+    Some(CostComparison::new(ExecutionPair { before, after }))
 }
 
 /// The latest schema change, if some query ran both before and after it.

@@ -61,7 +61,7 @@ impl Selection {
     }
 
     pub(crate) fn seq(self) -> Option<u32> {
-        let (seq, _completed_at) = self.statement.read().as_ref()?.event;
+        let seq = self.statement.read().as_ref()?.seq;
         Some(seq)
     }
 

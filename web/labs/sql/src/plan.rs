@@ -17,8 +17,6 @@ use web_sys::{Element, HtmlElement, MouseEvent};
 use super::cluster::submit_sql;
 
 const MAX_INDENT_DEPTH: usize = 12;
-/// How to format each cost of a `CostComparison`: shards, rows read, bytes and microseconds.
-const COST_FORMATS: [fn(f64) -> String; 4] = [unit::count, unit::count, unit::bytes, unit::time];
 
 fn cells(texts: &[String]) -> impl IntoView + use<> {
     texts.iter().map(|text| view! { <td>{text.clone()}</td> }).collect_view()
@@ -39,7 +37,7 @@ struct BaselineChoice {
 pub(crate) fn Plans(player: Player, statement: Memo<Option<StatementView>>) -> impl IntoView {
     // An execution is identified by the sequence number of its completion event in the trace.
     let seq = Memo::new(move |_| {
-        let (seq, _completed_at) = statement.read().as_ref()?.event;
+        let seq = statement.read().as_ref()?.seq;
         Some(seq)
     });
     let baselines = player.watch(move |session| {
@@ -212,10 +210,9 @@ fn is_clearly_less(cost: u64, other: u64) -> bool {
 #[component]
 pub(crate) fn CostTable(title: Signal<String>, rows: Signal<Vec<CostComparison>>) -> impl IntoView {
     let row = |costs: &CostComparison| {
-        // `before` and `after` hold one cost per table column, in the order of the headers below.
-        let cell = |column: usize| {
-            let (old, new) = (costs.before[column], costs.after[column]);
-            let format_cost = |cost: u64| COST_FORMATS[column](cost as f64);
+        let CostComparison { before, after, .. } = costs;
+        let cell = |old: u64, new: u64, format: fn(f64) -> String| {
+            let format_cost = |cost: u64| format(cost as f64);
             let class = if is_clearly_less(new, old) {
                 "good"
             } else if is_clearly_less(old, new) {
@@ -225,7 +222,13 @@ pub(crate) fn CostTable(title: Signal<String>, rows: Signal<Vec<CostComparison>>
             };
             view! { <td>{format_cost(old)}" → "<b class=class>{format_cost(new)}</b></td> }
         };
-        view! { <tr><th scope="row"><code>{costs.text.clone()}</code></th>{(0..COST_FORMATS.len()).map(cell).collect_view()}</tr> }
+        let cost_cells = vec![
+            cell(before.shards_contacted, after.shards_contacted, unit::count),
+            cell(before.rows_scanned, after.rows_scanned, unit::count),
+            cell(before.transferred_bytes, after.transferred_bytes, unit::bytes),
+            cell(before.latency.0, after.latency.0, unit::time),
+        ];
+        view! { <tr><th scope="row"><code>{costs.text.clone()}</code></th>{cost_cells}</tr> }
     };
     view! {
         <Table role="sql-compared" title columns=["Shards", "Rows read", "Transferred", "Time"]>

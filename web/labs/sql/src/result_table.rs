@@ -4,6 +4,7 @@
 //! result costs no more to show than a small one.
 
 use leptos::prelude::*;
+use shardlab_lab_sql::statement_view::ResultColumn;
 use shardlab_lab_sql::view_model;
 use shardlab_layout::unit;
 
@@ -42,9 +43,9 @@ pub(crate) fn result_table(selection: Selection) -> impl IntoView {
             .map(|seq| view_model::result_rows(session, seq, visible_range()))
             .unwrap_or_default()
     });
-    let header = |(name, is_number): (String, bool)| view! { <th scope="col" class:number=is_number>{name}</th> };
+    let header = |ResultColumn { name, is_numeric }| view! { <th scope="col" class:number=is_numeric>{name}</th> };
     let rows = move || {
-        let is_numeric: Vec<bool> = columns().into_iter().map(|(_, is_number)| is_number).collect();
+        let is_numeric: Vec<bool> = columns().into_iter().map(|column| column.is_numeric).collect();
         visible_rows.get().into_iter().map(|cells| row(cells, &is_numeric)).collect_view()
     };
     let range_label = move || {

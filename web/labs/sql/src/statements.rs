@@ -128,7 +128,7 @@ fn actions(
     statement: &StatementView,
     editor: Option<SqlEditor>,
 ) -> impl IntoView + use<> {
-    let (seq, _completed_at) = statement.event;
+    let seq = statement.seq;
     let text = statement.text.clone();
     let export_csv = move |_| {
         if let Some(csv) = player.read(|session| view_model::result_csv(session, seq)) {

@@ -64,10 +64,10 @@ fn model(view: &SqlClusterView, activity: &ActivityView) -> ClusterModel {
     if view.resharding.is_some() {
         for copy in &activity.row_copies {
             // A target beyond the present shards is one that the resharding is creating.
-            if let Some((id, group)) = &copy.target
-                && *id >= view.shards.len()
+            if let Some(target) = &copy.target
+                && target.shard >= view.shards.len()
             {
-                add_incoming(&mut model, *id, group, "filling".to_owned());
+                add_incoming(&mut model, target.shard, &target.group, "filling".to_owned());
             }
             model.transfers.push(copy_transfer(copy));
         }
@@ -123,7 +123,8 @@ fn move_transfer(groups: &[Group], shard_move: &MoveView) -> Option<Transfer> {
 }
 
 fn copy_transfer(RowCopyView { from, to, target }: &RowCopyView) -> Transfer {
-    let label = target.as_ref().map(|(shard, _)| format!("rows to s{shard}")).unwrap_or_default();
+    let label =
+        target.as_ref().map(|target| format!("rows to s{}", target.shard)).unwrap_or_default();
     Transfer { from: from.clone(), to: to.clone(), label, is_flowing: true }
 }
 

@@ -3,7 +3,7 @@
 //! The form offers example `workload` commands, which the user may edit before starting one.
 
 use leptos::prelude::*;
-use shardlab_lab_sql::inspect::WorkloadView;
+use shardlab_lab_sql::inspect::{WorkloadError, WorkloadView};
 use shardlab_lab_sql::view_model::{self, WORKLOAD_EXAMPLES};
 use shardlab_layout::unit;
 use shardlab_ui::player::Player;
@@ -59,7 +59,7 @@ pub(crate) fn WorkloadStatus(cluster: Cluster) -> impl IntoView {
     let workload = move || latest.get().unwrap_or_default();
     let badge_class = move || if workload().is_running { "state good" } else { "state neutral" };
     let error = move || {
-        let (time, text) = workload().last_error?;
+        let WorkloadError { at: time, text } = workload().last_error?;
         Some(view! { <p class="sql-error">{format!("At {}, {text}", unit::timestamp(time.0))}</p> })
     };
     view! {

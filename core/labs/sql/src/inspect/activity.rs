@@ -31,8 +31,15 @@ pub struct ActivityView {
 pub struct RowCopyView {
     pub from: String,
     pub to: String,
-    /// The shard that imports the rows, and its group; `None` on the way to the gateway.
-    pub target: Option<(usize, String)>,
+    /// `None` on the way to the gateway.
+    pub target: Option<ImportTarget>,
+}
+
+/// The shard that imports the rows of a resharding, and the name of its group.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+pub struct ImportTarget {
+    pub shard: usize,
+    pub group: String,
 }
 
 /// A `RowCopyView` whose nodes have yet to be named.
@@ -40,7 +47,7 @@ pub struct RowCopyView {
 struct RowCopy {
     from: NodeId,
     to: NodeId,
-    target: Option<(usize, String)>,
+    target: Option<ImportTarget>,
 }
 
 /// The activity of the last second.
@@ -77,7 +84,8 @@ pub fn activity_view(session: &Session, cluster: usize) -> ActivityView {
                 Some(RowCopy { from: *to, to: event.node, target: None })
             }
             ShardRequest::Import(_) => {
-                let target = Some((call.shard.index(), group_name(*group)));
+                let target =
+                    Some(ImportTarget { shard: call.shard.index(), group: group_name(*group) });
                 Some(RowCopy { from: event.node, to: *to, target })
             }
             _ => None,

@@ -14,7 +14,7 @@ mod tables;
 mod topology;
 mod workload;
 
-pub use activity::{ActivityView, RowCopyView, activity_view};
+pub use activity::{ActivityView, ImportTarget, RowCopyView, activity_view};
 pub use parts::PartView;
 pub use progress::{MoveView, ReshardingView};
 pub use regions::{RegionMapView, RegionView, RouteView, region_map_view};
@@ -22,7 +22,7 @@ pub use schema::ColumnView;
 pub(crate) use state::{ClusterState, running_gateways};
 pub use tables::{PartitionSize, TableView};
 pub use topology::{GroupView, NodeView, ShardView};
-pub use workload::{WorkloadView, workload_view};
+pub use workload::{WorkloadError, WorkloadView, workload_view};
 
 use crate::Process;
 use crate::config::ClusterConfig;

@@ -26,7 +26,14 @@ pub struct WorkloadView {
     /// Arrivals that were dropped because the clients could not keep up.
     pub shed: u64,
     /// The latest failure of the set-up, a transaction or an audit.
-    pub last_error: Option<(Time, String)>,
+    pub last_error: Option<WorkloadError>,
+}
+
+/// A failure in a workload, and when it occurred.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct WorkloadError {
+    pub at: Time,
+    pub text: String,
 }
 
 /// `None` until a workload is started, and after the clients have crashed.
@@ -36,10 +43,12 @@ pub fn workload_view(view: LabView<'_, Process>) -> Option<WorkloadView> {
         Process::Clients(clients) => clients.workload(),
         _ => None,
     })?;
-    let (metrics, now) = (&view.lab_metrics()?.workload, view.cluster.now());
+    let metrics = &view.lab_metrics()?.workload;
+    let now = view.cluster.now();
     let whole_number =
         |keyword| metrics.get(keyword, now).map_or(0, |value| value.millionths as u64 / 1_000_000);
-    let (totals, is_running) = (metrics.totals(), traffic.phase() == Phase::Running);
+    let totals = metrics.totals();
+    let is_running = traffic.phase() == Phase::Running;
     let (commits_per_second, latencies) = if is_running {
         (metrics.recent_throughput(now), metrics.recent_latencies(now))
     } else {
@@ -63,6 +72,8 @@ pub fn workload_view(view: LabView<'_, Process>) -> Option<WorkloadView> {
         failed: totals.failed,
         unknown: totals.unknown,
         shed: whole_number("shed-operations"),
-        last_error: metrics.last_error().map(|error| (error.at, error.event.describe())),
+        last_error: metrics
+            .last_error()
+            .map(|error| WorkloadError { at: error.at, text: error.event.describe() }),
     })
 }

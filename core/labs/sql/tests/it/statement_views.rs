@@ -9,7 +9,7 @@ use shardlab_lab_sql::Process;
 use shardlab_lab_sql::command;
 use shardlab_lab_sql::dry_run::{run_on_copy, summarize};
 use shardlab_lab_sql::inspect::SqlClusterView;
-use shardlab_lab_sql::statement_view::{CompletionStatus, StatementView};
+use shardlab_lab_sql::statement_view::{CompletionStatus, ResultColumn, StatementView};
 use shardlab_lab_sql::view_model;
 use shardlab_runtime::session::Session;
 use shardlab_testkit::run_to_end;
@@ -74,8 +74,7 @@ fn view_reports_results_costs_and_completions() {
     assert_eq!(completions_for("select 1; SEL"), ["select"]);
     assert_eq!(completions_for("select t.i")[0], "id");
     assert!(completions_for("select 'i").is_empty() && completions_for("select ").is_empty());
-    let is_numeric = true;
-    assert_eq!(scatter_query.columns[0], ("n".into(), is_numeric));
+    assert_eq!(scatter_query.columns[0], ResultColumn { name: "n".into(), is_numeric: true });
     let slowest: Vec<&str> = scatter_query
         .shards
         .iter()
@@ -84,7 +83,7 @@ fn view_reports_results_costs_and_completions() {
         .collect();
     assert_eq!(slowest, ["s2"]);
     let gather_cost = scatter_query.plan.iter().find_map(|line| line.cost).expect("a gather stage");
-    let (transferred_rows, _bytes) = scatter_query.transferred;
+    let transferred_rows = scatter_query.transferred_rows;
     assert_eq!((gather_cost.rows, transferred_rows), (240, 240), "expected 60 rows per shard");
     let rows_scanned: u64 = scatter_query
         .shards

@@ -91,7 +91,7 @@ fn reports_workload_errors() {
     let scenario =
         "sql 1 shard\nworkload 10/s, setup \"delete from missing\", \"select 1\"\nend 1s";
     let session = run_to_end(LABS, scenario);
-    let (_, error) = view_model::workload(&session, 0).unwrap().last_error.unwrap();
+    let error = view_model::workload(&session, 0).unwrap().last_error.unwrap().text;
     assert!(error.contains("\"missing\" does not exist"), "{error}");
     assert!(view_model::workload_error(&session, "workload tpcd").is_some());
     for (_, example) in view_model::WORKLOAD_EXAMPLES {
