@@ -354,8 +354,8 @@ impl CleanupChecker {
         }
     }
 
-    /// Whether the work may be waiting for a statement that no client has sent. Recent progress then
-    /// does not show that it is still advancing.
+    /// Whether the work may be waiting for a statement that no client has sent. Recent progress
+    /// then does not show that it is still advancing.
     fn may_await_client(&self, work: &Work, prepared: &PreparedChecker) -> bool {
         match work {
             Work::Txn { txn, .. } => {

@@ -1,9 +1,9 @@
 //! Finds transactions that commit although a shard has refused one of their writes.
 //!
 //! A shard refuses a write that meets another transaction's lock or that fails. A gateway that
-//! learns of this either sends the write again after the lock wait, or rolls it back. If it asks the
-//! same shard to prepare or commit without having done either, it must have been told that the write
-//! succeeded.
+//! learns of this either sends the write again after the lock wait, or rolls it back. If it asks
+//! the same shard to prepare or commit without having done either, it must have been told that the
+//! write succeeded.
 //!
 //! For example, a shard that answers before it applies its log tells Bob `UPDATE 1`. An earlier
 //! entry of Ann's then locks the row, so Bob's entry writes nothing. All shards agree that Bob has

@@ -39,7 +39,8 @@ fn run_read_only(database: &mut Cluster, sql: &str) -> SqlResult<Vec<Row>> {
 }
 
 impl FinalTables<'_> {
-    /// Completes the workload's evidence. Returns a gap in it that the workload's checker cannot see.
+    /// Completes the workload's evidence. Returns a gap in it that the workload's checker cannot
+    /// see.
     pub(super) fn audit_workload(
         self,
         workload: &mut TrafficChecker,
@@ -54,7 +55,8 @@ impl FinalTables<'_> {
             });
         }
         if let Some(table) = self.audit.damaged_tables.first() {
-            // A user's conditions, such as "no balance is negative", may well survive a loss of rows.
+            // A user's conditions, such as "no balance is negative", may well survive a loss of
+            // rows.
             return Some(EvidenceGap::with_detail("a table has lost committed data", table));
         }
         (needs_final_state && self.audit.unavailable_shards > 0)

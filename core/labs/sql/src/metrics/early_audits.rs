@@ -26,8 +26,8 @@ pub(crate) enum EarlyAuditCause {
     /// The audit read an asynchronous index, so it may have seen a state that never existed. This
     /// is recorded whether or not the index actually lagged, and it excuses a failure.
     AsyncIndex,
-    /// The audit saw a real state, but a part had yet to change it. This does not excuse the failure
-    /// of a condition that must hold in every state.
+    /// The audit saw a real state, but a part had yet to change it. This does not excuse the
+    /// failure of a condition that must hold in every state.
     PartBacklog,
 }
 
