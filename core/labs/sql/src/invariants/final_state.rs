@@ -55,11 +55,14 @@ impl FinalState {
         cluster: &ClusterView<'_, Process>,
         applied: &BTreeMap<GroupId, Index>,
     ) -> Self {
-        let (mut replicas, mut missing) = (Vec::new(), applied.clone());
+        let mut replicas = Vec::new();
+        let mut missing = applied.clone();
         for node in cluster.nodes() {
             let Some(Process::Server(server)) = cluster.machine(node) else { continue };
             for (group, replica) in server.replicas() {
-                if Some(&replica.node().applied_index()) >= applied.get(&group) {
+                let index = replica.node().applied_index();
+                let is_up_to_date = applied.get(&group).is_none_or(|committed| index >= *committed);
+                if is_up_to_date {
                     let state = Rc::clone(replica.state());
                     replicas.push(Replica { source: Source::Memory, state });
                     missing.remove(&group);
@@ -148,8 +151,8 @@ impl FinalState {
 }
 
 /// The shards that a group serves, by index.
-fn served_shards(group: &GroupStore<SqlService>) -> impl Iterator<Item = (usize, &ShardStore)> {
-    group.served().filter_map(|id| Some((id.index(), group.served_shard(id)?)))
+fn served_shards(group: &GroupStore<SqlService>) -> BTreeMap<usize, &ShardStore> {
+    group.served().filter_map(|id| Some((id.index(), group.served_shard(id)?))).collect()
 }
 
 /// The most up-to-date log of a group by Raft's election rule, without its corrupt records.

@@ -16,7 +16,7 @@
 use super::Check;
 use super::compare::format_row;
 use super::schema_change::{Rows, SchemaChange};
-use super::versions::TableVersions;
+use super::versions::{LatestRow, TableVersions};
 use crate::parts::ColumnRename;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -89,7 +89,7 @@ impl Epoch {
             parents.contains(values) || converted().is_some_and(|key| parents.contains(&key))
         };
         let mut orphans = Vec::new();
-        for (row_id, row) in child.rows_by_id() {
+        for LatestRow { row_id, row, .. } in child.originals() {
             let values = project(row, &key.columns);
             if !values.iter().any(Value::is_null) && !has_parent(&values) {
                 orphans.push(Orphan { row_id, key: values });
@@ -148,7 +148,8 @@ impl History {
             Epoch { catalog: Rc::clone(catalog), author, began_at: now, ..Epoch::default() };
         let before = Rc::new(core::mem::replace(&mut self.current, epoch));
         self.past.push(Rc::clone(&before));
-        let (mut check, previous) = (Ok(()), before.catalog.version);
+        let previous = before.catalog.version;
+        let mut check = Ok(());
         // A gateway that has cached the lost catalog restores it with its next schema change.
         if core::mem::take(&mut self.is_catalog_lost) && change.base_version < previous {
             check =
@@ -188,7 +189,7 @@ impl History {
     fn inherit_exemptions(&mut self, before: &Epoch) {
         for (name, detached) in &self.current.tables {
             let Some(root) = before.root_of_partition(name) else { continue };
-            for (row_id, _) in detached.rows_by_id() {
+            for LatestRow { row_id, .. } in detached.originals() {
                 if self.exempt_rows.contains(&(root.table.created_at, row_id)) {
                     Rc::make_mut(&mut self.exempt_rows).insert((detached.table.created_at, row_id));
                 }
@@ -198,8 +199,10 @@ impl History {
 
     /// Adds `table` to the current epoch, with the rows that it has after the schema change.
     fn carry_over(&mut self, before: &Epoch, table: &Rc<Table>, change: &SchemaChange) -> Check {
-        let (name, catalog) = (&table.name, Rc::clone(&self.current.catalog));
-        let (old, shard_count) = (before.tables.get(name), catalog.layout.shard_count());
+        let name = &table.name;
+        let catalog = Rc::clone(&self.current.catalog);
+        let shard_count = catalog.layout.shard_count();
+        let old = before.tables.get(name);
         // An unaffected table keeps its versions.
         if let Some(old) = old.filter(|old| old.table == *table && old.shard_count == shard_count)
             && !change.may_rewrite(before, table)
@@ -234,8 +237,7 @@ impl History {
     /// Checks that no asynchronous unique index has admitted a duplicate in any epoch. A later
     /// schema change may have dropped the index, or discarded the old versions of the rows.
     pub(super) fn check_async_unique(&self) -> Check {
-        let epochs = self.past.iter_from(0).map(|epoch| &**epoch).chain([&self.current]);
-        epochs
+        self.epochs()
             .flat_map(|epoch| epoch.tables.values())
             .try_for_each(TableVersions::check_async_unique)
     }
@@ -277,7 +279,7 @@ impl History {
         let epoch = epochs.next()?;
         let is_concurrent =
             earliest <= epoch.began_at && epoch.first_commit.is_none_or(|first| first > snapshot);
-        epochs.next().filter(|_| is_concurrent)
+        if is_concurrent { epochs.next() } else { None }
     }
 }
 
@@ -311,12 +313,12 @@ fn extends(old: &TableVersions, table: &Table, rows: &Rows) -> bool {
         let is_same_user_type = type_id(old).is_some() && type_id(old) == type_id(new);
         old.data_type == new.data_type && (old.refinement == new.refinement || is_same_user_type)
     };
-    let is_kept = |(row_id, row): (i64, &Row)| {
+    let is_kept = |LatestRow { row_id, row, .. }: LatestRow<'_>| {
         rows.get(&row_id).is_some_and(|new| new.get(..width) == row.get(..width))
     };
     old.table.created_at == table.created_at
         && width <= table.columns.len()
         && old.table.columns.iter().zip(&table.columns).all(has_same_type)
-        && old.rows_by_id().count() == rows.len()
-        && old.rows_by_id().all(is_kept)
+        && old.originals().count() == rows.len()
+        && old.originals().all(is_kept)
 }

@@ -12,7 +12,7 @@
 use super::Check;
 use super::compare::{check_same_rows, format_row};
 use super::history::Epoch;
-use super::versions::TableVersions;
+use super::versions::{LatestRow, TableVersions};
 use crate::parts::ColumnRename;
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -96,7 +96,10 @@ impl SchemaChange {
         };
         let target = before.catalog.table(&alter.name.text);
         let is_target = target.is_some_and(|target| target.created_at == table.created_at);
-        let mut actions: Vec<_> = alter.actions.iter().filter(|_| is_target).collect();
+        if !is_target {
+            return Vec::new();
+        }
+        let mut actions: Vec<_> = alter.actions.iter().collect();
         // As in PostgreSQL, columns are dropped before the other actions run.
         actions.sort_by_key(|action| !matches!(action, Action::DropColumn(..)));
         actions
@@ -133,7 +136,7 @@ impl SchemaChange {
         // The rows of CREATE TABLE AS are a query's result, which is for `correct-results` to
         // check.
         let is_opaque = matches!(self.statement.as_deref(), None | Some(Statement::CreateTable(_)));
-        if let Some(rows) = staged.filter(|_| is_opaque) {
+        if is_opaque && let Some(rows) = staged {
             let unchecked_values = rows.len() * table.columns.len();
             return Derived { rows: rows.clone(), unchecked_values, check: Ok(()) };
         }
@@ -143,11 +146,14 @@ impl SchemaChange {
             derived.check = self.attach(before, table, &mut derived.rows);
         } else if let Some(root) = before.root_of_partition(&table.name) {
             // DETACH PARTITION turns a partition into a table.
-            let rows =
-                root.rows_by_id().filter(|(_, row)| root.table.is_in_partition(row, &table.name));
-            derived.rows.extend(rows.map(|(row_id, row)| (row_id, Rc::clone(row))));
+            let rows = root
+                .originals()
+                .filter(|stored| root.table.is_in_partition(stored.row, &table.name));
+            derived.rows.extend(rows.map(|stored| (stored.row_id, Rc::clone(stored.row))));
         }
-        if let Some(staged) = staged.filter(|_| derived.check.is_ok()) {
+        if derived.check.is_ok()
+            && let Some(staged) = staged
+        {
             derived.check = check_staged(&table.name, staged, &derived.rows);
         }
         derived
@@ -180,7 +186,7 @@ impl SchemaChange {
         };
         let keeps_columns =
             sources.len() == old.table.columns.len() && sources.iter().enumerate().all(is_in_place);
-        for (row_id, row) in old.rows_by_id() {
+        for LatestRow { row_id, row, .. } in old.originals() {
             if removed.iter().any(|partition| old.table.is_in_partition(row, partition)) {
                 continue;
             }
