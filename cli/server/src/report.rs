@@ -5,7 +5,7 @@
 //! and `WHERE id = 8` are both counted as `WHERE id = $1`. A transaction is identified by the list
 //! of its distinct statements. The `transaction` module supplies the data.
 
-use shardlab_sql::gateway::{Footprint, ResultColumn};
+use shardlab_sql::gateway::{Footprint, ColumnDescription};
 use shardlab_sql::parse::normalize;
 use shardlab_sql::parse::statement::{SessionCommand, Statement};
 use shardlab_sql::value::{Row, Type};
@@ -122,13 +122,13 @@ impl ReportCommand {
 }
 
 /// The result columns of `SHOW shardlab.report`.
-pub(crate) fn columns() -> Vec<ResultColumn> {
+pub(crate) fn columns() -> Vec<ColumnDescription> {
     vec![
-        ResultColumn::new("kind", Type::Text),
-        ResultColumn::new("calls", Type::BigInt),
-        ResultColumn::new("max_shards", Type::Integer),
-        ResultColumn::new("statement", Type::Text),
-        ResultColumn::new("error", Type::Text),
+        ColumnDescription::new("kind", Type::Text),
+        ColumnDescription::new("calls", Type::BigInt),
+        ColumnDescription::new("max_shards", Type::Integer),
+        ColumnDescription::new("statement", Type::Text),
+        ColumnDescription::new("error", Type::Text),
     ]
 }
 

@@ -42,7 +42,7 @@ mod transactions;
 pub use cluster::client_session::BlockStatus;
 pub use cluster::prepared::PreparedQuery;
 pub use cluster::{Cluster, Progress, Resumed};
-pub use connections::describe::ResultColumn;
+pub use connections::describe::ColumnDescription;
 pub use connections::options::SCATTER_DISABLED_MESSAGE;
 pub use connections::prepared_statement::{PreparedStatement, PreparedStatements};
 pub use job::{Job, JobStep, Responses, Round};

@@ -2,7 +2,7 @@
 //! transaction holds the rows at the gateway. FETCH and MOVE only change a position in those rows,
 //! so the shards keep no state for a cursor.
 
-use super::describe::{ColumnLists, ResultColumn};
+use super::describe::{ColumnLists, ColumnDescription};
 use crate::gateway::Reply;
 use crate::gateway::transactions::control::no_transaction_error;
 use crate::gateway::transactions::transaction::Transaction;
@@ -128,7 +128,7 @@ impl Cursors {
     }
 
     /// The columns of a cursor's rows; empty if no such cursor is open.
-    pub(crate) fn columns(&self, name: &Ident) -> Vec<ResultColumn> {
+    pub(crate) fn columns(&self, name: &Ident) -> Vec<ColumnDescription> {
         let Some(Cursor { result, .. }) = self.open.get(&name.text) else { return Vec::new() };
         ColumnLists { names: &result.columns, types: &result.column_types }.to_columns()
     }

@@ -22,14 +22,15 @@ use shardlab_sql_syntax::statement::{Assignment, Insert, SessionCommand, Stateme
 use shardlab_sql_syntax::{ParameterizedStatement, parse_with_parameters};
 use shardlab_sql_value::{SqlResult, Type};
 
-/// A column of a statement's result.
+/// A result column as the client is told of it, like a field of PostgreSQL's `RowDescription`.
+/// Unlike the binder's `ResultColumn`, it always has a type (see `column_types`).
 #[derive(Clone, Debug, PartialEq)]
-pub struct ResultColumn {
+pub struct ColumnDescription {
     pub name: String,
     pub data_type: Type,
 }
 
-impl ResultColumn {
+impl ColumnDescription {
     #[must_use]
     pub fn new(name: &str, data_type: Type) -> Self {
         Self { name: name.into(), data_type }
@@ -46,9 +47,9 @@ pub(crate) struct ColumnLists<'s> {
 
 impl ColumnLists<'_> {
     /// The columns that the client receives.
-    pub(super) fn to_columns(self) -> Vec<ResultColumn> {
+    pub(super) fn to_columns(self) -> Vec<ColumnDescription> {
         let columns = self.names.iter().zip(self.types);
-        columns.map(|(name, data_type)| ResultColumn::new(name, *data_type)).collect()
+        columns.map(|(name, data_type)| ColumnDescription::new(name, *data_type)).collect()
     }
 }
 
@@ -118,7 +119,7 @@ impl SessionContext<'_> {
         })
     }
 
-    fn describe_statement(&mut self, statement: &Statement) -> SqlResult<Vec<ResultColumn>> {
+    fn describe_statement(&mut self, statement: &Statement) -> SqlResult<Vec<ColumnDescription>> {
         match statement {
             Statement::Query(_)
             | Statement::Insert(_)
@@ -129,7 +130,7 @@ impl SessionContext<'_> {
             | Statement::ShowSnapshot
             | Statement::Session(SessionCommand::Show(_)) => self.describe_by_planning(statement),
             Statement::Explain(_, inner) => {
-                self.describe_statement(inner).map(|_| vec![ResultColumn::new("plan", Type::Text)])
+                self.describe_statement(inner).map(|_| vec![ColumnDescription::new("plan", Type::Text)])
             }
             Statement::Session(SessionCommand::Cursor(command)) => match command {
                 CursorCommand::Declare { query, .. } => {
@@ -143,7 +144,7 @@ impl SessionContext<'_> {
                 Ok(self.session.statements.get(&execute.name.text)?.columns.clone())
             }
             Statement::FetchChanges { .. } => {
-                Ok(FETCH_COLUMNS.map(|name| ResultColumn::new(name, Type::Text)).into())
+                Ok(FETCH_COLUMNS.map(|name| ColumnDescription::new(name, Type::Text)).into())
             }
             _ => Ok(Vec::new()),
         }
@@ -151,7 +152,7 @@ impl SessionContext<'_> {
 
     /// Plans the data-modifying CTEs, which may determine parameter types too, and then the
     /// statement. Returns the statement's result columns.
-    fn describe_by_planning(&mut self, statement: &Statement) -> SqlResult<Vec<ResultColumn>> {
+    fn describe_by_planning(&mut self, statement: &Statement) -> SqlResult<Vec<ColumnDescription>> {
         let ctes = statement.ctes();
         let writes: Vec<_> =
             (0..ctes.len()).filter_map(|position| writing_cte(ctes, position)).collect();

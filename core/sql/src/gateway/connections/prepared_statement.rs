@@ -2,7 +2,7 @@
 //! parsed and planned anew with its arguments, like a custom plan in PostgreSQL, because the
 //! arguments determine the shards.
 
-use super::describe::ResultColumn;
+use super::describe::ColumnDescription;
 use crate::gateway::SessionContext;
 use crate::gateway::reply::command_complete;
 use crate::gateway::state::JobState;
@@ -29,7 +29,7 @@ pub struct PreparedStatement {
     /// a literal would.
     pub parameter_types: Vec<Option<Type>>,
     /// Empty if the statement has no result set.
-    pub columns: Vec<ResultColumn>,
+    pub columns: Vec<ColumnDescription>,
 }
 
 impl PreparedStatement {
