@@ -20,7 +20,7 @@ use super::dml::plan::Continuation;
 use super::queries::explain::Measurements;
 use super::queries::read::{QueryExecution, QueryStep};
 use super::reply::command_complete;
-use super::state::{JobState, ShardRequests};
+use super::state::{JobState, RoutedRequest, ShardRequests};
 use super::transactions::transaction::{Transaction, TxnStatus};
 use super::{Gateway, Reply, ReshardProgress, SessionContext, Traffic, TxnTrace};
 use crate::metadata::{MetadataReply, MetadataRequest, MetadataResponse};
@@ -91,8 +91,7 @@ pub enum JobStep {
 pub struct Round {
     /// Applies to all shard requests.
     pub context: TxnContext,
-    /// The shard requests, each with its destination.
-    pub shards: Vec<(usize, ShardRequest)>,
+    pub shards: Vec<RoutedRequest>,
     /// The requests to the metadata service, which must handle them in order.
     pub metadata: Vec<MetadataRequest>,
     /// The latest timestamp that the gateway has received.
@@ -393,7 +392,7 @@ impl Job {
         next: JobState,
     ) -> JobStep {
         let txn = &mut cx.session.txn;
-        for (shard, request) in &mut shards {
+        for RoutedRequest { shard, request } in &mut shards {
             if matches!(request, ShardRequest::Run { any_shard: true, .. }) {
                 // Prefer a shard on which the transaction already depends. Otherwise the snapshot's
                 // tick spreads such reads over the shards.
@@ -407,7 +406,7 @@ impl Job {
         self.state = next;
         self.awaits_cancellation =
             matches!(metadata[..], [.., MetadataRequest::CancelSchemaChange]);
-        self.awaited_shards = shards.iter().map(|(shard, _)| *shard).collect();
+        self.awaited_shards = shards.iter().map(|routed| routed.shard).collect();
         self.traffic.record_requests(&shards);
         let plan_bytes = match &self.state {
             JobState::Read(read, _) => read.distributed_plan().size_bytes,

@@ -48,6 +48,7 @@ pub use connections::prepared_statement::{PreparedStatement, PreparedStatements}
 pub use job::{Job, JobStep, Responses, Round};
 pub use reply::{Reply, Traffic};
 pub use resharding::{ReshardPhase, ReshardProgress};
+pub use state::RoutedRequest;
 pub use transactions::footprint::Footprint;
 pub use transactions::trace::{CommitInfo, TxnTrace};
 

@@ -1,7 +1,7 @@
 //! What a client receives for a successful statement: its rows and command tag, and a count of the
 //! network traffic that it caused.
 
-use super::state::{JobState, ShardRequests};
+use super::state::{JobState, RoutedRequest, ShardRequests};
 use crate::shard::{ShardRequest, ShardResponse, WireSize};
 use alloc::format;
 use alloc::string::String;
@@ -45,9 +45,10 @@ impl Traffic {
     /// Counts one round of requests.
     pub(super) fn record_requests(&mut self, requests: &ShardRequests) {
         self.rounds += u64::from(!requests.is_empty());
-        self.prepared_shards +=
-            requests.iter().filter(|(_, request)| matches!(request, ShardRequest::Prepare)).count();
-        requests.iter().for_each(|(_, request)| self.record_message(request.size()));
+        for RoutedRequest { request, .. } in requests {
+self.prepared_shards += usize::from(matches!(request, ShardRequest::Prepare));
+self.record_message(request.size());
+}
     }
 
     pub(super) fn record_responses(&mut self, responses: &[ShardResponse]) {

@@ -34,8 +34,21 @@ use shardlab_sql_syntax::cursor::CursorCommand;
 use shardlab_sql_syntax::statement::{SessionCommand, Statement};
 use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState};
 
-/// Requests sent in parallel, each with its destination shard.
-pub(super) type ShardRequests = Vec<(usize, ShardRequest)>;
+/// A request, and the shard to which it must be sent.
+#[derive(Clone, Debug)]
+pub struct RoutedRequest {
+    pub shard: usize,
+    pub request: ShardRequest,
+}
+
+impl RoutedRequest {
+    pub(super) fn new(shard: usize, request: ShardRequest) -> Self {
+        Self { shard, request }
+    }
+}
+
+/// Requests that are sent in parallel.
+pub(super) type ShardRequests = Vec<RoutedRequest>;
 
 /// The remaining work of a statement or a background job. A boxed `JobState` inside a state is the
 /// one to enter afterwards.

@@ -86,7 +86,7 @@ impl Gateway {
         let Some(request) = origin.statement() else { return Decision::Send };
         let Some(limits) = request.limits.as_ref() else { return Decision::Send };
         let accesses = || {
-            round.shards.iter().filter_map(|(shard, request)| Access::of(*shard as u16, request))
+            round.shards.iter().filter_map(|routed| Access::of(routed.shard as u16, &routed.request))
         };
         if let Some(DeployedPool { part, spec }) = limits.pool {
             let pools = self.admission.pools.get_or_insert_with(|| Pools::new(part, spec));

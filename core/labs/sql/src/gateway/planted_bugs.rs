@@ -2,7 +2,7 @@
 
 use crate::bugs::Bug;
 use crate::config::ClusterConfig;
-use shardlab_sql::gateway::Round;
+use shardlab_sql::gateway::{Round, RoutedRequest};
 use shardlab_sql::parse::statement::{Statement, TransactionControl};
 use shardlab_sql::shard::{SchemaOp, ShardRequest};
 
@@ -19,7 +19,7 @@ pub(super) fn corrupt_statement(mut statement: Statement, config: &ClusterConfig
 /// With `Bug::RewriteLosesRow`, drops the last row that a schema change loads into each shard.
 pub(super) fn corrupt_round(mut round: Round, config: &ClusterConfig) -> Round {
     if config.has_bug(Bug::RewriteLosesRow) {
-        for (_, request) in &mut round.shards {
+        for RoutedRequest { request, .. } in &mut round.shards {
             let ShardRequest::StageSchema { ops, .. } = request else { continue };
             for op in ops {
                 if let SchemaOp::Load { rows, .. } = op {

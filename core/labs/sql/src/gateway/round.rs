@@ -20,7 +20,7 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_sharding::configuration::{ReplicaGroup, ShardId};
-use shardlab_sql::gateway::{Responses, Round};
+use shardlab_sql::gateway::{Responses, Round, RoutedRequest};
 use shardlab_sql::metadata::{MetadataReply, MetadataResponse};
 use shardlab_sql::shard::{ShardRequest, ShardResponse};
 use shardlab_sql::txn::TxnId;
@@ -159,7 +159,7 @@ impl PendingRound {
         ctx: &mut ProcessContext<'_>,
     ) -> Self {
         let context = Rc::new(round.context);
-        let start_slot = |(index, (shard, request)): (usize, (usize, ShardRequest))| {
+        let start_slot = |(index, RoutedRequest { shard, request }): (usize, RoutedRequest)| {
             let (id, shard) = (CallId { slot: index as u32, ..id }, ShardId(shard as u16));
             let call = Rc::new(ShardCall {
                 id,

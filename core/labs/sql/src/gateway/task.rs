@@ -26,7 +26,7 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, Time};
 use shardlab_sharding::configuration::ShardId;
-use shardlab_sql::gateway::{Job, JobStep, ReshardPhase, Responses, Round};
+use shardlab_sql::gateway::{Job, JobStep, ReshardPhase, Responses, Round, RoutedRequest};
 use shardlab_sql::shard::ShardRequest;
 use shardlab_sql::txn::TxnId;
 use shardlab_sql::{SqlError, SqlResult, SqlState};
@@ -271,7 +271,7 @@ impl Gateway {
     }
 
     fn send_round(&mut self, mut task: Box<Task>, round: Round, ctx: &mut ProcessContext<'_>) {
-        if let [(_, ShardRequest::AwaitLock(blockers))] = &round.shards[..] {
+        if let [RoutedRequest { request: ShardRequest::AwaitLock(blockers), .. }] = &round.shards[..] {
             // The shard answers a lock wait at the latest when it is retransmitted, so only the
             // silence after that counts towards the timeout.
             task.deadline = ctx.now

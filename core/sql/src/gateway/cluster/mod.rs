@@ -11,7 +11,7 @@ pub(super) mod client_session;
 pub(super) mod prepared;
 pub(super) mod reference;
 
-use super::{Gateway, Job, JobStep, Reply, Responses, Round};
+use super::{Gateway, Job, JobStep, Reply, Responses, Round, RoutedRequest};
 use crate::metadata::{Metadata, MetadataRequest, MetadataService, ServiceConfig};
 use crate::shard::{Effects, ShardRequest, ShardResponse, ShardStore};
 use crate::txn::{Timestamp, TxnContext};
@@ -259,7 +259,7 @@ impl Cluster {
 
     /// Whether any shard cannot answer its request yet. The whole round is then held back.
     fn must_wait(&self, round: &Round) -> bool {
-        round.shards.iter().any(|(shard, request)| {
+        round.shards.iter().any(|RoutedRequest { shard, request }| {
             self.shards.get(*shard).is_some_and(|store| store.must_wait(&round.context, request))
         })
     }
@@ -272,7 +272,7 @@ impl Cluster {
         let shards = round
             .shards
             .iter()
-            .map(|(shard, request)| self.call_shard(*shard, &round.context, request));
+            .map(|RoutedRequest { shard, request }| self.call_shard(*shard, &round.context, request));
         Responses { shards: shards.collect(), metadata }
     }
 

@@ -11,7 +11,7 @@
 //! never take effect and `t` remains on all shards.
 
 use crate::gateway::reply::command_complete;
-use crate::gateway::state::{JobState, ShardRequests};
+use crate::gateway::state::{JobState, RoutedRequest, ShardRequests};
 use crate::gateway::transactions::transaction::TxnStatus;
 use crate::gateway::{Gateway, Responses, SessionContext};
 use crate::metadata::MetadataRequest;
@@ -61,7 +61,7 @@ impl SchemaOps {
 }
 
 pub(crate) fn to_all_shards(shards: usize, request: &ShardRequest) -> ShardRequests {
-    (0..shards).map(|shard| (shard, request.clone())).collect()
+    (0..shards).map(|shard| RoutedRequest::new(shard, request.clone())).collect()
 }
 
 impl Gateway {
@@ -142,11 +142,7 @@ impl SessionContext<'_> {
             SchemaPhase::Stage(mut catalog, ops, next) => {
                 let version = txn.snapshot;
                 Rc::make_mut(&mut catalog).set_version(version);
-                let requests = ops
-                    .by_shard
-                    .into_iter()
-                    .map(|ops| ShardRequest::StageSchema { version, ops })
-                    .enumerate();
+                let requests = ops.by_shard.into_iter().enumerate().map(|(shard, ops)| RoutedRequest::new(shard, ShardRequest::StageSchema { version, ops }));
                 JobState::send(
                     requests.collect(),
                     JobState::Schema(SchemaPhase::Commit(catalog, next)),

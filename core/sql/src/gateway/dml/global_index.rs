@@ -13,7 +13,7 @@ use super::plan::as_row_id;
 use super::write::RowChanges;
 use crate::gateway::Gateway;
 use crate::gateway::ddl::schema_change::SchemaOps;
-use crate::gateway::state::ShardRequests;
+use crate::gateway::state::{RoutedRequest, ShardRequests};
 use crate::shard::{RowWrite, SchemaOp, ShardRequest, TableWrite};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
@@ -55,7 +55,7 @@ impl WriteSet {
         self,
         request: impl Fn(Vec<TableWrite>) -> ShardRequest,
     ) -> ShardRequests {
-        self.0.into_iter().map(|(shard, writes)| (shard, request(writes))).collect()
+        self.0.into_iter().map(|(shard, writes)| RoutedRequest::new(shard, request(writes))).collect()
     }
 }
 

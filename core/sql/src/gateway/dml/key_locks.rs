@@ -14,7 +14,7 @@
 
 use super::duplicates::{IndexedKey, unique_key};
 use super::write::{Probe, WriteExecution};
-use crate::gateway::state::{JobState, ShardRequests};
+use crate::gateway::state::{JobState, RoutedRequest, ShardRequests};
 use crate::gateway::transactions::lock_wait::{BatchedLock, LockAddress, LockBatch, LockResult};
 use crate::gateway::{Gateway, SessionContext};
 use crate::shard::{ConcurrentChange, LockTarget, ProbedRow, ShardRequest, ShardResponse};
@@ -181,8 +181,7 @@ impl WriteExecution {
         probes: &[Probe],
         found: &[Vec<ProbedRow>],
     ) -> ShardRequests {
-        // The keys to look up, by shard and index position.
-        let mut keys: BTreeMap<(usize, usize), Vec<Row>> = BTreeMap::new();
+        let mut keys: BTreeMap<Probe, Vec<Row>> = BTreeMap::new();
         for (probe, entries) in probes.iter().zip(found) {
             let index = &self.table.indexes[probe.index_position];
             // In these cases `send_probes` has already asked the table instead of a global index.
@@ -191,13 +190,12 @@ impl WriteExecution {
             }
             for entry in entries {
                 let shard = gateway.shard_of(&self.table, &entry.row);
-                keys.entry((shard, probe.index_position))
+                keys.entry(Probe { shard, ..*probe })
                     .or_default()
                     .push(index.key(&entry.row).into());
             }
         }
-        let request = |((shard, index), keys)| {
-            (shard, ShardRequest::Probe { table: self.table.name.clone(), index, keys })
+        let request = |(Probe { shard, index_position: index }, keys)| { RoutedRequest::new(shard, ShardRequest::Probe { table: self.table.name.clone(), index, keys })
         };
         keys.into_iter().map(request).collect()
     }

@@ -8,7 +8,7 @@ use super::plan::column_position;
 use crate::gateway::SessionContext;
 use crate::gateway::ddl::schema_edit::drop_column;
 use crate::gateway::reply::command_complete;
-use crate::gateway::state::JobState;
+use crate::gateway::state::{JobState, RoutedRequest};
 use crate::shard::{ColumnName, ShardRequest};
 use alloc::{format, vec};
 use shardlab_sql_query::catalog::{Catalog, Table};
@@ -101,6 +101,6 @@ impl SessionContext<'_> {
             _ => return unsupported("ON SHARD can only add or drop a column"),
         };
         let request = ShardRequest::AlterColumn { name: ColumnName::new(&table, position), exists };
-        Ok(JobState::send(vec![(shard, request)], command_complete("ALTER TABLE")))
+        Ok(JobState::send(vec![RoutedRequest { shard, request }], command_complete("ALTER TABLE")))
     }
 }

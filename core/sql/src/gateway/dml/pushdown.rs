@@ -14,7 +14,7 @@
 use super::plan::Continuation;
 use super::row_locks::with_row_locks;
 use crate::gateway::queries::read::QueryExecution;
-use crate::gateway::state::JobState;
+use crate::gateway::state::{JobState, RoutedRequest};
 use crate::gateway::{Reply, SessionContext};
 use crate::shard::{Modification, ShardRequest, ShardResponse};
 use alloc::boxed::Box;
@@ -181,7 +181,7 @@ impl Pushdown {
             .plan
             .shards
             .iter()
-            .map(|shard| (*shard, ShardRequest::Modify(Rc::clone(&self.plan.modification))));
+            .map(|shard| RoutedRequest::new(*shard, ShardRequest::Modify(Rc::clone(&self.plan.modification))));
         JobState::send(requests.collect(), JobState::Pushdown(self))
     }
 

@@ -19,7 +19,7 @@ use super::global_index::WriteSet;
 use super::key_locks::{KeyPosition, TentativeLocks, merge_base_rows};
 use super::on_conflict::{BoundOnConflict, RowConflict};
 use super::plan::Continuation;
-use crate::gateway::state::{JobState, ShardRequests};
+use crate::gateway::state::{JobState, RoutedRequest, ShardRequests};
 use crate::gateway::transactions::lock_wait::LockBatch;
 use crate::gateway::{Gateway, Reply, SessionContext};
 use crate::metadata::PredicateLock;
@@ -124,7 +124,7 @@ pub(crate) struct WriteExecution {
 }
 
 /// An outstanding lookup of the new rows' keys in one index on one shard.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Probe {
     pub(crate) shard: usize,
     /// Position among the table's indexes.
@@ -413,12 +413,11 @@ impl WriteExecution {
             {
                 probes.push(Probe { shard, index_position });
                 // A global index is stored as a table, whose first index covers the indexed key.
-                let (table, index_position) =
-                    index_table.map_or((&self.table, index_position), |backing| (backing, 0));
-                requests.push((
-                    shard,
-                    ShardRequest::Probe { table: table.name.clone(), index: index_position, keys },
-                ));
+                let request = match index_table {
+Some(backing) => ShardRequest::Probe { table: backing.name.clone(), index: 0, keys },
+None => ShardRequest::Probe { table: self.table.name.clone(), index: index_position, keys },
+};
+requests.push(RoutedRequest { shard, request });
             }
         }
         self.send(requests, WritePhase::Probe(probes))

@@ -14,7 +14,7 @@
 
 use super::explain::StageStats;
 use super::recursion::RecursionState;
-use crate::gateway::state::ShardRequests;
+use crate::gateway::state::{RoutedRequest, ShardRequests};
 use crate::metadata::PredicateLock;
 use crate::shard::{ShardRequest, ShardResponse};
 use alloc::rc::Rc;
@@ -357,14 +357,11 @@ impl QueryExecution {
                 let shard_inputs = inputs.map(|(exchange, rows)| {
                     (exchange.source_stage, Rc::clone(rows.for_shard(*shard)))
                 });
-                requests.push((
-                    *shard,
-                    ShardRequest::Run {
+                let request = ShardRequest::Run {
                         fragment: Rc::clone(fragment),
                         inputs: shard_inputs.collect(),
-                        any_shard: *any_shard,
-                    },
-                ));
+                        any_shard: *any_shard, };
+requests.push(RoutedRequest::new(*shard, request));
             }
         }
         requests

@@ -20,7 +20,7 @@ use crate::gateway::ddl::schema_change::{SchemaOps, SchemaPhase};
 use crate::gateway::dml::global_index::WriteSet;
 use crate::gateway::queries::change_feed::{change_requests, replay_changes};
 use crate::gateway::reply::command_complete;
-use crate::gateway::state::{JobState, ShardRequests};
+use crate::gateway::state::{JobState, RoutedRequest, ShardRequests};
 use crate::gateway::{Gateway, Responses, SessionContext};
 use crate::metadata::MetadataRequest;
 use crate::shard::{Relocation, SchemaOp, ShardRequest, ShardResponse};
@@ -113,7 +113,7 @@ impl Reshard {
                 self.start_scans(cx.gateway, progress);
                 // The last shard may be new. An empty import is answered only once it is running,
                 // so that the cut-over does not have to wait for that.
-                let probe = vec![(shard_count - 1, ShardRequest::Import(Vec::new()))];
+                let probe = vec![RoutedRequest::new(shard_count - 1, ShardRequest::Import(Vec::new()))];
                 JobState::ask(check_in, JobState::send(probe, self.then(Step::Export)))
             }
             Step::Export if self.scans.is_empty() => {
@@ -123,7 +123,7 @@ impl Reshard {
             Step::Export => {
                 cx.session.txn.notifications.push(check_in);
                 let export = |Scan { relocation, shard, from_row_id }| {
-                    (shard, ShardRequest::Export { relocation, from_row_id })
+                    RoutedRequest::new(shard, ShardRequest::Export { relocation, from_row_id })
                 };
                 JobState::send(
                     self.scans.iter().cloned().map(export).collect(),
@@ -170,7 +170,7 @@ impl Reshard {
             Step::Verify => {
                 progress.phase = ReshardPhase::Verify;
                 let verify = |shard| {
-                    (shard, ShardRequest::Verify { relocations: self.relocations.clone(), shard })
+                    RoutedRequest::new(shard, ShardRequest::Verify { relocations: self.relocations.clone(), shard })
                 };
                 JobState::send(
                     (0..shard_count).map(verify).collect(),

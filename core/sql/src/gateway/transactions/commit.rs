@@ -21,7 +21,7 @@
 //! The crate root defines *primary*, *participant*, *oracle* and *certifier*.
 
 use super::transaction::{Transaction, TxnStatus};
-use crate::gateway::state::{JobState, ShardRequests};
+use crate::gateway::state::{JobState, RoutedRequest, ShardRequests};
 use crate::gateway::{CommitInfo, Gateway, Job, Responses, SessionContext};
 use crate::metadata::{DecidedTxn, MetadataRequest, MetadataResponse, Participants, PreparedTxn};
 use crate::shard::{ShardRequest, ShardResponse};
@@ -67,7 +67,7 @@ pub(crate) enum Cleanup {
 /// The requests that end a transaction on its participants, other than `except`.
 fn finish_requests(txn: &Transaction, outcome: Outcome, except: Option<usize>) -> ShardRequests {
     let shards = txn.participants.all.iter().filter(|shard| Some(**shard) != except);
-    shards.map(|shard| (*shard, ShardRequest::Finish(outcome))).collect()
+    shards.map(|shard| RoutedRequest::new(*shard, ShardRequest::Finish(outcome))).collect()
 }
 
 impl Transaction {
@@ -118,8 +118,8 @@ impl SessionContext<'_> {
                 JobState::ask(request, then(CommitPhase::AwaitTimestamp { one_phase: true }, next))
             }
             (CommitPhase::Start, Some(_)) => {
-                let requests =
-                    txn.participants.written.iter().map(|shard| (*shard, ShardRequest::Prepare));
+                let prepare = |shard: &usize| RoutedRequest::new(*shard, ShardRequest::Prepare);
+                let requests = txn.participants.written.iter().map(prepare);
                 JobState::send(requests.collect(), then(CommitPhase::Prepared, next))
             }
             (CommitPhase::Prepared, _) => {
@@ -136,7 +136,7 @@ impl SessionContext<'_> {
                 let timestamp = input.timestamp()?;
                 let deadline = txn.must_report_commit.then(|| timestamp.commit_deadline());
                 let request = ShardRequest::Commit { timestamp, deadline, one_phase, forget };
-                JobState::send(vec![(primary, request)], JobState::commit(next))
+                JobState::send(vec![RoutedRequest::new(primary, request)], JobState::commit(next))
             }
             (CommitPhase::Register(name), _) => {
                 txn.status = TxnStatus::Registering;
@@ -278,7 +278,7 @@ impl Gateway {
         // The record may be unavailable, so a secondary first tries to do without it.
         if stub.primary.is_some_and(|primary| primary != shard) {
             let next = JobState::Cleanup(Cleanup::AbortingUnprepared);
-            state = JobState::send(vec![(shard, ShardRequest::AbortUnprepared)], next);
+            state = JobState::send(vec![RoutedRequest::new(shard, ShardRequest::AbortUnprepared)], next);
         }
         Job::background(Rc::clone(&txn.client), state, stub)
     }
@@ -298,7 +298,8 @@ fn resolve(txn: &Transaction) -> JobState {
     let next = JobState::Cleanup(Cleanup::Resolving);
     match txn.primary {
         Some(primary) => {
-            JobState::send(vec![(primary, ShardRequest::Finish(Outcome::Aborted))], next)
+            let abort = ShardRequest::Finish(Outcome::Aborted);
+            JobState::send(vec![RoutedRequest::new(primary, abort)], next)
         }
         None => JobState::ask(MetadataRequest::Abort(txn.id.unwrap_or_default()), next),
     }

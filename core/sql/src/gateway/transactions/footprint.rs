@@ -1,7 +1,7 @@
 //! The shards that a session's statements and transactions touch. A job records every round that it
 //! sends, so that a driver can tell whether a statement stayed on one shard.
 
-use crate::gateway::state::ShardRequests;
+use crate::gateway::state::{RoutedRequest, ShardRequests};
 use crate::shard::ShardRequest;
 use alloc::vec::Vec;
 
@@ -27,7 +27,7 @@ impl Footprint {
     }
 
     pub(crate) fn record(&mut self, requests: &ShardRequests) {
-        for (shard, request) in requests {
+        for RoutedRequest { shard, request } in requests {
             match request {
                 ShardRequest::Run { any_shard: true, .. }
                 | ShardRequest::Prepare

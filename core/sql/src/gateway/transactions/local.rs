@@ -16,7 +16,7 @@
 use super::transaction::{Transaction, TxnStatus};
 use crate::gateway::SessionContext;
 use crate::gateway::dml::plan::Continuation;
-use crate::gateway::state::JobState;
+use crate::gateway::state::{JobState, RoutedRequest};
 use crate::txn::{Timestamp, TxnId, restart_error};
 use shardlab_sql_syntax::statement::Statement;
 use shardlab_sql_value::SqlResult;
@@ -86,7 +86,7 @@ impl SessionContext<'_> {
                 [] => true,
                 // The one request must be all that the statement needs: a write that commits, or a
                 // query whose rows go straight to the client.
-                [(_, request)] if rounds_sent == 0 => {
+                [RoutedRequest { request, .. }] if rounds_sent == 0 => {
                     request.commits_in_one_phase()
                         || matches!(**next, JobState::Read(_, Continuation::Return(_)))
                 }

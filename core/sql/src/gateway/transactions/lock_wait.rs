@@ -9,7 +9,7 @@
 //! request c next, and cause a deadlock that locking in order would have avoided.
 
 use crate::gateway::SessionContext;
-use crate::gateway::state::{JobState, ShardRequests};
+use crate::gateway::state::{JobState, RoutedRequest, ShardRequests};
 use crate::metadata::MetadataRequest;
 use crate::shard::{LockRequest, LockStatus, LockTarget, ShardRequest, ShardResponse};
 use crate::txn::TxnRef;
@@ -82,7 +82,7 @@ impl<T> LockBatch<T> {
         }
         by_shard
             .into_iter()
-            .map(|(shard, locks)| (shard, ShardRequest::Lock { locks, wait }))
+            .map(|(shard, locks)| RoutedRequest::new(shard, ShardRequest::Lock { locks, wait }))
             .collect()
     }
 
@@ -144,7 +144,7 @@ impl SessionContext<'_> {
         let wait = JobState::LockWait(LockWait { shard }, Box::new(retry));
         JobState::ask(
             report,
-            JobState::send(vec![(shard, ShardRequest::AwaitLock(blockers))], wait),
+            JobState::send(vec![RoutedRequest::new(shard, ShardRequest::AwaitLock(blockers))], wait),
         )
     }
 }

@@ -15,7 +15,7 @@ use crate::gateway::SessionContext;
 use crate::gateway::connections::cursors::Cursors;
 use crate::gateway::dml::foreign_keys::ForeignKeyAction;
 use crate::gateway::dml::substatements::CompoundStatement;
-use crate::gateway::state::{JobState, ShardRequests};
+use crate::gateway::state::{JobState, RoutedRequest, ShardRequests};
 use crate::metadata::{MetadataRequest, Participants, PredicateLock, WrittenRow};
 use crate::shard::ShardRequest;
 use crate::txn::{LiveTxns, RecheckRows, SeqSet, Timestamp, TxnContext, TxnId, TxnRef};
@@ -176,7 +176,7 @@ impl Transaction {
     /// more than a read become participants, and a request that may commit puts the outcome in
     /// doubt.
     pub(crate) fn enlist(&mut self, requests: &ShardRequests) {
-        for (shard, request) in requests.iter().filter(|(_, request)| !request.is_read()) {
+        for RoutedRequest { shard, request } in requests.iter().filter(|routed| !routed.request.is_read()) {
             self.next_seq();
             self.participants.all.insert(*shard);
             if !self.is_schema_change {
@@ -284,8 +284,8 @@ impl SessionContext<'_> {
         let before = txn.rolled_back.len();
         seqs.into_iter().for_each(|seq| txn.rolled_back.insert(seq..seq + 1));
         if txn.rolled_back.len() > before {
-            let requests =
-                txn.participants.all.iter().map(|shard| (*shard, ShardRequest::Release)).collect();
+            let release = |shard: &usize| RoutedRequest::new(*shard, ShardRequest::Release);
+let requests = txn.participants.all.iter().map(release).collect();
             let txn = txn.clone();
             self.spawn(txn, JobState::send(requests, JobState::Exit));
         }
