@@ -12,7 +12,8 @@
 //! When a statement has its result, the same job runs its foreign key checks and cascades. Outside
 //! a transaction block, it then commits, and only afterwards replies.
 //!
-//! The crate root defines the terms.
+//! The crate root defines the terms. A *stale read* (`transactions::snapshot`) and a local
+//! transaction both begin without the oracle, and restart with it if that does not work out.
 
 use super::connections::session::Session;
 use super::dml::foreign_keys::{ForeignKeyAction, ForeignKeyCheck};
@@ -264,7 +265,8 @@ impl Job {
             let restarts = is_too_stale || cx.session.txn.can_restart_at_oracle();
             cx.fail_statement();
             // Taking the statement also makes the second attempt ask the oracle.
-            if let Some(statement) = self.restartable_statement.take().filter(|_| restarts) {
+            let statement = self.restartable_statement.take();
+if restarts && let Some(statement) = statement {
                 self.state = JobState::Start(statement);
                 return self.step_statement(cx, Responses::default());
             }
@@ -282,7 +284,7 @@ impl Job {
         self.traffic.record_responses(&responses.shards);
         for reply in &responses.metadata {
             cx.gateway.observe(reply);
-            reply.response.as_ref().map_err(Clone::clone)?;
+            if let Err(error) = &reply.response { return Err(error.clone()); }
         }
         for (shard, response) in self.awaited_shards.drain(..).zip(&responses.shards) {
             match response {
@@ -414,7 +416,7 @@ impl Job {
             _ => 0,
         };
         let context = TxnContext { fan_out: shards.len(), plan_bytes, ..cx.txn_context() };
-        JobStep::Send(Round { context, shards, metadata, sent_after: cx.gateway.now })
+        JobStep::Send(Round { context, shards, metadata, sent_after: cx.gateway.oracle_time })
     }
 
     /// Plans the client's statement, a substatement or a foreign key action. The trace, the column
@@ -490,10 +492,10 @@ impl Job {
     fn next_action(&mut self, txn: &mut Transaction) -> Option<ForeignKeyAction> {
         txn.deferred_checks
             .extend(self.foreign_key_actions.extract_if(.., |action| action.is_deferred));
-        let immediate = self.script.pop().or_else(|| self.foreign_key_actions.pop());
+        if let Some(immediate) = self.script.pop().or_else(|| self.foreign_key_actions.pop()) { return Some(immediate); }
         // COMMIT clears `in_block` before it gets here, so it passes this test too.
         let is_about_to_commit = !txn.in_block;
-        immediate.or_else(|| txn.deferred_checks.pop_if(|_| is_about_to_commit))
+        if is_about_to_commit { txn.deferred_checks.pop() } else { None }
     }
 
     /// Follows the statement, or one of its foreign key actions, with the next action or the

@@ -26,6 +26,12 @@
 //! versions (`dml::write`) and commits (`transactions::commit`).
 //!
 //! The crate root defines the terms that the modules share, such as *write intent* and *primary*.
+//! Three more describe what a gateway exchanges with the metadata service:
+//!
+//! - A *report* lists the gateway's live transactions. Every heartbeat carries one.
+//! - A *grant* is a timestamp in the reply to a heartbeat, from which local transactions derive
+//!   their IDs (`transactions::local`).
+//! - A *survey* waits for a fresh report from every gateway (`transactions::survey`).
 
 mod cluster;
 mod connections;
@@ -77,7 +83,8 @@ pub struct Gateway {
     pub settings: Settings,
     /// If set, autocommit queries read this earlier snapshot, which followers can serve.
     pub stale_snapshot: Option<Timestamp>,
-    /// The driver's latest reading of the wall clock. Only `now()` depends on it.
+    /// The driver's latest reading of the wall clock. Only SQL functions such as `now()` depend on
+    /// it; the order of transactions comes from the oracle.
     pub wall_clock: Time,
     /// The source of IDs for transactions that do not ask the oracle for one.
     grant: transactions::local::Grant,
@@ -87,7 +94,7 @@ pub struct Gateway {
     report_seq: ReportSeq,
     random_seeds_issued: u64,
     /// The latest timestamp received from the oracle.
-    now: Timestamp,
+    oracle_time: Timestamp,
     /// The timestamp of the latest reply from the metadata service. Reports carry it, so that a
     /// survey can tell what this gateway has heard.
     informed_at: Timestamp,
@@ -149,20 +156,17 @@ impl Gateway {
     pub fn observe(&mut self, reply: &MetadataReply) {
         self.observe_timestamp(reply.now);
         if reply.now > self.informed_at {
-            (self.informed_at, self.setval_times) = (reply.now, Rc::clone(&reply.setval_times));
+            self.informed_at = reply.now;
+self.setval_times = Rc::clone(&reply.setval_times);
             self.discard_reservations_before_setval();
         }
         if reply.catalog.version > self.catalog.version {
             self.install_catalog(&reply.catalog);
         }
-        if let Ok(MetadataResponse::Gossip { is_grant, .. }) = reply.response {
-            self.grant.renew(reply.now, is_grant);
-        }
-        if let Ok(MetadataResponse::Gossip { estimates, .. }) = &reply.response
-            && estimates.schema_version == self.catalog.version
-        {
-            Estimates::merge(&mut self.estimates, estimates);
-        }
+        if let Ok(MetadataResponse::Gossip { is_grant, estimates, .. }) = &reply.response {
+self.grant.renew(reply.now, *is_grant);
+// Statistics are kept by table name, which may mean another table in another version.
+if estimates.schema_version == self.catalog.version { Estimates::merge(&mut self.estimates, estimates); } }
     }
 
     /// Switches to a newer catalog, and drops the cached state that it invalidates.
@@ -172,8 +176,9 @@ impl Gateway {
         self.catalog = Catalog::clone(catalog);
         self.settings.shards = catalog.layout.shard_count();
         self.plan_cache.clear();
-        // The service would ignore the release of an altered sequence's values, so none is sent.
-        self.release_values(catalog);
+        // The blocks of altered sequences must go. The service already has the new definitions, and
+        // would ignore the requests that give their values back.
+        let _unsent_releases = self.release_values(catalog);
         self.row_ids.retain(|created_at, _| {
             catalog.tables.values().any(|table| table.created_at == *created_at)
         });
@@ -188,7 +193,7 @@ impl Gateway {
     }
 
     pub fn observe_timestamp(&mut self, timestamp: Timestamp) {
-        self.now = self.now.max(timestamp);
+        self.oracle_time = self.oracle_time.max(timestamp);
     }
 
     /// Reports the running transactions, and shares the planner's statistics with other gateways.
@@ -203,6 +208,10 @@ impl Gateway {
     /// Lists the transactions that may be running here. The metadata service treats any other as
     /// finished or abandoned, so the report must err on the side of liveness. A caller
     /// that has borrowed a session passes it as `executing`, since `sessions` then lacks it.
+    ///
+    /// Building a report has two effects: it retires the grants that the report declares finished,
+    /// and takes the pending `serializable_commits`. Those need not survive a lost report, because
+    /// each is also sent as a `CommitSerializable` request (see `finish_commit`).
     fn report(&mut self, executing: Option<&Session>) -> GatewayReport {
         self.report_seq.count += 1;
         let sessions = self.sessions.values().map(Box::as_ref).chain(executing);
@@ -212,14 +221,16 @@ impl Gateway {
         // is lowered for two reasons.
         //
         // First, an ID that is still on its way from the oracle cannot be listed. For example, if
-        // it was requested at 10 and `now` has since reached 15, it may turn out to be 12.
+        // it was requested at 10 and the gateway has since seen 15, it may turn out to be 12.
         let pending_begins = txns.clone().filter_map(|txn| txn.begins_after);
         let mut live = LiveTxns {
-            unreported_from: pending_begins.fold(self.now, Ord::min).successor(),
+            unreported_from: pending_begins.fold(self.oracle_time, Ord::min).successor(),
             reported: txns.clone().filter_map(|txn| txn.id).collect(),
         };
-        // Second, local transactions derive their IDs from a grant (see `transactions::local`), so
-        // the bound must cover the current grant and those of the running local transactions.
+        // Second, a local transaction may begin after this report and still get an old ID. With a
+        // grant of 10 and the oracle at 15, the next ID is 10 plus a logical count, which
+        // `whole_tick` removes again. The bound must therefore cover the current grant, and those
+        // of the running local transactions.
         let local_ids = live.reported.iter().filter(|id| id.is_local());
         let grants_in_use = local_ids.chain(&self.grant.last_id).map(|id| id.whole_tick());
         live.unreported_from = grants_in_use.fold(live.unreported_from, Ord::min);

@@ -112,8 +112,10 @@ impl Cluster {
         shards: Vec<ShardStore>,
     ) -> Self {
         // The new oracle starts in a later term than any timestamp in use.
-        let latest = shards.iter().map(ShardStore::closed_timestamp).fold(gateway.now, Ord::max);
-        (gateway.index, gateway.stale_snapshot) = (0, None);
+        let latest = shards.iter().map(ShardStore::closed_timestamp).fold(gateway.oracle_time, Ord::max);
+        // It is now the only gateway, and has no followers to read from.
+gateway.index = 0;
+gateway.stale_snapshot = None;
         let service = MetadataService::new(SERVICE_CONFIG, metadata, latest.term + 1, Time::ZERO);
         Self {
             gateway,

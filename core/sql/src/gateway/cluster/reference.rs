@@ -45,7 +45,8 @@ impl Cluster {
                 partitions.width = partitions.end - partitions.start;
             }
             for index in &mut table.indexes {
-                (index.scope, index.backing_table) = (IndexScope::Local, None);
+                index.scope = IndexScope::Local;
+index.backing_table = None;
             }
             store.apply_schema_op(&SchemaOp::Define(Rc::clone(shared)));
         }

@@ -22,9 +22,12 @@ use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState};
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Cursors {
     open: BTreeMap<String, Cursor>,
-    /// The cursor whose query is running, with its name.
-    pending: Option<(String, Cursor)>,
+    pending: Option<PendingCursor>,
 }
+
+/// A declared cursor whose query is still running.
+#[derive(Clone, Debug)]
+struct PendingCursor { name: String, cursor: Cursor }
 
 /// The complete result of a query, and the client's position in it.
 #[derive(Clone, Debug, Default)]
@@ -42,6 +45,11 @@ struct Cursor {
 
 fn tagged(command_tag: &str) -> Reply {
     Reply { command_tag: command_tag.into(), ..Reply::default() }
+}
+
+fn unknown_cursor(name: &Ident) -> SqlError {
+let message = format!("cursor \"{}\" does not exist", name.text);
+SqlError::at(SqlState::InvalidCursorName, name.span, message)
 }
 
 impl Cursor {
@@ -90,7 +98,7 @@ impl Transaction {
         }
         let cursor =
             Cursor { can_scroll, savepoint_count: self.savepoints.len(), ..Cursor::default() };
-        self.cursors.pending = Some((name.text.clone(), cursor));
+        self.cursors.pending = Some(PendingCursor { name: name.text.clone(), cursor });
         Ok(())
     }
 }
@@ -99,7 +107,7 @@ impl Cursors {
     /// Returns the client's reply to a statement that has produced `result`. If the statement was a
     /// DECLARE, the rows go into the new cursor instead of the reply.
     pub(crate) fn capture(&mut self, result: Reply) -> Reply {
-        let Some((name, cursor)) = self.pending.take() else { return result };
+        let Some(PendingCursor { name, cursor }) = self.pending.take() else { return result };
         let reply = Reply { traffic: result.traffic, ..tagged("DECLARE CURSOR") };
         let bytes = result.rows.iter().map(|row| row_bytes(row)).sum();
         self.open.insert(name, Cursor { result: result.into(), bytes, ..cursor });
@@ -133,15 +141,7 @@ impl Cursors {
         ColumnLists { names: &result.columns, types: &result.column_types }.to_columns()
     }
 
-    fn get_mut(&mut self, Ident { text, span }: &Ident) -> SqlResult<&mut Cursor> {
-        self.open.get_mut(text).ok_or_else(|| {
-            SqlError::at(
-                SqlState::InvalidCursorName,
-                *span,
-                format!("cursor \"{text}\" does not exist"),
-            )
-        })
-    }
+    fn get_mut(&mut self, name: &Ident) -> SqlResult<&mut Cursor> { self.open.get_mut(&name.text).ok_or_else(|| unknown_cursor(name)) }
 
     /// Runs FETCH, MOVE or CLOSE. DECLARE goes through `declare_cursor` and `capture` instead.
     pub(crate) fn run(&mut self, command: &CursorCommand) -> SqlResult<Reply> {
@@ -159,8 +159,7 @@ impl Cursors {
                 tagged(&format!("MOVE {}", self.get_mut(name)?.fetch(*direction)?.len()))
             }
             CursorCommand::Close(Some(name)) => {
-                self.get_mut(name)?;
-                self.open.remove(&name.text);
+                if self.open.remove(&name.text).is_none() { return Err(unknown_cursor(name)); }
                 tagged("CLOSE CURSOR")
             }
             CursorCommand::Close(None) => {

@@ -55,9 +55,8 @@ impl Session {
             ("default_transaction_deferrable", modes.deferrable.map(on_off)),
             ("default_transaction_isolation", modes.level.map(IsolationLevel::name)),
         ];
-        settings.into_iter().filter(|(_, value)| value.is_some()).try_for_each(|(name, value)| {
-            Rc::make_mut(&mut self.variables).set(name, value, /* is_local */ false)
-        })
+        for (name, value) in settings { if value.is_some() { Rc::make_mut(&mut self.variables).set(name, value, /* is_local */ false)?; } }
+Ok(())
     }
 
     /// Drops the saved variables after the statement that ends a block. They are needed until then,
@@ -66,7 +65,7 @@ impl Session {
         if self.txn.in_block {
             return;
         }
-        if let Some(saved) = self.saved_variables.first().filter(|_| is_rolled_back) {
+        if is_rolled_back && let Some(saved) = self.saved_variables.first() {
             Rc::make_mut(&mut self.variables).restore(saved);
         }
         self.saved_variables.clear();
@@ -103,20 +102,24 @@ impl SessionContext<'_> {
                 ));
             }
             SessionCommand::Set { name, value, is_local } => {
-                session.set(name, value.as_ref(), *is_local).map(|()| "SET")?
+                session.set(name, value.as_ref(), *is_local)?;
+"SET"
             }
             SessionCommand::SetCharacteristics(modes) => {
-                session.set_characteristics(*modes).map(|()| "SET")?
+                session.set_characteristics(*modes)?;
+"SET"
             }
             SessionCommand::Reset(Some(name)) => {
-                session.set(name, None, /* is_local */ false).map(|()| "RESET")?
+                session.set(name, None, /* is_local */ false)?;
+"RESET"
             }
             SessionCommand::Reset(None) => {
                 session.reset_all();
                 "RESET"
             }
             SessionCommand::Deallocate(Some(name)) => {
-                session.statements.remove(&name.text).map(|()| "DEALLOCATE")?
+                session.statements.remove(&name.text)?;
+"DEALLOCATE"
             }
             SessionCommand::Deallocate(None) => {
                 session.statements.clear();
@@ -152,7 +155,7 @@ impl SessionContext<'_> {
             || matches!(control, TransactionControl::Rollback | TransactionControl::RollbackTo(_));
         let state = self.run_transaction_control(control)?;
         let Session { txn, variables, saved_variables, .. } = &mut *self.session;
-        if let Some(saved) = saved_variables.get(txn.savepoints.len()).filter(|_| rolls_back) {
+        if rolls_back && let Some(saved) = saved_variables.get(txn.savepoints.len()) {
             Rc::make_mut(variables).restore(saved);
         }
         if !txn.in_block {
@@ -199,10 +202,9 @@ impl SessionContext<'_> {
         let is_local = cast(&binder.eval_constant(is_local)?, Type::Boolean, dialect)?;
         let mut text = |expr: &Expr| {
             expr.infer_parameter(Type::Text);
-            let value = Some(binder.eval_constant(expr)?).filter(|value| !value.is_null());
-            SqlResult::Ok(
-                value.map(|value| Ident { text: value.to_text(dialect), span: expr.span }),
-            )
+            let value = binder.eval_constant(expr)?;
+if value.is_null() { return Ok(None); }
+SqlResult::Ok(Some(Ident { text: value.to_text(dialect), span: expr.span }))
         };
         let (name, value) = (text(name)?, text(value)?);
         // The statement is only being described, so its parameters have no values yet.

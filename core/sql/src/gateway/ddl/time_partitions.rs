@@ -66,10 +66,10 @@ impl SessionContext<'_> {
             return Err(SqlError::at(SqlState::DatatypeMismatch, clause.column.span, message));
         }
         let width = self.eval_width(&clause.every, is_integer)?;
-        let now = position(&timestamp_at(self.settings().txn_started_at)).filter(|_| !is_integer);
+        let center = if is_integer { 0 } else { position(&timestamp_at(self.settings().txn_started_at)).unwrap_or(0) };
         let start = match &clause.start {
             Some(start) => self.eval_position(start, is_integer)?,
-            None => (now.unwrap_or(0) / width - MAX_PARTITIONS / 2) * width,
+            None => (center / width - MAX_PARTITIONS / 2) * width,
         };
         let end = start + MAX_PARTITIONS * width;
         Ok(TimePartitions { column, is_integer, width, start, end, cold_before: start })
@@ -140,7 +140,8 @@ impl SessionContext<'_> {
                 return Err(SqlError::at(SqlState::DependentObjectsStillExist, name.span, message));
             }
             // The window slides forward, which makes room for as many partitions as were dropped.
-            (new.start, new.end) = (boundary, boundary + MAX_PARTITIONS * old.width);
+            new.start = boundary;
+new.end = boundary + MAX_PARTITIONS * old.width;
         }
         if new == old {
             return Ok(());

@@ -24,7 +24,8 @@ use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Value};
 /// The row's key in a unique index. `None` if the key contains a NULL, because such a key equals no
 /// other and cannot conflict.
 pub(super) fn unique_key(index: &Index, row: &Row) -> Option<Vec<Value>> {
-    Some(index.key(row)).filter(|key| !key.iter().any(Value::is_null))
+    let key = index.key(row);
+if key.iter().any(Value::is_null) { None } else { Some(key) }
 }
 
 /// The values of a key, and the position of its index among the table's indexes.

@@ -47,7 +47,7 @@ impl WriteSet {
 
     /// The shard that receives all the writes, if there is exactly one.
     pub(super) fn only_shard(&self) -> Option<usize> {
-        self.0.keys().next().copied().filter(|_| self.0.len() == 1)
+        if self.0.len() == 1 { self.0.keys().next().copied() } else { None }
     }
 
     /// Makes one request for each shard, by calling `request` with that shard's writes.

@@ -77,7 +77,8 @@ impl SessionContext<'_> {
         let mut unvisited: Vec<_> = tables.values().cloned().collect();
         while let Some(parent) = unvisited.pop() {
             for ChildKey { child, .. } in self.gateway.catalog.referencing(&parent.name) {
-                if tables.insert(child.name.clone(), Rc::clone(child)).is_some() {
+                let was_included = tables.insert(child.name.clone(), Rc::clone(child)).is_some();
+if was_included {
                     continue;
                 }
                 if !truncate.cascade {

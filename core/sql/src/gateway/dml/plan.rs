@@ -122,8 +122,8 @@ impl SessionContext<'_> {
             dialect,
             keep_explain_tree,
         );
-        (planner.forced_join, planner.rewrites) =
-            (self.session.options.forced_join, self.session.options.rewrites);
+        planner.forced_join = self.session.options.forced_join;
+planner.rewrites = self.session.options.rewrites;
         planner.allows_stale_indexes = matches!(mode, ReadMode::AllowStaleIndexes);
         if let ReadMode::Locking(scans) = mode {
             planner.locked_scans = scans;
@@ -191,12 +191,9 @@ impl SessionContext<'_> {
 
     /// Resolves a table that is not a partition.
     pub(crate) fn resolve_table(&self, name: &Ident) -> SqlResult<Rc<Table>> {
-        let table =
-            Some(self.resolve_target(name)?).filter(|table| table.target_partition.is_none());
-        table.ok_or_else(|| {
-            unsupported(format_args!("this operation on partition \"{}\"", name.text))
-                .with_span(name.span)
-        })
+        let table = self.resolve_target(name)?;
+if table.target_partition.is_some() { return Err(unsupported(format_args!("this operation on partition \"{}\"", name.text)).with_span(name.span)); }
+Ok(table)
     }
 
     /// Resolves a table or partition. Views are not updatable.

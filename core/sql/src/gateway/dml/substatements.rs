@@ -77,7 +77,8 @@ impl CompoundStatement {
             None => self.main_reply = reply,
         }
         let Some((id, write)) = self.writing_ctes.pop() else { return Ok(None) };
-        self.start(id, /* consumer */ None).map(|()| Some(write))
+        self.start(id, /* consumer */ None)?;
+Ok(Some(write))
     }
 }
 

@@ -199,9 +199,9 @@ impl WriteExecution {
             WritePhase::Begin => self.begin(cx),
             WritePhase::LockKeys(batch) => {
                 self.accept_key_locks(batch, responses);
-                let arbiters =
-                    self.options.on_conflict.as_ref().map(|clause| clause.arbiters.clone());
-                let indexes = arbiters.unwrap_or_else(|| self.unique_indexes().collect());
+                // ON CONFLICT concerns only its arbiters. The other unique indexes are checked when
+// the write restarts without the clause.
+let indexes = match &self.options.on_conflict { Some(clause) => clause.arbiters.clone(), None => self.unique_indexes().collect(), };
                 Ok(self.send_probes(cx.gateway, &indexes))
             }
             WritePhase::Probe(probes) => {
@@ -391,8 +391,7 @@ impl WriteExecution {
         for index_position in indexes.iter().copied() {
             let index = &self.table.indexes[index_position];
             // A global index entry proves a conflict, but updating or replacing needs the base row.
-            let needs_rows = self.modifies_conflicting_rows();
-            let index_table = index.backing_table.as_ref().filter(|_| !needs_rows);
+            let index_table = if self.modifies_conflicting_rows() { None } else { index.backing_table.as_ref() };
             let mut keys_by_shard: Vec<Vec<Row>> = vec![Vec::new(); gateway.settings.shards];
             for row in &self.changes.inserted {
                 let key: Row = index.key(row).into();
@@ -451,9 +450,7 @@ requests.push(RoutedRequest { shard, request });
         let (table, shards) = (&*self.table, gateway.settings.shards);
         let mut writes = WriteSet::default();
         // By row ID, the shard of each new row. A plain INSERT moves nothing and skips this.
-        let updated = inserted.iter().filter(|_| !deleted_locations.is_empty());
-        let new_shards: BTreeMap<i64, usize> =
-            updated.map(|row| (row_id(row), self.shard(gateway, row))).collect();
+        let new_shards: BTreeMap<i64, usize> = if deleted_locations.is_empty() { BTreeMap::new() } else { inserted.iter().map(|row| (row_id(row), self.shard(gateway, row))).collect() };
         for &RowLocation { shard, row_id } in deleted_locations {
             let write = match new_shards.get(&row_id) {
                 Some(&new_shard) if new_shard != shard => RowWrite::MoveTo(new_shard),

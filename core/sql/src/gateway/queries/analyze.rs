@@ -70,7 +70,7 @@ impl SessionContext<'_> {
     ) -> SqlResult<JobState> {
         let statistics =
             Rc::make_mut(&mut self.gateway.estimates).sketches.entry(table.name.clone());
-        statistics.or_default().analyze(sample, self.gateway.now);
+        statistics.or_default().analyze(sample, self.gateway.oracle_time);
         self.sample_next(remaining)
     }
 }

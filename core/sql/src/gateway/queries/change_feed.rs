@@ -169,7 +169,7 @@ impl Gateway {
                 format!("changefeed \"{}\" does not exist", name.text),
             ));
         };
-        if after > Some(self.now) {
+        if after > Some(self.oracle_time) {
             return Err(SqlError::new(
                 SqlState::InvalidParameterValue,
                 "the cursor is in the future",
@@ -191,11 +191,8 @@ impl Gateway {
                 format!("index \"{}\" does not exist", name.text),
             ));
         };
-        let Some(target) =
-            index.backing_table.clone().filter(|_| self.catalog.feeds.contains_key(&name.text))
-        else {
-            return Ok(command_complete("REFRESH INDEX"));
-        };
+        let is_asynchronous = self.catalog.feeds.contains_key(&name.text);
+let target = match &index.backing_table { Some(backing_table) if is_asynchronous => Rc::clone(backing_table), _ => return Ok(command_complete("REFRESH INDEX")), };
         let shards = self.settings.shards;
         let index = Some(IndexOfTable { table: Rc::clone(table), index: index.clone() });
         let relocation = Relocation {
@@ -263,8 +260,8 @@ impl FeedRead {
                         format!("the changes up to {cursor} were already acknowledged"),
                     ));
                 }
-                // The reply has just advanced `now`, so this snapshot is not behind the cursor.
-                cx.session.txn.set_snapshot(cx.gateway.now);
+                // The reply has just advanced `oracle_time`, so it is not behind the cursor.
+                cx.session.txn.set_snapshot(cx.gateway.oracle_time);
                 // Even a reference table may have changes from a time when it was sharded.
                 let shards = cx.gateway.settings.shards;
                 JobState::send(change_requests(&self.table, shards, cursor), JobState::Feed(self))

@@ -60,11 +60,13 @@ impl QueryExecution {
     /// Sums a plan node's statistics per shard over all round trips to the shards. `None` if the
     /// node is not a stage or the query ran without ANALYZE.
     fn stats_for(&self, node: &ExplainNode) -> Option<Vec<StageStats>> {
-        let (stage, mut sums) = (node.stage?, Vec::<StageStats>::new());
+        let stage = node.stage?;
+let mut sums: Vec<StageStats> = Vec::new();
         for stats in self.stage_stats.as_ref()?.iter().filter(|stats| stats.stage == stage) {
             match sums.iter_mut().find(|sum| sum.shard == stats.shard) {
                 Some(sum) => {
-                    (sum.rows, sum.bytes) = (sum.rows + stats.rows, sum.bytes + stats.bytes);
+                    sum.rows += stats.rows;
+sum.bytes += stats.bytes;
                 }
                 None => sums.push(*stats),
             }

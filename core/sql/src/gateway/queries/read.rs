@@ -147,7 +147,8 @@ impl QueryExecution {
         responses: Vec<ShardResponse>,
         memory: &MemoryBudget,
     ) -> SqlResult<QueryStep> {
-        if !core::mem::replace(&mut self.is_plan_charged, true) {
+        if !self.is_plan_charged {
+self.is_plan_charged = true;
             memory.charge(self.distributed_plan.size_bytes)?;
         }
         self.collect_responses(responses, memory)?;

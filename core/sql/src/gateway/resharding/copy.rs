@@ -106,7 +106,7 @@ impl Reshard {
         progress: &mut ReshardProgress,
     ) -> SqlResult<JobState> {
         let shard_count = self.catalog.layout.shard_count();
-        // This request lets the job notice a cancellation, and its reply refreshes `gateway.now`.
+        // This request lets the job notice a cancellation, and its reply refreshes `oracle_time`.
         let check_in = MetadataRequest::ContinueSchemaChange { txn: cx.txn_id(), shard_count };
         Ok(match self.step {
             Step::Start => {
@@ -136,7 +136,7 @@ impl Reshard {
             Step::ReadChanges => {
                 // At the cut-over, the snapshot is the end of the drain.
                 if progress.phase != ReshardPhase::CutOver {
-                    cx.session.txn.set_snapshot(cx.gateway.now);
+                    cx.session.txn.set_snapshot(cx.gateway.oracle_time);
                 }
                 let after = core::mem::replace(&mut self.copied_at, cx.session.txn.snapshot);
                 let requests = self.relocations.iter().flat_map(|relocation| {

@@ -192,7 +192,9 @@ impl SessionContext<'_> {
     pub(crate) fn finish_commit(&mut self, timestamp: Timestamp) {
         let session = &mut *self.session;
         let mut txn = core::mem::take(&mut session.txn);
-        if let Some(id) = txn.id.filter(|_| txn.must_report_commit) {
+        if txn.must_report_commit && let Some(id) = txn.id {
+// A report that no longer lists the transaction may overtake the request, so the next
+// report mentions the commit as well.
             self.gateway.serializable_commits.push(id);
             txn.notifications.push(MetadataRequest::CommitSerializable(id));
         }
@@ -211,12 +213,13 @@ impl SessionContext<'_> {
     /// Ends the session's transaction, and rolls it back in the background unless it has committed.
     pub(crate) fn abort_txn(&mut self) {
         let mut txn = core::mem::take(&mut self.session.txn);
-        // A decided transaction must not be aborted. Another gateway will finish it.
-        let Some(id) = txn.id.filter(|_| txn.status != TxnStatus::Decided) else { return };
+        let Some(id) = txn.id else { return };
+// A decided transaction must not be aborted. Another gateway will finish it.
+if txn.status == TxnStatus::Decided { return; }
         // The service keeps state for the certifier, for lock waits and for the schema lock.
         let is_known_to_service = txn.is_certified || txn.is_waiting || txn.is_schema_change;
-        txn.notifications =
-            is_known_to_service.then_some(MetadataRequest::Abort(id)).into_iter().collect();
+        txn.notifications.clear();
+if is_known_to_service { txn.notifications.push(MetadataRequest::Abort(id)); }
         // If a commit request may have arrived, the participants must follow the record.
         if matches!(txn.status, TxnStatus::InDoubt | TxnStatus::Committed(_)) {
             let state = resolve(&txn);

@@ -64,7 +64,8 @@ impl SessionContext<'_> {
                 return Err(no_transaction_error("ROLLBACK TO SAVEPOINT"));
             }
             Control::RollbackTo(name) => {
-                self.roll_back_to_savepoint(&name.text).map(|()| "ROLLBACK")?
+                self.roll_back_to_savepoint(&name.text)?;
+"ROLLBACK"
             }
             _ if failed => {
                 return Err(SqlError::new(SqlState::InFailedSqlTransaction, TXN_ABORTED_MESSAGE));
@@ -73,15 +74,22 @@ impl SessionContext<'_> {
             Control::Begin(_) if in_block => "BEGIN",
             Control::Set(_) if !in_block => "SET",
             Control::Begin(modes) => {
-                (txn.in_block, txn.modes) = (true, *modes);
+                txn.in_block = true;
+txn.modes = *modes;
                 "BEGIN"
             }
-            Control::Set(modes) => set_modes(txn, *modes).map(|()| "SET")?,
+            Control::Set(modes) => {
+set_modes(txn, *modes)?;
+"SET"
+}
             Control::Savepoint(name) => {
                 txn.add_savepoint(name.text.clone());
                 "SAVEPOINT"
             }
-            Control::Release(name) => txn.release_savepoint(&name.text).map(|()| "RELEASE")?,
+            Control::Release(name) => {
+txn.release_savepoint(&name.text)?;
+"RELEASE"
+}
             Control::FinishPrepared { .. } if in_block => {
                 return Err(in_transaction_error("COMMIT PREPARED and ROLLBACK PREPARED"));
             }
@@ -145,12 +153,9 @@ impl SessionContext<'_> {
 /// isolation level or DEFERRABLE, or leave read-only mode.
 fn set_modes(txn: &mut Transaction, modes: TransactionModes) -> SqlResult<()> {
     let enables_writes = modes.read_only == Some(false) && txn.modes.read_only == Some(true);
-    let restricted = [
-        (modes.level.is_some(), "ISOLATION LEVEL"),
-        (modes.deferrable.is_some(), "DEFERRABLE"),
-        (enables_writes, "READ WRITE"),
-    ];
-    if let Some((_, keyword)) = restricted.iter().find(|(is_set, _)| *is_set && txn.id.is_some()) {
+    let restricted_mode = if modes.level.is_some() { Some("ISOLATION LEVEL") } else if modes.deferrable.is_some() { Some("DEFERRABLE") } else if enables_writes { Some("READ WRITE") } else { None };
+let has_run_query = txn.id.is_some();
+if has_run_query && let Some(keyword) = restricted_mode {
         let message = format!("SET TRANSACTION {keyword} must be called before any query");
         return Err(SqlError::new(SqlState::ActiveSqlTransaction, message));
     }

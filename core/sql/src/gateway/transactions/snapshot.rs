@@ -7,7 +7,8 @@
 //! READ COMMITTED but not under REPEATABLE READ.
 //!
 //! There are two exceptions. Some foreign key actions read at a fresh timestamp at every isolation
-//! level, and a stale read uses a timestamp that the gateway already has.
+//! level. A *stale read* is an autocommit query at an earlier timestamp that the gateway already
+//! has, which saves the round trip to the oracle and lets followers answer.
 
 use crate::gateway::dml::foreign_keys::ActionKind;
 use crate::gateway::state::JobState;
@@ -94,9 +95,8 @@ impl SessionContext<'_> {
         let is_eligible = !session.txn.in_block
             && !session.options.leader_reads
             && self.gateway.catalog.version > Timestamp::ZERO;
-        let Some(snapshot) = self.gateway.stale_snapshot.filter(|_| is_eligible) else {
-            return false;
-        };
+        if !is_eligible { return false; }
+let Some(snapshot) = self.gateway.stale_snapshot else { return false };
         let schema_version = self.gateway.catalog.version;
         session.txn.set_snapshot(snapshot.max(session.last_commit).max(schema_version));
         session.txn.is_stale_read = true;
@@ -118,7 +118,7 @@ impl SessionContext<'_> {
         txn.begins_after = None;
         Ok(match phase {
             SnapshotPhase::Begin => {
-                txn.begins_after = Some(self.gateway.now);
+                txn.begins_after = Some(self.gateway.oracle_time);
                 ask(MetadataRequest::Begin(mode), SnapshotPhase::AwaitBegin, next)
             }
             // Begin again if the service has deferred the request, or if its reply was overtaken by
@@ -129,9 +129,11 @@ impl SessionContext<'_> {
                 JobState::Sleep(Box::new(self.take_snapshot(next)))
             }
             SnapshotPhase::AwaitBegin => {
-                let (id, is_deferrable) =
-                    (input.timestamp()?, mode == Some(SerializableMode::Deferrable));
-                (txn.id, txn.schema_version) = (Some(id), self.gateway.catalog.version);
+                let id = input.timestamp()?;
+txn.id = Some(id);
+txn.schema_version = self.gateway.catalog.version;
+// A safe snapshot cannot be part of an anomaly, so it needs no certification.
+let is_deferrable = mode == Some(SerializableMode::Deferrable);
                 txn.is_certified = mode.is_some() && !is_deferrable;
                 txn.set_snapshot(id);
                 if is_deferrable { await_safe(id, next) } else { next }

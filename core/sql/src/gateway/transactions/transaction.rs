@@ -146,7 +146,8 @@ impl Transaction {
     }
 
     pub(crate) fn set_snapshot(&mut self, snapshot: Timestamp) {
-        (self.snapshot, self.conflict_snapshot) = (snapshot, snapshot);
+        self.snapshot = snapshot;
+self.conflict_snapshot = snapshot;
     }
 
     fn has_written_only(&self, shard: usize) -> bool {
@@ -179,8 +180,8 @@ impl Transaction {
         for RoutedRequest { shard, request } in requests.iter().filter(|routed| !routed.request.is_read()) {
             self.next_seq();
             self.participants.all.insert(*shard);
-            if !self.is_schema_change {
-                self.primary.get_or_insert(*shard);
+            // A schema change commits at the metadata service, so it has no primary.
+if !self.is_schema_change { self.primary.get_or_insert(*shard);
             }
             if request.is_write() {
                 self.participants.written.insert(*shard);
@@ -210,7 +211,7 @@ impl Transaction {
         reads: Vec<PredicateLock>,
         memory: &MemoryBudget,
     ) -> SqlResult<()> {
-        if let Some(txn) = self.id.filter(|_| self.is_certified) {
+        if self.is_certified && let Some(txn) = self.id {
             memory.charge(reads.iter().map(PredicateLock::memory_bytes).sum())?;
             self.notifications.push(MetadataRequest::Certify { txn, reads, writes: Vec::new() });
         }
@@ -224,7 +225,7 @@ impl Transaction {
         table: &str,
         images: impl Iterator<Item = Option<&'r Row>>,
     ) {
-        if let Some(txn) = self.id.filter(|_| self.is_certified) {
+        if self.is_certified && let Some(txn) = self.id {
             let table: Rc<str> = table.into();
             let written = |image: Option<&Row>| WrittenRow {
                 table: Rc::clone(&table),
@@ -308,18 +309,21 @@ let requests = txn.participants.all.iter().map(release).collect();
     pub(crate) fn fail_statement(&mut self) {
         let txn = &mut self.session.txn;
         let in_block = txn.in_block;
-        match txn.savepoints.last().filter(|_| in_block) {
-            Some(&Savepoint { last_seq: seq, .. }) => {
+        match txn.savepoints.last() {
+// COMMIT has already left the block, so its failure ends the whole transaction.
+Some(&Savepoint { last_seq: seq, .. }) if in_block => {
                 txn.stop_waiting();
                 txn.recheck_rows.clear();
                 txn.compound = None;
                 txn.begins_after = None;
                 self.roll_back_after(seq);
             }
-            None => self.abort_txn(),
+            _ => self.abort_txn(),
         }
         if in_block {
-            (self.session.txn.in_block, self.session.txn.status) = (true, TxnStatus::Failed);
+            // `abort_txn` may have reset the transaction, but only the client can end a block.
+self.session.txn.in_block = true;
+self.session.txn.status = TxnStatus::Failed;
         }
     }
 }

@@ -1,5 +1,8 @@
 //! ALTER TABLE. This module applies the statement's actions in turn and implements ADD and RENAME.
 //! Most other actions are passed on to the sibling modules for columns, constraints and partitions.
+//!
+//! The statement may run several times until it has the rows that it needs, as the parent module
+//! explains. `partitions` defines the *root* of a partition.
 
 use super::SchemaEdit;
 use super::columns::check_new_column;
@@ -98,12 +101,13 @@ impl SchemaEdit<'_, '_> {
             Action::AlterColumn(column, action) => self.alter_column(&mut table, column, action)?,
             Action::RenameColumn(old, new) => self.rename_column(&mut table, old, new)?,
             Action::RenameConstraint(old, new) => self.rename_constraint(&mut table, old, new)?,
-            _ => {}
+// `alter_table` handles the other actions. A `NoOp` gets here only if the relation does
+// not exist, which `resolve_table` has reported.
+_ => {}
         }
         self.store(table);
-        match action {
-            Action::DropColumn(_, options) | Action::DropConstraint(_, options) => {
-                self.drop_dependents(options.cascade)
+        // Dependents are found by searching the catalog, so the table must be stored first.
+match action { Action::DropColumn(_, options) | Action::DropConstraint(_, options) => { self.drop_dependents(options.cascade)
             }
             _ => Ok(()),
         }

@@ -237,7 +237,8 @@ impl SchemaEdit<'_, '_> {
         check_type_change(table, position, target.data_type)?;
         // Change the definition, and bind the default again for the new type.
         let column = &mut table.columns[position];
-        (column.data_type, column.refinement) = (target.data_type, target.refinement);
+        column.data_type = target.data_type;
+column.refinement = target.refinement;
         self.retype_identity(column)?;
         let default = column.default_source.clone();
         self.set_default_expr(column, default.as_deref())?;

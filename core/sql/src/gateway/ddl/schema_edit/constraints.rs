@@ -150,10 +150,8 @@ impl SchemaEdit<'_, '_> {
         columns: &[usize],
         suffix: &str,
     ) -> SqlResult<String> {
-        match name.filter(|_| !self.cx.gateway.settings.dialect.is_sqlite()) {
-            Some(name) => require_unused_name(table, name).map(|()| name.text.clone()),
-            None => Ok(choose_name(&self.cx.gateway.catalog, table, columns, suffix)),
-        }
+        if let Some(name) = name && !self.cx.gateway.settings.dialect.is_sqlite() { require_unused_name(table, name)?; return Ok(name.text.clone()); }
+Ok(choose_name(&self.cx.gateway.catalog, table, columns, suffix))
     }
 
     fn add_unique(
@@ -365,16 +363,14 @@ impl SchemaEdit<'_, '_> {
         new: &Ident,
     ) -> SqlResult<()> {
         require_constraint(table, old)?;
-        // This result is checked later, so that a clash with a relation is reported first.
-        let name_check = require_unused_name(table, new);
-        if let Some(index) =
-            table.indexes.iter_mut().find(|index| index.is_constraint && index.name == old.text)
-        {
+        let is_renamed = |index: &Index| index.is_constraint && index.name == old.text;
+if let Some(position) = table.indexes.iter().position(is_renamed) {
             // The constraint's index is a relation, so its name must be free in the schema too.
             self.cx.gateway.check_name_conflict(new, /* if_not_exists */ false)?;
-            return name_check.map(|()| index.name.clone_from(&new.text));
-        }
-        name_check?;
+            require_unused_name(table, new)?;
+table.indexes[position].name.clone_from(&new.text);
+return Ok(()); }
+require_unused_name(table, new)?;
         let check_names = table.checks.iter_mut().map(|check| &mut check.name);
         let key_names = table.foreign_keys.iter_mut().map(|key| &mut key.name);
         for name in check_names.chain(key_names).filter(|name| **name == old.text) {

@@ -61,9 +61,8 @@ impl SchemaEdit<'_, '_> {
         let table = self.bind_table(create)?;
         self.cx.claim_if(create.is_temporary);
         self.store(table.clone());
-        let Some(query) = create.query.as_deref().filter(|_| !create.with_no_data) else {
-            return Ok(done);
-        };
+        let Some(query) = create.query.as_deref() else { return Ok(done) };
+if create.with_no_data { return Ok(done); }
         if let Some(rows) = self.query_rows {
             return self.fill_table(table, rows);
         }
@@ -170,19 +169,18 @@ impl SchemaEdit<'_, '_> {
         let source = self.cx.resolve_target(&like.table)?;
         let includes = |option| like.including.contains(&option);
         for (position, column) in source.columns.iter().enumerate() {
-            let generated = column.generated.clone().filter(|_| includes("generated"));
-            table.columns.push(Column {
-                generated,
-                identity: column.identity.filter(|_| includes("identity")),
-                ..column.clone()
-            });
+            let mut copy = column.clone();
+if !includes("generated") { copy.generated = None; }
+if !includes("identity") { copy.identity = None; }
+table.columns.push(copy);
             if table.columns[position].identity.is_some() {
                 self.copy_identity(table, position, &source)?;
             } else if column.identity.is_some() || !includes("defaults") {
+// An identity's default is never copied, since it would share the source's sequence.
                 self.set_default_expr(&mut table.columns[position], None)?;
             }
         }
-        table.checks.extend(source.checks.iter().filter(|_| includes("constraints")).cloned());
+        if includes("constraints") { table.checks.extend(source.checks.iter().cloned()); }
         if includes("indexes") {
             self.copy_indexes(table, &source);
         }

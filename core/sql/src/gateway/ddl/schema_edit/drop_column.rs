@@ -23,9 +23,7 @@ impl DroppedColumn {
     /// Renumbers `positions`. Returns false if they included the dropped column.
     fn shift(&self, positions: &mut [usize]) -> bool {
         let unaffected = !positions.contains(&self.position);
-        positions
-            .iter_mut()
-            .for_each(|position| *position -= usize::from(*position > self.position));
+        for position in positions { if *position > self.position { *position -= 1; } }
         unaffected
     }
 
@@ -37,7 +35,9 @@ impl DroppedColumn {
     /// Renumbers the columns in `expr`. Returns false, leaving it unchanged, if it uses the dropped
     /// one.
     fn shift_expr(&mut self, expr: &mut PhysicalExpr) -> bool {
-        expr.rewrite(self).map(|new| *expr = new).is_ok()
+        let Ok(shifted) = expr.rewrite(self) else { return false };
+*expr = shifted;
+true
     }
 }
 
@@ -103,7 +103,7 @@ pub(crate) fn drop_column(
     }
     // Remove the column with the indexes and constraints that use it, and renumber the rest.
     table.columns.remove(position);
-    table.rowid_alias.take_if(|alias| !dropped.shift_one(alias));
+    if let Some(alias) = &mut table.rowid_alias && !dropped.shift_one(alias) { table.rowid_alias = None; }
     table.indexes.retain(|index| !index.references_column(position));
     for index in &mut table.indexes {
         dropped.shift(&mut index.columns);

@@ -114,14 +114,18 @@ impl SchemaEdit<'_, '_> {
         position: usize,
         default: &ColumnDefault,
     ) -> SqlResult<()> {
-        let (column, mut options) = (&mut table.columns[position], SequenceOptions::default());
+        let column = &mut table.columns[position];
+let mut options = SequenceOptions::default();
         if let ColumnDefault::Identity(identity, declared) = default {
-            (column.identity, options) = (Some(*identity), (**declared).clone());
+            column.identity = Some(*identity);
+options = (**declared).clone();
         }
-        if options.data_type.replace(column.data_type).is_some() {
+        // The sequence takes the type of its column, so an AS option would be a second one.
+if options.data_type.is_some() {
             return Err(SqlError::new(SqlState::SyntaxError, "conflicting or redundant options"));
         }
-        options.cache.get_or_insert(COLUMN_CACHE);
+        options.data_type = Some(column.data_type);
+options.cache.get_or_insert(COLUMN_CACHE);
         let name = match &options.name {
             Some(name) => {
                 self.cx.gateway.check_name_conflict(name, /* if_not_exists */ false)?;
@@ -183,8 +187,9 @@ impl SchemaEdit<'_, '_> {
     }
 
     pub(super) fn rename_sequence(&mut self, old: &str, new: &str) -> SqlResult<()> {
-        let sequence = self.cx.gateway.catalog.sequences.remove(old);
-        self.cx.gateway.catalog.sequences.extend(sequence.map(|sequence| (new.into(), sequence)));
+        let sequences = &mut self.cx.gateway.catalog.sequences;
+if let Some(sequence) = sequences.remove(old) { sequences.insert(new.into(), sequence); }
+// Defaults refer to a sequence by name, so those that used it are now dangling.
         self.update_dangling_defaults(|edit, column| {
             require_plain_nextval(column).and_then(|()| edit.set_generator(column, new))
         })
