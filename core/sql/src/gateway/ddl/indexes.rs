@@ -1,9 +1,13 @@
-//! Plans CREATE VIEW and CREATE INDEX. `schema_change` makes each take effect atomically.
+//! Plans CREATE INDEX, which `schema_change` then makes take effect atomically.
 //!
-//! A view is only an entry in the catalog. An index may need the table's existing rows. Each shard
-//! builds a plain local index by itself, but for a unique one the gateway first searches all shards
-//! for duplicates. For a global, partial or expression index, the gateway reads the whole table, to
-//! check the rows and to fill any backing table (see `dml::global_index`).
+//! A new index must hold for the table's existing rows, which are spread over the shards. Each
+//! shard builds a plain local index by itself, but for a unique one the gateway first searches all
+//! shards for duplicates. For a global, partial or expression index, the gateway reads the whole
+//! table, to check the rows and to fill any backing table (see `dml::global_index`).
+//!
+//! For example, if `users` is sharded by `id`, two rows with the same `email` may be on different
+//! shards. `CREATE UNIQUE INDEX ON users (email)` therefore first groups the table by `email`, and
+//! fails if any group has more than one row.
 
 use super::schema_edit::choose_name;
 use super::time_partitions::check_partitioned_index;
@@ -19,45 +23,17 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_sql_query::bind::DmlTarget;
-use shardlab_sql_query::catalog::{Index, Table, View};
+use shardlab_sql_query::catalog::{Index, Table};
 use shardlab_sql_query::executor::{ColumnSlot, PhysicalExpr};
 use shardlab_sql_query::partial_index::IndexPredicate;
 use shardlab_sql_query::partitions::Bound;
 use shardlab_sql_syntax::ast::{Expr, Ident};
 use shardlab_sql_syntax::quote_identifier;
-use shardlab_sql_syntax::statement::{CreateIndex, CreateView, IndexScope, Statement};
+use shardlab_sql_syntax::statement::{CreateIndex, IndexScope, Statement};
 use shardlab_sql_value::error::unsupported;
 use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, limits};
 
-/// Returns the value that `choices` gives for `keyword`, or an error that lists the choices.
-pub(crate) fn parse_choice<T: Copy>(keyword: &Ident, choices: &[(&str, T)]) -> SqlResult<T> {
-    let chosen = choices.iter().find(|(name, _)| *name == keyword.text);
-    chosen.map(|(_, value)| *value).ok_or_else(|| {
-        let keywords: Vec<&str> = choices.iter().map(|(name, _)| *name).collect();
-        SqlError::at(
-            SqlState::InvalidParameterValue,
-            keyword.span,
-            format!("unrecognized option \"{}\"", keyword.text),
-        )
-        .hint(format!("expected one of: {}", keywords.join(", ")))
-    })
-}
-
 impl Gateway {
-    /// Returns false if the name is free. If it is taken, returns true under IF NOT EXISTS, so that
-    /// the caller skips the statement, and fails otherwise.
-    pub(crate) fn check_name_conflict(&self, name: &Ident, if_not_exists: bool) -> SqlResult<bool> {
-        let Some(object_kind) = self.catalog.relation_kind(&name.text) else { return Ok(false) };
-        if if_not_exists {
-            return Ok(true);
-        }
-        Err(SqlError::at(
-            SqlState::DuplicateTable,
-            name.span,
-            format!("{object_kind} \"{}\" already exists", name.text),
-        ))
-    }
-
     /// Turns an index on a partition into a partial index on its root.
     fn restrict_to_partition(&self, table: &mut Table, index: &mut Index) -> SqlResult<()> {
         let Some(name) = table.target_partition.take() else { return Ok(()) };
@@ -79,46 +55,6 @@ impl Gateway {
 }
 
 impl SessionContext<'_> {
-    pub(crate) fn create_view(&mut self, create: &CreateView) -> SqlResult<JobState> {
-        self.check_persistence(&create.name, create.is_temporary)?;
-        let is_replaced =
-            create.or_replace && self.gateway.catalog.views.contains_key(&create.name.text);
-        if !is_replaced && self.gateway.check_name_conflict(&create.name, create.if_not_exists)? {
-            return Ok(command_complete("CREATE VIEW"));
-        }
-        // Bind the query now to reject an invalid view at creation.
-        let bound = self.binder().bind(&create.query)?;
-        if let Some(extra) = create.column_aliases.get(bound.output_names.len()) {
-            return Err(SqlError::at(
-                SqlState::SyntaxError,
-                extra.span,
-                "CREATE VIEW specifies more column names than columns",
-            ));
-        }
-        let view = View {
-            column_aliases: create.column_aliases.clone(),
-            query: create.query.clone(),
-            temporary_id: self.claim_if(create.is_temporary),
-        };
-        self.check_view_columns(&create.name, &view)?;
-        self.gateway.catalog.views.insert(create.name.text.clone(), Rc::new(view));
-        if is_replaced && let Err(error) = self.require_other_views_unchanged() {
-            self.gateway.catalog = (*self.gateway.committed_catalog).clone();
-            return Err(error);
-        }
-        Ok(self.gateway.change_schema(self.gateway.schema_ops([]), "CREATE VIEW"))
-    }
-
-    /// Refuses a replacement that changes the columns of a view, or makes it too large to bind.
-    fn require_other_views_unchanged(&self) -> SqlResult<()> {
-        match self.affected_views()?.first() {
-            None => Ok(()),
-            Some(view) => Err(unsupported(format_args!(
-                "replacing a view in a way that alters view \"{view}\""
-            ))),
-        }
-    }
-
     /// Binds the WHERE clause of a partial index or of an ON CONFLICT target.
     pub(crate) fn bind_index_predicate(
         &self,
@@ -140,31 +76,6 @@ impl SessionContext<'_> {
         IndexPredicate::new(&condition, column_ids, self.gateway.settings.dialect)
             .map(Some)
             .map_err(|error| error.with_span(filter.span))
-    }
-
-    /// Column names must be distinct, and a replacement may only append columns.
-    fn check_view_columns(&self, name: &Ident, view: &View) -> SqlResult<()> {
-        let columns = |view| self.binder().within(&self.session.memory).view_columns(view);
-        let new = columns(view)?;
-        let old = self.gateway.catalog.views.get(&name.text).and_then(|old| columns(old).ok());
-        let is_repeated = |position: usize| {
-            new[..position].iter().any(|earlier| earlier.name == new[position].name)
-        };
-        if !self.gateway.settings.dialect.is_sqlite() && (1..new.len()).any(is_repeated) {
-            return Err(SqlError::at(
-                SqlState::DuplicateColumn,
-                name.span,
-                "a view column is specified more than once",
-            ));
-        }
-        if old.is_some_and(|old| !new.starts_with(&old)) {
-            return Err(SqlError::at(
-                SqlState::InvalidTableDefinition,
-                name.span,
-                "cannot drop or change the columns of a view",
-            ));
-        }
-        Ok(())
     }
 
     /// Builds an index definition, as yet without a backing table. Its key is either a list of

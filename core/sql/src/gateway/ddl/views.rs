@@ -1,0 +1,82 @@
+//! Plans CREATE VIEW and CREATE OR REPLACE VIEW.
+//!
+//! A view is only a syntax tree in the catalog, which is bound again on every use, so the shards
+//! have no steps to take. Replacing a view can therefore change the views that are built on it. If
+//! it would alter their columns, the statement is refused.
+
+use crate::gateway::SessionContext;
+use crate::gateway::reply::command_complete;
+use crate::gateway::state::JobState;
+use alloc::rc::Rc;
+use shardlab_sql_query::catalog::View;
+use shardlab_sql_syntax::ast::Ident;
+use shardlab_sql_syntax::statement::CreateView;
+use shardlab_sql_value::error::unsupported;
+use shardlab_sql_value::{SqlError, SqlResult, SqlState};
+
+impl SessionContext<'_> {
+    pub(crate) fn create_view(&mut self, create: &CreateView) -> SqlResult<JobState> {
+        self.check_persistence(&create.name, create.is_temporary)?;
+        let is_replaced =
+            create.or_replace && self.gateway.catalog.views.contains_key(&create.name.text);
+        if !is_replaced && self.gateway.check_name_conflict(&create.name, create.if_not_exists)? {
+            return Ok(command_complete("CREATE VIEW"));
+        }
+        // Bind the query now to reject an invalid view at creation.
+        let bound = self.binder().bind(&create.query)?;
+        if let Some(extra) = create.column_aliases.get(bound.output_names.len()) {
+            return Err(SqlError::at(
+                SqlState::SyntaxError,
+                extra.span,
+                "CREATE VIEW specifies more column names than columns",
+            ));
+        }
+        let view = View {
+            column_aliases: create.column_aliases.clone(),
+            query: create.query.clone(),
+            temporary_id: self.claim_if(create.is_temporary),
+        };
+        self.check_view_columns(&create.name, &view)?;
+        self.gateway.catalog.views.insert(create.name.text.clone(), Rc::new(view));
+        if is_replaced && let Err(error) = self.require_other_views_unchanged() {
+            self.gateway.catalog = (*self.gateway.committed_catalog).clone();
+            return Err(error);
+        }
+        Ok(self.gateway.change_schema(self.gateway.schema_ops([]), "CREATE VIEW"))
+    }
+
+    /// Refuses a replacement that changes the columns of a view, or makes it too large to bind.
+    fn require_other_views_unchanged(&self) -> SqlResult<()> {
+        match self.affected_views()?.first() {
+            None => Ok(()),
+            Some(view) => Err(unsupported(format_args!(
+                "replacing a view in a way that alters view \"{view}\""
+            ))),
+        }
+    }
+
+    /// Column names must be distinct, and a replacement may only append columns.
+    fn check_view_columns(&self, name: &Ident, view: &View) -> SqlResult<()> {
+        let columns = |view| self.binder().within(&self.session.memory).view_columns(view);
+        let new = columns(view)?;
+        let old = self.gateway.catalog.views.get(&name.text).and_then(|old| columns(old).ok());
+        let is_repeated = |position: usize| {
+            new[..position].iter().any(|earlier| earlier.name == new[position].name)
+        };
+        if !self.gateway.settings.dialect.is_sqlite() && (1..new.len()).any(is_repeated) {
+            return Err(SqlError::at(
+                SqlState::DuplicateColumn,
+                name.span,
+                "a view column is specified more than once",
+            ));
+        }
+        if old.is_some_and(|old| !new.starts_with(&old)) {
+            return Err(SqlError::at(
+                SqlState::InvalidTableDefinition,
+                name.span,
+                "cannot drop or change the columns of a view",
+            ));
+        }
+        Ok(())
+    }
+}
