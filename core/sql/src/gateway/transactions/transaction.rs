@@ -96,6 +96,8 @@ pub(crate) struct Savepoint {
     name: String,
     last_seq: u32,
     defers_constraints: Option<bool>,
+    /// The access mode, which SET TRANSACTION can change after the savepoint.
+    read_only: Option<bool>,
 }
 
 /// What the gateway knows about a transaction's outcome.
@@ -121,7 +123,8 @@ impl Transaction {
 
     pub(super) fn add_savepoint(&mut self, name: String) {
         let Self { last_seq, defers_constraints, .. } = *self;
-        self.savepoints.push(Savepoint { name, last_seq, defers_constraints });
+        let read_only = self.modes.read_only;
+        self.savepoints.push(Savepoint { name, last_seq, defers_constraints, read_only });
     }
 
     /// The position of the latest savepoint with this name.
@@ -296,11 +299,12 @@ let requests = txn.participants.all.iter().map(release).collect();
     pub(super) fn roll_back_to_savepoint(&mut self, name: &str) -> SqlResult<()> {
         let txn = &mut self.session.txn;
         let position = txn.savepoint_position(name)?;
-        let Savepoint { last_seq, defers_constraints, .. } = txn.savepoints[position];
+        let Savepoint { last_seq, defers_constraints, read_only, .. } = txn.savepoints[position];
         txn.cursors.roll_back_to_savepoint(position);
         txn.savepoints.truncate(position + 1);
         txn.status = TxnStatus::Running;
         txn.defers_constraints = defers_constraints;
+        txn.modes.read_only = read_only;
         self.roll_back_after(last_seq);
         Ok(())
     }
