@@ -5,7 +5,7 @@
 //! and `WHERE id = 8` are both counted as `WHERE id = $1`. A transaction is identified by the list
 //! of its distinct statements. The `transaction` module supplies the data.
 
-use shardlab_sql::gateway::{Footprint, ColumnDescription};
+use shardlab_sql::gateway::{ColumnDescription, Footprint};
 use shardlab_sql::parse::normalize;
 use shardlab_sql::parse::statement::{SessionCommand, Statement};
 use shardlab_sql::value::{Row, Type};

@@ -266,7 +266,7 @@ impl Job {
             cx.fail_statement();
             // Taking the statement also makes the second attempt ask the oracle.
             let statement = self.restartable_statement.take();
-if restarts && let Some(statement) = statement {
+            if restarts && let Some(statement) = statement {
                 self.state = JobState::Start(statement);
                 return self.step_statement(cx, Responses::default());
             }
@@ -284,7 +284,9 @@ if restarts && let Some(statement) = statement {
         self.traffic.record_responses(&responses.shards);
         for reply in &responses.metadata {
             cx.gateway.observe(reply);
-            if let Err(error) = &reply.response { return Err(error.clone()); }
+            if let Err(error) = &reply.response {
+                return Err(error.clone());
+            }
         }
         for (shard, response) in self.awaited_shards.drain(..).zip(&responses.shards) {
             match response {
@@ -492,7 +494,9 @@ if restarts && let Some(statement) = statement {
     fn next_action(&mut self, txn: &mut Transaction) -> Option<ForeignKeyAction> {
         txn.deferred_checks
             .extend(self.foreign_key_actions.extract_if(.., |action| action.is_deferred));
-        if let Some(immediate) = self.script.pop().or_else(|| self.foreign_key_actions.pop()) { return Some(immediate); }
+        if let Some(immediate) = self.script.pop().or_else(|| self.foreign_key_actions.pop()) {
+            return Some(immediate);
+        }
         // COMMIT clears `in_block` before it gets here, so it passes this test too.
         let is_about_to_commit = !txn.in_block;
         if is_about_to_commit { txn.deferred_checks.pop() } else { None }

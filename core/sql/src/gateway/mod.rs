@@ -157,16 +157,19 @@ impl Gateway {
         self.observe_timestamp(reply.now);
         if reply.now > self.informed_at {
             self.informed_at = reply.now;
-self.setval_times = Rc::clone(&reply.setval_times);
+            self.setval_times = Rc::clone(&reply.setval_times);
             self.discard_reservations_before_setval();
         }
         if reply.catalog.version > self.catalog.version {
             self.install_catalog(&reply.catalog);
         }
         if let Ok(MetadataResponse::Gossip { is_grant, estimates, .. }) = &reply.response {
-self.grant.renew(reply.now, *is_grant);
-// Statistics are kept by table name, which may mean another table in another version.
-if estimates.schema_version == self.catalog.version { Estimates::merge(&mut self.estimates, estimates); } }
+            self.grant.renew(reply.now, *is_grant);
+            // Statistics are kept by table name, which may mean another table in another version.
+            if estimates.schema_version == self.catalog.version {
+                Estimates::merge(&mut self.estimates, estimates);
+            }
+        }
     }
 
     /// Switches to a newer catalog, and drops the cached state that it invalidates.

@@ -46,9 +46,9 @@ impl Traffic {
     pub(super) fn record_requests(&mut self, requests: &ShardRequests) {
         self.rounds += u64::from(!requests.is_empty());
         for RoutedRequest { request, .. } in requests {
-self.prepared_shards += usize::from(matches!(request, ShardRequest::Prepare));
-self.record_message(request.size());
-}
+            self.prepared_shards += usize::from(matches!(request, ShardRequest::Prepare));
+            self.record_message(request.size());
+        }
     }
 
     pub(super) fn record_responses(&mut self, responses: &[ShardResponse]) {

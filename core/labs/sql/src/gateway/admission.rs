@@ -86,7 +86,10 @@ impl Gateway {
         let Some(request) = origin.statement() else { return Decision::Send };
         let Some(limits) = request.limits.as_ref() else { return Decision::Send };
         let accesses = || {
-            round.shards.iter().filter_map(|routed| Access::of(routed.shard as u16, &routed.request))
+            round
+                .shards
+                .iter()
+                .filter_map(|routed| Access::of(routed.shard as u16, &routed.request))
         };
         if let Some(DeployedPool { part, spec }) = limits.pool {
             let pools = self.admission.pools.get_or_insert_with(|| Pools::new(part, spec));

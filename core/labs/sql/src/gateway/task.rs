@@ -271,7 +271,9 @@ impl Gateway {
     }
 
     fn send_round(&mut self, mut task: Box<Task>, round: Round, ctx: &mut ProcessContext<'_>) {
-        if let [RoutedRequest { request: ShardRequest::AwaitLock(blockers), .. }] = &round.shards[..] {
+        if let [RoutedRequest { request: ShardRequest::AwaitLock(blockers), .. }] =
+            &round.shards[..]
+        {
             // The shard answers a lock wait at the latest when it is retransmitted, so only the
             // silence after that counts towards the timeout.
             task.deadline = ctx.now

@@ -112,10 +112,11 @@ impl Cluster {
         shards: Vec<ShardStore>,
     ) -> Self {
         // The new oracle starts in a later term than any timestamp in use.
-        let latest = shards.iter().map(ShardStore::closed_timestamp).fold(gateway.oracle_time, Ord::max);
+        let latest =
+            shards.iter().map(ShardStore::closed_timestamp).fold(gateway.oracle_time, Ord::max);
         // It is now the only gateway, and has no followers to read from.
-gateway.index = 0;
-gateway.stale_snapshot = None;
+        gateway.index = 0;
+        gateway.stale_snapshot = None;
         let service = MetadataService::new(SERVICE_CONFIG, metadata, latest.term + 1, Time::ZERO);
         Self {
             gateway,
@@ -271,10 +272,9 @@ gateway.stale_snapshot = None;
             round.metadata.iter().map(|request| self.service.handle(request, Time::ZERO)).collect();
         // Resharding may just have asked for another shard.
         self.shards.resize_with(self.service.durable().required_shards, ShardStore::default);
-        let shards = round
-            .shards
-            .iter()
-            .map(|RoutedRequest { shard, request }| self.call_shard(*shard, &round.context, request));
+        let shards = round.shards.iter().map(|RoutedRequest { shard, request }| {
+            self.call_shard(*shard, &round.context, request)
+        });
         Responses { shards: shards.collect(), metadata }
     }
 

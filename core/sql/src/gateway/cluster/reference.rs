@@ -46,7 +46,7 @@ impl Cluster {
             }
             for index in &mut table.indexes {
                 index.scope = IndexScope::Local;
-index.backing_table = None;
+                index.backing_table = None;
             }
             store.apply_schema_op(&SchemaOp::Define(Rc::clone(shared)));
         }

@@ -2,7 +2,7 @@
 //! transaction holds the rows at the gateway. FETCH and MOVE only change a position in those rows,
 //! so the shards keep no state for a cursor.
 
-use super::describe::{ColumnLists, ColumnDescription};
+use super::describe::{ColumnDescription, ColumnLists};
 use crate::gateway::Reply;
 use crate::gateway::transactions::control::no_transaction_error;
 use crate::gateway::transactions::transaction::Transaction;
@@ -27,7 +27,10 @@ pub(crate) struct Cursors {
 
 /// A declared cursor whose query is still running.
 #[derive(Clone, Debug)]
-struct PendingCursor { name: String, cursor: Cursor }
+struct PendingCursor {
+    name: String,
+    cursor: Cursor,
+}
 
 /// The complete result of a query, and the client's position in it.
 #[derive(Clone, Debug, Default)]
@@ -48,8 +51,8 @@ fn tagged(command_tag: &str) -> Reply {
 }
 
 fn unknown_cursor(name: &Ident) -> SqlError {
-let message = format!("cursor \"{}\" does not exist", name.text);
-SqlError::at(SqlState::InvalidCursorName, name.span, message)
+    let message = format!("cursor \"{}\" does not exist", name.text);
+    SqlError::at(SqlState::InvalidCursorName, name.span, message)
 }
 
 impl Cursor {
@@ -141,7 +144,9 @@ impl Cursors {
         ColumnLists { names: &result.columns, types: &result.column_types }.to_columns()
     }
 
-    fn get_mut(&mut self, name: &Ident) -> SqlResult<&mut Cursor> { self.open.get_mut(&name.text).ok_or_else(|| unknown_cursor(name)) }
+    fn get_mut(&mut self, name: &Ident) -> SqlResult<&mut Cursor> {
+        self.open.get_mut(&name.text).ok_or_else(|| unknown_cursor(name))
+    }
 
     /// Runs FETCH, MOVE or CLOSE. DECLARE goes through `declare_cursor` and `capture` instead.
     pub(crate) fn run(&mut self, command: &CursorCommand) -> SqlResult<Reply> {
@@ -159,7 +164,9 @@ impl Cursors {
                 tagged(&format!("MOVE {}", self.get_mut(name)?.fetch(*direction)?.len()))
             }
             CursorCommand::Close(Some(name)) => {
-                if self.open.remove(&name.text).is_none() { return Err(unknown_cursor(name)); }
+                if self.open.remove(&name.text).is_none() {
+                    return Err(unknown_cursor(name));
+                }
                 tagged("CLOSE CURSOR")
             }
             CursorCommand::Close(None) => {

@@ -131,13 +131,13 @@ impl SessionContext<'_> {
             | Statement::Session(SessionCommand::Show(_)) => self.describe_by_planning(statement),
             Statement::Explain(_, inner) => {
                 // The inner statement determines the parameter types, but not the result.
-self.describe_statement(inner)?;
-Ok(vec![ColumnDescription::new("plan", Type::Text)])
+                self.describe_statement(inner)?;
+                Ok(vec![ColumnDescription::new("plan", Type::Text)])
             }
             Statement::Session(SessionCommand::Cursor(command)) => match command {
                 CursorCommand::Declare { query, .. } => {
                     self.describe_statement(query)?;
-Ok(Vec::new())
+                    Ok(Vec::new())
                 }
                 CursorCommand::Fetch(name, _) => Ok(self.session.txn.cursors.columns(name)),
                 _ => Ok(Vec::new()),

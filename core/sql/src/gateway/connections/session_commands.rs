@@ -55,8 +55,12 @@ impl Session {
             ("default_transaction_deferrable", modes.deferrable.map(on_off)),
             ("default_transaction_isolation", modes.level.map(IsolationLevel::name)),
         ];
-        for (name, value) in settings { if value.is_some() { Rc::make_mut(&mut self.variables).set(name, value, /* is_local */ false)?; } }
-Ok(())
+        for (name, value) in settings {
+            if value.is_some() {
+                Rc::make_mut(&mut self.variables).set(name, value, /* is_local */ false)?;
+            }
+        }
+        Ok(())
     }
 
     /// Drops the saved variables after the statement that ends a block. They are needed until then,
@@ -103,15 +107,15 @@ impl SessionContext<'_> {
             }
             SessionCommand::Set { name, value, is_local } => {
                 session.set(name, value.as_ref(), *is_local)?;
-"SET"
+                "SET"
             }
             SessionCommand::SetCharacteristics(modes) => {
                 session.set_characteristics(*modes)?;
-"SET"
+                "SET"
             }
             SessionCommand::Reset(Some(name)) => {
                 session.set(name, None, /* is_local */ false)?;
-"RESET"
+                "RESET"
             }
             SessionCommand::Reset(None) => {
                 session.reset_all();
@@ -119,7 +123,7 @@ impl SessionContext<'_> {
             }
             SessionCommand::Deallocate(Some(name)) => {
                 session.statements.remove(&name.text)?;
-"DEALLOCATE"
+                "DEALLOCATE"
             }
             SessionCommand::Deallocate(None) => {
                 session.statements.clear();
@@ -203,8 +207,10 @@ impl SessionContext<'_> {
         let mut text = |expr: &Expr| {
             expr.infer_parameter(Type::Text);
             let value = binder.eval_constant(expr)?;
-if value.is_null() { return Ok(None); }
-SqlResult::Ok(Some(Ident { text: value.to_text(dialect), span: expr.span }))
+            if value.is_null() {
+                return Ok(None);
+            }
+            SqlResult::Ok(Some(Ident { text: value.to_text(dialect), span: expr.span }))
         };
         let (name, value) = (text(name)?, text(value)?);
         // The statement is only being described, so its parameters have no values yet.

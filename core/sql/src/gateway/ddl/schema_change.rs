@@ -142,7 +142,9 @@ impl SessionContext<'_> {
             SchemaPhase::Stage(mut catalog, ops, next) => {
                 let version = txn.snapshot;
                 Rc::make_mut(&mut catalog).set_version(version);
-                let requests = ops.by_shard.into_iter().enumerate().map(|(shard, ops)| RoutedRequest::new(shard, ShardRequest::StageSchema { version, ops }));
+                let requests = ops.by_shard.into_iter().enumerate().map(|(shard, ops)| {
+                    RoutedRequest::new(shard, ShardRequest::StageSchema { version, ops })
+                });
                 JobState::send(
                     requests.collect(),
                     JobState::Schema(SchemaPhase::Commit(catalog, next)),

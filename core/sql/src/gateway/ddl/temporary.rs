@@ -34,8 +34,10 @@ impl SessionContext<'_> {
     /// If the running statement creates a temporary relation, makes the session its owner and
     /// returns its ID.
     pub(super) fn claim_if(&mut self, is_temporary: bool) -> Option<Timestamp> {
-        if !is_temporary { return None; }
-let id = self.txn_id();
+        if !is_temporary {
+            return None;
+        }
+        let id = self.txn_id();
         if !self.session.temporaries.contains(&id) {
             self.session.temporaries.push(id);
         }

@@ -66,7 +66,11 @@ impl SessionContext<'_> {
             return Err(SqlError::at(SqlState::DatatypeMismatch, clause.column.span, message));
         }
         let width = self.eval_width(&clause.every, is_integer)?;
-        let center = if is_integer { 0 } else { position(&timestamp_at(self.settings().txn_started_at)).unwrap_or(0) };
+        let center = if is_integer {
+            0
+        } else {
+            position(&timestamp_at(self.settings().txn_started_at)).unwrap_or(0)
+        };
         let start = match &clause.start {
             Some(start) => self.eval_position(start, is_integer)?,
             None => (center / width - MAX_PARTITIONS / 2) * width,
@@ -141,7 +145,7 @@ impl SessionContext<'_> {
             }
             // The window slides forward, which makes room for as many partitions as were dropped.
             new.start = boundary;
-new.end = boundary + MAX_PARTITIONS * old.width;
+            new.end = boundary + MAX_PARTITIONS * old.width;
         }
         if new == old {
             return Ok(());

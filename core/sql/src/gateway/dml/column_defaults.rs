@@ -91,7 +91,10 @@ pub(super) fn expand_expr<'e>(
         ExprKind::Default => {
             default_expr(expr, &table.columns[position], settings, memory).map(Cow::Owned)
         }
-        _ => { check_writable(&table.columns[position], /* overriding */ None)?; Ok(Cow::Borrowed(expr)) }
+        _ => {
+            check_writable(&table.columns[position], /* overriding */ None)?;
+            Ok(Cow::Borrowed(expr))
+        }
     }
 }
 

@@ -25,7 +25,7 @@ use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Value};
 /// other and cannot conflict.
 pub(super) fn unique_key(index: &Index, row: &Row) -> Option<Vec<Value>> {
     let key = index.key(row);
-if key.iter().any(Value::is_null) { None } else { Some(key) }
+    if key.iter().any(Value::is_null) { None } else { Some(key) }
 }
 
 /// The values of a key, and the position of its index among the table's indexes.

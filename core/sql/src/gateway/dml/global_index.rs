@@ -55,7 +55,10 @@ impl WriteSet {
         self,
         request: impl Fn(Vec<TableWrite>) -> ShardRequest,
     ) -> ShardRequests {
-        self.0.into_iter().map(|(shard, writes)| RoutedRequest::new(shard, request(writes))).collect()
+        self.0
+            .into_iter()
+            .map(|(shard, writes)| RoutedRequest::new(shard, request(writes)))
+            .collect()
     }
 }
 

@@ -195,7 +195,11 @@ impl WriteExecution {
                     .push(index.key(&entry.row).into());
             }
         }
-        let request = |(Probe { shard, index_position: index }, keys)| { RoutedRequest::new(shard, ShardRequest::Probe { table: self.table.name.clone(), index, keys })
+        let request = |(Probe { shard, index_position: index }, keys)| {
+            RoutedRequest::new(
+                shard,
+                ShardRequest::Probe { table: self.table.name.clone(), index, keys },
+            )
         };
         keys.into_iter().map(request).collect()
     }

@@ -78,7 +78,7 @@ impl SessionContext<'_> {
         while let Some(parent) = unvisited.pop() {
             for ChildKey { child, .. } in self.gateway.catalog.referencing(&parent.name) {
                 let was_included = tables.insert(child.name.clone(), Rc::clone(child)).is_some();
-if was_included {
+                if was_included {
                     continue;
                 }
                 if !truncate.cascade {

@@ -123,7 +123,7 @@ impl SessionContext<'_> {
             keep_explain_tree,
         );
         planner.forced_join = self.session.options.forced_join;
-planner.rewrites = self.session.options.rewrites;
+        planner.rewrites = self.session.options.rewrites;
         planner.allows_stale_indexes = matches!(mode, ReadMode::AllowStaleIndexes);
         if let ReadMode::Locking(scans) = mode {
             planner.locked_scans = scans;
@@ -192,8 +192,11 @@ planner.rewrites = self.session.options.rewrites;
     /// Resolves a table that is not a partition.
     pub(crate) fn resolve_table(&self, name: &Ident) -> SqlResult<Rc<Table>> {
         let table = self.resolve_target(name)?;
-if table.target_partition.is_some() { return Err(unsupported(format_args!("this operation on partition \"{}\"", name.text)).with_span(name.span)); }
-Ok(table)
+        if table.target_partition.is_some() {
+            return Err(unsupported(format_args!("this operation on partition \"{}\"", name.text))
+                .with_span(name.span));
+        }
+        Ok(table)
     }
 
     /// Resolves a table or partition. Views are not updatable.

@@ -177,11 +177,9 @@ impl Pushdown {
     }
 
     fn send(self: Box<Self>) -> JobState {
-        let requests = self
-            .plan
-            .shards
-            .iter()
-            .map(|shard| RoutedRequest::new(*shard, ShardRequest::Modify(Rc::clone(&self.plan.modification))));
+        let requests = self.plan.shards.iter().map(|shard| {
+            RoutedRequest::new(*shard, ShardRequest::Modify(Rc::clone(&self.plan.modification)))
+        });
         JobState::send(requests.collect(), JobState::Pushdown(self))
     }
 

@@ -81,7 +81,8 @@ impl SequenceRequest {
         if let SequenceUpdate::Reserve(count) = update
             && let Some(&MetadataResponse::SequencePosition(position)) = input.answer()
         {
-            let reserved_at = input.metadata.last().map_or(cx.gateway.oracle_time, |reply| reply.now);
+            let reserved_at =
+                input.metadata.last().map_or(cx.gateway.oracle_time, |reply| reply.now);
             // Keep the rest of the old block if the new one directly follows it. Otherwise another
             // gateway has reserved the values in between, and the rest is never used.
             let adjacent =
@@ -138,7 +139,7 @@ impl SequenceCalls {
                 // The row is complete, so drop the columns that served only as inputs to the calls.
                 *row = row[..outputs.width].into();
                 self.finished_rows += 1;
-self.finished_outputs = 0;
+                self.finished_outputs = 0;
                 continue;
             };
             match cx.eval_with_sequences(

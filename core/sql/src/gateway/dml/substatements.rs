@@ -78,7 +78,7 @@ impl CompoundStatement {
         }
         let Some((id, write)) = self.writing_ctes.pop() else { return Ok(None) };
         self.start(id, /* consumer */ None)?;
-Ok(Some(write))
+        Ok(Some(write))
     }
 }
 

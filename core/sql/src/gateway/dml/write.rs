@@ -200,8 +200,11 @@ impl WriteExecution {
             WritePhase::LockKeys(batch) => {
                 self.accept_key_locks(batch, responses);
                 // ON CONFLICT concerns only its arbiters. The other unique indexes are checked when
-// the write restarts without the clause.
-let indexes = match &self.options.on_conflict { Some(clause) => clause.arbiters.clone(), None => self.unique_indexes().collect(), };
+                // the write restarts without the clause.
+                let indexes = match &self.options.on_conflict {
+                    Some(clause) => clause.arbiters.clone(),
+                    None => self.unique_indexes().collect(),
+                };
                 Ok(self.send_probes(cx.gateway, &indexes))
             }
             WritePhase::Probe(probes) => {
@@ -391,7 +394,8 @@ let indexes = match &self.options.on_conflict { Some(clause) => clause.arbiters.
         for index_position in indexes.iter().copied() {
             let index = &self.table.indexes[index_position];
             // A global index entry proves a conflict, but updating or replacing needs the base row.
-            let index_table = if self.modifies_conflicting_rows() { None } else { index.backing_table.as_ref() };
+            let index_table =
+                if self.modifies_conflicting_rows() { None } else { index.backing_table.as_ref() };
             let mut keys_by_shard: Vec<Vec<Row>> = vec![Vec::new(); gateway.settings.shards];
             for row in &self.changes.inserted {
                 let key: Row = index.key(row).into();
@@ -413,10 +417,16 @@ let indexes = match &self.options.on_conflict { Some(clause) => clause.arbiters.
                 probes.push(Probe { shard, index_position });
                 // A global index is stored as a table, whose first index covers the indexed key.
                 let request = match index_table {
-Some(backing) => ShardRequest::Probe { table: backing.name.clone(), index: 0, keys },
-None => ShardRequest::Probe { table: self.table.name.clone(), index: index_position, keys },
-};
-requests.push(RoutedRequest { shard, request });
+                    Some(backing) => {
+                        ShardRequest::Probe { table: backing.name.clone(), index: 0, keys }
+                    }
+                    None => ShardRequest::Probe {
+                        table: self.table.name.clone(),
+                        index: index_position,
+                        keys,
+                    },
+                };
+                requests.push(RoutedRequest { shard, request });
             }
         }
         self.send(requests, WritePhase::Probe(probes))
@@ -450,7 +460,11 @@ requests.push(RoutedRequest { shard, request });
         let (table, shards) = (&*self.table, gateway.settings.shards);
         let mut writes = WriteSet::default();
         // By row ID, the shard of each new row. A plain INSERT moves nothing and skips this.
-        let new_shards: BTreeMap<i64, usize> = if deleted_locations.is_empty() { BTreeMap::new() } else { inserted.iter().map(|row| (row_id(row), self.shard(gateway, row))).collect() };
+        let new_shards: BTreeMap<i64, usize> = if deleted_locations.is_empty() {
+            BTreeMap::new()
+        } else {
+            inserted.iter().map(|row| (row_id(row), self.shard(gateway, row))).collect()
+        };
         for &RowLocation { shard, row_id } in deleted_locations {
             let write = match new_shards.get(&row_id) {
                 Some(&new_shard) if new_shard != shard => RowWrite::MoveTo(new_shard),

@@ -192,7 +192,10 @@ impl Gateway {
             ));
         };
         let is_asynchronous = self.catalog.feeds.contains_key(&name.text);
-let target = match &index.backing_table { Some(backing_table) if is_asynchronous => Rc::clone(backing_table), _ => return Ok(command_complete("REFRESH INDEX")), };
+        let target = match &index.backing_table {
+            Some(backing_table) if is_asynchronous => Rc::clone(backing_table),
+            _ => return Ok(command_complete("REFRESH INDEX")),
+        };
         let shards = self.settings.shards;
         let index = Some(IndexOfTable { table: Rc::clone(table), index: index.clone() });
         let relocation = Relocation {

@@ -61,12 +61,12 @@ impl QueryExecution {
     /// node is not a stage or the query ran without ANALYZE.
     fn stats_for(&self, node: &ExplainNode) -> Option<Vec<StageStats>> {
         let stage = node.stage?;
-let mut sums: Vec<StageStats> = Vec::new();
+        let mut sums: Vec<StageStats> = Vec::new();
         for stats in self.stage_stats.as_ref()?.iter().filter(|stats| stats.stage == stage) {
             match sums.iter_mut().find(|sum| sum.shard == stats.shard) {
                 Some(sum) => {
                     sum.rows += stats.rows;
-sum.bytes += stats.bytes;
+                    sum.bytes += stats.bytes;
                 }
                 None => sums.push(*stats),
             }

@@ -148,7 +148,7 @@ impl QueryExecution {
         memory: &MemoryBudget,
     ) -> SqlResult<QueryStep> {
         if !self.is_plan_charged {
-self.is_plan_charged = true;
+            self.is_plan_charged = true;
             memory.charge(self.distributed_plan.size_bytes)?;
         }
         self.collect_responses(responses, memory)?;
@@ -359,10 +359,11 @@ self.is_plan_charged = true;
                     (exchange.source_stage, Rc::clone(rows.for_shard(*shard)))
                 });
                 let request = ShardRequest::Run {
-                        fragment: Rc::clone(fragment),
-                        inputs: shard_inputs.collect(),
-                        any_shard: *any_shard, };
-requests.push(RoutedRequest::new(*shard, request));
+                    fragment: Rc::clone(fragment),
+                    inputs: shard_inputs.collect(),
+                    any_shard: *any_shard,
+                };
+                requests.push(RoutedRequest::new(*shard, request));
             }
         }
         requests

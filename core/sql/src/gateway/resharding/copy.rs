@@ -113,7 +113,8 @@ impl Reshard {
                 self.start_scans(cx.gateway, progress);
                 // The last shard may be new. An empty import is answered only once it is running,
                 // so that the cut-over does not have to wait for that.
-                let probe = vec![RoutedRequest::new(shard_count - 1, ShardRequest::Import(Vec::new()))];
+                let probe =
+                    vec![RoutedRequest::new(shard_count - 1, ShardRequest::Import(Vec::new()))];
                 JobState::ask(check_in, JobState::send(probe, self.then(Step::Export)))
             }
             Step::Export if self.scans.is_empty() => {
@@ -170,7 +171,10 @@ impl Reshard {
             Step::Verify => {
                 progress.phase = ReshardPhase::Verify;
                 let verify = |shard| {
-                    RoutedRequest::new(shard, ShardRequest::Verify { relocations: self.relocations.clone(), shard })
+                    RoutedRequest::new(
+                        shard,
+                        ShardRequest::Verify { relocations: self.relocations.clone(), shard },
+                    )
                 };
                 JobState::send(
                     (0..shard_count).map(verify).collect(),

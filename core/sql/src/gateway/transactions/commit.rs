@@ -192,9 +192,11 @@ impl SessionContext<'_> {
     pub(crate) fn finish_commit(&mut self, timestamp: Timestamp) {
         let session = &mut *self.session;
         let mut txn = core::mem::take(&mut session.txn);
-        if txn.must_report_commit && let Some(id) = txn.id {
-// A report that no longer lists the transaction may overtake the request, so the next
-// report mentions the commit as well.
+        if txn.must_report_commit
+            && let Some(id) = txn.id
+        {
+            // A report that no longer lists the transaction may overtake the request, so the next
+            // report mentions the commit as well.
             self.gateway.serializable_commits.push(id);
             txn.notifications.push(MetadataRequest::CommitSerializable(id));
         }
@@ -214,12 +216,16 @@ impl SessionContext<'_> {
     pub(crate) fn abort_txn(&mut self) {
         let mut txn = core::mem::take(&mut self.session.txn);
         let Some(id) = txn.id else { return };
-// A decided transaction must not be aborted. Another gateway will finish it.
-if txn.status == TxnStatus::Decided { return; }
+        // A decided transaction must not be aborted. Another gateway will finish it.
+        if txn.status == TxnStatus::Decided {
+            return;
+        }
         // The service keeps state for the certifier, for lock waits and for the schema lock.
         let is_known_to_service = txn.is_certified || txn.is_waiting || txn.is_schema_change;
         txn.notifications.clear();
-if is_known_to_service { txn.notifications.push(MetadataRequest::Abort(id)); }
+        if is_known_to_service {
+            txn.notifications.push(MetadataRequest::Abort(id));
+        }
         // If a commit request may have arrived, the participants must follow the record.
         if matches!(txn.status, TxnStatus::InDoubt | TxnStatus::Committed(_)) {
             let state = resolve(&txn);
@@ -281,7 +287,10 @@ impl Gateway {
         // The record may be unavailable, so a secondary first tries to do without it.
         if stub.primary.is_some_and(|primary| primary != shard) {
             let next = JobState::Cleanup(Cleanup::AbortingUnprepared);
-            state = JobState::send(vec![RoutedRequest::new(shard, ShardRequest::AbortUnprepared)], next);
+            state = JobState::send(
+                vec![RoutedRequest::new(shard, ShardRequest::AbortUnprepared)],
+                next,
+            );
         }
         Job::background(Rc::clone(&txn.client), state, stub)
     }

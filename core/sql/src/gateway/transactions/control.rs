@@ -65,7 +65,7 @@ impl SessionContext<'_> {
             }
             Control::RollbackTo(name) => {
                 self.roll_back_to_savepoint(&name.text)?;
-"ROLLBACK"
+                "ROLLBACK"
             }
             _ if failed => {
                 return Err(SqlError::new(SqlState::InFailedSqlTransaction, TXN_ABORTED_MESSAGE));
@@ -75,21 +75,21 @@ impl SessionContext<'_> {
             Control::Set(_) if !in_block => "SET",
             Control::Begin(modes) => {
                 txn.in_block = true;
-txn.modes = *modes;
+                txn.modes = *modes;
                 "BEGIN"
             }
             Control::Set(modes) => {
-set_modes(txn, *modes)?;
-"SET"
-}
+                set_modes(txn, *modes)?;
+                "SET"
+            }
             Control::Savepoint(name) => {
                 txn.add_savepoint(name.text.clone());
                 "SAVEPOINT"
             }
             Control::Release(name) => {
-txn.release_savepoint(&name.text)?;
-"RELEASE"
-}
+                txn.release_savepoint(&name.text)?;
+                "RELEASE"
+            }
             Control::FinishPrepared { .. } if in_block => {
                 return Err(in_transaction_error("COMMIT PREPARED and ROLLBACK PREPARED"));
             }
@@ -153,9 +153,17 @@ txn.release_savepoint(&name.text)?;
 /// isolation level or DEFERRABLE, or leave read-only mode.
 fn set_modes(txn: &mut Transaction, modes: TransactionModes) -> SqlResult<()> {
     let enables_writes = modes.read_only == Some(false) && txn.modes.read_only == Some(true);
-    let restricted_mode = if modes.level.is_some() { Some("ISOLATION LEVEL") } else if modes.deferrable.is_some() { Some("DEFERRABLE") } else if enables_writes { Some("READ WRITE") } else { None };
-let has_run_query = txn.id.is_some();
-if has_run_query && let Some(keyword) = restricted_mode {
+    let restricted_mode = if modes.level.is_some() {
+        Some("ISOLATION LEVEL")
+    } else if modes.deferrable.is_some() {
+        Some("DEFERRABLE")
+    } else if enables_writes {
+        Some("READ WRITE")
+    } else {
+        None
+    };
+    let has_run_query = txn.id.is_some();
+    if has_run_query && let Some(keyword) = restricted_mode {
         let message = format!("SET TRANSACTION {keyword} must be called before any query");
         return Err(SqlError::new(SqlState::ActiveSqlTransaction, message));
     }

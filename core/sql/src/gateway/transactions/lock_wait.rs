@@ -144,7 +144,10 @@ impl SessionContext<'_> {
         let wait = JobState::LockWait(LockWait { shard }, Box::new(retry));
         JobState::ask(
             report,
-            JobState::send(vec![RoutedRequest::new(shard, ShardRequest::AwaitLock(blockers))], wait),
+            JobState::send(
+                vec![RoutedRequest::new(shard, ShardRequest::AwaitLock(blockers))],
+                wait,
+            ),
         )
     }
 }

@@ -95,8 +95,10 @@ impl SessionContext<'_> {
         let is_eligible = !session.txn.in_block
             && !session.options.leader_reads
             && self.gateway.catalog.version > Timestamp::ZERO;
-        if !is_eligible { return false; }
-let Some(snapshot) = self.gateway.stale_snapshot else { return false };
+        if !is_eligible {
+            return false;
+        }
+        let Some(snapshot) = self.gateway.stale_snapshot else { return false };
         let schema_version = self.gateway.catalog.version;
         session.txn.set_snapshot(snapshot.max(session.last_commit).max(schema_version));
         session.txn.is_stale_read = true;
@@ -130,10 +132,10 @@ let Some(snapshot) = self.gateway.stale_snapshot else { return false };
             }
             SnapshotPhase::AwaitBegin => {
                 let id = input.timestamp()?;
-txn.id = Some(id);
-txn.schema_version = self.gateway.catalog.version;
-// A safe snapshot cannot be part of an anomaly, so it needs no certification.
-let is_deferrable = mode == Some(SerializableMode::Deferrable);
+                txn.id = Some(id);
+                txn.schema_version = self.gateway.catalog.version;
+                // A safe snapshot cannot be part of an anomaly, so it needs no certification.
+                let is_deferrable = mode == Some(SerializableMode::Deferrable);
                 txn.is_certified = mode.is_some() && !is_deferrable;
                 txn.set_snapshot(id);
                 if is_deferrable { await_safe(id, next) } else { next }

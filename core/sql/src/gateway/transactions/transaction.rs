@@ -150,7 +150,7 @@ impl Transaction {
 
     pub(crate) fn set_snapshot(&mut self, snapshot: Timestamp) {
         self.snapshot = snapshot;
-self.conflict_snapshot = snapshot;
+        self.conflict_snapshot = snapshot;
     }
 
     fn has_written_only(&self, shard: usize) -> bool {
@@ -180,11 +180,14 @@ self.conflict_snapshot = snapshot;
     /// more than a read become participants, and a request that may commit puts the outcome in
     /// doubt.
     pub(crate) fn enlist(&mut self, requests: &ShardRequests) {
-        for RoutedRequest { shard, request } in requests.iter().filter(|routed| !routed.request.is_read()) {
+        for RoutedRequest { shard, request } in
+            requests.iter().filter(|routed| !routed.request.is_read())
+        {
             self.next_seq();
             self.participants.all.insert(*shard);
             // A schema change commits at the metadata service, so it has no primary.
-if !self.is_schema_change { self.primary.get_or_insert(*shard);
+            if !self.is_schema_change {
+                self.primary.get_or_insert(*shard);
             }
             if request.is_write() {
                 self.participants.written.insert(*shard);
@@ -214,7 +217,9 @@ if !self.is_schema_change { self.primary.get_or_insert(*shard);
         reads: Vec<PredicateLock>,
         memory: &MemoryBudget,
     ) -> SqlResult<()> {
-        if self.is_certified && let Some(txn) = self.id {
+        if self.is_certified
+            && let Some(txn) = self.id
+        {
             memory.charge(reads.iter().map(PredicateLock::memory_bytes).sum())?;
             self.notifications.push(MetadataRequest::Certify { txn, reads, writes: Vec::new() });
         }
@@ -228,7 +233,9 @@ if !self.is_schema_change { self.primary.get_or_insert(*shard);
         table: &str,
         images: impl Iterator<Item = Option<&'r Row>>,
     ) {
-        if self.is_certified && let Some(txn) = self.id {
+        if self.is_certified
+            && let Some(txn) = self.id
+        {
             let table: Rc<str> = table.into();
             let written = |image: Option<&Row>| WrittenRow {
                 table: Rc::clone(&table),
@@ -289,7 +296,7 @@ impl SessionContext<'_> {
         seqs.into_iter().for_each(|seq| txn.rolled_back.insert(seq..seq + 1));
         if txn.rolled_back.len() > before {
             let release = |shard: &usize| RoutedRequest::new(*shard, ShardRequest::Release);
-let requests = txn.participants.all.iter().map(release).collect();
+            let requests = txn.participants.all.iter().map(release).collect();
             let txn = txn.clone();
             self.spawn(txn, JobState::send(requests, JobState::Exit));
         }
@@ -314,8 +321,8 @@ let requests = txn.participants.all.iter().map(release).collect();
         let txn = &mut self.session.txn;
         let in_block = txn.in_block;
         match txn.savepoints.last() {
-// COMMIT has already left the block, so its failure ends the whole transaction.
-Some(&Savepoint { last_seq: seq, .. }) if in_block => {
+            // COMMIT has already left the block, so its failure ends the whole transaction.
+            Some(&Savepoint { last_seq: seq, .. }) if in_block => {
                 txn.stop_waiting();
                 txn.recheck_rows.clear();
                 txn.compound = None;
@@ -326,8 +333,8 @@ Some(&Savepoint { last_seq: seq, .. }) if in_block => {
         }
         if in_block {
             // `abort_txn` may have reset the transaction, but only the client can end a block.
-self.session.txn.in_block = true;
-self.session.txn.status = TxnStatus::Failed;
+            self.session.txn.in_block = true;
+            self.session.txn.status = TxnStatus::Failed;
         }
     }
 }

@@ -101,13 +101,15 @@ impl SchemaEdit<'_, '_> {
             Action::AlterColumn(column, action) => self.alter_column(&mut table, column, action)?,
             Action::RenameColumn(old, new) => self.rename_column(&mut table, old, new)?,
             Action::RenameConstraint(old, new) => self.rename_constraint(&mut table, old, new)?,
-// `alter_table` handles the other actions. A `NoOp` gets here only if the relation does
-// not exist, which `resolve_table` has reported.
-_ => {}
+            // `alter_table` handles the other actions. A `NoOp` gets here only if the relation does
+            // not exist, which `resolve_table` has reported.
+            _ => {}
         }
         self.store(table);
         // Dependents are found by searching the catalog, so the table must be stored first.
-match action { Action::DropColumn(_, options) | Action::DropConstraint(_, options) => { self.drop_dependents(options.cascade)
+        match action {
+            Action::DropColumn(_, options) | Action::DropConstraint(_, options) => {
+                self.drop_dependents(options.cascade)
             }
             _ => Ok(()),
         }

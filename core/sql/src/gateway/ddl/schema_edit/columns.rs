@@ -238,7 +238,7 @@ impl SchemaEdit<'_, '_> {
         // Change the definition, and bind the default again for the new type.
         let column = &mut table.columns[position];
         column.data_type = target.data_type;
-column.refinement = target.refinement;
+        column.refinement = target.refinement;
         self.retype_identity(column)?;
         let default = column.default_source.clone();
         self.set_default_expr(column, default.as_deref())?;

@@ -150,8 +150,13 @@ impl SchemaEdit<'_, '_> {
         columns: &[usize],
         suffix: &str,
     ) -> SqlResult<String> {
-        if let Some(name) = name && !self.cx.gateway.settings.dialect.is_sqlite() { require_unused_name(table, name)?; return Ok(name.text.clone()); }
-Ok(choose_name(&self.cx.gateway.catalog, table, columns, suffix))
+        if let Some(name) = name
+            && !self.cx.gateway.settings.dialect.is_sqlite()
+        {
+            require_unused_name(table, name)?;
+            return Ok(name.text.clone());
+        }
+        Ok(choose_name(&self.cx.gateway.catalog, table, columns, suffix))
     }
 
     fn add_unique(
@@ -364,13 +369,14 @@ Ok(choose_name(&self.cx.gateway.catalog, table, columns, suffix))
     ) -> SqlResult<()> {
         require_constraint(table, old)?;
         let is_renamed = |index: &Index| index.is_constraint && index.name == old.text;
-if let Some(position) = table.indexes.iter().position(is_renamed) {
+        if let Some(position) = table.indexes.iter().position(is_renamed) {
             // The constraint's index is a relation, so its name must be free in the schema too.
             self.cx.gateway.check_name_conflict(new, /* if_not_exists */ false)?;
             require_unused_name(table, new)?;
-table.indexes[position].name.clone_from(&new.text);
-return Ok(()); }
-require_unused_name(table, new)?;
+            table.indexes[position].name.clone_from(&new.text);
+            return Ok(());
+        }
+        require_unused_name(table, new)?;
         let check_names = table.checks.iter_mut().map(|check| &mut check.name);
         let key_names = table.foreign_keys.iter_mut().map(|key| &mut key.name);
         for name in check_names.chain(key_names).filter(|name| **name == old.text) {

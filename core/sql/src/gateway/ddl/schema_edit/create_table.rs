@@ -62,7 +62,9 @@ impl SchemaEdit<'_, '_> {
         self.cx.claim_if(create.is_temporary);
         self.store(table.clone());
         let Some(query) = create.query.as_deref() else { return Ok(done) };
-if create.with_no_data { return Ok(done); }
+        if create.with_no_data {
+            return Ok(done);
+        }
         if let Some(rows) = self.query_rows {
             return self.fill_table(table, rows);
         }
@@ -170,17 +172,23 @@ if create.with_no_data { return Ok(done); }
         let includes = |option| like.including.contains(&option);
         for (position, column) in source.columns.iter().enumerate() {
             let mut copy = column.clone();
-if !includes("generated") { copy.generated = None; }
-if !includes("identity") { copy.identity = None; }
-table.columns.push(copy);
+            if !includes("generated") {
+                copy.generated = None;
+            }
+            if !includes("identity") {
+                copy.identity = None;
+            }
+            table.columns.push(copy);
             if table.columns[position].identity.is_some() {
                 self.copy_identity(table, position, &source)?;
             } else if column.identity.is_some() || !includes("defaults") {
-// An identity's default is never copied, since it would share the source's sequence.
+                // An identity's default is never copied, as it uses the source's sequence.
                 self.set_default_expr(&mut table.columns[position], None)?;
             }
         }
-        if includes("constraints") { table.checks.extend(source.checks.iter().cloned()); }
+        if includes("constraints") {
+            table.checks.extend(source.checks.iter().cloned());
+        }
         if includes("indexes") {
             self.copy_indexes(table, &source);
         }

@@ -30,8 +30,8 @@ impl SchemaEdit<'_, '_> {
             // Look in the catalog from before the statement, since an earlier name may have taken
             // this object with it, as a table takes its partitions.
             let committed = &self.cx.gateway.committed_catalog;
-let actual_kind = if is_visible { committed.relation_kind(text) } else { None };
-match actual_kind {
+            let actual_kind = if is_visible { committed.relation_kind(text) } else { None };
+            match actual_kind {
                 Some(actual) if actual == kind => self.drop_object(name, options.cascade)?,
                 Some(actual) => {
                     let hint = format!("use DROP {} to remove a {actual}", actual.to_uppercase());

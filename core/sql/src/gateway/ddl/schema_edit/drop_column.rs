@@ -23,7 +23,11 @@ impl DroppedColumn {
     /// Renumbers `positions`. Returns false if they included the dropped column.
     fn shift(&self, positions: &mut [usize]) -> bool {
         let unaffected = !positions.contains(&self.position);
-        for position in positions { if *position > self.position { *position -= 1; } }
+        for position in positions {
+            if *position > self.position {
+                *position -= 1;
+            }
+        }
         unaffected
     }
 
@@ -36,8 +40,8 @@ impl DroppedColumn {
     /// one.
     fn shift_expr(&mut self, expr: &mut PhysicalExpr) -> bool {
         let Ok(shifted) = expr.rewrite(self) else { return false };
-*expr = shifted;
-true
+        *expr = shifted;
+        true
     }
 }
 
@@ -103,7 +107,11 @@ pub(crate) fn drop_column(
     }
     // Remove the column with the indexes and constraints that use it, and renumber the rest.
     table.columns.remove(position);
-    if let Some(alias) = &mut table.rowid_alias && !dropped.shift_one(alias) { table.rowid_alias = None; }
+    if let Some(alias) = &mut table.rowid_alias
+        && !dropped.shift_one(alias)
+    {
+        table.rowid_alias = None;
+    }
     table.indexes.retain(|index| !index.references_column(position));
     for index in &mut table.indexes {
         dropped.shift(&mut index.columns);

@@ -153,8 +153,8 @@ impl SessionContext<'_> {
         };
         let next = edit.run(statement);
         let (unread, unread_query) = (edit.unread.take(), edit.unread_query.take());
-let had_all_inputs = unread.is_none() && unread_query.is_none();
-if next.is_ok() && had_all_inputs && edit.has_changes() {
+        let had_all_inputs = unread.is_none() && unread_query.is_none();
+        if next.is_ok() && had_all_inputs && edit.has_changes() {
             let ops = edit.into_ops();
             return Ok(self.gateway.change_schema_then(ops, next?));
         }

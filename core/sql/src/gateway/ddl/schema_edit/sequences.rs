@@ -115,17 +115,17 @@ impl SchemaEdit<'_, '_> {
         default: &ColumnDefault,
     ) -> SqlResult<()> {
         let column = &mut table.columns[position];
-let mut options = SequenceOptions::default();
+        let mut options = SequenceOptions::default();
         if let ColumnDefault::Identity(identity, declared) = default {
             column.identity = Some(*identity);
-options = (**declared).clone();
+            options = (**declared).clone();
         }
         // The sequence takes the type of its column, so an AS option would be a second one.
-if options.data_type.is_some() {
+        if options.data_type.is_some() {
             return Err(SqlError::new(SqlState::SyntaxError, "conflicting or redundant options"));
         }
         options.data_type = Some(column.data_type);
-options.cache.get_or_insert(COLUMN_CACHE);
+        options.cache.get_or_insert(COLUMN_CACHE);
         let name = match &options.name {
             Some(name) => {
                 self.cx.gateway.check_name_conflict(name, /* if_not_exists */ false)?;
@@ -188,8 +188,10 @@ options.cache.get_or_insert(COLUMN_CACHE);
 
     pub(super) fn rename_sequence(&mut self, old: &str, new: &str) -> SqlResult<()> {
         let sequences = &mut self.cx.gateway.catalog.sequences;
-if let Some(sequence) = sequences.remove(old) { sequences.insert(new.into(), sequence); }
-// Defaults refer to a sequence by name, so those that used it are now dangling.
+        if let Some(sequence) = sequences.remove(old) {
+            sequences.insert(new.into(), sequence);
+        }
+        // Defaults refer to a sequence by name, so those that used it are now dangling.
         self.update_dangling_defaults(|edit, column| {
             require_plain_nextval(column).and_then(|()| edit.set_generator(column, new))
         })
