@@ -11,7 +11,7 @@ pub(super) mod client_session;
 pub(super) mod prepared;
 pub(super) mod reference;
 
-use super::{Gateway, Job, JobStep, Reply, Responses, Round};
+use super::{Gateway, Job, JobStep, Reply, Responses, Round, RoutedRequest};
 use crate::metadata::{Metadata, MetadataRequest, MetadataService, ServiceConfig};
 use crate::shard::{Effects, ShardRequest, ShardResponse, ShardStore};
 use crate::txn::{Timestamp, TxnContext};
@@ -112,8 +112,11 @@ impl Cluster {
         shards: Vec<ShardStore>,
     ) -> Self {
         // The new oracle starts in a later term than any timestamp in use.
-        let latest = shards.iter().map(ShardStore::closed_timestamp).fold(gateway.now, Ord::max);
-        (gateway.index, gateway.stale_snapshot) = (0, None);
+        let latest =
+            shards.iter().map(ShardStore::closed_timestamp).fold(gateway.oracle_time, Ord::max);
+        // It is now the only gateway, and has no followers to read from.
+        gateway.index = 0;
+        gateway.stale_snapshot = None;
         let service = MetadataService::new(SERVICE_CONFIG, metadata, latest.term + 1, Time::ZERO);
         Self {
             gateway,
@@ -259,7 +262,7 @@ impl Cluster {
 
     /// Whether any shard cannot answer its request yet. The whole round is then held back.
     fn must_wait(&self, round: &Round) -> bool {
-        round.shards.iter().any(|(shard, request)| {
+        round.shards.iter().any(|RoutedRequest { shard, request }| {
             self.shards.get(*shard).is_some_and(|store| store.must_wait(&round.context, request))
         })
     }
@@ -269,10 +272,9 @@ impl Cluster {
             round.metadata.iter().map(|request| self.service.handle(request, Time::ZERO)).collect();
         // Resharding may just have asked for another shard.
         self.shards.resize_with(self.service.durable().required_shards, ShardStore::default);
-        let shards = round
-            .shards
-            .iter()
-            .map(|(shard, request)| self.call_shard(*shard, &round.context, request));
+        let shards = round.shards.iter().map(|RoutedRequest { shard, request }| {
+            self.call_shard(*shard, &round.context, request)
+        });
         Responses { shards: shards.collect(), metadata }
     }
 

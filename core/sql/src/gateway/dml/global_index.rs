@@ -13,7 +13,7 @@ use super::plan::as_row_id;
 use super::write::RowChanges;
 use crate::gateway::Gateway;
 use crate::gateway::ddl::schema_change::SchemaOps;
-use crate::gateway::state::ShardRequests;
+use crate::gateway::state::{RoutedRequest, ShardRequests};
 use crate::shard::{RowWrite, SchemaOp, ShardRequest, TableWrite};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
@@ -47,7 +47,7 @@ impl WriteSet {
 
     /// The shard that receives all the writes, if there is exactly one.
     pub(super) fn only_shard(&self) -> Option<usize> {
-        self.0.keys().next().copied().filter(|_| self.0.len() == 1)
+        if self.0.len() == 1 { self.0.keys().next().copied() } else { None }
     }
 
     /// Makes one request for each shard, by calling `request` with that shard's writes.
@@ -55,7 +55,10 @@ impl WriteSet {
         self,
         request: impl Fn(Vec<TableWrite>) -> ShardRequest,
     ) -> ShardRequests {
-        self.0.into_iter().map(|(shard, writes)| (shard, request(writes))).collect()
+        self.0
+            .into_iter()
+            .map(|(shard, writes)| RoutedRequest::new(shard, request(writes)))
+            .collect()
     }
 }
 

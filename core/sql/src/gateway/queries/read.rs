@@ -14,7 +14,7 @@
 
 use super::explain::StageStats;
 use super::recursion::RecursionState;
-use crate::gateway::state::ShardRequests;
+use crate::gateway::state::{RoutedRequest, ShardRequests};
 use crate::metadata::PredicateLock;
 use crate::shard::{ShardRequest, ShardResponse};
 use alloc::rc::Rc;
@@ -147,7 +147,8 @@ impl QueryExecution {
         responses: Vec<ShardResponse>,
         memory: &MemoryBudget,
     ) -> SqlResult<QueryStep> {
-        if !core::mem::replace(&mut self.is_plan_charged, true) {
+        if !self.is_plan_charged {
+            self.is_plan_charged = true;
             memory.charge(self.distributed_plan.size_bytes)?;
         }
         self.collect_responses(responses, memory)?;
@@ -357,14 +358,12 @@ impl QueryExecution {
                 let shard_inputs = inputs.map(|(exchange, rows)| {
                     (exchange.source_stage, Rc::clone(rows.for_shard(*shard)))
                 });
-                requests.push((
-                    *shard,
-                    ShardRequest::Run {
-                        fragment: Rc::clone(fragment),
-                        inputs: shard_inputs.collect(),
-                        any_shard: *any_shard,
-                    },
-                ));
+                let request = ShardRequest::Run {
+                    fragment: Rc::clone(fragment),
+                    inputs: shard_inputs.collect(),
+                    any_shard: *any_shard,
+                };
+                requests.push(RoutedRequest::new(*shard, request));
             }
         }
         requests

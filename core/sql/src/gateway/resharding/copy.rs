@@ -20,7 +20,7 @@ use crate::gateway::ddl::schema_change::{SchemaOps, SchemaPhase};
 use crate::gateway::dml::global_index::WriteSet;
 use crate::gateway::queries::change_feed::{change_requests, replay_changes};
 use crate::gateway::reply::command_complete;
-use crate::gateway::state::{JobState, ShardRequests};
+use crate::gateway::state::{JobState, RoutedRequest, ShardRequests};
 use crate::gateway::{Gateway, Responses, SessionContext};
 use crate::metadata::MetadataRequest;
 use crate::shard::{Relocation, SchemaOp, ShardRequest, ShardResponse};
@@ -106,14 +106,15 @@ impl Reshard {
         progress: &mut ReshardProgress,
     ) -> SqlResult<JobState> {
         let shard_count = self.catalog.layout.shard_count();
-        // This request lets the job notice a cancellation, and its reply refreshes `gateway.now`.
+        // This request lets the job notice a cancellation, and its reply refreshes `oracle_time`.
         let check_in = MetadataRequest::ContinueSchemaChange { txn: cx.txn_id(), shard_count };
         Ok(match self.step {
             Step::Start => {
                 self.start_scans(cx.gateway, progress);
                 // The last shard may be new. An empty import is answered only once it is running,
                 // so that the cut-over does not have to wait for that.
-                let probe = vec![(shard_count - 1, ShardRequest::Import(Vec::new()))];
+                let probe =
+                    vec![RoutedRequest::new(shard_count - 1, ShardRequest::Import(Vec::new()))];
                 JobState::ask(check_in, JobState::send(probe, self.then(Step::Export)))
             }
             Step::Export if self.scans.is_empty() => {
@@ -123,7 +124,7 @@ impl Reshard {
             Step::Export => {
                 cx.session.txn.notifications.push(check_in);
                 let export = |Scan { relocation, shard, from_row_id }| {
-                    (shard, ShardRequest::Export { relocation, from_row_id })
+                    RoutedRequest::new(shard, ShardRequest::Export { relocation, from_row_id })
                 };
                 JobState::send(
                     self.scans.iter().cloned().map(export).collect(),
@@ -136,7 +137,7 @@ impl Reshard {
             Step::ReadChanges => {
                 // At the cut-over, the snapshot is the end of the drain.
                 if progress.phase != ReshardPhase::CutOver {
-                    cx.session.txn.set_snapshot(cx.gateway.now);
+                    cx.session.txn.set_snapshot(cx.gateway.oracle_time);
                 }
                 let after = core::mem::replace(&mut self.copied_at, cx.session.txn.snapshot);
                 let requests = self.relocations.iter().flat_map(|relocation| {
@@ -170,7 +171,10 @@ impl Reshard {
             Step::Verify => {
                 progress.phase = ReshardPhase::Verify;
                 let verify = |shard| {
-                    (shard, ShardRequest::Verify { relocations: self.relocations.clone(), shard })
+                    RoutedRequest::new(
+                        shard,
+                        ShardRequest::Verify { relocations: self.relocations.clone(), shard },
+                    )
                 };
                 JobState::send(
                     (0..shard_count).map(verify).collect(),

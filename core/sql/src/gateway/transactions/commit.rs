@@ -21,7 +21,7 @@
 //! The crate root defines *primary*, *participant*, *oracle* and *certifier*.
 
 use super::transaction::{Transaction, TxnStatus};
-use crate::gateway::state::{JobState, ShardRequests};
+use crate::gateway::state::{JobState, RoutedRequest, ShardRequests};
 use crate::gateway::{CommitInfo, Gateway, Job, Responses, SessionContext};
 use crate::metadata::{DecidedTxn, MetadataRequest, MetadataResponse, Participants, PreparedTxn};
 use crate::shard::{ShardRequest, ShardResponse};
@@ -67,7 +67,7 @@ pub(crate) enum Cleanup {
 /// The requests that end a transaction on its participants, other than `except`.
 fn finish_requests(txn: &Transaction, outcome: Outcome, except: Option<usize>) -> ShardRequests {
     let shards = txn.participants.all.iter().filter(|shard| Some(**shard) != except);
-    shards.map(|shard| (*shard, ShardRequest::Finish(outcome))).collect()
+    shards.map(|shard| RoutedRequest::new(*shard, ShardRequest::Finish(outcome))).collect()
 }
 
 impl Transaction {
@@ -118,8 +118,8 @@ impl SessionContext<'_> {
                 JobState::ask(request, then(CommitPhase::AwaitTimestamp { one_phase: true }, next))
             }
             (CommitPhase::Start, Some(_)) => {
-                let requests =
-                    txn.participants.written.iter().map(|shard| (*shard, ShardRequest::Prepare));
+                let prepare = |shard: &usize| RoutedRequest::new(*shard, ShardRequest::Prepare);
+                let requests = txn.participants.written.iter().map(prepare);
                 JobState::send(requests.collect(), then(CommitPhase::Prepared, next))
             }
             (CommitPhase::Prepared, _) => {
@@ -136,7 +136,7 @@ impl SessionContext<'_> {
                 let timestamp = input.timestamp()?;
                 let deadline = txn.must_report_commit.then(|| timestamp.commit_deadline());
                 let request = ShardRequest::Commit { timestamp, deadline, one_phase, forget };
-                JobState::send(vec![(primary, request)], JobState::commit(next))
+                JobState::send(vec![RoutedRequest::new(primary, request)], JobState::commit(next))
             }
             (CommitPhase::Register(name), _) => {
                 txn.status = TxnStatus::Registering;
@@ -192,7 +192,11 @@ impl SessionContext<'_> {
     pub(crate) fn finish_commit(&mut self, timestamp: Timestamp) {
         let session = &mut *self.session;
         let mut txn = core::mem::take(&mut session.txn);
-        if let Some(id) = txn.id.filter(|_| txn.must_report_commit) {
+        if txn.must_report_commit
+            && let Some(id) = txn.id
+        {
+            // A report that no longer lists the transaction may overtake the request, so the next
+            // report mentions the commit as well.
             self.gateway.serializable_commits.push(id);
             txn.notifications.push(MetadataRequest::CommitSerializable(id));
         }
@@ -211,12 +215,17 @@ impl SessionContext<'_> {
     /// Ends the session's transaction, and rolls it back in the background unless it has committed.
     pub(crate) fn abort_txn(&mut self) {
         let mut txn = core::mem::take(&mut self.session.txn);
+        let Some(id) = txn.id else { return };
         // A decided transaction must not be aborted. Another gateway will finish it.
-        let Some(id) = txn.id.filter(|_| txn.status != TxnStatus::Decided) else { return };
+        if txn.status == TxnStatus::Decided {
+            return;
+        }
         // The service keeps state for the certifier, for lock waits and for the schema lock.
         let is_known_to_service = txn.is_certified || txn.is_waiting || txn.is_schema_change;
-        txn.notifications =
-            is_known_to_service.then_some(MetadataRequest::Abort(id)).into_iter().collect();
+        txn.notifications.clear();
+        if is_known_to_service {
+            txn.notifications.push(MetadataRequest::Abort(id));
+        }
         // If a commit request may have arrived, the participants must follow the record.
         if matches!(txn.status, TxnStatus::InDoubt | TxnStatus::Committed(_)) {
             let state = resolve(&txn);
@@ -278,7 +287,10 @@ impl Gateway {
         // The record may be unavailable, so a secondary first tries to do without it.
         if stub.primary.is_some_and(|primary| primary != shard) {
             let next = JobState::Cleanup(Cleanup::AbortingUnprepared);
-            state = JobState::send(vec![(shard, ShardRequest::AbortUnprepared)], next);
+            state = JobState::send(
+                vec![RoutedRequest::new(shard, ShardRequest::AbortUnprepared)],
+                next,
+            );
         }
         Job::background(Rc::clone(&txn.client), state, stub)
     }
@@ -298,7 +310,8 @@ fn resolve(txn: &Transaction) -> JobState {
     let next = JobState::Cleanup(Cleanup::Resolving);
     match txn.primary {
         Some(primary) => {
-            JobState::send(vec![(primary, ShardRequest::Finish(Outcome::Aborted))], next)
+            let abort = ShardRequest::Finish(Outcome::Aborted);
+            JobState::send(vec![RoutedRequest::new(primary, abort)], next)
         }
         None => JobState::ask(MetadataRequest::Abort(txn.id.unwrap_or_default()), next),
     }

@@ -15,7 +15,7 @@ use crate::gateway::SessionContext;
 use crate::gateway::connections::cursors::Cursors;
 use crate::gateway::dml::foreign_keys::ForeignKeyAction;
 use crate::gateway::dml::substatements::CompoundStatement;
-use crate::gateway::state::{JobState, ShardRequests};
+use crate::gateway::state::{JobState, RoutedRequest, ShardRequests};
 use crate::metadata::{MetadataRequest, Participants, PredicateLock, WrittenRow};
 use crate::shard::ShardRequest;
 use crate::txn::{LiveTxns, RecheckRows, SeqSet, Timestamp, TxnContext, TxnId, TxnRef};
@@ -96,6 +96,8 @@ pub(crate) struct Savepoint {
     name: String,
     last_seq: u32,
     defers_constraints: Option<bool>,
+    /// The access mode, which SET TRANSACTION can change after the savepoint.
+    read_only: Option<bool>,
 }
 
 /// What the gateway knows about a transaction's outcome.
@@ -121,7 +123,8 @@ impl Transaction {
 
     pub(super) fn add_savepoint(&mut self, name: String) {
         let Self { last_seq, defers_constraints, .. } = *self;
-        self.savepoints.push(Savepoint { name, last_seq, defers_constraints });
+        let read_only = self.modes.read_only;
+        self.savepoints.push(Savepoint { name, last_seq, defers_constraints, read_only });
     }
 
     /// The position of the latest savepoint with this name.
@@ -146,7 +149,8 @@ impl Transaction {
     }
 
     pub(crate) fn set_snapshot(&mut self, snapshot: Timestamp) {
-        (self.snapshot, self.conflict_snapshot) = (snapshot, snapshot);
+        self.snapshot = snapshot;
+        self.conflict_snapshot = snapshot;
     }
 
     fn has_written_only(&self, shard: usize) -> bool {
@@ -176,9 +180,12 @@ impl Transaction {
     /// more than a read become participants, and a request that may commit puts the outcome in
     /// doubt.
     pub(crate) fn enlist(&mut self, requests: &ShardRequests) {
-        for (shard, request) in requests.iter().filter(|(_, request)| !request.is_read()) {
+        for RoutedRequest { shard, request } in
+            requests.iter().filter(|routed| !routed.request.is_read())
+        {
             self.next_seq();
             self.participants.all.insert(*shard);
+            // A schema change commits at the metadata service, so it has no primary.
             if !self.is_schema_change {
                 self.primary.get_or_insert(*shard);
             }
@@ -210,7 +217,9 @@ impl Transaction {
         reads: Vec<PredicateLock>,
         memory: &MemoryBudget,
     ) -> SqlResult<()> {
-        if let Some(txn) = self.id.filter(|_| self.is_certified) {
+        if self.is_certified
+            && let Some(txn) = self.id
+        {
             memory.charge(reads.iter().map(PredicateLock::memory_bytes).sum())?;
             self.notifications.push(MetadataRequest::Certify { txn, reads, writes: Vec::new() });
         }
@@ -224,7 +233,9 @@ impl Transaction {
         table: &str,
         images: impl Iterator<Item = Option<&'r Row>>,
     ) {
-        if let Some(txn) = self.id.filter(|_| self.is_certified) {
+        if self.is_certified
+            && let Some(txn) = self.id
+        {
             let table: Rc<str> = table.into();
             let written = |image: Option<&Row>| WrittenRow {
                 table: Rc::clone(&table),
@@ -284,8 +295,8 @@ impl SessionContext<'_> {
         let before = txn.rolled_back.len();
         seqs.into_iter().for_each(|seq| txn.rolled_back.insert(seq..seq + 1));
         if txn.rolled_back.len() > before {
-            let requests =
-                txn.participants.all.iter().map(|shard| (*shard, ShardRequest::Release)).collect();
+            let release = |shard: &usize| RoutedRequest::new(*shard, ShardRequest::Release);
+            let requests = txn.participants.all.iter().map(release).collect();
             let txn = txn.clone();
             self.spawn(txn, JobState::send(requests, JobState::Exit));
         }
@@ -295,11 +306,12 @@ impl SessionContext<'_> {
     pub(super) fn roll_back_to_savepoint(&mut self, name: &str) -> SqlResult<()> {
         let txn = &mut self.session.txn;
         let position = txn.savepoint_position(name)?;
-        let Savepoint { last_seq, defers_constraints, .. } = txn.savepoints[position];
+        let Savepoint { last_seq, defers_constraints, read_only, .. } = txn.savepoints[position];
         txn.cursors.roll_back_to_savepoint(position);
         txn.savepoints.truncate(position + 1);
         txn.status = TxnStatus::Running;
         txn.defers_constraints = defers_constraints;
+        txn.modes.read_only = read_only;
         self.roll_back_after(last_seq);
         Ok(())
     }
@@ -308,18 +320,21 @@ impl SessionContext<'_> {
     pub(crate) fn fail_statement(&mut self) {
         let txn = &mut self.session.txn;
         let in_block = txn.in_block;
-        match txn.savepoints.last().filter(|_| in_block) {
-            Some(&Savepoint { last_seq: seq, .. }) => {
+        match txn.savepoints.last() {
+            // COMMIT has already left the block, so its failure ends the whole transaction.
+            Some(&Savepoint { last_seq: seq, .. }) if in_block => {
                 txn.stop_waiting();
                 txn.recheck_rows.clear();
                 txn.compound = None;
                 txn.begins_after = None;
                 self.roll_back_after(seq);
             }
-            None => self.abort_txn(),
+            _ => self.abort_txn(),
         }
         if in_block {
-            (self.session.txn.in_block, self.session.txn.status) = (true, TxnStatus::Failed);
+            // `abort_txn` may have reset the transaction, but only the client can end a block.
+            self.session.txn.in_block = true;
+            self.session.txn.status = TxnStatus::Failed;
         }
     }
 }
