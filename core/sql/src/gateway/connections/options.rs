@@ -4,8 +4,9 @@
 
 use super::session_commands::on_off;
 use crate::gateway::SessionContext;
-use crate::gateway::ddl::views_and_indexes::parse_choice;
 use crate::gateway::queries::read::QueryExecution;
+use alloc::format;
+use alloc::vec::Vec;
 use shardlab_sql_query::distributed_planner::{JoinStrategy, Rewrites};
 use shardlab_sql_syntax::ast::Ident;
 use shardlab_sql_value::{SqlError, SqlResult, SqlState};
@@ -25,6 +26,20 @@ pub(crate) struct SessionOptions {
     pub(crate) forced_join: Option<JoinStrategy>,
     /// The optional query rewrites that the planner applies.
     pub(crate) rewrites: Rewrites,
+}
+
+/// Returns the value that `choices` gives for `keyword`, or an error that lists the choices.
+pub(crate) fn parse_choice<T: Copy>(keyword: &Ident, choices: &[(&str, T)]) -> SqlResult<T> {
+    let chosen = choices.iter().find(|(name, _)| *name == keyword.text);
+    chosen.map(|(_, value)| *value).ok_or_else(|| {
+        let keywords: Vec<&str> = choices.iter().map(|(name, _)| *name).collect();
+        SqlError::at(
+            SqlState::InvalidParameterValue,
+            keyword.span,
+            format!("unrecognized option \"{}\"", keyword.text),
+        )
+        .hint(format!("expected one of: {}", keywords.join(", ")))
+    })
 }
 
 impl SessionOptions {

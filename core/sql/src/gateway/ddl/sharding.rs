@@ -6,7 +6,7 @@
 //! hashing. With subpartitioning, the *outer* rule selects a partition, and the *inner* rule one of
 //! that partition's shards.
 
-use super::views_and_indexes::parse_choice;
+use crate::gateway::connections::options::parse_choice;
 use crate::gateway::dml::plan::column_position;
 use crate::gateway::{Gateway, SessionContext};
 use alloc::collections::BTreeMap;

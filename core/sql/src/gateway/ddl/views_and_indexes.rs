@@ -29,20 +29,6 @@ use shardlab_sql_syntax::statement::{CreateIndex, CreateView, IndexScope, Statem
 use shardlab_sql_value::error::unsupported;
 use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, limits};
 
-/// Returns the value that `choices` gives for `keyword`, or an error that lists the choices.
-pub(crate) fn parse_choice<T: Copy>(keyword: &Ident, choices: &[(&str, T)]) -> SqlResult<T> {
-    let chosen = choices.iter().find(|(name, _)| *name == keyword.text);
-    chosen.map(|(_, value)| *value).ok_or_else(|| {
-        let keywords: Vec<&str> = choices.iter().map(|(name, _)| *name).collect();
-        SqlError::at(
-            SqlState::InvalidParameterValue,
-            keyword.span,
-            format!("unrecognized option \"{}\"", keyword.text),
-        )
-        .hint(format!("expected one of: {}", keywords.join(", ")))
-    })
-}
-
 impl Gateway {
     /// Returns false if the name is free. If it is taken, returns true under IF NOT EXISTS, so that
     /// the caller skips the statement, and fails otherwise.
