@@ -16,6 +16,7 @@
 mod constant_folding;
 mod disjunctions;
 mod infer_filters;
+mod inlining;
 mod key_lists;
 mod known_values;
 mod push_down_filter;
