@@ -49,7 +49,7 @@ fn query_postgres(client: &mut Client, sql: &str) -> Vec<String> {
 
 /// Randomizes the planner options and shard keys, favouring colocation. Returns the SQL it ran.
 fn reshard(cluster: &mut Cluster, generator: &mut StatementGenerator) -> String {
-    let (join, _) = generator.choose(&JoinStrategy::ALL);
+    let join = JoinStrategy::setting_keyword(generator.choose(&JoinStrategy::SETTINGS));
     let rewrites = generator.choose(&["on", "off"]);
     let mut text = format!(
         "set join_strategy = {join}; set semi_join = {rewrites}; set eager_aggregate = {rewrites};"

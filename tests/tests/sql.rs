@@ -76,7 +76,8 @@ fn random_queries_match_sqlite() {
         // every column. The copies alternate between `clusters[2]` and `clusters[3]`, which are
         // hashed over 3 and 8 shards. Half of them get global indexes; the others get shard-local
         // indexes and also force semi-joins and eager aggregation.
-        for (index, (strategy, _)) in JoinStrategy::ALL.iter().enumerate() {
+        let strategies = JoinStrategy::SETTINGS.map(JoinStrategy::setting_keyword);
+        for (index, strategy) in strategies.iter().enumerate() {
             let mut forced = clusters[2 + index % 2].clone();
             let scope = if (seed + index as u64).is_multiple_of(2) { "global" } else { "local" };
             for (name, table) in clusters[0].gateway().catalog().tables.iter() {

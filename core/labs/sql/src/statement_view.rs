@@ -105,11 +105,7 @@ fn flatten_plan(plan: &Plan, depth: usize, cost: &StatementCost, lines: &mut Vec
             |stage: usize| cost.stages.iter().find(|entry| entry.index as usize == stage).copied();
         lines.push(PlanLine {
             depth,
-            // `ALL` includes `("auto", None)`, which must not match a line that was not rejected.
-            rejected_join_strategy: JoinStrategy::ALL
-                .iter()
-                .find(|(_, strategy)| strategy.is_some() && *strategy == plan.rejected_strategy)
-                .map(|(keyword, _)| *keyword),
+            rejected_join_strategy: plan.rejected_strategy.map(JoinStrategy::keyword),
             estimated_rows: plan.estimated_rows,
             shard_costs: plan
                 .stage

@@ -172,8 +172,8 @@ impl SchemaImporter {
         // they are there. Those of Vitess are named `vitess_<vindex type>`.
         let vendor_hash = VendorHash::ALL
             .iter()
-            .find(|(name, _)| name.strip_prefix("vitess_") == Some(kind.as_str()));
-        if let Some((_, hash)) = vendor_hash {
+            .find(|hash| hash.keyword().strip_prefix("vitess_") == Some(kind.as_str()));
+        if let Some(hash) = vendor_hash {
             return self
                 .set_distribution(draft, TableDistribution::VendorHash(vec![column], *hash));
         }

@@ -24,8 +24,8 @@ fn schema_import_keeps_hash_function_or_warns() {
 
 #[test]
 fn join_is_colocated_only_with_the_same_hash_function() {
-    for (left_hash, _) in VendorHash::ALL {
-        for (right_hash, _) in VendorHash::ALL {
+    for left_hash in VendorHash::ALL.map(VendorHash::keyword) {
+        for right_hash in VendorHash::ALL.map(VendorHash::keyword) {
             let shard_count = 5;
             let mut cluster = cluster(shard_count, &format!("create table a (k int) shard by hash (k) using {left_hash};
                 create table b (k bigint) shard by hash (k) using {right_hash};

@@ -89,7 +89,7 @@ fn blocked_update_follows_row_moved_to_another_shard() {
 fn join_strategies_return_same_rows_at_expected_costs() {
     let (mut shop, mut costs) = (cluster(8, SHOP), Vec::new());
     let join = "select email from orders o join users u on u.id = o.buyer where o.id = 3";
-    for (strategy, _) in JoinStrategy::ALL {
+    for strategy in JoinStrategy::SETTINGS.map(JoinStrategy::setting_keyword) {
         assert_eq!(rows(&mut shop, &format!("set join_strategy to '{strategy}'; {join}")), ["u22"]);
         let traffic = reply(&mut shop, join).traffic;
         costs.push((traffic.messages / 2, traffic.rows));

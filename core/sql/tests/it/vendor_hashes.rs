@@ -11,8 +11,8 @@ fn keys_land_on_their_recorded_shards() {
     for line in include_str!("vendor_hashes.txt").lines().filter(|line| !line.starts_with('#')) {
         let fields: Vec<&str> = line.split('|').collect();
         let [keyword, types, key, shard] = fields[..] else { panic!("{line}") };
-        let (_, vendor) =
-            VendorHash::ALL.into_iter().find(|(name, _)| *name == keyword).expect(line);
+        let vendor =
+            VendorHash::ALL.into_iter().find(|hash| hash.keyword() == keyword).expect(line);
         let literals = key.split(',').zip(types.split(','));
         let literals: Vec<_> = literals.map(|(value, name)| format!("'{value}'::{name}")).collect();
         let query = format!("select {}", literals.join(", ")).replace("'NULL'", "null");

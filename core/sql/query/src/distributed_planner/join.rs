@@ -53,14 +53,32 @@ pub enum JoinStrategy {
 
 impl JoinStrategy {
     /// Each value of the setting `join_strategy`. `None` leaves the choice to the cost model.
-    pub const ALL: [(&'static str, Option<Self>); 6] = [
-        ("auto", None),
-        ("gateway", Some(Self::Gateway)),
-        ("broadcast", Some(Self::Broadcast)),
-        ("repartition", Some(Self::Repartition)),
-        ("dual_repartition", Some(Self::DualRepartition)),
-        ("lookup", Some(Self::Lookup)),
+    pub const SETTINGS: [Option<Self>; 6] = [
+        None,
+        Some(Self::Gateway),
+        Some(Self::Broadcast),
+        Some(Self::Repartition),
+        Some(Self::DualRepartition),
+        Some(Self::Lookup),
     ];
+
+    /// The keyword for one of [`Self::SETTINGS`].
+    #[must_use]
+    pub fn setting_keyword(setting: Option<Self>) -> &'static str {
+        setting.map_or("auto", Self::keyword)
+    }
+
+    /// The keyword that forces this strategy in `SET join_strategy`.
+    #[must_use]
+    pub fn keyword(self) -> &'static str {
+        match self {
+            Self::Gateway => "gateway",
+            Self::Broadcast => "broadcast",
+            Self::Repartition => "repartition",
+            Self::DualRepartition => "dual_repartition",
+            Self::Lookup => "lookup",
+        }
+    }
 }
 
 /// The two inputs of a join.

@@ -28,11 +28,15 @@ pub(crate) struct SessionOptions {
     pub(crate) rewrites: Rewrites,
 }
 
-/// Returns the value that `choices` gives for `keyword`, or an error that lists the choices.
-pub(crate) fn parse_choice<T: Copy>(keyword: &Ident, choices: &[(&str, T)]) -> SqlResult<T> {
-    let chosen = choices.iter().find(|(name, _)| *name == keyword.text);
-    chosen.map(|(_, value)| *value).ok_or_else(|| {
-        let keywords: Vec<&str> = choices.iter().map(|(name, _)| *name).collect();
+/// Returns the one of `choices` that `keyword` names, or an error that lists their keywords.
+pub(crate) fn parse_choice<T: Copy>(
+    keyword: &Ident,
+    choices: &[T],
+    keyword_of: fn(T) -> &'static str,
+) -> SqlResult<T> {
+    let chosen = choices.iter().copied().find(|choice| keyword_of(*choice) == keyword.text);
+    chosen.ok_or_else(|| {
+        let keywords: Vec<&str> = choices.iter().copied().map(keyword_of).collect();
         SqlError::at(
             SqlState::InvalidParameterValue,
             keyword.span,
@@ -50,11 +54,7 @@ impl SessionOptions {
             "follower_reads" => on_off(!self.leader_reads),
             "semi_join" => on_off(self.rewrites.semi_join),
             "eager_aggregate" => on_off(self.rewrites.eager_aggregate),
-            "join_strategy" => {
-                let mut choices = JoinStrategy::ALL.into_iter();
-                let (keyword, _) = choices.find(|(_, strategy)| *strategy == self.forced_join)?;
-                keyword
-            }
+            "join_strategy" => JoinStrategy::setting_keyword(self.forced_join),
             _ => return None,
         })
     }
@@ -63,7 +63,7 @@ impl SessionOptions {
     pub(crate) fn set(&mut self, name: &Ident, value: Option<&Ident>) -> SqlResult<()> {
         let parse_on_off_or = |default| {
             value.map_or(Ok(default), |keyword| {
-                parse_choice(keyword, &[("on", true), ("off", false)])
+                parse_choice(keyword, &[true, false], on_off)
             })
         };
         match name.text.as_str() {
@@ -74,7 +74,7 @@ impl SessionOptions {
             // The only other option is `join_strategy`.
             _ => {
                 self.forced_join =
-                    value.map_or(Ok(None), |keyword| parse_choice(keyword, &JoinStrategy::ALL))?;
+                    value.map_or(Ok(None), |keyword| parse_choice(keyword, &JoinStrategy::SETTINGS, JoinStrategy::setting_keyword))?;
             }
         }
         Ok(())

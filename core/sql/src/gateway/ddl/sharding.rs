@@ -27,7 +27,8 @@ fn without_key(rule: ShardingRule) -> Sharding {
 }
 
 fn bind_vendor_hash(keyword: &Ident, clause: &ShardBy, types: &[Type]) -> SqlResult<ShardingRule> {
-    let (vendor, name) = (parse_choice(keyword, &VendorHash::ALL)?, &keyword.text);
+    let vendor = parse_choice(keyword, &VendorHash::ALL, VendorHash::keyword)?;
+    let name = &keyword.text;
     if types.len() > 1 && !vendor.supports_composite_keys() {
         let message = format!("hash function \"{name}\" requires a single-column shard key");
         return Err(SqlError::at(SqlState::InvalidTableDefinition, clause.span, message));

@@ -48,21 +48,21 @@ struct KeyPart {
 }
 
 impl VendorHash {
-    /// Every variant with the keyword that selects it in a table's `USING` clause.
-    pub const ALL: [(&'static str, Self); 8] = [
-        ("citus", Self::Citus),
-        ("postgres", Self::Postgres),
-        ("mongodb", Self::MongoDb),
-        ("cassandra", Self::Cassandra),
-        ("vitess_hash", Self::VitessHash),
-        ("vitess_xxhash", Self::VitessXxhash),
-        ("vitess_numeric", Self::VitessNumeric),
-        ("vitess_reverse_bits", Self::VitessReverseBits),
-    ];
+    pub const ALL: [Self; 8] = [Self::Citus, Self::Postgres, Self::MongoDb, Self::Cassandra, Self::VitessHash, Self::VitessXxhash, Self::VitessNumeric, Self::VitessReverseBits];
 
+    /// The keyword that selects the function in a table's `USING` clause.
     #[must_use]
     pub fn keyword(self) -> &'static str {
-        Self::ALL.iter().find(|(_, hash)| *hash == self).map_or("", |(keyword, _)| *keyword)
+        match self {
+            Self::Citus => "citus",
+            Self::Postgres => "postgres",
+            Self::MongoDb => "mongodb",
+            Self::Cassandra => "cassandra",
+            Self::VitessHash => "vitess_hash",
+            Self::VitessXxhash => "vitess_xxhash",
+            Self::VitessNumeric => "vitess_numeric",
+            Self::VitessReverseBits => "vitess_reverse_bits",
+        }
     }
 
     /// Whether the function can hash several columns together.
