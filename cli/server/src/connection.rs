@@ -26,7 +26,7 @@ use pgwire::messages::startup::{
 };
 use shardlab_sql::parse::parse;
 use shardlab_sql::parse::statement::Statement;
-use shardlab_sql::variables::Variables;
+use shardlab_sql::variables::{StartupSetting, Variables};
 use shardlab_sql::{Dialect, SqlError, SqlResult, SqlState};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -166,7 +166,7 @@ impl<'e> Connection<'e> {
                 "database" => database = Some(&**value),
                 "options" => settings.extend(command_line_settings(value)),
                 _ if name.starts_with("_pq_.") => extensions.push(name.clone()),
-                _ => settings.push((&**name, &**value)),
+                _ => settings.push(StartupSetting { name, value }),
             }
         }
         let variables = Variables::for_client(self.id, user, database.unwrap_or(user), &settings)?;
@@ -262,9 +262,12 @@ impl<'e> Connection<'e> {
 
 /// Parses the startup parameter `options`, which has settings of the form `-c name=value` or
 /// `--name=value`.
-fn command_line_settings(options: &str) -> impl Iterator<Item = (&str, &str)> {
+fn command_line_settings(options: &str) -> impl Iterator<Item = StartupSetting<'_>> {
     let words = options
         .split_whitespace()
         .map(|word| word.trim_start_matches("-c").trim_start_matches("--"));
-    words.filter(|word| !word.is_empty()).map(|word| word.split_once('=').unwrap_or((word, "")))
+    words.filter(|word| !word.is_empty()).map(|word| {
+        let (name, value) = word.split_once('=').unwrap_or((word, ""));
+        StartupSetting { name, value }
+    })
 }

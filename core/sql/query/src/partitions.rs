@@ -14,7 +14,7 @@
 use crate::catalog::{Column, Table};
 use crate::executor::{Executor, PhysicalExpr, ResourceMeter};
 use crate::plan::{Expr, Function};
-use crate::storage::partition_hash;
+use crate::storage::{PartitionKeyPart, partition_hash};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -55,6 +55,13 @@ pub struct Partition {
     /// The columns that had no default when the table was attached. The root's defaults for them
     /// apply only to rows that are inserted through the root.
     pub columns_without_default: Vec<String>,
+}
+
+/// A partition as its parent sees it when it routes a row.
+#[derive(Clone, Copy, Debug)]
+pub struct ChildPartition<'t> {
+    pub name: &'t str,
+    pub bound: &'t Bound,
 }
 
 /// The key values that a partition accepts.
@@ -98,7 +105,8 @@ impl Bound {
             }
             Self::List(values) => key.iter().all(|value| values.contains(value)),
             Self::Hash { modulus, remainder } => {
-                partition_hash(key.iter().zip(types.iter().copied())) % modulus == *remainder
+                let parts = key.iter().zip(types).map(|(value, &key_type)| PartitionKeyPart { value, key_type });
+partition_hash(parts) % modulus == *remainder
             }
             Self::Default => false,
         }
@@ -176,7 +184,7 @@ pub(crate) fn satisfies_hash_partition(args: &[Value]) -> Value {
     };
     let keys = keys.chunks_exact(2).map(|pair| {
         let is_uuid = pair[1] == Value::Boolean(true);
-        (&pair[0], if is_uuid { Type::Uuid } else { Type::Any })
+        PartitionKeyPart { value: &pair[0], key_type: if is_uuid { Type::Uuid } else { Type::Any } }
     });
     Value::Boolean(partition_hash(keys) % *modulus as u64 == *remainder as u64)
 }
@@ -200,15 +208,12 @@ fn range_limit(keys: &[PhysicalExpr], bound: &[RangeValue], end: End) -> Physica
 }
 
 impl PartitionTree {
-    /// The bounds of the partitions directly below `parent`, by name.
-    pub fn children<'t>(
-        &'t self,
-        parent: &'t str,
-    ) -> impl Iterator<Item = (&'t String, &'t Bound)> {
+    /// The partitions directly below `parent`, in the order of their names.
+    pub fn children<'t>(&'t self, parent: &'t str) -> impl Iterator<Item = ChildPartition<'t>> {
         self.partitions
             .iter()
             .filter(move |(_, partition)| partition.parent == parent)
-            .map(|(name, partition)| (name, &partition.bound))
+            .map(|(name, partition)| ChildPartition { name, bound: &partition.bound })
     }
 
     /// The partition `name` and its ancestors below the root.
@@ -238,10 +243,10 @@ impl PartitionTree {
                 .map(|expr| executor.evaluate(expr, row))
                 .collect::<SqlResult<Vec<_>>>()?;
             let matching =
-                self.children(name).find(|(_, bound)| bound.contains(&values, &key.types));
-            let default = || self.children(name).find(|(_, bound)| **bound == Bound::Default);
-            let Some((child, _)) = matching.or_else(default) else { break };
-            name = child;
+                self.children(name).find(|child| child.bound.contains(&values, &key.types));
+            let default = || self.children(name).find(|child| *child.bound == Bound::Default);
+            let Some(child) = matching.or_else(default) else { break };
+            name = child.name;
         }
         Ok(name)
     }
@@ -255,7 +260,7 @@ impl PartitionTree {
             }
             // A default partition takes the rows for which no sibling's condition is true.
             let in_sibling = Expr::Or(
-                self.children(parent).map(|(_, sibling)| sibling.condition(key)).collect(),
+                self.children(parent).map(|sibling| sibling.bound.condition(key)).collect(),
             );
             Some(Expr::IsTruth { operand: in_sibling.into(), truth: true, negated: true })
         });
@@ -264,9 +269,12 @@ impl PartitionTree {
 
     /// Renames a partition, and updates the references of its children.
     pub fn rename(&mut self, old: &str, new: &str) {
-        let (key, partition) = (self.keys.remove(old), self.partitions.remove(old));
-        self.keys.extend(key.map(|key| (new.into(), key)));
-        self.partitions.extend(partition.map(|partition| (new.into(), partition)));
+        if let Some(key) = self.keys.remove(old) {
+            self.keys.insert(new.into(), key);
+        }
+        if let Some(partition) = self.partitions.remove(old) {
+            self.partitions.insert(new.into(), partition);
+        }
         self.partitions
             .values_mut()
             .filter(|child| child.parent == old)
@@ -318,7 +326,8 @@ impl Table {
         row: &[Value],
         executor: &Executor<'_>,
     ) -> SqlResult<()> {
-        let (found, name) = (self.partitions.route(row, executor)?, self.relation_name());
+        let found = self.partitions.route(row, executor)?;
+        let name = self.relation_name();
         let message = if !self.partitions.is_within(found, self.tree_node()) {
             format!("new row for relation \"{name}\" violates partition constraint")
         } else if self.partitions.keys.contains_key(found) {

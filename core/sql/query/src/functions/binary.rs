@@ -17,7 +17,7 @@ use sha2::{Digest, Sha224, Sha256, Sha384, Sha512};
 use shardlab_sql_value::error::unsupported;
 use shardlab_sql_value::{Dialect, SqlError, SqlResult, SqlState, Type, Value, cast, valid_text};
 
-/// The input bytes in a line of 76 characters.
+/// PostgreSQL ends a line of base64 after 76 characters, which encode this many bytes.
 const BASE64_LINE_BYTES: usize = 57;
 
 /// The IEEE 754 encoding. The bits of a computed NaN depend on the platform, so they are fixed
@@ -83,9 +83,9 @@ pub(super) fn hex(bytes: &[u8]) -> String {
     nibbles.filter_map(|nibble| char::from_digit(nibble.into(), 16)).collect()
 }
 
-/// Splits after `pos` bytes, or at the nearer end if that is out of range.
-fn split(bytes: &[u8], pos: i64) -> (&[u8], &[u8]) {
-    bytes.split_at(pos.clamp(0, bytes.len() as i64) as usize)
+/// The offset after `pos` bytes, or the nearer end if that is out of range.
+fn clamped_offset(bytes: &[u8], pos: i64) -> usize {
+    pos.clamp(0, bytes.len() as i64) as usize
 }
 
 fn substring(args: &[Value]) -> SqlResult<Value> {
@@ -93,16 +93,16 @@ fn substring(args: &[Value]) -> SqlResult<Value> {
     if length < 0 {
         return Err(negative_length_error());
     }
-    let (before_end, _) = split(args.bytes(0)?, start.saturating_add(length));
-    let (_, selected) = split(before_end, start);
-    bytea(selected)
+    let bytes = args.bytes(0)?;
+    let end = start.saturating_add(length);
+    bytea(&bytes[clamped_offset(bytes, start)..clamped_offset(bytes, end)])
 }
 
 fn overlay(args: &[Value]) -> SqlResult<Value> {
     let (bytes, replacement) = (args.bytes(0)?, args.bytes(1)?);
     let replaced = overlay_bounds(args, replacement.len())?;
-    let (before, _) = split(bytes, replaced.start);
-    let (_, after) = split(bytes, replaced.end);
+    let before = &bytes[..clamped_offset(bytes, replaced.start)];
+    let after = &bytes[clamped_offset(bytes, replaced.end)..];
     bytea(&[before, replacement, after].concat())
 }
 
@@ -158,7 +158,8 @@ fn set_byte(args: &[Value]) -> SqlResult<Value> {
 }
 
 fn set_bit(args: &[Value]) -> SqlResult<Value> {
-    let (mut bytes, bit) = (args.bytes(0)?.to_vec(), index(args, /* units_per_byte */ 8)?);
+    let mut bytes = args.bytes(0)?.to_vec();
+    let bit = index(args, /* units_per_byte */ 8)?;
     match args.int(2)? {
         0 => bytes[bit / 8] &= !(1 << (bit % 8)),
         1 => bytes[bit / 8] |= 1 << (bit % 8),

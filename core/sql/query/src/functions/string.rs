@@ -66,32 +66,36 @@ pub(super) static BUILTINS: &[Builtin] = &[
 /// Maps one character to one, like `towupper`: `ß` stays as it is.
 pub(crate) fn to_upper(ch: char) -> char {
     let mut upper = ch.to_uppercase();
-    upper.next().filter(|_| upper.len() == 0).unwrap_or(ch)
+    if upper.len() == 1 { upper.next().unwrap_or(ch) } else { ch }
 }
 
 pub(crate) fn to_lower(ch: char) -> char {
     ch.to_lowercase().next().unwrap_or(ch)
 }
 
-/// Splits after `count` characters, or before the last `-count` if it is negative.
-fn split(string: &str, count: i64) -> (&str, &str) {
+/// The first `count` characters, or all but the last `-count` if it is negative.
+fn prefix(string: &str, count: i64) -> &str {
     let count = if count < 0 { (string.chars().count() as i64 + count).max(0) } else { count };
-    string.split_at(string.char_indices().nth(count as usize).map_or(string.len(), |(pos, _)| pos))
+    let end = string.char_indices().nth(count as usize).map_or(string.len(), |(pos, _)| pos);
+    &string[..end]
+}
+
+/// The rest of the string after its [`prefix`].
+fn after_prefix(string: &str, count: i64) -> &str {
+    &string[prefix(string, count).len()..]
 }
 
 fn left(args: &[Value]) -> SqlResult<Value> {
-    let (prefix, _) = split(args.text(0)?, args.int(1)?);
-    text(prefix)
+    text(prefix(args.text(0)?, args.int(1)?))
 }
 
 fn right(args: &[Value]) -> SqlResult<Value> {
     let count = args.int(1)?;
-    // Zero has no negative, so `split` would count it from the start.
+    // Zero has no negative, so `after_prefix` would count it from the start.
     if count == 0 {
         return text("");
     }
-    let (_, suffix) = split(args.text(0)?, -count);
-    text(suffix)
+    text(after_prefix(args.text(0)?, -count))
 }
 
 fn like(args: &[Value]) -> SqlResult<bool> {
@@ -105,7 +109,8 @@ fn ilike(args: &[Value]) -> SqlResult<bool> {
 fn chr(args: &[Value]) -> SqlResult<Value> {
     let code = u32::try_from(args.int(0)?)
         .map_err(|_| invalid_parameter("character number must be positive"))?;
-    let ch = char::from_u32(code).filter(|_| code != 0).ok_or_else(|| {
+    // PostgreSQL's text cannot hold a NUL.
+    let ch = char::from_u32(code).filter(|ch| *ch != '\0').ok_or_else(|| {
         let message = format!("requested character not valid for encoding: {code}");
         SqlError::new(SqlState::ProgramLimitExceeded, message)
     })?;
@@ -113,7 +118,8 @@ fn chr(args: &[Value]) -> SqlResult<Value> {
 }
 
 fn initcap(args: &[Value]) -> SqlResult<Value> {
-    let (mut result, mut in_word) = (String::new(), false);
+    let mut result = String::new();
+    let mut in_word = false;
     for ch in args.text(0)?.chars() {
         result.push(if in_word { to_lower(ch) } else { to_upper(ch) });
         in_word = ch.is_alphanumeric();
@@ -136,7 +142,7 @@ fn pad(args: &[Value]) -> SqlResult<Padded<'_>> {
         return Err(SqlError::new(SqlState::ProgramLimitExceeded, "requested length too large"));
     }
     check_length(width as usize)?;
-    let (kept, _) = split(args.text(0)?, width);
+    let kept = prefix(args.text(0)?, width);
     let fill = args.text(2).unwrap_or(" ").chars().cycle();
     Ok(Padded { kept, padding: fill.take(width as usize - kept.chars().count()).collect() })
 }
@@ -169,8 +175,8 @@ pub(super) fn overlay_bounds(args: &[Value], default_length: usize) -> SqlResult
 fn overlay(args: &[Value]) -> SqlResult<Value> {
     let (string, replacement) = (args.text(0)?, args.text(1)?);
     let replaced = overlay_bounds(args, replacement.chars().count())?;
-    let (before, _) = split(string, replaced.start);
-    let (_, after) = split(string, replaced.end);
+    let before = prefix(string, replaced.start);
+    let after = after_prefix(string, replaced.end);
     text(&[before, replacement, after].concat())
 }
 
@@ -196,7 +202,8 @@ fn split_part(args: &[Value]) -> SqlResult<Value> {
 /// `translate(string, from, to)` replaces each character of `from` with the one at the same
 /// position in `to`, or deletes it if `to` is too short.
 fn translate(args: &[Value]) -> SqlResult<Value> {
-    let (mut mapping, mut replacements) = (BTreeMap::new(), args.text(2)?.chars());
+    let mut mapping = BTreeMap::new();
+    let mut replacements = args.text(2)?.chars();
     for ch in args.text(1)?.chars() {
         mapping.entry(ch).or_insert(replacements.next());
     }

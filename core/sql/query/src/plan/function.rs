@@ -37,6 +37,12 @@ pub struct Signature<F> {
     pub max_args: usize,
 }
 
+impl<F> Signature<F> {
+    const fn new(function: F, arg_counts: &RangeInclusive<usize>) -> Self {
+        Self { function, min_args: *arg_counts.start(), max_args: *arg_counts.end() }
+    }
+}
+
 /// A scalar function.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Function {
@@ -77,59 +83,71 @@ pub enum Function {
     Zipf,
 }
 
-/// Each row holds a name, the function, the dialects that have that name, and the minimum and
-/// maximum number of arguments. The first row of a function gives its name in EXPLAIN.
-const FUNCTIONS: &[(&str, Function, Dialects, usize, usize)] = &[
-    ("abs", Function::Abs, Dialects::All, 1, 1),
-    ("@", Function::Abs, Dialects::Postgres, 1, 1),
-    ("coalesce", Function::Coalesce, Dialects::All, 1, usize::MAX),
-    ("ifnull", Function::Coalesce, Dialects::Sqlite, 2, 2),
-    ("nullif", Function::NullIf, Dialects::All, 2, 2),
-    ("length", Function::Length, Dialects::Sqlite, 1, 1),
-    ("lower", Function::Lower, Dialects::Sqlite, 1, 1),
-    ("upper", Function::Upper, Dialects::Sqlite, 1, 1),
-    ("substr", Function::Substr, Dialects::Sqlite, 2, 3),
-    ("substring", Function::Substr, Dialects::Sqlite, 2, 3),
-    ("trim", Function::Trim, Dialects::Sqlite, 1, 2),
-    ("ltrim", Function::TrimLeft, Dialects::Sqlite, 1, 2),
-    ("rtrim", Function::TrimRight, Dialects::Sqlite, 1, 2),
-    ("replace", Function::Replace, Dialects::Sqlite, 3, 3),
-    ("round", Function::Round, Dialects::Sqlite, 1, 2),
-    ("least", Function::Least, Dialects::Postgres, 1, usize::MAX),
-    ("greatest", Function::Greatest, Dialects::Postgres, 1, usize::MAX),
-    ("min", Function::Least, Dialects::Sqlite, 2, usize::MAX),
-    ("max", Function::Greatest, Dialects::Sqlite, 2, usize::MAX),
-    ("sign", Function::Sign, Dialects::Sqlite, 1, 1),
-    ("mod", Function::Mod, Dialects::Sqlite, 2, 2),
-    ("instr", Function::Position, Dialects::Sqlite, 2, 2),
-    ("concat", Function::Concat, Dialects::All, 1, usize::MAX),
-    ("typeof", Function::TypeOf, Dialects::Sqlite, 1, 1),
-    ("floor", Function::Floor, Dialects::Sqlite, 1, 1),
-    ("ceil", Function::Ceil, Dialects::Sqlite, 1, 1),
-    ("ceiling", Function::Ceil, Dialects::Sqlite, 1, 1),
-    ("trunc", Function::Trunc, Dialects::Sqlite, 1, 2),
-    ("uniform", Function::Uniform, Dialects::All, 3, 3),
-    ("zipf", Function::Zipf, Dialects::All, 3, 3),
+/// One name of a scalar function.
+struct ScalarEntry {
+    name: &'static str,
+    dialects: Dialects,
+    signature: Signature<Function>,
+}
+
+const fn scalar(
+    name: &'static str,
+    function: Function,
+    dialects: Dialects,
+    arg_counts: RangeInclusive<usize>,
+) -> ScalarEntry {
+    ScalarEntry { name, dialects, signature: Signature::new(function, &arg_counts) }
+}
+
+/// The first entry of a function gives its name in EXPLAIN.
+const FUNCTIONS: &[ScalarEntry] = &[
+    scalar("abs", Function::Abs, Dialects::All, 1..=1),
+    scalar("@", Function::Abs, Dialects::Postgres, 1..=1),
+    scalar("coalesce", Function::Coalesce, Dialects::All, 1..=usize::MAX),
+    scalar("ifnull", Function::Coalesce, Dialects::Sqlite, 2..=2),
+    scalar("nullif", Function::NullIf, Dialects::All, 2..=2),
+    scalar("length", Function::Length, Dialects::Sqlite, 1..=1),
+    scalar("lower", Function::Lower, Dialects::Sqlite, 1..=1),
+    scalar("upper", Function::Upper, Dialects::Sqlite, 1..=1),
+    scalar("substr", Function::Substr, Dialects::Sqlite, 2..=3),
+    scalar("substring", Function::Substr, Dialects::Sqlite, 2..=3),
+    scalar("trim", Function::Trim, Dialects::Sqlite, 1..=2),
+    scalar("ltrim", Function::TrimLeft, Dialects::Sqlite, 1..=2),
+    scalar("rtrim", Function::TrimRight, Dialects::Sqlite, 1..=2),
+    scalar("replace", Function::Replace, Dialects::Sqlite, 3..=3),
+    scalar("round", Function::Round, Dialects::Sqlite, 1..=2),
+    scalar("least", Function::Least, Dialects::Postgres, 1..=usize::MAX),
+    scalar("greatest", Function::Greatest, Dialects::Postgres, 1..=usize::MAX),
+    scalar("min", Function::Least, Dialects::Sqlite, 2..=usize::MAX),
+    scalar("max", Function::Greatest, Dialects::Sqlite, 2..=usize::MAX),
+    scalar("sign", Function::Sign, Dialects::Sqlite, 1..=1),
+    scalar("mod", Function::Mod, Dialects::Sqlite, 2..=2),
+    scalar("instr", Function::Position, Dialects::Sqlite, 2..=2),
+    scalar("concat", Function::Concat, Dialects::All, 1..=usize::MAX),
+    scalar("typeof", Function::TypeOf, Dialects::Sqlite, 1..=1),
+    scalar("floor", Function::Floor, Dialects::Sqlite, 1..=1),
+    scalar("ceil", Function::Ceil, Dialects::Sqlite, 1..=1),
+    scalar("ceiling", Function::Ceil, Dialects::Sqlite, 1..=1),
+    scalar("trunc", Function::Trunc, Dialects::Sqlite, 1..=2),
+    scalar("uniform", Function::Uniform, Dialects::All, 3..=3),
+    scalar("zipf", Function::Zipf, Dialects::All, 3..=3),
 ];
 
 impl Function {
     /// Finds the function called `name` in `dialect`. Does not search the `Builtin` overloads.
     #[must_use]
     pub fn from_name(name: &str, arg_count: usize, dialect: Dialect) -> Option<Signature<Self>> {
-        let &(_, function, _, min_args, max_args) =
-            FUNCTIONS.iter().find(|(candidate, _, dialects, ..)| {
-                *candidate == name && dialects.contains(dialect)
-            })?;
+        let entry = FUNCTIONS.iter().find(|entry| entry.name == name && entry.dialects.contains(dialect))?;
         // With a single argument, `min` and `max` are aggregates.
         let is_aggregate = matches!(name, "min" | "max") && arg_count < 2;
-        (!is_aggregate).then_some(Signature { function, min_args, max_args })
+        (!is_aggregate).then_some(entry.signature)
     }
 
     /// Names of all scalar, aggregate and window functions.
     pub fn names() -> impl Iterator<Item = &'static str> {
-        let scalars = FUNCTIONS.iter().map(|(name, ..)| *name);
-        let aggregates = AGGREGATES.iter().map(|(name, ..)| *name);
-        let windows = WINDOW_FUNCTIONS.iter().map(|(name, ..)| *name);
+        let scalars = FUNCTIONS.iter().map(|entry| entry.name);
+        let aggregates = AGGREGATES.iter().map(|entry| entry.name);
+        let windows = WINDOW_FUNCTIONS.iter().map(|entry| entry.name);
         scalars.chain(aggregates).chain(windows).chain(builtins().map(|builtin| builtin.name))
     }
 
@@ -142,7 +160,7 @@ impl Function {
             Self::SatisfiesHashPartition => return "satisfies_hash_partition",
             _ => {}
         }
-        FUNCTIONS.iter().find(|(_, function, ..)| *function == self).map_or("", |(name, ..)| name)
+        FUNCTIONS.iter().find(|entry| entry.signature.function == self).map_or("", |entry| entry.name)
     }
 }
 
@@ -234,91 +252,112 @@ pub enum WindowFunction {
     CumeDist,
 }
 
-/// Each row holds a name, the function, and the minimum and maximum number of arguments.
-const WINDOW_FUNCTIONS: [(&str, WindowFunction, usize, usize); 11] = [
-    ("row_number", WindowFunction::RowNumber, 0, 0),
-    ("rank", WindowFunction::Rank, 0, 0),
-    ("dense_rank", WindowFunction::DenseRank, 0, 0),
-    ("ntile", WindowFunction::Ntile, 1, 1),
-    ("lag", WindowFunction::Lag, 1, 3),
-    ("lead", WindowFunction::Lead, 1, 3),
-    ("first_value", WindowFunction::FirstValue, 1, 1),
-    ("last_value", WindowFunction::LastValue, 1, 1),
-    ("nth_value", WindowFunction::NthValue, 2, 2),
-    ("percent_rank", WindowFunction::PercentRank, 0, 0),
-    ("cume_dist", WindowFunction::CumeDist, 0, 0),
+/// The name of a window function.
+struct WindowEntry {
+    name: &'static str,
+    signature: Signature<WindowFunction>,
+}
+
+const fn window(
+    name: &'static str,
+    function: WindowFunction,
+    arg_counts: RangeInclusive<usize>,
+) -> WindowEntry {
+    WindowEntry { name, signature: Signature::new(function, &arg_counts) }
+}
+
+const WINDOW_FUNCTIONS: [WindowEntry; 11] = [
+    window("row_number", WindowFunction::RowNumber, 0..=0),
+    window("rank", WindowFunction::Rank, 0..=0),
+    window("dense_rank", WindowFunction::DenseRank, 0..=0),
+    window("ntile", WindowFunction::Ntile, 1..=1),
+    window("lag", WindowFunction::Lag, 1..=3),
+    window("lead", WindowFunction::Lead, 1..=3),
+    window("first_value", WindowFunction::FirstValue, 1..=1),
+    window("last_value", WindowFunction::LastValue, 1..=1),
+    window("nth_value", WindowFunction::NthValue, 2..=2),
+    window("percent_rank", WindowFunction::PercentRank, 0..=0),
+    window("cume_dist", WindowFunction::CumeDist, 0..=0),
 ];
 
 impl WindowFunction {
     /// Finds a function that exists only as a window function, and so no aggregate.
     #[must_use]
     pub fn from_name(name: &str) -> Option<Signature<Self>> {
-        let &(_, function, min_args, max_args) =
-            WINDOW_FUNCTIONS.iter().find(|(candidate, ..)| *candidate == name)?;
-        Some(Signature { function, min_args, max_args })
+        WINDOW_FUNCTIONS.iter().find(|entry| entry.name == name).map(|entry| entry.signature)
     }
 }
 
-/// Each row holds a name, the aggregate, and the dialects that have that name. The binder fills in
-/// the details that depend on the input type.
-const AGGREGATES: &[(&str, Aggregate, Dialects)] = &[
-    ("count", Aggregate::Count, Dialects::All),
-    ("sum", Aggregate::Sum, Dialects::All),
-    ("total", Aggregate::Total, Dialects::Sqlite),
-    ("avg", Aggregate::Avg, Dialects::All),
-    ("min", Aggregate::Min, Dialects::All),
-    ("max", Aggregate::Max, Dialects::All),
-    ("group_concat", Aggregate::StringAgg, Dialects::Sqlite),
-    ("string_agg", Aggregate::StringAgg, Dialects::All),
-    ("bool_and", Aggregate::BoolAnd, Dialects::Postgres),
-    ("every", Aggregate::BoolAnd, Dialects::Postgres),
-    ("bool_or", Aggregate::BoolOr, Dialects::Postgres),
-    ("approx_count_distinct", Aggregate::ApproxDistinct, Dialects::All),
-    ("stddev", Aggregate::Variance { sample: true, stddev: true }, Dialects::Postgres),
-    ("stddev_samp", Aggregate::Variance { sample: true, stddev: true }, Dialects::Postgres),
-    ("stddev_pop", Aggregate::Variance { sample: false, stddev: true }, Dialects::Postgres),
-    ("variance", Aggregate::Variance { sample: true, stddev: false }, Dialects::Postgres),
-    ("var_samp", Aggregate::Variance { sample: true, stddev: false }, Dialects::Postgres),
-    ("var_pop", Aggregate::Variance { sample: false, stddev: false }, Dialects::Postgres),
-    ("bit_and", Aggregate::BitAnd, Dialects::Postgres),
-    ("bit_or", Aggregate::BitOr, Dialects::Postgres),
-    ("array_agg", Aggregate::ArrayAgg(Type::Any), Dialects::Postgres),
-    ("mode", Aggregate::Mode, Dialects::Postgres),
-    (
+/// One name of an aggregate function.
+struct AggregateEntry {
+    name: &'static str,
+    function: Aggregate,
+    dialects: Dialects,
+}
+
+const fn aggregate(name: &'static str, function: Aggregate, dialects: Dialects) -> AggregateEntry {
+    AggregateEntry { name, function, dialects }
+}
+
+/// The binder fills in the details that depend on the input type.
+const AGGREGATES: &[AggregateEntry] = &[
+    aggregate("count", Aggregate::Count, Dialects::All),
+    aggregate("sum", Aggregate::Sum, Dialects::All),
+    aggregate("total", Aggregate::Total, Dialects::Sqlite),
+    aggregate("avg", Aggregate::Avg, Dialects::All),
+    aggregate("min", Aggregate::Min, Dialects::All),
+    aggregate("max", Aggregate::Max, Dialects::All),
+    aggregate("group_concat", Aggregate::StringAgg, Dialects::Sqlite),
+    aggregate("string_agg", Aggregate::StringAgg, Dialects::All),
+    aggregate("bool_and", Aggregate::BoolAnd, Dialects::Postgres),
+    aggregate("every", Aggregate::BoolAnd, Dialects::Postgres),
+    aggregate("bool_or", Aggregate::BoolOr, Dialects::Postgres),
+    aggregate("approx_count_distinct", Aggregate::ApproxDistinct, Dialects::All),
+    aggregate("stddev", Aggregate::Variance { sample: true, stddev: true }, Dialects::Postgres),
+    aggregate("stddev_samp", Aggregate::Variance { sample: true, stddev: true }, Dialects::Postgres),
+    aggregate("stddev_pop", Aggregate::Variance { sample: false, stddev: true }, Dialects::Postgres),
+    aggregate("variance", Aggregate::Variance { sample: true, stddev: false }, Dialects::Postgres),
+    aggregate("var_samp", Aggregate::Variance { sample: true, stddev: false }, Dialects::Postgres),
+    aggregate("var_pop", Aggregate::Variance { sample: false, stddev: false }, Dialects::Postgres),
+    aggregate("bit_and", Aggregate::BitAnd, Dialects::Postgres),
+    aggregate("bit_or", Aggregate::BitOr, Dialects::Postgres),
+    aggregate("array_agg", Aggregate::ArrayAgg(Type::Any), Dialects::Postgres),
+    aggregate("mode", Aggregate::Mode, Dialects::Postgres),
+    aggregate(
         "percentile_cont",
         Aggregate::Percentile { continuous: true, input: Type::Any },
         Dialects::Postgres,
     ),
-    (
+    aggregate(
         "percentile_disc",
         Aggregate::Percentile { continuous: false, input: Type::Any },
         Dialects::Postgres,
     ),
-    (
+    aggregate(
         "json_agg",
         Aggregate::JsonAgg { result: Type::Json, is_multiline: false },
         Dialects::Postgres,
     ),
-    ("json_object_agg", Aggregate::JsonObjectAgg(Type::Json), Dialects::Postgres),
-    (
+    aggregate("json_object_agg", Aggregate::JsonObjectAgg(Type::Json), Dialects::Postgres),
+    aggregate(
         "jsonb_agg",
         Aggregate::JsonAgg { result: Type::Jsonb, is_multiline: false },
         Dialects::Postgres,
     ),
-    ("jsonb_object_agg", Aggregate::JsonObjectAgg(Type::Jsonb), Dialects::Postgres),
-    ("regr_count", Aggregate::Regression(Statistic::Count), Dialects::Postgres),
-    ("regr_avgx", Aggregate::Regression(Statistic::AvgX), Dialects::Postgres),
-    ("regr_avgy", Aggregate::Regression(Statistic::AvgY), Dialects::Postgres),
-    ("regr_sxx", Aggregate::Regression(Statistic::Sxx), Dialects::Postgres),
-    ("regr_syy", Aggregate::Regression(Statistic::Syy), Dialects::Postgres),
-    ("regr_sxy", Aggregate::Regression(Statistic::Sxy), Dialects::Postgres),
-    ("regr_slope", Aggregate::Regression(Statistic::Slope), Dialects::Postgres),
-    ("regr_intercept", Aggregate::Regression(Statistic::Intercept), Dialects::Postgres),
-    ("regr_r2", Aggregate::Regression(Statistic::R2), Dialects::Postgres),
-    ("covar_pop", Aggregate::Regression(Statistic::CovarPop), Dialects::Postgres),
-    ("covar_samp", Aggregate::Regression(Statistic::CovarSamp), Dialects::Postgres),
-    ("corr", Aggregate::Regression(Statistic::Corr), Dialects::Postgres),
-    ("bit_xor", Aggregate::BitXor, Dialects::Postgres),
+    aggregate("jsonb_object_agg", Aggregate::JsonObjectAgg(Type::Jsonb), Dialects::Postgres),
+    aggregate("regr_count", Aggregate::Regression(Statistic::Count), Dialects::Postgres),
+    aggregate("regr_avgx", Aggregate::Regression(Statistic::AvgX), Dialects::Postgres),
+    aggregate("regr_avgy", Aggregate::Regression(Statistic::AvgY), Dialects::Postgres),
+    aggregate("regr_sxx", Aggregate::Regression(Statistic::Sxx), Dialects::Postgres),
+    aggregate("regr_syy", Aggregate::Regression(Statistic::Syy), Dialects::Postgres),
+    aggregate("regr_sxy", Aggregate::Regression(Statistic::Sxy), Dialects::Postgres),
+    aggregate("regr_slope", Aggregate::Regression(Statistic::Slope), Dialects::Postgres),
+    aggregate("regr_intercept", Aggregate::Regression(Statistic::Intercept), Dialects::Postgres),
+    aggregate("regr_r2", Aggregate::Regression(Statistic::R2), Dialects::Postgres),
+    aggregate("covar_pop", Aggregate::Regression(Statistic::CovarPop), Dialects::Postgres),
+    aggregate("covar_samp", Aggregate::Regression(Statistic::CovarSamp), Dialects::Postgres),
+    aggregate("corr", Aggregate::Regression(Statistic::Corr), Dialects::Postgres),
+    aggregate("bit_xor", Aggregate::BitXor, Dialects::Postgres),
 ];
 
 impl Aggregate {
@@ -326,19 +365,22 @@ impl Aggregate {
     pub fn from_name(name: &str, dialect: Dialect) -> Option<Self> {
         AGGREGATES
             .iter()
-            .find(|(candidate, _, dialects)| *candidate == name && dialects.contains(dialect))
-            .map(|(_, function, _)| *function)
+            .find(|entry| entry.name == name && entry.dialects.contains(dialect))
+            .map(|entry| entry.function)
     }
 
     #[must_use]
     pub fn name(self) -> &'static str {
-        let canonical = if self == Self::BigIntSum { Self::Sum } else { self };
-        // `First` is missing from the table, because SQL cannot call it by name. The fallback also
-        // catches a variant whose details the binder has changed, such as `ArrayAgg` of a type.
-        AGGREGATES
-            .iter()
-            .find(|(_, function, _)| *function == canonical)
-            .map_or("first", |(name, ..)| name)
+        // Undo the details that the binder has filled in.
+        let listed = match self {
+            Self::BigIntSum => Self::Sum,
+            Self::ArrayAgg(_) => Self::ArrayAgg(Type::Any),
+            Self::JsonAgg { result, .. } => Self::JsonAgg { result, is_multiline: false },
+            Self::Percentile { continuous, .. } => Self::Percentile { continuous, input: Type::Any },
+            other => other,
+        };
+        // `First` is missing from the table, because SQL cannot call it by name.
+        AGGREGATES.iter().find(|entry| entry.function == listed).map_or("first", |entry| entry.name)
     }
 
     /// Whether partial states computed on shards can be merged.

@@ -46,6 +46,12 @@ pub struct SplitRule {
     pub layout: Layout,
 }
 
+/// A split, and the shard that it created.
+struct AppliedSplit<'l> {
+    split: &'l Split,
+    new_shard: usize,
+}
+
 impl Layout {
     #[must_use]
     pub fn shard_count(&self) -> usize {
@@ -63,9 +69,11 @@ impl Layout {
 }
 
 impl SplitRule {
-    /// The splits that apply to this rule, each with the shard that it created.
-    fn splits(&self) -> impl Iterator<Item = (usize, &Split)> {
-        (self.layout.initial_shards..).zip(&self.layout.splits).filter(|(_, split)| match split {
+    /// The splits that apply to this rule, oldest first.
+    fn splits(&self) -> impl Iterator<Item = AppliedSplit<'_>> {
+        let numbered = (self.layout.initial_shards..).zip(&self.layout.splits);
+        let splits = numbered.map(|(new_shard, split)| AppliedSplit { split, new_shard });
+        splits.filter(|applied| match applied.split {
             Split::Rebalance | Split::Half(_) => true,
             Split::At { rule, .. } | Split::Tenant { rule, .. } => *rule == self.declared,
         })
@@ -78,7 +86,7 @@ impl SplitRule {
         // The number of shards so far that are not reserved for a single tenant.
         let mut shared_shards = self.layout.initial_shards as u64;
         let mut is_isolated = false;
-        for (new_shard, split) in self.splits() {
+        for AppliedSplit { split, new_shard } in self.splits() {
             let is_tenant = matches!(split, Split::Tenant { .. });
             shared_shards += u64::from(!is_tenant);
             // A pseudo-random number that is fixed for this key and split.
@@ -110,7 +118,7 @@ impl SplitRule {
     ) -> Vec<usize> {
         let starts_at_or_below = |value: &Value| low.is_none_or(|low| low <= value);
         let ends_at_or_above = |value: &Value| high.is_none_or(|high| high >= value);
-        for (new_shard, split) in self.splits() {
+        for AppliedSplit { split, new_shard } in self.splits() {
             let gains_keys = match split {
                 Split::Rebalance => !shards.is_empty(),
                 Split::Half(source) => shards.contains(source),
@@ -125,7 +133,9 @@ impl SplitRule {
                 Split::Tenant { value, .. } if low == Some(value) && high == low => shards.clear(),
                 _ => {}
             }
-            shards.extend(gains_keys.then_some(new_shard));
+            if gains_keys {
+                shards.push(new_shard);
+            }
         }
         shards
     }

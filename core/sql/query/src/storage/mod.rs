@@ -18,5 +18,5 @@ pub use chunk::Chunk;
 pub use layout::{Layout, Split, SplitRule};
 pub use row_source::{RowSource, RowVisitor, TableScan, row_id};
 pub use sharding::{RingToken, Sharding, ShardingRule, Subpartitioning};
-pub(crate) use vendor_hash::partition_hash;
+pub(crate) use vendor_hash::{PartitionKeyPart, partition_hash};
 pub use vendor_hash::{VendorHash, mongodb_hash};

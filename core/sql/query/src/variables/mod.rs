@@ -29,18 +29,25 @@ pub struct Variables {
     pub(crate) backend_pid: u32,
 }
 
+/// A variable that a client sets as it connects, such as `application_name`.
+#[derive(Clone, Copy, Debug)]
+pub struct StartupSetting<'s> {
+    pub name: &'s str,
+    pub value: &'s str,
+}
+
 impl Variables {
-    /// The variables of a client that connects with these names. The `settings` are pairs of a name
-    /// and a value, and become the session's defaults.
+    /// The variables of a client that connects with these names. The `settings` become the
+    /// session's defaults.
     pub fn for_client(
         backend_pid: u32,
         user: &str,
         database: &str,
-        settings: &[(&str, &str)],
+        settings: &[StartupSetting<'_>],
     ) -> SqlResult<Self> {
         let mut variables =
             Self { database: Some(database.into()), backend_pid, ..Self::default() };
-        for (name, value) in settings {
+        for StartupSetting { name, value } in settings {
             variables.set(name, Some(value), /* is_local */ false)?;
         }
         variables.defaults = core::mem::take(&mut variables.session);

@@ -191,14 +191,19 @@ pub(super) fn elements(document: &Value) -> SqlResult<Vec<Value>> {
     }
 }
 
-/// The keys and values of an object.
-fn members(document: &Value) -> SqlResult<Vec<(Value, Value)>> {
+/// One key of an object, as TEXT, and its value, as a document.
+struct Member {
+    key: Value,
+    value: Value,
+}
+
+fn members(document: &Value) -> SqlResult<Vec<Member>> {
     match Node::of(document)? {
         Node::Tree(Json::Object(members)) => {
-            expand(members, |(key, json)| (Value::Text(key.clone()), tree(json)))
+            expand(members, |(key, json)| Member { key: Value::Text(key.clone()), value: tree(json) })
         }
         Node::Raw(RawNode::Object(members)) => {
-            expand(&members, |(key, text)| (Value::text(key), raw(text)))
+            expand(&members, |(key, text)| Member { key: Value::text(key), value: raw(text) })
         }
         _ => Err(invalid("expected a JSON object")),
     }
@@ -213,15 +218,15 @@ fn array_length(args: &[Value]) -> SqlResult<Value> {
 }
 
 fn each(args: &[Value]) -> Rows {
-    Ok(members(&args[0])?.into_iter().map(|(key, value)| vec![key, value]).collect())
+    Ok(members(&args[0])?.into_iter().map(|Member { key, value }| vec![key, value]).collect())
 }
 
 fn each_text(args: &[Value]) -> Rows {
-    members(&args[0])?.into_iter().map(|(key, value)| Ok(vec![key, as_text(&value)?])).collect()
+    members(&args[0])?.into_iter().map(|Member { key, value }| Ok(vec![key, as_text(&value)?])).collect()
 }
 
 fn object_keys(args: &[Value]) -> Rows {
-    Ok(members(&args[0])?.into_iter().map(|(key, _)| vec![key]).collect())
+    Ok(members(&args[0])?.into_iter().map(|member| vec![member.key]).collect())
 }
 
 fn array_elements(args: &[Value]) -> Rows {

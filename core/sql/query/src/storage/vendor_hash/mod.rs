@@ -11,7 +11,7 @@ mod mongodb;
 mod postgres;
 
 pub use mongodb::mongodb_hash;
-pub(crate) use postgres::partition_hash;
+pub(crate) use postgres::{PartitionKeyPart, partition_hash};
 
 use alloc::vec::Vec;
 use des::Des;
@@ -41,7 +41,7 @@ pub enum VendorHash {
     VitessReverseBits,
 }
 
-/// One value of a shard key, with the type as which it is hashed.
+/// One value of a shard key, after its cast to the type as which it is hashed.
 struct KeyPart {
     value: Value,
     key_type: Type,
@@ -110,7 +110,8 @@ impl VendorHash {
         let Some(KeyPart { value: first, key_type: first_type }) = key.first() else { return 0 };
         match self {
             Self::Postgres => {
-                partition_hash(key.iter().map(|part| (&part.value, part.key_type))) % shards
+                let parts = key.iter().map(|part| PartitionKeyPart { value: &part.value, key_type: part.key_type });
+partition_hash(parts) % shards
             }
             Self::Citus if first.is_null() => 0,
             Self::Citus => {

@@ -15,12 +15,17 @@ const PARTITION_SEED: u64 = 0x7a5b_2236_7996_dcfd;
 /// Added by PostgreSQL's `hash_combine64`, even for a single key column.
 const HASH_COMBINE_CONSTANT: u64 = 0x49a0_f4dd_15e5_a8e3;
 
-/// The hash by which PostgreSQL assigns a row to a partition, given the value and type of each key
-/// column. NULL keys are skipped.
-pub(crate) fn partition_hash<'v>(keys: impl Iterator<Item = (&'v Value, Type)>) -> u64 {
+/// One value of a partition key. The type tells a UUID from TEXT, which is hashed differently.
+pub(crate) struct PartitionKeyPart<'v> {
+    pub(crate) value: &'v Value,
+    pub(crate) key_type: Type,
+}
+
+/// The hash by which PostgreSQL assigns a row to a partition. NULL values are skipped.
+pub(crate) fn partition_hash<'v>(key: impl Iterator<Item = PartitionKeyPart<'v>>) -> u64 {
     let mut row_hash = 0;
-    for (key, key_type) in keys.filter(|(key, _)| !key.is_null()) {
-        row_hash = combine(row_hash, hash(key, key_type, PARTITION_SEED));
+    for part in key.filter(|part| !part.value.is_null()) {
+        row_hash = combine(row_hash, hash(part.value, part.key_type, PARTITION_SEED));
     }
     row_hash
 }

@@ -128,7 +128,8 @@ impl SchemaEdit<'_, '_> {
         }
         let bound = self.bind_bound(key, spec)?;
         let siblings = || parent.partitions.children(parent.tree_node());
-        if let Some((other, _)) = siblings().find(|(_, sibling)| sibling.conflicts_with(&bound)) {
+        if let Some(sibling) = siblings().find(|sibling| sibling.bound.conflicts_with(&bound)) {
+            let other = sibling.name;
             return Err(invalid(&format!(
                 "partition \"{name}\" conflicts with partition \"{other}\""
             )));
@@ -147,7 +148,7 @@ impl SchemaEdit<'_, '_> {
                 format!("tables can have at most {} partitions", limits::MAX_PARTITIONS),
             ));
         }
-        let has_default = siblings().any(|(_, bound)| *bound == Bound::Default);
+        let has_default = siblings().any(|sibling| *sibling.bound == Bound::Default);
         if has_default && !self.split_rows(&table)?.inside.is_empty() {
             let message = format!("the default partition has rows that belong in \"{name}\"");
             return Err(SqlError::new(SqlState::CheckViolation, message));
@@ -378,7 +379,7 @@ impl SchemaEdit<'_, '_> {
     /// Turns a partition into a standalone table, with its rows and copies of the root's indexes.
     pub(super) fn detach_partition(&mut self, parent: &Ident, name: &Ident) -> SqlResult<()> {
         let (parent, partition) = (self.cx.resolve_target(parent)?, self.cx.resolve_target(name)?);
-        if parent.partitions.children(parent.tree_node()).all(|(child, _)| *child != name.text) {
+        if parent.partitions.children(parent.tree_node()).all(|child| child.name != name.text) {
             let message = format!(
                 "relation \"{}\" is not a partition of \"{}\"",
                 name.text,
