@@ -63,12 +63,15 @@ impl IndexPredicate {
 fn implies(premise: &PhysicalExpr, conclusion: &PhysicalExpr) -> bool {
     match (premise, conclusion) {
         _ if premise == conclusion => true,
+        // The conclusion is split first, because each of its terms may follow from a different term
+        // of the premise, as when `a AND b` implies `b AND a`.
         (_, Expr::And(terms)) => terms.iter().all(|term| implies(premise, term)),
         (Expr::And(terms), _) => terms.iter().any(|term| implies(term, conclusion)),
         (_, Expr::Or(terms)) => terms.iter().any(|term| implies(premise, term)),
         // A comparison can be true only if neither operand is NULL.
         (Expr::Compare(_, operands), Expr::IsNull { operand, negated: true }) => {
-            operands.0 == **operand || operands.1 == **operand
+            let (left, right) = &**operands;
+            *left == **operand || *right == **operand
         }
         _ => false,
     }

@@ -35,7 +35,7 @@ impl Catalog {
         kinds.into_iter().find_map(|(kind, exists)| exists.then_some(kind))
     }
 
-    /// The error for a relation that is missing or of another kind.
+    /// The error for a relation that is missing, or whose [`Self::relation_kind`] is not `kind`.
     pub fn not_a(&self, kind: &str, name: &str) -> SqlError {
         match self.relation_kind(name) {
             Some(_) => {

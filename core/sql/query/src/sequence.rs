@@ -108,7 +108,8 @@ impl Sequence {
         // The default of START depends on the bounds, so those are set before the other options.
         new.set_range(&options);
         new.start = if new.increment > 0 { new.min } else { new.max };
-        new.alter(&options).map(|()| new)
+        new.alter(&options)?;
+        Ok(new)
     }
 
     /// Applies the options for the type, the increment and the bounds. A bound that is not given

@@ -116,10 +116,11 @@ impl TimePartitions {
     fn bounds<C: PartialEq, Q>(&self, column: &C, condition: &Expr<C, Q>) -> Option<Range<i64>> {
         let is_key = |expr: &Expr<C, Q>| matches!(expr, Expr::Column(found) if found == column);
         match condition {
-            Expr::Compare(op, operands) if is_key(&operands.0) => self.compare(*op, &operands.1),
-            Expr::Compare(op, operands) if is_key(&operands.1) => {
-                self.compare(op.commuted(), &operands.0)
-            }
+            Expr::Compare(op, operands) => match &**operands {
+                (left, right) if is_key(left) => self.compare(*op, right),
+                (left, right) if is_key(right) => self.compare(op.commuted(), left),
+                _ => None,
+            },
             Expr::Between { operands, negated: false } if is_key(&operands.0) => {
                 let (_, low, high) = &**operands;
                 Some(self.point(low)?.start..self.point(high)?.end)
@@ -154,7 +155,11 @@ impl TimePartitions {
     fn point<C, Q>(&self, expr: &Expr<C, Q>) -> Option<Range<i64>> {
         let Expr::Literal(value) = expr else { return None };
         let is_comparable = matches!(value, Value::Integer(_)) == self.is_integer;
-        position(value).filter(|_| is_comparable).map(|start| start..start.saturating_add(1))
+        if !is_comparable {
+            return None;
+        }
+        let start = position(value)?;
+        Some(start..start.saturating_add(1))
     }
 }
 

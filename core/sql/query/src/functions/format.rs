@@ -40,7 +40,8 @@ fn concat_ws(args: &[Value]) -> SqlResult<Value> {
     text(&result)
 }
 
-/// The SQL function must return exactly PostgreSQL's text, so it cannot be `quote_identifier`.
+/// Quotes `name` unless PostgreSQL could read it bare. The syntax crate's `quote_identifier` is not
+/// used, because the result must follow PostgreSQL's list of keywords and not our parser's.
 fn quote_ident(name: &str) -> String {
     let is_plain = name.starts_with(|ch: char| !ch.is_ascii_digit())
         && name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'_'));
@@ -102,9 +103,10 @@ impl<'a> Formatter<'a> {
     fn eat_number(&mut self, suffix: &str) -> SqlResult<Option<i32>> {
         let (digits, rest) =
             self.rest.split_at(self.rest.bytes().take_while(u8::is_ascii_digit).count());
-        let Some(rest) = rest.strip_prefix(suffix).filter(|_| !digits.is_empty()) else {
+        if digits.is_empty() {
             return Ok(None);
-        };
+        }
+        let Some(rest) = rest.strip_prefix(suffix) else { return Ok(None) };
         self.rest = rest;
         digits
             .parse()
@@ -151,18 +153,22 @@ impl<'a> Formatter<'a> {
         }
         let position = self.eat_number("$")?;
         let is_left_aligned = self.eat('-');
+        // PostgreSQL lets the flag be repeated.
         while self.eat('-') {}
         let width = self.width()?;
         let value = self.argument(position)?;
-        let field = match ['s', 'L', 'I'].into_iter().find(|letter| self.eat(*letter)) {
-            Some('s') => value.to_text(Dialect::Postgres),
-            Some('L') => quote_nullable(value),
-            Some(_) if value.is_null() => {
+        let field = if self.eat('s') {
+            value.to_text(Dialect::Postgres)
+        } else if self.eat('L') {
+            quote_nullable(value)
+        } else if self.eat('I') {
+            if value.is_null() {
                 let message = "null values cannot be formatted as an SQL identifier";
                 return Err(SqlError::new(SqlState::NullValueNotAllowed, message));
             }
-            Some(_) => quote_ident(&value.to_text(Dialect::Postgres)),
-            None => return Err(invalid_parameter("unrecognized format() type specifier")),
+            quote_ident(&value.to_text(Dialect::Postgres))
+        } else {
+            return Err(invalid_parameter("unrecognized format() type specifier"));
         };
         let missing = (width.unsigned_abs() as usize).saturating_sub(field.chars().count());
         check_length(missing)?;

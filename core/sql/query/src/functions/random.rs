@@ -22,7 +22,8 @@ fn random(rng: &mut Rng) -> SqlResult<Value> {
 
 fn uuid(rng: &mut Rng) -> SqlResult<Value> {
     let mut bytes = [rng.next_u64(), rng.next_u64()].map(u64::to_le_bytes).concat();
-    // The version and variant of RFC 9562.
-    (bytes[6], bytes[8]) = ((bytes[6] & 0x0f) | 0x40, (bytes[8] & 0x3f) | 0x80);
+    // RFC 9562 marks a random UUID with the version 4 and the variant bits `10`.
+    bytes[6] = (bytes[6] & 0x0f) | 0x40;
+    bytes[8] = (bytes[8] & 0x3f) | 0x80;
     cast(&Value::text(&hex(&bytes)), Type::Uuid, Dialect::Postgres)
 }

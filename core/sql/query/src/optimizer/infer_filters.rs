@@ -65,7 +65,9 @@ fn passes_values(condition: &PlanExpr) -> bool {
 
 /// Appends `implied` to the conditions of `plan`, and pushes them down.
 fn add_conditions(plan: &mut LogicalPlan, mut implied: Vec<PlanExpr>, context: RewriteContext<'_>) {
-    if let Some(conditions) = plan.conditions_mut().filter(|_| !implied.is_empty()) {
+    if !implied.is_empty()
+        && let Some(conditions) = plan.conditions_mut()
+    {
         conditions.append(&mut implied);
         plan.push_down(Vec::new(), context);
     }

@@ -26,7 +26,9 @@ pub(super) fn as_key_list(condition: &PlanExpr) -> Option<PlanExpr> {
                     // `x NOT IN (…, NULL)` is never true, and in IN, a NULL item matches no row.
                     Value::Null if *negated => return Some(Expr::Literal(Value::Null)),
                     Value::Null => {}
-                    value => _ = keys.intern(core::slice::from_ref(value)),
+                    value => {
+ keys.intern(core::slice::from_ref(value));
+ }
                 }
             }
             let lookup = Expr::InKeys(vec![(**operand).clone()], keys.into());

@@ -77,7 +77,8 @@ pub fn optimize_within(
     dialect: Dialect,
     memory: &MemoryBudget,
 ) -> LogicalPlan {
-    // Rewrites are optional, so they must leave room to compile their results and to run the query.
+    // Rewrites are optional, so they get at most a quarter of the budget. The rest is needed to
+    // compile their results and to run the query.
     let allowance = MAX_OPTIMIZER_GROWTH_BYTES.min(memory.available() / 4);
     let memory = MemoryBudget::new(allowance);
     let context = RewriteContext { columns, memory: &memory };

@@ -288,7 +288,7 @@ fn push_into_inner_join(
             (0..inputs.len()).filter(|index| referenced.contains_any(&inputs[*index].columns));
         let first_input = referenced_inputs.next();
         let reads_other_inputs = referenced_inputs.next().is_some();
-        let sole_input = first_input.filter(|_| !reads_other_inputs);
+        let sole_input = if reads_other_inputs { None } else { first_input };
         // A correlated subquery runs once per row, so it stays at the join, which is expected to
         // leave fewer rows. A join of a single input removes none.
         let should_wait_for_join =
@@ -310,7 +310,6 @@ fn push_into_outer_join(
     conditions: Vec<PlanExpr>,
     context: RewriteContext<'_>,
 ) -> Rewritten {
-    // The join is a FULL join if `full` is set, and otherwise a LEFT join.
     let OuterJoin { left, right, full, mut on } = outer;
     // A condition that rejects all rows padded with NULLs reduces a LEFT join to an inner join.
     let rejects_padded_rows =
@@ -339,7 +338,8 @@ fn push_into_outer_join(
     Rewritten { operation: LogicalOp::OuterJoin(join.into()), retained: from_above.retained }
 }
 
-/// The right side sees the left row, so it can evaluate predicates on both.
+/// A condition on the left side alone moves there. The right side sees the left row, so it can take
+/// a condition on both.
 fn push_into_lateral(
     lateral: LateralJoin,
     conditions: Vec<PlanExpr>,

@@ -98,7 +98,8 @@ impl ChunkCache {
         }
     }
 
-    /// Whether `materialize` has nothing to do.
+    /// Whether `materialize` has nothing to do: either all the vectors exist, or the table is too
+    /// small to get chunks.
     pub fn is_materialized(&self, row_count: usize, columns: &[usize]) -> bool {
         if self.is_complete {
             self.chunks.iter().all(|chunk| chunk.has_columns(columns))

@@ -66,8 +66,11 @@ fn to_micros(seconds: f64) -> SqlResult<i64> {
 fn day_number_of(args: &[Value]) -> SqlResult<i64> {
     let year = args.int(0)?;
     // There is no year 0 in SQL, but the calendar counts 1 BC as year 0.
-    let day = day_number(year + i64::from(year < 0), args.int(1)?, args.int(2)?);
-    day.filter(|_| year != 0).ok_or_else(out_of_range)
+    if year == 0 {
+        return Err(out_of_range());
+    }
+    let calendar_year = if year < 0 { year + 1 } else { year };
+    day_number(calendar_year, args.int(1)?, args.int(2)?).ok_or_else(out_of_range)
 }
 
 /// Reads hours, minutes and seconds, and returns microseconds since midnight. As in PostgreSQL,

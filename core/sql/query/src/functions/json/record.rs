@@ -39,7 +39,8 @@ fn objects(args: &[Value]) -> SqlResult<Vec<Vec<Value>>> {
 }
 
 fn field(args: &[Value]) -> SqlResult<Value> {
-    let (value, scalar_type) = (child(args)?, super::array_arg(args, 2)?.element_type);
+    let value = child(args)?;
+    let scalar_type = super::array_arg(args, 2)?.element_type;
     let is_array = flag_arg(args, 3).unwrap_or(false);
     if value.is_null() || !is_array {
         return scalar_input(&value, scalar_type);
@@ -63,7 +64,8 @@ fn scalar_input(value: &Value, target: Type) -> SqlResult<Value> {
 /// The depth of nested arrays, which is at least 1. The first element at each level decides whether
 /// there is another.
 fn dimension_count(array: &Value) -> SqlResult<usize> {
-    let (mut level, mut depth) = (array.clone(), 0);
+    let mut level = array.clone();
+    let mut depth = 0;
     while type_name(&level)? == "array" {
         depth += 1;
         check_depth(depth)?;

@@ -107,7 +107,8 @@ impl Automaton {
         range: Range<usize>,
         search: Search,
     ) -> SqlResult<Option<Matches>> {
-        let (nfa, bytes) = (self.nfa()?, haystack.text.as_bytes());
+        let nfa = self.nfa()?;
+        let bytes = haystack.text.as_bytes();
         haystack.charge(nfa.states().len())?;
         // For each state, the latest offset at which a thread has reached it.
         let mut visited_at: Vec<Option<usize>> = vec![None; nfa.states().len()];

@@ -198,7 +198,8 @@ fn first_match(args: &[Value], cache: &RegexCache) -> SqlResult<Value> {
 
 /// `regexp_matches(text, pattern [, flags])`, which stops after one match without the flag `g`.
 fn all_matches(args: &[Value]) -> SqlResult<Vec<Vec<Value>>> {
-    let (flags, mut rows) = (flags(args, 2), Vec::new());
+    let flags = flags(args, 2);
+    let mut rows = Vec::new();
     let mut matcher = matcher(args, &RegexCache::default(), &flags.replace('g', ""))?;
     let is_global = flags.contains('g');
     while (rows.is_empty() || is_global)
@@ -239,7 +240,9 @@ fn replace(args: &[Value], cache: &RegexCache) -> SqlResult<Value> {
 /// The parts of the text between the matches. Takes the text, the pattern and optional flags.
 fn split(args: &[Value], cache: &RegexCache) -> SqlResult<Vec<Value>> {
     let mut matcher = matcher(args, cache, flags(args, 2))?;
-    let (mut fields, mut start, length) = (Vec::new(), 0, args.text(0)?.len());
+    let length = args.text(0)?.len();
+    let mut fields = Vec::new();
+    let mut start = 0;
     while let Some(found) = matcher.next_match()? {
         // An empty match does not split at either end of the text or directly after another match.
         if found.start < length && found.end > start {

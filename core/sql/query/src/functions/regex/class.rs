@@ -53,9 +53,11 @@ impl Parser<'_> {
 
     /// Translates `first-last`, adding the case variants outside the range if case is ignored.
     fn range(&self, first: char, last: char) -> String {
-        let folded = (first..=last).take_while(|_| self.flags.ignores_case);
-        let variants = folded.flat_map(|ch| [to_lower(ch), to_upper(ch)]);
-        let variants: String = variants.filter(|ch| !(first..=last).contains(ch)).collect();
+        let mut variants = String::new();
+        if self.flags.ignores_case {
+            let both_cases = (first..=last).flat_map(|ch| [to_lower(ch), to_upper(ch)]);
+            variants.extend(both_cases.filter(|ch| !(first..=last).contains(ch)));
+        }
         format!("[{}-{}{variants}]", escaped(first), escaped(last))
     }
 
@@ -170,6 +172,9 @@ impl Parser<'_> {
         let length = self.rest.chars().take(max_digits).take_while(|ch| ch.is_digit(radix)).count();
         let (digits, rest) = self.rest.split_at(length);
         self.rest = rest;
-        char::from_u32(u32::from_str_radix(digits, radix).ok()?).filter(|_| length >= min_digits)
+        if length < min_digits {
+            return None;
+        }
+        char::from_u32(u32::from_str_radix(digits, radix).ok()?)
     }
 }

@@ -161,14 +161,16 @@ impl Parser<'_> {
     fn parse_piece(&mut self) -> SqlResult<Node> {
         let (start, end) = if self.flags.anchors_lines { ("(?m:^)", "(?m:$)") } else { ("^", "$") };
         let anchors = [("^", start), ("$", end), (r"\A", "^"), (r"\Z", "$")];
-        if let Some((_, source)) = anchors.into_iter().find(|(anchor, _)| self.eat(anchor)) {
-            return Ok(Node::leaf(source.into()));
+        for (anchor, source) in anchors {
+            if self.eat(anchor) {
+                return Ok(Node::leaf(source.into()));
+            }
         }
-        if let Some((_, source)) =
-            WORD_BOUNDARIES.into_iter().find(|(boundary, _)| self.eat(boundary))
-        {
-            self.depends_on_locale = true;
-            return Ok(Node::leaf(format!("(?-u:{source})")));
+        for (boundary, source) in WORD_BOUNDARIES {
+            if self.eat(boundary) {
+                self.depends_on_locale = true;
+                return Ok(Node::leaf(format!("(?-u:{source})")));
+            }
         }
         if self.parse_quantifier()?.is_some() {
             return Err(invalid("quantifier operand invalid"));
@@ -190,7 +192,9 @@ impl Parser<'_> {
         self.count_part()?;
         let is_capturing = !self.eat("?:");
         self.group_count += usize::from(is_capturing);
-        let (group, inner) = (self.group_count, self.parse_alternatives()?);
+        // The number is taken first, because nested groups advance the count.
+        let group = self.group_count;
+        let inner = self.parse_alternatives()?;
         if !self.eat(")") {
             return Err(invalid("parentheses () not balanced"));
         }

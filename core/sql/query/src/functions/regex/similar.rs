@@ -20,7 +20,8 @@ pub(super) fn similar_to_escape(args: &[Value]) -> SqlResult<Value> {
     // Two escaped double quotes enclose the part that SUBSTRING returns, which becomes the only
     // capture group. `{1,1}?` makes the part before it as short as possible.
     let mut separators = ["){1,1}?(", "){1,1}(?:"].into_iter();
-    let (mut regex, mut chars) = (String::from("^(?:"), args.text(0)?.chars());
+    let mut regex = String::from("^(?:");
+    let mut chars = args.text(0)?.chars();
     // Brackets nest in `[[:alpha:]]`. `bracket_start` is the offset of the outermost in `regex`.
     let (mut bracket_depth, mut bracket_start) = (0, 0);
     while let Some(ch) = chars.next() {
