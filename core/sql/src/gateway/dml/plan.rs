@@ -162,6 +162,10 @@ impl SessionContext<'_> {
             Binder::new(&self.gateway.catalog, &self.settings()).within(&self.session.memory);
         let mut bound = binder.bind(query)?;
         let deferred = binder.defer_sequence_calls(&mut bound.plan)?;
+        // EXPLAIN ANALYZE ends with the read phase, so it would silently skip the deferred calls.
+        if deferred.is_some() && explain.is_some_and(|options| options.analyze) {
+            return Err(unsupported("EXPLAIN ANALYZE of a query that calls a sequence function"));
+        }
         self.session.txn.named_columns.append(&mut binder.named_columns);
         // An asynchronous index may lag. That would break the guarantee of SERIALIZABLE, and could
         // mislead a foreign key action or a query that locks or writes.

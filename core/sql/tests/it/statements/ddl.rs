@@ -15,6 +15,7 @@ fn cluster(setup: &str) -> Cluster {
 fn unsupported_forms_are_refused_by_name() {
     for (sql, feature) in [
         ("select count(*) from (select nextval('s')) q", "sequence function"),
+        ("explain analyze select nextval('s')", "EXPLAIN ANALYZE"),
         ("create table u (b int) inherits (t)", "INHERITS"),
         ("create table other.u (b int)", "schema"),
         ("alter table t add unique (a) initially deferred", "deferred"),
