@@ -60,3 +60,9 @@ fn assert_on_all_layouts(setup: &str, query: &str, rows: &[&str]) {
         }
     }
 }
+
+#[test]
+fn regex_bound_with_a_sign_is_invalid() {
+    let error = cluster(1, Dialect::Postgres).run("select 'aa' ~ 'a{1,+2}'").unwrap_err();
+    assert!(error.message.contains("invalid repetition count"), "{error}");
+}

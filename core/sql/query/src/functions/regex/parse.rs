@@ -217,6 +217,10 @@ impl Parser<'_> {
             _ => return Ok(None),
         };
         self.rest = rest;
+        // `str::parse` would also accept a plus sign.
+        if bounds.contains('+') {
+            return Err(invalid("invalid repetition count(s)"));
+        }
         let parse_count = |digits: &str, min| {
             let count = digits.parse().ok().filter(|count| (min..=MAX_REPETITIONS).contains(count));
             count.ok_or_else(|| invalid("invalid repetition count(s)"))
