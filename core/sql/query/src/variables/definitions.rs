@@ -121,6 +121,9 @@ pub(super) const ISOLATION_LEVELS: [IsolationLevel; 3] =
 const MILLIS_PER_UNIT: [(&str, u64); 6] =
     [("d", 86_400_000), ("h", 3_600_000), ("min", 60_000), ("s", 1_000), ("ms", 1), ("", 1)];
 
+/// As in PostgreSQL, the units are case-sensitive.
+const MEMORY_UNITS: [&str; 5] = ["B", "kB", "MB", "GB", "TB"];
+
 /// Looks up a built-in variable. A name with a dot is that of a custom variable, so it is reported
 /// as undefined instead of as unsupported.
 pub(super) fn find(name: &str) -> SqlResult<&'static Definition> {
@@ -148,7 +151,7 @@ impl Definition {
                 .ok()
                 .map(|truth| if truth == Value::Boolean(true) { "on" } else { "off" }.into()),
             Domain::Duration => parse_millis(value).map(format_millis),
-            Domain::Quantity => Quantity::parse(value).map(|_| value.into()),
+            Domain::Quantity => is_number_or_size(value).then(|| value.into()),
             Domain::OneOf(values) => values.iter().find(is_value).map(|allowed| (*allowed).into()),
             Domain::Fixed(spellings) => {
                 spellings.iter().chain([default]).find(is_value).map(|_| (*default).into())
@@ -190,6 +193,12 @@ impl<'v> Quantity<'v> {
         let number: f64 = number.trim().parse().ok()?;
         (number >= 0.0).then_some(Self { number, unit: unit.trim() })
     }
+}
+
+/// Whether `value` is a non-negative number, such as `1e5`, or an amount of memory, such as `4MB`.
+fn is_number_or_size(value: &str) -> bool {
+    let is_number = value.trim().parse().is_ok_and(|number: f64| (0.0..f64::INFINITY).contains(&number));
+    is_number || Quantity::parse(value).is_some_and(|size| MEMORY_UNITS.contains(&size.unit))
 }
 
 /// Parses a duration such as `1.5s`. As in PostgreSQL, its milliseconds must fit into 31 bits.

@@ -66,3 +66,11 @@ fn regex_bound_with_a_sign_is_invalid() {
     let error = cluster(1, Dialect::Postgres).run("select 'aa' ~ 'a{1,+2}'").unwrap_err();
     assert!(error.message.contains("invalid repetition count"), "{error}");
 }
+
+#[test]
+fn setting_with_an_unknown_unit_is_invalid() {
+    let mut cluster = cluster(1, Dialect::Postgres);
+    cluster.run("set work_mem = '64kB'; set jit_above_cost = '1e5'").unwrap();
+    let error = cluster.run("set work_mem = '4bananas'").unwrap_err();
+    assert!(error.message.contains("invalid value for parameter"), "{error}");
+}
