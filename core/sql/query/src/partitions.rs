@@ -105,8 +105,11 @@ impl Bound {
             }
             Self::List(values) => key.iter().all(|value| values.contains(value)),
             Self::Hash { modulus, remainder } => {
-                let parts = key.iter().zip(types).map(|(value, &key_type)| PartitionKeyPart { value, key_type });
-partition_hash(parts) % modulus == *remainder
+                let parts = key
+                    .iter()
+                    .zip(types)
+                    .map(|(value, &key_type)| PartitionKeyPart { value, key_type });
+                partition_hash(parts) % modulus == *remainder
             }
             Self::Default => false,
         }

@@ -41,7 +41,7 @@ fn concat_ws(args: &[Value]) -> SqlResult<Value> {
 }
 
 /// Quotes `name` unless PostgreSQL could read it bare. The syntax crate's `quote_identifier` is not
-/// used, because the result must follow PostgreSQL's list of keywords and not our parser's.
+/// used, because it also quotes `if` and escapes control characters, which PostgreSQL does not.
 fn quote_ident(name: &str) -> String {
     let is_plain = name.starts_with(|ch: char| !ch.is_ascii_digit())
         && name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'_'));

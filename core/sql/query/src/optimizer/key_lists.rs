@@ -27,8 +27,8 @@ pub(super) fn as_key_list(condition: &PlanExpr) -> Option<PlanExpr> {
                     Value::Null if *negated => return Some(Expr::Literal(Value::Null)),
                     Value::Null => {}
                     value => {
- keys.intern(core::slice::from_ref(value));
- }
+                        keys.intern(core::slice::from_ref(value));
+                    }
                 }
             }
             let lookup = Expr::InKeys(vec![(**operand).clone()], keys.into());

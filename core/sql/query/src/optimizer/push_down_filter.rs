@@ -25,8 +25,8 @@ use super::inlining::inline_definitions;
 use super::is_volatile;
 use crate::plan::size::{NODE_BYTES, expr_bytes};
 use crate::plan::{
-    Aggregation, ColumnId, ColumnInfo, ColumnSet, Expr, LateralJoin, LogicalOp,
-    LogicalPlan, OuterJoin, PlanExpr, RecursiveCte,
+    Aggregation, ColumnId, ColumnInfo, ColumnSet, Expr, LateralJoin, LogicalOp, LogicalPlan,
+    OuterJoin, PlanExpr, RecursiveCte,
 };
 use alloc::boxed::Box;
 use alloc::vec::Vec;

@@ -137,7 +137,9 @@ impl Function {
     /// Finds the function called `name` in `dialect`. Does not search the `Builtin` overloads.
     #[must_use]
     pub fn from_name(name: &str, arg_count: usize, dialect: Dialect) -> Option<Signature<Self>> {
-        let entry = FUNCTIONS.iter().find(|entry| entry.name == name && entry.dialects.contains(dialect))?;
+        let entry = FUNCTIONS
+            .iter()
+            .find(|entry| entry.name == name && entry.dialects.contains(dialect))?;
         // With a single argument, `min` and `max` are aggregates.
         let is_aggregate = matches!(name, "min" | "max") && arg_count < 2;
         (!is_aggregate).then_some(entry.signature)
@@ -160,7 +162,10 @@ impl Function {
             Self::SatisfiesHashPartition => return "satisfies_hash_partition",
             _ => {}
         }
-        FUNCTIONS.iter().find(|entry| entry.signature.function == self).map_or("", |entry| entry.name)
+        FUNCTIONS
+            .iter()
+            .find(|entry| entry.signature.function == self)
+            .map_or("", |entry| entry.name)
     }
 }
 
@@ -314,8 +319,16 @@ const AGGREGATES: &[AggregateEntry] = &[
     aggregate("bool_or", Aggregate::BoolOr, Dialects::Postgres),
     aggregate("approx_count_distinct", Aggregate::ApproxDistinct, Dialects::All),
     aggregate("stddev", Aggregate::Variance { sample: true, stddev: true }, Dialects::Postgres),
-    aggregate("stddev_samp", Aggregate::Variance { sample: true, stddev: true }, Dialects::Postgres),
-    aggregate("stddev_pop", Aggregate::Variance { sample: false, stddev: true }, Dialects::Postgres),
+    aggregate(
+        "stddev_samp",
+        Aggregate::Variance { sample: true, stddev: true },
+        Dialects::Postgres,
+    ),
+    aggregate(
+        "stddev_pop",
+        Aggregate::Variance { sample: false, stddev: true },
+        Dialects::Postgres,
+    ),
     aggregate("variance", Aggregate::Variance { sample: true, stddev: false }, Dialects::Postgres),
     aggregate("var_samp", Aggregate::Variance { sample: true, stddev: false }, Dialects::Postgres),
     aggregate("var_pop", Aggregate::Variance { sample: false, stddev: false }, Dialects::Postgres),
@@ -376,7 +389,9 @@ impl Aggregate {
             Self::BigIntSum => Self::Sum,
             Self::ArrayAgg(_) => Self::ArrayAgg(Type::Any),
             Self::JsonAgg { result, .. } => Self::JsonAgg { result, is_multiline: false },
-            Self::Percentile { continuous, .. } => Self::Percentile { continuous, input: Type::Any },
+            Self::Percentile { continuous, .. } => {
+                Self::Percentile { continuous, input: Type::Any }
+            }
             other => other,
         };
         // `First` is missing from the table, because SQL cannot call it by name.

@@ -197,7 +197,8 @@ impl<'v> Quantity<'v> {
 
 /// Whether `value` is a non-negative number, such as `1e5`, or an amount of memory, such as `4MB`.
 fn is_number_or_size(value: &str) -> bool {
-    let is_number = value.trim().parse().is_ok_and(|number: f64| (0.0..f64::INFINITY).contains(&number));
+    let is_number =
+        value.trim().parse().is_ok_and(|number: f64| (0.0..f64::INFINITY).contains(&number));
     is_number || Quantity::parse(value).is_some_and(|size| MEMORY_UNITS.contains(&size.unit))
 }
 

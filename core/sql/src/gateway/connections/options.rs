@@ -62,9 +62,7 @@ impl SessionOptions {
     /// Sets one of `OPTION_NAMES`; without a value, to its default.
     pub(crate) fn set(&mut self, name: &Ident, value: Option<&Ident>) -> SqlResult<()> {
         let parse_on_off_or = |default| {
-            value.map_or(Ok(default), |keyword| {
-                parse_choice(keyword, &[true, false], on_off)
-            })
+            value.map_or(Ok(default), |keyword| parse_choice(keyword, &[true, false], on_off))
         };
         match name.text.as_str() {
             "scatter" => self.rejects_scatter = !parse_on_off_or(true)?,
@@ -73,8 +71,9 @@ impl SessionOptions {
             "eager_aggregate" => self.rewrites.eager_aggregate = parse_on_off_or(false)?,
             // The only other option is `join_strategy`.
             _ => {
-                self.forced_join =
-                    value.map_or(Ok(None), |keyword| parse_choice(keyword, &JoinStrategy::SETTINGS, JoinStrategy::setting_keyword))?;
+                self.forced_join = value.map_or(Ok(None), |keyword| {
+                    parse_choice(keyword, &JoinStrategy::SETTINGS, JoinStrategy::setting_keyword)
+                })?;
             }
         }
         Ok(())

@@ -199,9 +199,10 @@ struct Member {
 
 fn members(document: &Value) -> SqlResult<Vec<Member>> {
     match Node::of(document)? {
-        Node::Tree(Json::Object(members)) => {
-            expand(members, |(key, json)| Member { key: Value::Text(key.clone()), value: tree(json) })
-        }
+        Node::Tree(Json::Object(members)) => expand(members, |(key, json)| Member {
+            key: Value::Text(key.clone()),
+            value: tree(json),
+        }),
         Node::Raw(RawNode::Object(members)) => {
             expand(&members, |(key, text)| Member { key: Value::text(key), value: raw(text) })
         }
@@ -222,7 +223,10 @@ fn each(args: &[Value]) -> Rows {
 }
 
 fn each_text(args: &[Value]) -> Rows {
-    members(&args[0])?.into_iter().map(|Member { key, value }| Ok(vec![key, as_text(&value)?])).collect()
+    members(&args[0])?
+        .into_iter()
+        .map(|Member { key, value }| Ok(vec![key, as_text(&value)?]))
+        .collect()
 }
 
 fn object_keys(args: &[Value]) -> Rows {

@@ -227,8 +227,8 @@ impl Node {
             match untried_ends.pop() {
                 // This repetition leads nowhere, so the previous one must end elsewhere.
                 None => {
- stack.pop();
- }
+                    stack.pop();
+                }
                 Some(end) if end == range.end => return Ok(Some(*start)),
                 // An empty repetition would make no progress.
                 Some(end) if may_repeat && end > *start => {

@@ -48,7 +48,16 @@ struct KeyPart {
 }
 
 impl VendorHash {
-    pub const ALL: [Self; 8] = [Self::Citus, Self::Postgres, Self::MongoDb, Self::Cassandra, Self::VitessHash, Self::VitessXxhash, Self::VitessNumeric, Self::VitessReverseBits];
+    pub const ALL: [Self; 8] = [
+        Self::Citus,
+        Self::Postgres,
+        Self::MongoDb,
+        Self::Cassandra,
+        Self::VitessHash,
+        Self::VitessXxhash,
+        Self::VitessNumeric,
+        Self::VitessReverseBits,
+    ];
 
     /// The keyword that selects the function in a table's `USING` clause.
     #[must_use]
@@ -110,8 +119,10 @@ impl VendorHash {
         let Some(KeyPart { value: first, key_type: first_type }) = key.first() else { return 0 };
         match self {
             Self::Postgres => {
-                let parts = key.iter().map(|part| PartitionKeyPart { value: &part.value, key_type: part.key_type });
-partition_hash(parts) % shards
+                let parts = key
+                    .iter()
+                    .map(|part| PartitionKeyPart { value: &part.value, key_type: part.key_type });
+                partition_hash(parts) % shards
             }
             Self::Citus if first.is_null() => 0,
             Self::Citus => {
