@@ -11,7 +11,7 @@ mod mongodb;
 mod postgres;
 
 pub use mongodb::mongodb_hash;
-pub(crate) use postgres::partition_hash;
+pub(crate) use postgres::{PartitionKeyPart, partition_hash};
 
 use alloc::vec::Vec;
 use des::Des;
@@ -41,28 +41,37 @@ pub enum VendorHash {
     VitessReverseBits,
 }
 
-/// One value of a shard key, with the type as which it is hashed.
+/// One value of a shard key, after its cast to the type as which it is hashed.
 struct KeyPart {
     value: Value,
     key_type: Type,
 }
 
 impl VendorHash {
-    /// Every variant with the keyword that selects it in a table's `USING` clause.
-    pub const ALL: [(&'static str, Self); 8] = [
-        ("citus", Self::Citus),
-        ("postgres", Self::Postgres),
-        ("mongodb", Self::MongoDb),
-        ("cassandra", Self::Cassandra),
-        ("vitess_hash", Self::VitessHash),
-        ("vitess_xxhash", Self::VitessXxhash),
-        ("vitess_numeric", Self::VitessNumeric),
-        ("vitess_reverse_bits", Self::VitessReverseBits),
+    pub const ALL: [Self; 8] = [
+        Self::Citus,
+        Self::Postgres,
+        Self::MongoDb,
+        Self::Cassandra,
+        Self::VitessHash,
+        Self::VitessXxhash,
+        Self::VitessNumeric,
+        Self::VitessReverseBits,
     ];
 
+    /// The keyword that selects the function in a table's `USING` clause.
     #[must_use]
     pub fn keyword(self) -> &'static str {
-        Self::ALL.iter().find(|(_, hash)| *hash == self).map_or("", |(keyword, _)| *keyword)
+        match self {
+            Self::Citus => "citus",
+            Self::Postgres => "postgres",
+            Self::MongoDb => "mongodb",
+            Self::Cassandra => "cassandra",
+            Self::VitessHash => "vitess_hash",
+            Self::VitessXxhash => "vitess_xxhash",
+            Self::VitessNumeric => "vitess_numeric",
+            Self::VitessReverseBits => "vitess_reverse_bits",
+        }
     }
 
     /// Whether the function can hash several columns together.
@@ -110,7 +119,10 @@ impl VendorHash {
         let Some(KeyPart { value: first, key_type: first_type }) = key.first() else { return 0 };
         match self {
             Self::Postgres => {
-                partition_hash(key.iter().map(|part| (&part.value, part.key_type))) % shards
+                let parts = key
+                    .iter()
+                    .map(|part| PartitionKeyPart { value: &part.value, key_type: part.key_type });
+                partition_hash(parts) % shards
             }
             Self::Citus if first.is_null() => 0,
             Self::Citus => {
