@@ -112,7 +112,12 @@ impl SchemaImporter {
         }
         if reader.eat(&["add"]) {
             reader.eat(&["column"]);
-            reader.eat(&["if", "not", "exists"]);
+            if reader.eat(&["if", "not", "exists"])
+                && let Some(name) = reader.clone().name()
+                && draft.columns.iter().any(|column| column.name == name)
+            {
+                return;
+            }
             // MySQL adds several columns in parentheses.
             if let Some(elements) = reader.bracketed() {
                 for element in split_commas(elements) {

@@ -483,3 +483,12 @@ fn reports_each_change_to_handwritten_mysql() {
         assert_contains_all(&warnings.join("\n"), &[warning]);
     }
 }
+
+#[test]
+fn add_column_if_not_exists_keeps_an_existing_column() {
+    let imported = import_and_run(
+        "create extension x; create table t (id int primary key, a int); \
+         alter table t add column if not exists a text, add column if not exists b text",
+    );
+    assert_contains_all(&imported.text, &["a integer,\n  b text"]);
+}
