@@ -41,6 +41,7 @@ impl SchemaImporter {
 
     /// Passes on the ALTER of a type, domain or sequence, as `kind` says.
     fn alter_prerequisite(&mut self, kind: &str, mut reader: TokenReader<'_>, line: u32) {
+        reader.eat(&["if", "exists"]);
         let name = reader.qualified_name().unwrap_or_default().name;
         self.read_sequence_owner(&name, &mut reader, line);
         if reader.at(&["owner"]) {

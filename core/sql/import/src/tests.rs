@@ -492,3 +492,11 @@ fn add_column_if_not_exists_keeps_an_existing_column() {
     );
     assert_contains_all(&imported.text, &["a integer,\n  b text"]);
 }
+
+#[test]
+fn applies_alter_sequence_if_exists() {
+    let imported = import_and_run(
+        "create extension x; create sequence s; alter sequence if exists s restart with 5",
+    );
+    assert_contains_all(&imported.text, &["alter sequence s restart with 5"]);
+}
