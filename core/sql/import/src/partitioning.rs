@@ -77,14 +77,7 @@ impl SchemaImporter {
             } else if reader.eat(&["auto_increment"]) {
                 self.warn(line, &draft.name, "the start value of AUTO_INCREMENT is ignored");
             } else if reader.eat(&["inherits"]) {
-                let parents = reader.bracketed().map(split_commas).unwrap_or_default();
-                for parent in parents {
-                    let parent = TokenReader::new(parent)
-                        .qualified_name()
-                        .and_then(|path| self.find_draft_mut(&path).cloned());
-                    let columns = parent.into_iter().flat_map(|parent| parent.columns);
-                    draft.columns.splice(0..0, columns);
-                }
+                self.inherit_columns(draft, reader.bracketed().unwrap_or_default());
                 self.warn(
                     line,
                     &draft.name,

@@ -14,6 +14,7 @@ use crate::reader::{QualifiedName, TokenReader, split_commas};
 use crate::{MISSING_NAME_REASON, SchemaImporter};
 use alloc::format;
 use alloc::string::String;
+use alloc::vec::Vec;
 
 /// Keywords that start a column option, and so end the previous one, such as a DEFAULT expression.
 const COLUMN_OPTION_KEYWORDS: [&str; 14] = [
@@ -144,6 +145,30 @@ impl SchemaImporter {
         }
         self.read_table_options(&mut draft, reader);
         self.drafts.push(draft);
+    }
+
+    /// Puts the columns of the comma-separated `parents` of INHERITS before the table's own. As in
+    /// PostgreSQL, columns with the same name merge into one, in the position of the first.
+    pub(crate) fn inherit_columns(&self, draft: &mut TableDraft, parents: &[Token]) {
+        let mut inherited = Vec::new();
+        for parent in split_commas(parents) {
+            if let Some(path) = TokenReader::new(parent).qualified_name()
+                && let Some(index) = self.draft_index(&path)
+            {
+                inherited.extend_from_slice(&self.drafts[index].columns);
+            }
+        }
+        let own = core::mem::take(&mut draft.columns);
+        for column in inherited.into_iter().chain(own) {
+            match draft.columns.iter_mut().find(|earlier| earlier.name == column.name) {
+                Some(earlier) => {
+                    earlier.not_null |= column.not_null;
+                    earlier.default = column.default.or(earlier.default.take());
+                    earlier.generated = column.generated.or(earlier.generated.take());
+                }
+                None => draft.columns.push(column),
+            }
+        }
     }
 
     /// Reads a column, constraint or inline index.

@@ -500,3 +500,13 @@ fn applies_alter_sequence_if_exists() {
     );
     assert_contains_all(&imported.text, &["alter sequence s restart with 5"]);
 }
+
+#[test]
+fn merges_inherited_columns_in_the_order_of_the_parents() {
+    let imported = import_and_run(
+        "create extension x; create table p (id int, a int); create table q (id int, b int); \
+         create table c (own int, id int not null) inherits (p, q)",
+    );
+    let columns = "id integer not null,\n  a integer,\n  b integer,\n  own integer";
+    assert_contains_all(&imported.text, &[columns]);
+}
