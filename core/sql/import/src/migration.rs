@@ -54,8 +54,10 @@ impl SchemaImporter {
             // table.
             let table = item.eat(&["on"]).then(|| item.name()).flatten();
             match kind {
-                Some("table") => self.drafts.retain(|draft| draft.source_name != path),
-                Some("view") => self.deferred.retain(|view| view.view_name.as_ref() != Some(&path)),
+                Some("table") => self.drafts.retain(|draft| !draft.source_name.is_same_object(&path)),
+                Some("view") => self.deferred.retain(|view| {
+                    !view.view_name.as_ref().is_some_and(|name| name.is_same_object(&path))
+                }),
                 Some(_) => {
                     for draft in &mut self.drafts {
                         if table.as_ref().is_none_or(|table| *table == draft.name) {

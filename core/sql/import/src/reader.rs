@@ -14,6 +14,17 @@ pub struct QualifiedName {
     pub name: String,
 }
 
+impl QualifiedName {
+    /// Whether both names denote the same object, given that the default schema is `public`.
+    pub(crate) fn is_same_object(&self, other: &Self) -> bool {
+        self.name == other.name && self.schema_or_default() == other.schema_or_default()
+    }
+
+    fn schema_or_default(&self) -> &str {
+        self.schema.as_deref().unwrap_or("public")
+    }
+}
+
 /// A position in a list of tokens. The reader is `Copy`, so a copy can look ahead.
 ///
 /// `at` and `eat` match a sequence of words, whereas `eat_any`, `skip_to` and `take_until` match

@@ -510,3 +510,15 @@ fn merges_inherited_columns_in_the_order_of_the_parents() {
     let columns = "id integer not null,\n  a integer,\n  b integer,\n  own integer";
     assert_contains_all(&imported.text, &[columns]);
 }
+
+#[test]
+fn a_replayed_drop_takes_public_for_the_default_schema() {
+    let mut definitions = crate::Definitions::default();
+    definitions.read(
+        "create table a (id int); create table public.b (id int); create table c (id int); \
+         create view v as select 1; drop table public.a, b, other.c; drop view public.v",
+    );
+    let names = Vec::from_iter(definitions.tables().iter().map(|table| table.name.as_str()));
+    assert_eq!(names, ["c"]);
+    assert!(definitions.views().is_empty());
+}
