@@ -39,6 +39,7 @@ extern crate alloc;
 extern crate std;
 
 mod alter;
+mod citus;
 mod constraints;
 mod deferred;
 mod definitions;
@@ -54,6 +55,7 @@ mod migration;
 mod partitioning;
 pub mod reader;
 mod script;
+mod shard_by;
 mod table;
 #[cfg(test)]
 mod tests;
