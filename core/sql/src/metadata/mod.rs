@@ -9,6 +9,7 @@
 //! | this one | The timestamp oracle, deadlock detection, row IDs and change feed cursors |
 //! | `liveness` | Which transactions are still running |
 //! | `ssi` | The certifier of SERIALIZABLE transactions |
+//! | `predicate_lock` | The reads and writes that the certifier compares |
 //! | `schema_lock` | Changes of the catalog |
 //! | `sequences` | The positions of SQL sequences |
 //! | `prepared` | The transactions of PREPARE TRANSACTION |
@@ -25,6 +26,7 @@
 
 mod calls;
 mod liveness;
+mod predicate_lock;
 mod prepared;
 mod schema_lock;
 mod sequences;
@@ -33,8 +35,8 @@ mod wire;
 
 pub use calls::{CallIdentity, Caller};
 pub use sequences::SequenceUpdate;
-pub(crate) use ssi::predicate_locks;
-pub use ssi::{PredicateLock, WrittenRow};
+pub(crate) use predicate_lock::predicate_locks;
+pub use predicate_lock::{PredicateLock, WrittenRow};
 pub(crate) use wire::ReportSeq;
 pub use wire::{
     DecidedTxn, GatewayReport, MetadataReply, MetadataRequest, MetadataResponse, Participants,

@@ -13,43 +13,16 @@
 //! off call. Each misses the other's write, which gives `T1 -> T2 -> T1`. When T1 commits, the
 //! pivot T2 is *doomed*: its next request to the certifier fails.
 //!
-//! Unlike PostgreSQL's tuple and page locks, predicate locks here are the scan predicates
-//! themselves. They also match rows that are inserted later, which catches phantoms.
+//! `predicate_lock` decides whether a read and a write concern the same data.
 
-use super::SerializableMode;
+use super::{PredicateLock, SerializableMode, WrittenRow};
 use crate::txn::{Timestamp, TxnId, restart_error};
 use alloc::collections::BTreeMap;
-use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_sql_query::contents::{ValueVisitor, visit_expr};
-use shardlab_sql_query::executor::{PhysicalExpr, may_satisfy};
-use shardlab_sql_query::optimizer::compile_scalar;
-use shardlab_sql_query::plan::size::NODE_BYTES;
-use shardlab_sql_query::plan::{LogicalOp, LogicalPlan, PlanExpr};
-use shardlab_sql_value::memory::values_bytes;
-use shardlab_sql_value::{Dialect, SqlError, SqlResult, SqlState};
-use shardlab_sql_value::{Row, Value};
+use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 
 const SERIALIZATION_FAILURE: &str =
     "could not serialize access due to read/write dependencies among transactions";
-
-/// A record that a transaction has read the rows of a table that satisfy all `conditions`. Like
-/// PostgreSQL's SIREAD locks, it blocks nobody.
-#[derive(Clone, Debug)]
-pub struct PredicateLock {
-    table: Rc<str>,
-    conditions: Vec<PhysicalExpr>,
-    /// Restricts the lock to one row.
-    row_id: Option<Value>,
-}
-
-/// The before or after image of a row that a transaction has written.
-#[derive(Clone, Debug)]
-pub struct WrittenRow {
-    pub(crate) table: Rc<str>,
-    /// `None` if the gateway does not have the image, which then matches every predicate.
-    pub(crate) image: Option<Row>,
-}
 
 /// A node of the conflict graph.
 #[derive(Clone, Debug, Default)]
@@ -91,41 +64,6 @@ struct DeferredSnapshot {
 
 fn unknown_txn() -> SqlError {
     restart_error("the SSI certifier lost track of it")
-}
-
-/// Returns one lock for each table scan in the plan, including subqueries.
-pub(crate) fn predicate_locks(plan: &LogicalPlan) -> Vec<PredicateLock> {
-    let mut locks = Vec::new();
-    collect_locks(plan, &mut locks);
-    locks
-}
-
-fn collect_locks(plan: &LogicalPlan, locks: &mut Vec<PredicateLock>) {
-    let lock =
-        |table: &str, conditions| PredicateLock { table: table.into(), conditions, row_id: None };
-    match &plan.operation {
-        LogicalOp::Scan(table) => locks.push(lock(&table.name, Vec::new())),
-        LogicalOp::Filter(input, conditions) => match &input.operation {
-            LogicalOp::Scan(table) => {
-                // A condition with a subquery does not compile. Dropping it is safe: it only widens
-                // the lock.
-                let predicates = conditions
-                    .iter()
-                    .filter_map(|condition| compile_scalar(condition, &input.columns).ok());
-                locks.push(lock(&table.name, predicates.collect()));
-            }
-            _ => collect_locks(input, locks),
-        },
-        _ => plan.for_each_input(&mut |input| collect_locks(input, locks)),
-    }
-    plan.for_each_expr(&mut |expr| collect_subquery_locks(expr, locks));
-}
-
-fn collect_subquery_locks(expr: &PlanExpr, locks: &mut Vec<PredicateLock>) {
-    if let Some(query) = expr.subquery() {
-        collect_locks(query, locks);
-    }
-    expr.for_each_child(&mut |child| collect_subquery_locks(child, locks));
 }
 
 impl SsiTxn {
@@ -193,39 +131,6 @@ impl Structure<'_> {
             return Some(pivot.id);
         }
         reader.txn.is_abortable().then_some(reader.id)
-    }
-}
-
-impl PredicateLock {
-    /// The memory that the lock keeps until the certifier forgets its transaction. That outlasts
-    /// the plan, so the constants in its conditions count too.
-    pub(crate) fn memory_bytes(&self) -> u64 {
-        fn condition_bytes(condition: &PhysicalExpr) -> u64 {
-            let mut bytes = NODE_BYTES;
-            condition.for_each_child(&mut |child| bytes += condition_bytes(child));
-            bytes
-        }
-        let mut bytes = NODE_BYTES + self.conditions.iter().map(condition_bytes).sum::<u64>();
-        self.visit_values(&mut |_table, values| bytes += values_bytes(values));
-        bytes
-    }
-
-    pub(crate) fn visit_values(&self, visit: ValueVisitor<'_>) {
-        self.conditions.iter().for_each(|condition| visit_expr(condition, visit));
-    }
-
-    pub(crate) fn on_row(table: &str, row: &Row) -> Self {
-        Self { table: table.into(), conditions: Vec::new(), row_id: row.last().cloned() }
-    }
-
-    /// Whether the write may have changed the result of the read.
-    fn covers(&self, written: &WrittenRow) -> bool {
-        if self.table != written.table {
-            return false;
-        }
-        let Some(row) = &written.image else { return true };
-        self.row_id.as_ref().is_none_or(|id| row.last() == Some(id))
-            && may_satisfy(row, &self.conditions, Dialect::Postgres)
     }
 }
 
