@@ -20,21 +20,20 @@
 //! Likewise, only the client notices that a row of the set-up is missing, because the history gives
 //! version 0 both to such a row and to an absent one.
 
+mod analysis;
+
 use super::foreign_writes::ForeignWrites;
 use super::freshness::{Freshness, Horizon, describe_exemptions};
 use super::projection::Projection;
 use super::{EvidenceGap, Violation};
-use crate::script::join;
 use crate::{Access, Effects, Isolation, Outcome, RequestCost, TrafficEvent, Unhashed};
 use alloc::collections::{BTreeMap, BTreeSet};
-use alloc::string::{String, ToString};
+use alloc::string::String;
 use alloc::{format, rc::Rc, vec, vec::Vec};
+use analysis::{analyze, checker_level, first_violation};
 use core::cell::OnceCell;
 use shardlab_base::{Duration, Time, cow_log::CowLog, number::pluralize};
-use shardlab_check::isolation::{
-    self, Anomaly, IsolationReport, Level, MicroOp, Transaction, TxnHistory, TxnOutcome,
-};
-use shardlab_check::{ABSENT, OPEN, Symbol, SymbolTable};
+use shardlab_check::isolation::{Level, TxnOutcome};
 
 /// Recording stops at this many accesses, to bound memory. A violation in the recorded prefix still
 /// counts, but without one the invariant is untested.
@@ -380,23 +379,6 @@ fn check(
     }
 }
 
-/// Runs the isolation checker on `attempts`, which are sorted by their call times.
-fn analyze(attempts: &[&Attempt]) -> IsolationReport {
-    let mut symbols = SymbolTable::default();
-    let transactions =
-        attempts.iter().map(|attempt| attempt.to_transaction(&mut symbols)).collect();
-    isolation::check(&TxnHistory { transactions, symbols })
-}
-
-fn first_violation(
-    report: &IsolationReport,
-    level: Level,
-    attempts: &[&Attempt],
-) -> Option<Violation> {
-    let anomaly = report.anomalies.iter().find(|anomaly| violates(anomaly, level))?;
-    Some(explain(anomaly, level, attempts))
-}
-
 /// A violation that the clients had seen before the event `seq`, at which a foreign write happened.
 ///
 /// It is not enough that an anomaly's own transactions ended earlier, because the checker infers the
@@ -415,36 +397,6 @@ fn is_serial(attempts: &[&Attempt]) -> bool {
     by_start.retain(|attempt| !attempt.effects.accesses.is_empty());
     by_start.sort_by_key(|attempt| attempt.begin_seq);
     by_start.windows(2).all(|pair| pair[0].end_seq.is_some_and(|end| end < pair[1].begin_seq))
-}
-
-/// A snapshot must include every commit acknowledged before it, hence the real-time variants.
-fn checker_level(isolation: Isolation) -> Level {
-    match isolation {
-        Isolation::ReadCommitted => "read-committed",
-        Isolation::RepeatableRead => "strong-snapshot-isolation",
-        Isolation::Serializable => "strict-serializable",
-    }
-}
-
-/// Only a report can say which levels it allows, so the anomaly is put into one of its own.
-fn violates(anomaly: &Anomaly, level: Level) -> bool {
-    let report =
-        IsolationReport { anomalies: [anomaly.clone()].into(), ..IsolationReport::default() };
-    !report.allows(level)
-}
-
-/// Describes an anomaly, with the events that ended its transactions as evidence.
-fn explain(anomaly: &Anomaly, level: Level, attempts: &[&Attempt]) -> Violation {
-    let steps = anomaly.cycle.iter().map(|step| &step.description);
-    let details = join([&anomaly.description].into_iter().chain(steps), "; ");
-    // An anomaly without a cycle identifies its transactions only by name, as in `T17`.
-    let words = details.split(|character: char| !character.is_ascii_alphanumeric());
-    let named: Vec<u32> = words.filter_map(|word| word.strip_prefix('T')?.parse().ok()).collect();
-    let involved = attempts.iter().filter(|attempt| named.contains(&(attempt.txn as u32)));
-    let mut evidence: Vec<u32> =
-        involved.map(|attempt| attempt.end_seq.unwrap_or(attempt.begin_seq)).collect();
-    evidence.sort_unstable();
-    Violation { description: format!("{} violates {level}: {details}", anomaly.name), evidence }
 }
 
 fn is_write(access: &Access) -> bool {
@@ -473,49 +425,5 @@ impl Attempt {
             Freshness::FollowerRead => self.horizon_seq,
             Freshness::CacheHit => 0,
         }
-    }
-
-    fn to_transaction(&self, symbols: &mut SymbolTable) -> Transaction {
-        let id = version_symbol(self.txn, symbols);
-        // An attempt with an unknown outcome may commit even after its client has given up.
-        let return_time = match self.end_seq {
-            Some(end_seq) if self.outcome != TxnOutcome::Unknown => end_seq,
-            _ => OPEN,
-        };
-        let accesses = self.effects.accesses.iter().map(|access| micro_op(access, id, symbols));
-        Transaction {
-            // Each attempt is its own session, because real-time order subsumes session order.
-            client: id,
-            call_time: self.call_time(),
-            return_time,
-            outcome: self.outcome,
-            accesses: accesses.collect(),
-            display_id: self.txn as u32,
-        }
-    }
-}
-
-/// The checker's name for a version. To it, the initial version is the absence of a write.
-fn version_symbol(version: u64, symbols: &mut SymbolTable) -> Symbol {
-    if version == 0 { ABSENT } else { symbols.intern(&version.to_string()) }
-}
-
-/// Translates an access for the isolation checker. `value` stands for what the attempt writes.
-fn micro_op(access: &Access, value: Symbol, symbols: &mut SymbolTable) -> MicroOp {
-    let (Access::Read { key, .. }
-    | Access::Write { key }
-    | Access::ReadList { key, .. }
-    | Access::Append { key }) = access;
-    let key = symbols.intern(&format!("row {key}"));
-    match access {
-        Access::Read { version, .. } => {
-            MicroOp::ReadRegister { key, value: version_symbol(*version, symbols) }
-        }
-        Access::Write { .. } => MicroOp::Write { key, value },
-        Access::ReadList { elements, .. } => MicroOp::ReadList {
-            key,
-            values: elements.iter().map(|element| version_symbol(*element, symbols)).collect(),
-        },
-        Access::Append { .. } => MicroOp::Append { key, value },
     }
 }
