@@ -65,9 +65,13 @@ impl SeqSet {
     }
 }
 
-/// Row IDs by table name. Under READ COMMITTED, a statement rechecks these rows at their latest
-/// committed version.
-pub type RecheckRows = Vec<(Rc<str>, Vec<i64>)>;
+/// The rows of one table that a READ COMMITTED statement rechecks at their latest committed
+/// version.
+#[derive(Clone, Debug)]
+pub struct RecheckRows {
+    pub table: Rc<str>,
+    pub row_ids: Vec<i64>,
+}
 
 /// The transaction state that accompanies each shard request.
 #[derive(Clone, Debug, Default)]
@@ -84,7 +88,8 @@ pub struct TxnContext {
     pub seq: u32,
     /// The writes and locks that were rolled back, like CockroachDB's ignored sequence numbers.
     pub rolled_back: SeqSet,
-    pub recheck_rows: RecheckRows,
+    /// Empty except during a recheck.
+    pub recheck_rows: Vec<RecheckRows>,
     /// Queries ignore the transaction's writes after this sequence number, which come from other
     /// parts of the same statement.
     pub read_seq: Option<u32>,

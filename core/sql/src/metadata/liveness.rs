@@ -11,7 +11,7 @@
 //! stays silent until its lease expires, only those from 20 on remain.
 //!
 //! A gateway that is merely slow can lose its lease too. That is safe, because the transaction
-//! record on the primary shard decides the outcome either way.
+//! record on the primary shard decides the outcome either way. The crate root defines the terms.
 
 use super::{GatewayReport, MetadataResponse, MetadataService};
 use crate::txn::{LiveTxns, Timestamp};
@@ -45,8 +45,8 @@ impl MetadataService {
         // A grant begins like a transaction, so a schema change holds it back too.
         let is_grant = report.wants_grant
             && matches!(self.begin(/* mode */ None, now), Ok(MetadataResponse::Timestamp(_)));
-        // The live gateway with the lowest number is the worker. Comparing pointers also rules out
-        // a report that was overtaken, since that was not stored.
+        // The live gateway with the lowest number does the cluster's background work. Comparing
+        // pointers also rules out a report that was overtaken, since that was not stored.
         let first_report = self.current_reports(now).next();
         MetadataResponse::Gossip {
             is_grant,

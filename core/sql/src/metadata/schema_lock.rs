@@ -33,7 +33,7 @@ pub(super) struct SchemaLock {
 
 impl SchemaLock {
     pub(super) fn holder(self) -> Option<TxnId> {
-        self.held_since.map(|_| self.latest)
+        self.held_since.is_some().then_some(self.latest)
     }
 
     pub(super) fn held_since(self) -> Option<Timestamp> {
@@ -63,8 +63,8 @@ impl MetadataService {
             let held_since = Some(self.clock);
             self.durable_mut().schema_lock = SchemaLock { latest: txn, held_since, ..lock };
         }
-        self.check_schema_lock(txn)
-            .map_or(MetadataResponse::RetryLater, |()| MetadataResponse::Done)
+        let is_holder = self.durable.schema_lock.holder() == Some(txn);
+        if is_holder { MetadataResponse::Done } else { MetadataResponse::RetryLater }
     }
 
     fn check_schema_lock(&self, txn: TxnId) -> SqlResult<()> {
@@ -74,6 +74,7 @@ impl MetadataService {
         Err(SqlError::new(SqlState::QueryCanceled, "the schema change was canceled"))
     }
 
+    /// Fails if `txn` has lost the lock. Otherwise makes sure that `shard_count` shards will exist.
     pub(super) fn continue_schema_change(
         &mut self,
         txn: TxnId,
@@ -95,8 +96,10 @@ impl MetadataService {
     /// The oldest transaction for which a schema change is waiting, unless it is a prepared one.
     #[must_use]
     pub fn awaited_txn(&self) -> Option<TxnId> {
-        let is_waiting = matches!(self.drain, Drain::Started(_) | Drain::Postponed(_));
-        let holder = self.durable.schema_lock.holder().filter(|_| is_waiting)?;
+        if !matches!(self.drain, Drain::Started(_) | Drain::Postponed(_)) {
+            return None;
+        }
+        let holder = self.durable.schema_lock.holder()?;
         let oldest = self.live.reported.iter().copied().find(|txn| *txn != holder);
         oldest.filter(|txn| !self.is_prepared(*txn))
     }

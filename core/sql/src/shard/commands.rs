@@ -13,7 +13,7 @@
 //! second copy gets the stored response and writes nothing. A third copy that arrives after command
 //! 4 is refused, and one that arrives after the commit is told the outcome.
 
-use super::intents::{LastCommand, ShardTxn, StagedSchema};
+use super::intents::{LastCommand, LatestWrite, ShardTxn, StagedSchema};
 use super::partition::report_write_progress;
 use super::store::TxnRecord;
 use super::{
@@ -376,7 +376,7 @@ impl ShardStore {
         let txn = &self.state.active[&context.txn.id];
         let mut row_counts = self.row_counts(txn.tables());
         for (table, count) in &mut row_counts.tables {
-            for (row_id, write) in txn.writes(table) {
+            for LatestWrite { row_id, write } in txn.writes(table) {
                 let exists =
                     self.partition(table).is_some_and(|partition| partition.row(row_id).is_some());
                 // An insert adds one, a delete subtracts one, and an update does both.
@@ -425,7 +425,7 @@ impl ShardStore {
     /// Moves the transaction's writes into the tables, and records each in the version history.
     fn commit_intents(&mut self, txn: &ShardTxn, timestamp: Timestamp, effects: &mut Effects) {
         for table in txn.tables() {
-            for (row_id, write) in txn.writes(table) {
+            for LatestWrite { row_id, write } in txn.writes(table) {
                 let before = self
                     .partition_mut(table)
                     .and_then(|partition| partition.replace(row_id, write.row()));

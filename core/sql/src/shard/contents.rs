@@ -56,7 +56,7 @@ impl ShardRequest {
                 visit_constants(fragment, visit);
                 inputs
                     .iter()
-                    .flat_map(|(_, output)| output.rows())
+                    .flat_map(|input| input.output.rows())
                     .for_each(|row| visit(None, row));
             }
             Self::Modify(modification) => visit_constants(&modification.fragment, visit),
@@ -111,7 +111,7 @@ impl ShardResponse {
 
 impl TransferBatch {
     pub fn visit_values(&self, visit: ValueVisitor<'_>) {
-        self.rows.iter().for_each(|(table, row)| visit(Some(table), row));
+        self.rows.iter().for_each(|copied| visit(Some(&copied.table), &copied.row));
         self.changes.iter().for_each(|change| change.visit_values(visit));
     }
 }

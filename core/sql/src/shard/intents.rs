@@ -26,6 +26,12 @@ struct Intent {
 /// A transaction's writes to one row, oldest first.
 type IntentChain = SmallVec<[Intent; 1]>;
 
+/// The last of a transaction's writes to one row that has not been rolled back.
+pub(super) struct LatestWrite<'t> {
+    pub(super) row_id: i64,
+    pub(super) write: &'t RowWrite,
+}
+
 /// The number of written rows in a table from which the transaction caches their overlay. With
 /// fewer, each statement that reads the table builds it anew.
 const MIN_CACHED_INTENTS: usize = 32;
@@ -93,14 +99,16 @@ impl ShardTxn {
             && !self.overlays.contains_key(name)
         {
             let mut overlay = Overlay::new(table);
-            self.writes(name).for_each(|(row_id, write)| overlay.set(row_id, write.row()));
+            for LatestWrite { row_id, write } in self.writes(name) {
+ overlay.set(row_id, write.row());
+}
             self.overlays.insert(name.into(), Rc::new(overlay));
         }
     }
 
     /// The cached overlay for `writes_except(table, rolled_back)`, if there is one.
     pub(super) fn overlay(&self, table: &str, rolled_back: &SeqSet) -> Option<&Rc<Overlay>> {
-        self.overlays.get(table).filter(|_| *rolled_back == self.rolled_back)
+        if *rolled_back == self.rolled_back { self.overlays.get(table) } else { None }
     }
 
     pub(super) fn import(&mut self, write: &TableWrite) {
@@ -144,8 +152,8 @@ impl ShardTxn {
             || self.write_locks.contains_key(&LockTarget::Row { row_id, table: table.into() })
     }
 
-    /// The latest write to each row of a table, by row ID.
-    pub(super) fn writes(&self, table: &str) -> impl Iterator<Item = (i64, &RowWrite)> {
+    /// The latest write to each row of a table, in row ID order.
+    pub(super) fn writes(&self, table: &str) -> impl Iterator<Item = LatestWrite<'_>> {
         self.writes_except(table, &self.rolled_back)
     }
 
@@ -155,17 +163,17 @@ impl ShardTxn {
         &self,
         table: &str,
         rolled_back: &SeqSet,
-    ) -> impl Iterator<Item = (i64, &RowWrite)> {
+    ) -> impl Iterator<Item = LatestWrite<'_>> {
         self.intents.get(table).into_iter().flatten().filter_map(|(row_id, chain)| {
             let latest = chain.iter().rfind(|intent| !rolled_back.contains(intent.seq))?;
-            Some((*row_id, &latest.write))
+            Some(LatestWrite { row_id: *row_id, write: &latest.write })
         })
     }
 
     /// The simulated size of this state.
     pub(super) fn bytes(&self) -> u64 {
         let intents =
-            self.tables().flat_map(|table| self.writes(table)).filter_map(|(_, write)| write.row());
+            self.tables().flat_map(|table| self.writes(table)).filter_map(|latest| latest.write.row());
         let imported = self.imported.values().flat_map(BTreeMap::values);
         let staged =
             self.staged_schema.iter().flat_map(|staged| &staged.ops).flat_map(SchemaOp::rows);

@@ -35,14 +35,14 @@ pub use modify::Modification;
 pub use partition::TablePartition;
 pub use read_view::{ReadView, TableReadView};
 pub use reads::ServedRead;
-pub use reference::RowImages;
+pub use reference::{RowImages, RowOverwrite};
 pub(crate) use relocation::IndexOfTable;
 pub use relocation::Relocation;
 pub use store::{ShardStore, TxnState};
 pub use transfer::{TransferBatch, TransferCursor, TransferStep};
 pub use wire::{
     Change, ConcurrentChange, LockRequest, LockStatus, LockTarget, ProbedRow, Receipt, RowWrite,
-    SchemaOp, ShardRequest, ShardResponse, TableWrite, WireSize,
+    SchemaOp, ShardRequest, ShardResponse, StageInput, TableWrite, WireSize,
 };
 
 pub use shardlab_sql_query::contents::ValueVisitor;

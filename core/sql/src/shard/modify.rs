@@ -16,7 +16,7 @@ use super::{
     ConcurrentChange, Effects, LockRequest, LockTarget, Receipt, RowWrite, ShardResponse,
     ShardStore, TableWrite,
 };
-use crate::txn::TxnContext;
+use crate::txn::{RecheckRows, TxnContext};
 use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
@@ -141,7 +141,7 @@ impl ShardStore {
             // `changed` is sorted, because the rows were locked in row ID order.
             let is_changed = |row: &Row| changed.binary_search(&modification.row_id(row)).is_ok();
             let recheck = TxnContext {
-                recheck_rows: vec![(Rc::clone(&table), changed.clone())],
+                recheck_rows: vec![RecheckRows { table: Rc::clone(&table), row_ids: changed.clone() }],
                 ..context.clone()
             };
             rows.retain(|row| !is_changed(row));

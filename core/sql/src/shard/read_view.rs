@@ -131,7 +131,7 @@ impl RowSource for ReadView<'_> {
     fn chunks(&self, table: &str) -> Option<&[Rc<Chunk>]> {
         // The columnar copy holds the latest committed rows, so it is of no use under an overlay.
         let view = self.table_partition(table)?;
-        view.partition.chunks().filter(|_| view.overlay.is_none())
+        if view.overlay.is_some() { None } else { view.partition.chunks() }
     }
 
     fn min_row_count(&self, table: &str) -> Option<usize> {

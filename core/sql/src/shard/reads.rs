@@ -12,7 +12,7 @@
 use super::read_view::{Overlays, ReadView, RowOverrides};
 use super::store::unknown_table;
 use super::{
-    ConcurrentChange, ProbedRow, RowWrite, ShardRequest, ShardResponse, ShardStore, TablePartition,
+    ConcurrentChange, ProbedRow, RowWrite, ShardRequest, ShardResponse, ShardStore, StageInput, TablePartition,
     TableReadView,
 };
 use crate::txn::{Timestamp, TxnContext, TxnId, TxnRef, restart_error};
@@ -21,7 +21,7 @@ use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
 use shardlab_sql_query::executor::{
-    AggregateMode, Executor, PhysicalPlan, ResourceMeter, ScannedRow, StageOutput,
+    AggregateMode, Executor, PhysicalPlan, ResourceMeter, ScannedRow,
     visit_scanned_columns,
 };
 use shardlab_sql_query::storage::{ScanRole, row_id};
@@ -52,20 +52,40 @@ impl ShardStore {
     pub fn read(&mut self, context: &TxnContext, request: &ShardRequest) -> ServedRead {
         let context = &*self.resolve_snapshot(context);
         let meter = context.meter();
-        let response = self.check_context(context, request).and_then(|()| match request {
+        let response = self.serve(context, request, &meter);
+        let rows_processed = match (&response, request) {
+            (Ok(ShardResponse::Page { scanned, .. }), _) => *scanned,
+            (Ok(ShardResponse::Changes(changes)), _) => changes.len() as u64,
+            (_, ShardRequest::Probe { keys, .. }) => keys.len() as u64,
+            (_, ShardRequest::Verify { relocations, .. }) => relocations
+                .iter()
+                .filter_map(|relocation| self.partition(&relocation.source.name))
+                .map(|partition| partition.len() as u64)
+                .sum(),
+            _ => meter.rows_processed(),
+        };
+        ServedRead { response: response.unwrap_or_else(ShardResponse::Failed), rows_processed }
+    }
+
+    fn serve(
+        &mut self,
+        context: &TxnContext,
+        request: &ShardRequest,
+        meter: &ResourceMeter,
+    ) -> SqlResult<ShardResponse> {
+        self.check_context(context, request)?;
+        match request {
             ShardRequest::Run { fragment, inputs, .. } => {
                 self.check_columns(&context.named_columns, request)?;
-                self.run(context, fragment, inputs, &meter)
+                self.run(context, fragment, inputs, meter)
             }
             ShardRequest::Probe { table, index, keys } => {
                 self.cache_own_writes(context, table);
                 self.probe(context, table, *index, keys)
             }
             ShardRequest::AwaitLock(_) => {
-                Ok(match self.txn_refs(&self.state.locks.waits_for(context.txn.id)) {
-                    blockers if blockers.is_empty() => ShardResponse::Done,
-                    blockers => ShardResponse::Blocked(blockers),
-                })
+                let blockers = self.txn_refs(&self.state.locks.waits_for(context.txn.id));
+                Ok(if blockers.is_empty() { ShardResponse::Done } else { ShardResponse::Blocked(blockers) })
             }
             ShardRequest::Changes { table, after } => {
                 let changes = self
@@ -80,19 +100,7 @@ impl ShardStore {
                 self.verify(context, relocations, *shard)
             }
             _ => Err(protocol_error()),
-        });
-        let rows_processed = match (&response, request) {
-            (Ok(ShardResponse::Page { scanned, .. }), _) => *scanned,
-            (Ok(ShardResponse::Changes(changes)), _) => changes.len() as u64,
-            (_, ShardRequest::Probe { keys, .. }) => keys.len() as u64,
-            (_, ShardRequest::Verify { relocations, .. }) => relocations
-                .iter()
-                .filter_map(|relocation| self.partition(&relocation.source.name))
-                .map(|partition| partition.len() as u64)
-                .sum(),
-            _ => meter.rows_processed(),
-        };
-        ServedRead { response: response.unwrap_or_else(ShardResponse::Failed), rows_processed }
+        }
     }
 
     /// The stored rows that a query, UPDATE or DELETE would scan now; `None` for other requests.
@@ -147,22 +155,21 @@ impl ShardStore {
         ids.iter().filter_map(|id| Some(self.state.active.get(id)?.txn.clone())).collect()
     }
 
-    /// Executes a plan fragment at the transaction's snapshot. `inputs` holds the outputs of
-    /// earlier stages, by stage index.
+    /// Executes a plan fragment at the transaction's snapshot.
     pub(super) fn run(
         &mut self,
         context: &TxnContext,
         fragment: &PhysicalPlan,
-        inputs: &[(usize, Rc<StageOutput>)],
+        inputs: &[StageInput],
         meter: &ResourceMeter,
     ) -> SqlResult<ShardResponse> {
         let overlays = self.overlays(context, fragment, ScanRole::Unlocked);
         let recheck_overlays = (!context.recheck_rows.is_empty())
             .then(|| self.overlays(context, fragment, ScanRole::Locked));
         self.materialize_chunks(fragment, &overlays);
-        let mut stages = vec![None; inputs.iter().map(|(stage, _)| stage + 1).max().unwrap_or(0)];
-        for (stage, rows) in inputs {
-            stages[*stage] = Some(Rc::clone(rows));
+        let mut stages = vec![None; inputs.iter().map(|input| input.stage + 1).max().unwrap_or(0)];
+        for StageInput { stage, output } in inputs {
+            stages[*stage] = Some(Rc::clone(output));
         }
         let view = ReadView {
             store: self,
@@ -212,8 +219,8 @@ impl ShardStore {
         }
         let parent_columns = None;
         visit_scanned_columns(fragment, parent_columns, &mut |table, columns| {
-            if let Some(partition) =
-                self.partitions.get_mut(table.as_str()).filter(|_| !overlays.contains(table))
+            if !overlays.contains(table)
+                && let Some(partition) = self.partitions.get_mut(table.as_str())
             {
                 TablePartition::materialize(partition, columns);
             }
@@ -254,21 +261,22 @@ impl ShardStore {
         snapshot: Timestamp,
         role: ScanRole,
     ) {
-        let Some(partition) = self.partition(table).filter(|_| !overlays.contains(table)) else {
+        // A fragment may scan a table more than once.
+        if overlays.contains(table) {
             return;
-        };
+        }
+        let Some(partition) = self.partition(table) else { return };
         // The snapshot sees the before image of each row's first later change.
         let mut overrides = RowOverrides::new();
         for change in self.changes_after(table, snapshot) {
             overrides.entry(change.row_id).or_insert(change.before.as_ref());
         }
         // A recheck reads its rows at their latest version, so their changes are not undone.
-        let rechecked = context
-            .recheck_rows
-            .iter()
-            .filter(|(name, _)| role == ScanRole::Locked && **name == *table);
-        for row_id in rechecked.flat_map(|(_, row_ids)| row_ids) {
-            overrides.remove(row_id);
+        if role == ScanRole::Locked {
+            let rechecked = context.recheck_rows.iter().filter(|rows| *rows.table == *table);
+            for row_id in rechecked.flat_map(|rows| &rows.row_ids) {
+                overrides.remove(row_id);
+            }
         }
         // Add the transaction's own writes, from its cached overlay if that is usable.
         let mut cached = None;
@@ -284,9 +292,9 @@ impl ShardStore {
             }
             cached = txn.overlay(table, &hidden);
             if cached.is_none() {
-                overrides.extend(
-                    txn.writes_except(table, &hidden).map(|(row_id, write)| (row_id, write.row())),
-                );
+                for latest in txn.writes_except(table, &hidden) {
+                    overrides.insert(latest.row_id, latest.write.row());
+                }
             }
         }
         if cached.is_some() || !overrides.is_empty() {

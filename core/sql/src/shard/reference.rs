@@ -3,6 +3,7 @@
 //! `gateway::cluster::reference`).
 
 use super::ShardStore;
+use super::intents::LatestWrite;
 use super::partition::report_write_progress;
 use super::store::unknown_table;
 use shardlab_base::BudgetRef;
@@ -17,16 +18,24 @@ pub struct RowImages<'r> {
     pub after: Option<&'r Row>,
 }
 
+/// The new state of one row, for `Cluster::overwrite_rows`.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct RowOverwrite<'r> {
+    pub row_id: i64,
+    /// `None` deletes the row.
+    pub row: Option<&'r Row>,
+}
+
 impl ShardStore {
-    /// Stores each row under its ID, or deletes that ID for `None`. Returns the new row count.
+    /// Stores or deletes each row without checking constraints. Returns the new row count.
     pub(crate) fn overwrite_rows(
         &mut self,
         table: &str,
-        rows: &[(i64, Option<&Row>)],
+        rows: &[RowOverwrite<'_>],
         budget: BudgetRef,
     ) -> SqlResult<usize> {
         let partition = self.partition_mut(table).ok_or_else(|| unknown_table(table))?;
-        for (position, (row_id, row)) in rows.iter().enumerate() {
+        for (position, RowOverwrite { row_id, row }) in rows.iter().enumerate() {
             report_write_progress(budget, position)?;
             partition.replace(*row_id, *row);
         }
@@ -37,7 +46,7 @@ impl ShardStore {
     pub fn intents(&self, table: &str) -> impl Iterator<Item = RowImages<'_>> {
         let writes = self.state.active.values().flat_map(move |txn| txn.writes(table));
         let partition = self.partition(table);
-        writes.map(move |(row_id, write)| RowImages {
+        writes.map(move |LatestWrite { row_id, write }| RowImages {
             before: partition.and_then(|partition| partition.row(row_id)),
             after: write.row(),
         })

@@ -92,6 +92,7 @@ impl ShardStore {
         self.partitions.get(table).map(Rc::as_ref)
     }
 
+    /// This shard's part of each table, by table name.
     pub fn partitions(&self) -> impl Iterator<Item = (&str, &TablePartition)> {
         self.partitions.iter().map(|(name, partition)| (&**name, &**partition))
     }
@@ -168,7 +169,8 @@ impl ShardStore {
 
     /// Drops old versions and transaction records, and returns the number of versions dropped.
     pub fn collect_garbage(&mut self, horizon: &GcHorizon) -> u64 {
-        let (state, mut collected) = (&mut self.state, 0);
+        let state = &mut self.state;
+        let mut collected = 0;
         state.oldest_snapshot = state.oldest_snapshot.max(horizon.oldest_snapshot);
         state.oldest_txn = state.oldest_txn.max(horizon.oldest_snapshot);
         state.records.retain(|id, record| record.is_pinned || *id >= horizon.oldest_snapshot);

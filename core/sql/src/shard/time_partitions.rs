@@ -54,11 +54,15 @@ impl Children {
         // A k-way merge: by row ID, each partition's next row and an iterator over its others.
         let mut heads = BTreeMap::new();
         for mut rest in self.range(range).map(|child| child.own_rows_from(row_id)) {
-            heads.extend(rest.next().map(|(id, row)| (id, (row, rest))));
+            if let Some((id, row)) = rest.next() {
+                heads.insert(id, (row, rest));
+            }
         }
         core::iter::from_fn(move || {
             let (id, (row, mut rest)) = heads.pop_first()?;
-            heads.extend(rest.next().map(|(id, row)| (id, (row, rest))));
+            if let Some((next_id, next_row)) = rest.next() {
+                heads.insert(next_id, (next_row, rest));
+            }
             Some((id, row))
         })
     }

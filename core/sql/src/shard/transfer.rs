@@ -57,11 +57,17 @@ pub struct TransferStep {
 pub struct TransferBatch {
     /// If set, the copy starts over with these empty tables.
     schema: Option<Vec<Rc<Table>>>,
-    /// The scanned rows, each with the name of its table.
-    pub(super) rows: Vec<(Rc<str>, Row)>,
+    pub(super) rows: Vec<CopiedRow>,
     pub(super) changes: Vec<Rc<Change>>,
     /// Changes up to this sequence number are sent only as old versions, and are not replayed.
     scan_seq: u64,
+}
+
+/// A row that the scan of round 0 has read.
+#[derive(Clone, Debug)]
+pub(super) struct CopiedRow {
+    pub(super) table: Rc<str>,
+    pub(super) row: Row,
 }
 
 impl Hash for TransferBatch {
@@ -90,7 +96,7 @@ impl TransferBatch {
 
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        let rows: u64 = self.rows.iter().map(|(_, row)| row_bytes(row)).sum();
+        let rows: u64 = self.rows.iter().map(|copied| row_bytes(&copied.row)).sum();
         let tables = self.schema.as_ref().map_or(0, Vec::len) as u64;
         ITEM_BYTES * tables + rows + self.changes.iter().map(|change| change.bytes()).sum::<u64>()
     }
@@ -158,7 +164,7 @@ impl ShardStore {
                     return Some(ScanPosition { table: Rc::clone(table), row_id: *id });
                 }
                 bytes += row_bytes(row);
-                batch.rows.push((Rc::clone(table), Rc::clone(row)));
+                batch.rows.push(CopiedRow { table: Rc::clone(table), row: Rc::clone(row) });
             }
         }
         None
@@ -197,7 +203,7 @@ impl ShardStore {
                 self.apply_schema_op(&SchemaOp::Define(Rc::clone(table)));
             }
         }
-        for (table, row) in &batch.rows {
+        for CopiedRow { table, row } in &batch.rows {
             if let Some(partition) = self.partition_mut(table) {
                 partition.replace(row_id(row), Some(row));
             }

@@ -8,7 +8,7 @@
 //!
 //! The crate root defines the terms.
 
-use super::intents::ShardTxn;
+use super::intents::{LatestWrite, ShardTxn};
 use super::{LockTarget, ShardRequest, ShardStore};
 use crate::txn::TxnContext;
 use shardlab_sql_query::executor::{PhysicalPlan, may_satisfy};
@@ -86,7 +86,7 @@ impl ShardStore {
     /// The before and after images of a transaction's writes to a table.
     fn images<'s>(&'s self, txn: &'s ShardTxn, table: &str) -> impl Iterator<Item = &'s Row> {
         let partition = self.partition(table);
-        txn.writes(table).flat_map(move |(row_id, write)| {
+        txn.writes(table).flat_map(move |LatestWrite { row_id, write }| {
             partition.and_then(|partition| partition.row(row_id)).into_iter().chain(write.row())
         })
     }

@@ -17,10 +17,10 @@ use shardlab_sql_value::{Row, SqlError, SqlState, Value};
 /// reads, and the others are commands.
 #[derive(Clone, Debug)]
 pub enum ShardRequest {
-    /// Executes a plan fragment, given the outputs of earlier stages by stage index.
+    /// Executes a plan fragment, given the outputs of earlier stages.
     Run {
         fragment: Rc<PhysicalPlan>,
-        inputs: Vec<(usize, Rc<StageOutput>)>,
+        inputs: Vec<StageInput>,
         /// The fragment reads only reference tables, so any shard can run it.
         any_shard: bool,
     },
@@ -74,6 +74,14 @@ pub enum ShardRequest {
     StageSchema { version: Timestamp, ops: Vec<SchemaOp> },
     /// Adds or drops a column on this shard alone, and commits.
     AlterColumn { name: ColumnName, exists: bool },
+}
+
+/// The rows from an earlier stage of a query that a fragment reads on one shard.
+#[derive(Clone, Debug)]
+pub struct StageInput {
+    /// The index of the stage that produced the rows.
+    pub stage: usize,
+    pub output: Rc<StageOutput>,
 }
 
 /// One step of a schema change on one shard.
@@ -326,7 +334,7 @@ impl ShardRequest {
     pub fn size(&self) -> WireSize {
         match self {
             Self::Run { inputs, .. } => {
-                WireSize::of(inputs.iter().flat_map(|(_, output)| output.rows()))
+                WireSize::of(inputs.iter().flat_map(|input| input.output.rows()))
             }
             Self::Probe { keys, .. } => WireSize::of(keys),
             Self::Write { writes, .. } | Self::Import(writes) => {

@@ -22,7 +22,7 @@ use shardlab_base::cow_log::CowLog;
 use shardlab_sql::Value;
 use shardlab_sql::catalog::Table;
 use shardlab_sql::parse::statement::IndexScope;
-use shardlab_sql::shard::Change;
+use shardlab_sql::shard::{Change, RowOverwrite};
 use shardlab_sql::txn::Timestamp;
 use shardlab_sql::value::Row;
 
@@ -182,13 +182,12 @@ impl TableVersions {
     }
 
     /// The writes that turn the rows of `old` at `old_snapshot` into this table's at `snapshot`.
-    /// Each is a row ID with its new row, or with `None` to delete it.
     pub(super) fn diff(
         &self,
         snapshot: Timestamp,
         old: &Self,
         old_snapshot: Timestamp,
-    ) -> Vec<(i64, Option<&Row>)> {
+    ) -> Vec<RowOverwrite<'_>> {
         // A shared page is the same at both snapshots unless one of them precedes its last commit.
         let may_differ = |page: &&i64| {
             let pages = self.pages.get(page).zip(old.pages.get(page));
@@ -203,10 +202,10 @@ impl TableVersions {
             let mut old_rows = old.page_rows(*page, old_snapshot);
             for (row_id, row) in self.page_rows(*page, snapshot) {
                 if old_rows.remove(&row_id).is_none_or(|old| !Rc::ptr_eq(old, row)) {
-                    writes.push((row_id, Some(row)));
+                    writes.push(RowOverwrite { row_id, row: Some(row) });
                 }
             }
-            writes.extend(old_rows.into_keys().map(|row_id| (row_id, None)));
+            writes.extend(old_rows.into_keys().map(|row_id| RowOverwrite { row_id, row: None }));
         }
         writes
     }

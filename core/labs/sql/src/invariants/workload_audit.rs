@@ -12,7 +12,7 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use shardlab_base::{BudgetRef, Time};
 use shardlab_sql::catalog::Catalog;
-use shardlab_sql::shard::TablePartition;
+use shardlab_sql::shard::{RowOverwrite, TablePartition};
 use shardlab_sql::value::Row;
 use shardlab_sql::{Cluster, SqlResult, Value};
 use shardlab_workload::{EvidenceGap, TrafficChecker};
@@ -72,14 +72,15 @@ impl FinalTables<'_> {
             let stored = stores.filter_map(|store| store.partition(name));
             // A reference table has a copy on every shard. Collecting the rows by ID keeps one of
             // each.
-            let rows: BTreeMap<i64, Option<&Row>> = stored
+            let rows: BTreeMap<i64, &Row> = stored
                 .flat_map(TablePartition::rows)
                 .filter_map(|row| match row.get(table.columns.len()..) {
-                    Some([Value::Integer(row_id)]) => Some((*row_id, Some(row))),
+                    Some([Value::Integer(row_id)]) => Some((*row_id, row)),
                     _ => None,
                 })
                 .collect();
-            database.overwrite_rows(name, &Vec::from_iter(rows))?;
+            let writes = rows.into_iter().map(|(row_id, row)| RowOverwrite { row_id, row: Some(row) });
+            database.overwrite_rows(name, &Vec::from_iter(writes))?;
         }
         Ok(database)
     }

@@ -9,7 +9,7 @@ use crate::gateway::job::Owner;
 use crate::gateway::state::JobState;
 use crate::gateway::{Cluster, Gateway, Job, Progress};
 use crate::metadata::Metadata;
-use crate::shard::{SchemaOp, ShardStore};
+use crate::shard::{RowOverwrite, SchemaOp, ShardStore};
 use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
@@ -62,12 +62,12 @@ impl Cluster {
     }
 
     /// Stores rows of an `unsharded` cluster under their IDs, bypassing transactions and
-    /// constraints. `None` deletes the row with that ID.
-    pub fn overwrite_rows(&mut self, table: &str, rows: &[(i64, Option<&Row>)]) -> SqlResult<()> {
+    /// constraints.
+    pub fn overwrite_rows(&mut self, table: &str, rows: &[RowOverwrite<'_>]) -> SqlResult<()> {
         let count = self.shards[0].overwrite_rows(table, rows, self.gateway.settings.budget)?;
         let estimates = Rc::make_mut(&mut self.gateway.estimates);
         estimates.row_counts.insert(table.into(), vec![count as u64]);
-        let written: Vec<Row> = rows.iter().filter_map(|(_, row)| row.cloned()).collect();
+        let written: Vec<Row> = rows.iter().filter_map(|write| write.row.cloned()).collect();
         estimates.sketches.entry(table.into()).or_default().observe(&written);
         Ok(())
     }

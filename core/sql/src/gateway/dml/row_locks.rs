@@ -203,13 +203,13 @@ impl RowLocker {
 
     /// The IDs of the rows that await a recheck, by table. Global indexes are included, because
     /// only a moved row's latest entry points to its new shard.
-    fn recheck_rows(&self) -> RecheckRows {
-        let mut rows = RecheckRows::new();
+    fn recheck_rows(&self) -> Vec<RecheckRows> {
+        let mut rows = Vec::new();
         for (position, target) in self.targets.iter().enumerate() {
             let row_ids: Vec<i64> =
                 self.pending_rechecks.iter().map(|recheck| recheck.row_ids[position]).collect();
             let tables = target.table.index_tables().chain([&target.table]);
-            rows.extend(tables.map(|table| (table.name.as_str().into(), row_ids.clone())));
+            rows.extend(tables.map(|table| RecheckRows { table: table.name.as_str().into(), row_ids: row_ids.clone() }));
         }
         rows
     }

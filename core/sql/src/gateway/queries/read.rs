@@ -16,7 +16,7 @@ use super::explain::StageStats;
 use super::recursion::RecursionState;
 use crate::gateway::state::ShardRequests;
 use crate::metadata::PredicateLock;
-use crate::shard::{ShardRequest, ShardResponse};
+use crate::shard::{ShardRequest, ShardResponse, StageInput};
 use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
@@ -354,8 +354,9 @@ impl QueryExecution {
                     continue;
                 }
                 self.outstanding.push(StageRequest { stage: stage_index, shard: *shard });
-                let shard_inputs = inputs.map(|(exchange, rows)| {
-                    (exchange.source_stage, Rc::clone(rows.for_shard(*shard)))
+                let shard_inputs = inputs.map(|(exchange, rows)| StageInput {
+                    stage: exchange.source_stage,
+                    output: Rc::clone(rows.for_shard(*shard)),
                 });
                 requests.push((
                     *shard,

@@ -69,7 +69,7 @@ pub(crate) struct Transaction {
     /// The catalog version at the start. The transaction fails if the catalog changes under it.
     pub(crate) schema_version: Timestamp,
     /// The rows that a READ COMMITTED recheck reads at their latest version (`dml::row_locks`).
-    pub(crate) recheck_rows: RecheckRows,
+    pub(crate) recheck_rows: Vec<RecheckRows>,
     /// Set while a statement with substatements is running.
     pub(crate) compound: Option<Box<CompoundStatement>>,
     /// The columns that the statement names, which the shards must have.

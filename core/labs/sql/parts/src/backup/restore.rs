@@ -20,6 +20,7 @@ use core::num::Wrapping;
 use shardlab_base::number::{DisplayUnit, MAX_MILLIONTHS, Number};
 use shardlab_base::{BudgetRef, Time};
 use shardlab_sql::catalog::Catalog;
+use shardlab_sql::shard::RowOverwrite;
 use shardlab_sql::value::{Row, Type, cast};
 use shardlab_sql::{Cluster, Dialect, SqlError, SqlResult, SqlState, Value};
 
@@ -95,7 +96,7 @@ impl Restorer {
             // The row ID must be the only value beyond the declared columns.
             let width = definition.columns.len();
             let writes = rows.iter().map(|row| match row.get(width..) {
-                Some([Value::Integer(row_id)]) => Ok((*row_id, Some(row))),
+                Some([Value::Integer(row_id)]) => Ok(RowOverwrite { row_id: *row_id, row: Some(row) }),
                 _ => Err(SqlError::new(SqlState::BadCopyFileFormat, "the columns have changed")),
             });
             database.overwrite_rows(table, &writes.collect::<SqlResult<Vec<_>>>()?)?;
