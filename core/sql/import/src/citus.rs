@@ -64,8 +64,8 @@ impl SchemaImporter {
             // The positional arguments are the table, the shard key column and the method.
             // A named argument has several tokens, and may be something other than the method.
             let is_third_arg_named = args.get(2).is_some_and(|arg| arg.len() > 1);
-            let method = named_argument(&args, "distribution_type")
-                .or_else(|| string_argument(&args, 2).filter(|_| !is_third_arg_named));
+            let positional = if is_third_arg_named { None } else { string_argument(&args, 2) };
+            let method = named_argument(&args, "distribution_type").or(positional);
             if method.is_some_and(|method| method != "hash") {
                 self.warn(line, &name, "distribution type is not supported; using hash sharding");
             }

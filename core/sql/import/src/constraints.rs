@@ -42,7 +42,8 @@ impl SchemaImporter {
         let name = if is_named { reader.name() } else { None };
         if let Some(keyword) = reader.eat_any(&["primary", "unique"]) {
             reader.eat_any(&["key", "index"]);
-            let (primary, nulls_sql) = (keyword == "primary", read_nulls(reader));
+            let primary = keyword == "primary";
+ let nulls_sql = read_nulls(reader);
             let Some(columns) = self.read_key_columns(reader, column, &draft.name, line) else {
                 return true;
             };

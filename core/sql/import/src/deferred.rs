@@ -54,7 +54,9 @@ struct DropStatement {
 impl DropStatement {
     fn read(statement: &[Token]) -> Option<Self> {
         let mut reader = TokenReader::new(statement);
-        reader.eat_any(&["drop"])?;
+        if !reader.eat(&["drop"]) {
+            return None;
+        }
         reader.eat(&["materialized"]);
         let kind = reader.eat_any(&["table", "view", "index", "type", "domain", "sequence"]);
         if kind.is_none() {
@@ -338,8 +340,7 @@ impl SchemaImporter {
     fn copies_stale_draft(&self, mut reader: TokenReader<'_>) -> bool {
         let elements = split_commas(reader.bracketed().unwrap_or_default());
         let mut templates = elements.into_iter().map(TokenReader::new).filter_map(|mut element| {
-            element.eat_any(&["like"])?;
-            element.qualified_name()
+            if element.eat(&["like"]) { element.qualified_name() } else { None }
         });
         templates.any(|template| match self.draft_index(&template) {
             Some(index) => self.drafts[index].has_lost_name || self.is_stale(&self.drafts[index]),
@@ -349,7 +350,7 @@ impl SchemaImporter {
 
     /// Whether DDL can run as written. Only folding can translate a foreign type or option.
     fn is_native(&self, statement: &[Token]) -> bool {
-        let is_declared = |name: &str| self.user_types.iter().any(|(path, _)| path.name == name);
+        let is_declared = |name: &str| self.user_types.iter().any(|declared| declared.path.name == name);
         self.parses(statement)
             && !detect::has_foreign_element(TokenReader::new(statement), &is_declared)
     }

@@ -25,7 +25,8 @@ pub struct Definitions {
 impl Definitions {
     /// Applies the DDL in `text`, and ignores other statements.
     pub fn read(&mut self, text: &str) -> Vec<ImportWarning> {
-        let (importer, entries) = (&mut self.importer, dump::split(text, /* first_line */ 1));
+        let entries = dump::split(text, /* first_line */ 1);
+ let importer = &mut self.importer;
         importer.is_mysql = detect::is_mysql(&entries);
         importer.is_drafting_only = true;
         for entry in &entries {

@@ -233,7 +233,10 @@ impl<'t> Splitter<'t> {
                 self.in_version_comment = true;
                 Some(3 + version.iter().take_while(|byte| byte.is_ascii_digit()).count())
             }
-            [b'*', b'/', ..] if core::mem::take(&mut self.in_version_comment) => Some(2),
+            [b'*', b'/', ..] if self.in_version_comment => {
+ self.in_version_comment = false;
+ Some(2)
+ }
             // A comment in MySQL's style, unless it is PostgreSQL's JSON operator.
             [b'#', ..] if !token.text.starts_with("#>") && starts_line() => Some(line().len()),
             [b'\\', ..] if starts_statement || starts_line() => {
@@ -317,7 +320,8 @@ impl<'t> Splitter<'t> {
             && self.text[..token.start].ends_with('@')
             && let Some(last) = tokens.last_mut().filter(|last| last.text == "@")
         {
-            (last.kind, last.text) = (TokenKind::Word, format!("@{}", token.text.to_lowercase()));
+            last.kind = TokenKind::Word;
+            last.text = format!("@{}", token.text.to_lowercase());
         } else if let Err(error) = lexer::push(tokens, token, self.syntax, self.line) {
             self.current.defect = Some(format!("statement skipped: {}", error.message));
         }

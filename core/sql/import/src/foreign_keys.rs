@@ -77,6 +77,7 @@ fn awaited_statement(
     key: &ForeignKeyDraft,
 ) -> Option<usize> {
     let child = &draft.source_name.name;
+    // The statements that the source ran without the key, up to the first that needs it.
     let mut unchecked = deferred
         .iter()
         .filter(|statement| draft.is_created_before(statement.number))

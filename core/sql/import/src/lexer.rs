@@ -40,7 +40,8 @@ impl Token {
 pub fn tokenize(fragment: &str) -> Vec<Token> {
     let mut tokens = Vec::new();
     for token in scan(fragment) {
-        _ = push(&mut tokens, token, Syntax::Postgres, /* line */ 1);
+        // A fragment has no line to warn about, and a failed `push` has appended nothing.
+        push(&mut tokens, token, Syntax::Postgres, /* line */ 1).ok();
     }
     tokens
 }

@@ -152,8 +152,7 @@ struct SchemaImporter {
     /// The sequences, if `is_drafting_only`. Otherwise they are among the prerequisites.
     sequences: Vec<SequenceDefinition>,
     drafts: Vec<TableDraft>,
-    /// The types of CREATE TYPE and CREATE DOMAIN, by their names in the input.
-    user_types: Vec<(QualifiedName, MappedType)>,
+    user_types: Vec<types::UserType>,
     /// The types and sequences, which precede all tables.
     prerequisites: Script,
     sequence_owners: Vec<SequenceOwner>,
@@ -183,7 +182,8 @@ pub fn import_schema(text: &str) -> ImportedSchema {
 /// its own syntax. Warnings number the lines as if the files were concatenated.
 #[must_use]
 pub fn import_files(files: &[&str]) -> ImportedSchema {
-    let (mut entries, mut first_line) = (Vec::new(), 1);
+    let mut entries = Vec::new();
+    let mut first_line = 1;
     for text in files {
         entries.extend(dump::split(text, first_line));
         first_line += text.lines().count() as u32;

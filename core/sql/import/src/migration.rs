@@ -52,7 +52,7 @@ impl SchemaImporter {
             let Some(path) = item.qualified_name() else { continue };
             // MySQL writes `DROP INDEX name ON table`, because its index names are unique only per
             // table.
-            let table = item.eat(&["on"]).then(|| item.name()).flatten();
+            let table = if item.eat(&["on"]) { item.name() } else { None };
             match kind {
                 Some("table") => self.drafts.retain(|draft| !draft.source_name.is_same_object(&path)),
                 Some("view") => self.deferred.retain(|view| {
@@ -142,7 +142,8 @@ impl SchemaImporter {
         };
         let rename_in = |tokens: &mut [Token]| {
             for token in tokens.iter_mut().filter(|token| is_named(token, old)) {
-                (token.kind, token.text) = (TokenKind::QuotedIdent, new.into());
+                token.kind = TokenKind::QuotedIdent;
+ token.text = new.into();
             }
         };
         draft.columns.iter_mut().map(|column| &mut column.name).for_each(rename);

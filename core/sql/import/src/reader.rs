@@ -105,8 +105,9 @@ impl<'t> TokenReader<'t> {
 
     /// Consumes a word or a quoted name.
     pub fn name(&mut self) -> Option<String> {
-        self.peek()
-            .filter(|token| matches!(token.kind, TokenKind::Word | TokenKind::QuotedIdent))?;
+        if !matches!(self.peek()?.kind, TokenKind::Word | TokenKind::QuotedIdent) {
+            return None;
+        }
         self.next().map(|token| token.text.clone())
     }
 

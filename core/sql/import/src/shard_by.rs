@@ -32,7 +32,10 @@ impl SchemaImporter {
                 let key_type = |name: &String| {
                     let mapped =
                         &draft.columns.iter().find(|column| column.name == *name)?.data_type;
-                    vendor_hash.key_type(mapped.builtin().filter(|_| mapped.warning.is_none())?)
+                    if mapped.warning.is_some() {
+ return None;
+ }
+ vendor_hash.key_type(mapped.builtin()?)
                 };
                 if columns.iter().all(|name| key_type(name).is_some()) {
                     return format!("{} using {}", shard_by_hash(columns), vendor_hash.keyword());

@@ -273,9 +273,10 @@ impl SchemaImporter {
     pub(crate) fn read_generated(&self, reader: &mut TokenReader<'_>) -> Option<GeneratedClause> {
         let kind = if reader.eat(&["generated", "by", "default", "as"]) {
             "by default"
+        } else if reader.eat(&["generated", "always", "as"]) || reader.eat(&["as"]) {
+            "always"
         } else {
-            (reader.eat(&["generated", "always", "as"]) || reader.eat(&["as"]))
-                .then_some("always")?
+            return None;
         };
         let is_identity = reader.eat(&["identity"]);
         let contents = reader.bracketed().map(|tokens| self.translate(tokens));

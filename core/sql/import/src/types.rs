@@ -47,6 +47,13 @@ impl MappedType {
     }
 }
 
+/// A type that the input defines with CREATE TYPE or CREATE DOMAIN.
+#[derive(Clone, Debug)]
+pub(crate) struct UserType {
+    pub(crate) path: QualifiedName,
+    mapped: MappedType,
+}
+
 /// Our spelling of a supported type.
 fn equivalent_type(name: &str) -> Option<&str> {
     Some(match name {
@@ -200,9 +207,9 @@ impl SchemaImporter {
 
     /// The declared type with this name, preferably from the same schema.
     fn user_type(&self, path: &QualifiedName) -> Option<&MappedType> {
-        let namesakes = self.user_types.iter().filter(|(declared, _)| declared.name == path.name);
-        let (_, mapped) = namesakes.max_by_key(|(declared, _)| declared.schema == path.schema)?;
-        Some(mapped)
+        let namesakes = self.user_types.iter().filter(|declared| declared.path.name == path.name);
+        let best = namesakes.max_by_key(|declared| declared.path.schema == path.schema)?;
+        Some(&best.mapped)
     }
 
     pub(crate) fn create_type(&mut self, mut reader: TokenReader<'_>, line: u32) {
@@ -252,6 +259,6 @@ impl SchemaImporter {
         } else {
             MappedType::approximate(&path.name, substitute)
         };
-        self.user_types.push((path, mapped));
+        self.user_types.push(UserType { path, mapped });
     }
 }

@@ -34,6 +34,12 @@ struct Json<'t> {
     line: u32,
 }
 
+/// A member of a JSON object.
+struct Member<'t> {
+    key: String,
+    value: Json<'t>,
+}
+
 impl<'t> Json<'t> {
     /// Gives each of `children` its line. They must be slices of this value, in ascending order.
     fn locate(self, children: impl Iterator<Item = &'t str>) -> Vec<Self> {
@@ -48,14 +54,14 @@ impl<'t> Json<'t> {
     }
 
     /// The members of an object, in order. Other values have none.
-    fn members(self) -> Vec<(String, Self)> {
+    fn members(self) -> Vec<Member<'t>> {
         let Ok(RawNode::Object(members)) = RawNode::parse(self.text) else { return Vec::new() };
         let values = self.locate(members.iter().map(|(_, value)| *value));
-        members.into_iter().map(|(key, _)| key).zip(values).collect()
+        members.into_iter().zip(values).map(|((key, _), value)| Member { key, value }).collect()
     }
 
     fn field(self, name: &str) -> Option<Self> {
-        self.members().into_iter().find(|(key, _)| key == name).map(|(_, value)| value)
+        self.members().into_iter().find(|member| member.key == name).map(|member| member.value)
     }
 
     /// The elements of the array in a field.
@@ -88,12 +94,12 @@ struct Vindex {
 
 impl Vindex {
     /// Combines an element of a table's `column_vindexes` with the keyspace's `definitions`.
-    fn read(usage: Json<'_>, definitions: &[(String, Json<'_>)]) -> Option<Self> {
+    fn read(usage: Json<'_>, definitions: &[Member<'_>]) -> Option<Self> {
         let columns = usage.list("columns");
         let column = usage.string("column").or_else(|| columns.first()?.as_string())?;
         let name = usage.string("name").unwrap_or_default();
-        let definition = definitions.iter().find(|(key, _)| *key == name).map(|(_, json)| *json);
-        let definition = definition.unwrap_or_default();
+        let definition = definitions.iter().find(|member| member.key == name);
+        let definition = definition.map(|member| member.value).unwrap_or_default();
         Some(Self {
             kind: definition.string("type").unwrap_or_else(|| name.clone()),
             owner: definition.string("owner"),
@@ -120,9 +126,9 @@ impl SchemaImporter {
     fn read_keyspaces(&mut self, json: Json<'_>, remaining_depth: usize) -> bool {
         let Some(tables) = json.field("tables") else {
             let mut has_keyspace = false;
-            for (_, inner) in json.members() {
+            for member in json.members() {
                 has_keyspace |=
-                    remaining_depth > 0 && self.read_keyspaces(inner, remaining_depth - 1);
+                    remaining_depth > 0 && self.read_keyspaces(member.value, remaining_depth - 1);
             }
             return has_keyspace;
         };
@@ -131,14 +137,14 @@ impl SchemaImporter {
             self.warn(json.line, "keyspace", reason);
         }
         let definitions = json.field("vindexes").unwrap_or_default().members();
-        for (name, table) in tables.members() {
+        for Member { key: name, value: table } in tables.members() {
             self.read_vschema_table(&name, table, &definitions);
         }
         true
     }
 
     /// Applies one entry of `tables`. `vindexes` are the keyspace's definitions, by name.
-    fn read_vschema_table(&mut self, name: &str, table: Json<'_>, vindexes: &[(String, Json<'_>)]) {
+    fn read_vschema_table(&mut self, name: &str, table: Json<'_>, vindexes: &[Member<'_>]) {
         let kind = table.string("type").unwrap_or_default();
         // A sequence table is Vitess's own bookkeeping for generated IDs.
         if kind == "sequence" {

@@ -64,7 +64,9 @@ impl Checks {
                     let mut options = candidates(check, declared);
                     // Two numbered values serve a check without literals, such as `low < high`.
                     options.extend([1, 2].map(|number| values.nth(spec.sql_type, number)));
-                    options.extend((!spec.not_null).then_some(Value::Null));
+                    if !spec.not_null {
+ options.push(Value::Null);
+ }
                     checks.candidates.push(ColumnCandidates { column, values: options });
                 }
             }
@@ -93,7 +95,8 @@ impl Checks {
                 return Some(trial);
             }
             self.remaining_trials -= 1;
-            let reused = self.last_valid.as_ref().filter(|_| trial_number == FAILURES_BEFORE_REUSE);
+            let is_time_to_reuse = trial_number == FAILURES_BEFORE_REUSE;
+ let reused = if is_time_to_reuse { self.last_valid.as_ref() } else { None };
             for &ColumnCandidates { column, ref values } in &self.candidates {
                 if fixed.contains_key(&column) {
                     continue;

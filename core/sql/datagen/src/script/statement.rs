@@ -99,7 +99,8 @@ impl<'t> Insert<'t> {
         let parent = Rc::clone(&filler.copy.gateway().catalog().tables[&key.referenced_table]);
         let targets: Vec<_> =
             key.referenced_columns.iter().map(|target| &parent.columns[*target]).collect();
-        let (table, count) = (self.table, filler.count(&parent.name));
+        let table = self.table;
+ let count = filler.count(&parent.name);
         let position = key.columns.last().copied().unwrap_or(0);
         // SQL that picks a parent, if the parents are numbered from `first`.
         let pick = |first: i64| {
