@@ -31,12 +31,19 @@ tagged!(Access {
     0 Read { key, version }, 1 Write { key }, 2 ReadList { key, elements }, 3 Append { key },
 });
 
+/// A quantity that audits read, such as the sum of all balances, with its value or a change to it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct Total {
+    pub name: &'static str,
+    pub amount: i64,
+}
+
 /// The reads and writes of one attempt.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Effects {
     pub accesses: Vec<Access>,
-    /// Changes to the totals that audits read, by the total's name.
-    pub deltas: Vec<(&'static str, i64)>,
+    /// Changes to the totals that audits read.
+    pub deltas: Vec<Total>,
     /// Whether the attempt is a follower read, which may miss the commits within the staleness
     /// bound.
     pub may_be_stale: bool,
@@ -144,7 +151,7 @@ pub enum TrafficEvent {
         is_final: Unhashed<bool>,
     },
     AuditFinished {
-        totals: Rc<[(&'static str, i64)]>,
+        totals: Rc<[Total]>,
     },
     AuditFailed {
         error: Rc<str>,
@@ -200,7 +207,7 @@ impl TrafficEvent {
             Self::AuditFinished { totals } if totals.is_empty() => "audit finished".into(),
             Self::AuditFinished { totals } => {
                 let totals: Vec<_> =
-                    totals.iter().map(|(name, value)| format!("{name} = {value}")).collect();
+                    totals.iter().map(|Total { name, amount }| format!("{name} = {amount}")).collect();
                 format!("audit found {}", totals.join(", "))
             }
             Self::AuditFailed { error } => format!("audit could not finish: {error}"),

@@ -42,7 +42,7 @@ pub use checker::{
     Diversion, EvidenceGap, ReadSet, TableScan, TrafficChecker, TrafficInvariant, Writer,
 };
 pub use driver::{ADMIN_CLIENT, Action, Phase, Traffic};
-pub use event::{Access, Effects, Origin, Outcome, RequestCost, TrafficEvent, Unhashed};
+pub use event::{Access, Effects, Origin, Outcome, RequestCost, Total, TrafficEvent, Unhashed};
 pub use metrics::{RecentError, TrafficMetrics, TxnCounts};
 pub use spec::{Isolation, TrafficSpec};
 pub use sql_text::{parameter_names, read_sql, split_template, substitute};

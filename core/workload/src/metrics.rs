@@ -218,7 +218,7 @@ impl TrafficMetrics {
         !self.by_kind.contains_key(kind) && self.unfinished(Some(kind)).next().is_some()
     }
 
-    /// Whether some requests of one type, or of all, have ended, and none is known to have succeeded.
+    /// Whether requests of one type, or of all, have ended, and none is known to have succeeded.
     #[must_use]
     pub fn has_only_failures(&self, kind: Option<&str>) -> bool {
         let stats = kind.map_or(Some(&self.totals), |kind| self.by_kind.get(kind));
@@ -251,9 +251,10 @@ impl TrafficMetrics {
         self.totals.counts
     }
 
-    /// Counts for each transaction type, in alphabetical order.
-    pub fn by_kind(&self) -> impl Iterator<Item = (&str, TxnCounts)> {
-        self.by_kind.iter().map(|(kind, stats)| (&**kind, stats.counts))
+    /// Whether a request of this kind has ended an attempt, or has been shed or abandoned.
+    #[must_use]
+    pub fn has_kind(&self, kind: &str) -> bool {
+        self.by_kind.contains_key(kind)
     }
 
     /// Whether any workload has begun its set-up.

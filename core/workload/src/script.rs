@@ -14,7 +14,7 @@
 //! **Invariant:** a transaction depends only on its [`Script`], so every run repeats the earlier
 //! ones.
 
-use crate::{Access, Effects, Isolation};
+use crate::{Access, Effects, Isolation, Total};
 use alloc::collections::BTreeSet;
 use alloc::string::{String, ToString};
 use alloc::{format, rc::Rc, vec::Vec};
@@ -173,7 +173,7 @@ impl<'a> Script<'a> {
 
     /// Records that committing will change the named total by `delta`.
     pub(crate) fn add_to_total(&mut self, total: &'static str, delta: i64) {
-        self.effects.deltas.push((total, delta));
+        self.effects.deltas.push(Total { name: total, amount: delta });
     }
 
     pub(crate) fn percent_chance(&mut self, percent: u64) -> bool {

@@ -467,7 +467,7 @@ impl MetricsCollector for SqlMetrics {
             // `vacuous_reason` covers the whole cluster. The name may belong to another cluster.
             let name = name?;
             let is_part = self.parts.iter().any(|(part, _)| *part.name == *name);
-            let is_template = self.workload.by_kind().any(|(template, _)| template == name);
+            let is_template = self.workload.has_kind(name);
             samples::missing_reason(keyword, &|other| self.object_metric(other, name, now))
                 .filter(|_| is_part || is_template)
         })

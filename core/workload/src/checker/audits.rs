@@ -21,7 +21,8 @@
 //! An audit can neither pass nor fail once a part has sent the workload's writes to a place that
 //! the audit does not read, such as a promoted standby (see `diversion`).
 //!
-//! The evidence is kept per *subject*, which is one set of tables (see `subject`).
+//! The evidence is kept per *subject*, which is one set of tables (see `subject`). `lib.rs` defines
+//! audits, requests and parts.
 
 use super::foreign_writes::ForeignWrites;
 use super::ledger::Ledger;
@@ -281,7 +282,8 @@ impl Audits {
         query: &mut dyn FnMut(&str) -> SqlResult<Vec<Row>>,
     ) -> Result<(), AuditError> {
         let periodic = workload.audit(AuditRound::Periodic(0));
-        let (mut totals, mut final_problem) = (Vec::new(), None);
+        let mut totals = Vec::new();
+ let mut final_problem = None;
         for audit_query in workload.audit(AuditRound::Final) {
             let rows = query(audit_query.sql()).map_err(|error| {
                 let reason = "the audit of the final state failed";

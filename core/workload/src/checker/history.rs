@@ -132,8 +132,10 @@ impl Histories {
         if let TrafficEvent::Started { max_staleness, .. } = event {
             self.max_staleness = max_staleness.0;
         }
-        let horizon_seq =
-            self.max_staleness.map_or(seq, |bound| self.horizon.advance(seq, time, bound));
+        let mut horizon_seq = seq;
+        if let Some(bound) = self.max_staleness {
+            horizon_seq = self.horizon.advance(seq, time, bound);
+        }
         match event {
             TrafficEvent::Started { dataset, level, .. } => {
                 self.started_seq = seq;
@@ -350,12 +352,15 @@ fn check(
         verdict.gap.get_or_insert(EvidenceGap::new(reason));
     }
     if let Some(violation) = first_violation(&report, level, &attempts) {
-        match foreign.first(dataset) {
-            None => _ = verdict.violation.get_or_insert(violation),
-            Some(write) => match violation_before(write.seq, level, &attempts) {
-                Some(earlier) => _ = verdict.violation.get_or_insert(earlier),
-                None => _ = verdict.gap.get_or_insert_with(|| write.excuse(&violation.description)),
-            },
+        // A foreign write may have caused the anomaly, so only the history before it counts.
+        if let Some(write) = foreign.first(dataset) {
+            if let Some(earlier) = violation_before(write.seq, level, &attempts) {
+                verdict.violation.get_or_insert(earlier);
+            } else {
+                verdict.gap.get_or_insert_with(|| write.excuse(&violation.description));
+            }
+        } else {
+            verdict.violation.get_or_insert(violation);
         }
     }
     if verdict.violation.is_some() {
@@ -370,9 +375,11 @@ fn check(
         // READ COMMITTED has no real-time order from which a read could be exempt.
         let has_real_time_order = phase.level > Isolation::ReadCommitted;
         let freshness = attempts.iter().map(|attempt| attempt.freshness);
-        let exemptions = describe_exemptions(freshness, max_staleness)
-            .filter(|_| has_real_time_order)
-            .unwrap_or_default();
+        let exemptions = if has_real_time_order {
+            describe_exemptions(freshness, max_staleness).unwrap_or_default()
+        } else {
+            String::new()
+        };
         verdict
             .passed
             .push(format!("no violation of {level} in {count} of {dataset}{caveat}{exemptions}"));

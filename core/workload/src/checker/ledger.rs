@@ -5,7 +5,7 @@
 //! total must therefore lie in a range. For example, after an acknowledged deposit of 5 and a
 //! deposit of 3 whose commit timed out, the total must have grown by at least 5 and at most 8.
 
-use crate::{Effects, Outcome};
+use crate::{Effects, Outcome, Total};
 use alloc::collections::BTreeMap;
 use alloc::{format, rc::Rc, string::String};
 
@@ -33,7 +33,7 @@ impl Changes {
     }
 
     fn adjust(&mut self, effects: &Effects, sign: i64) {
-        for &(name, delta) in &effects.deltas {
+        for &Total { name, amount: delta } in &effects.deltas {
             let sums = self.by_total.entry(name).or_default();
             let sum = if delta > 0 { &mut sums.increase } else { &mut sums.decrease };
             *sum += sign * delta.abs();
@@ -77,8 +77,8 @@ impl Ledger {
     }
 
     /// Describes the first of an audit's totals that no choice of unknown outcomes explains.
-    pub(super) fn check(&self, totals: &[(&'static str, i64)]) -> Result<(), String> {
-        totals.iter().try_for_each(|(name, found)| self.check_total(name, *found))
+    pub(super) fn check(&self, totals: &[Total]) -> Result<(), String> {
+        totals.iter().try_for_each(|total| self.check_total(total.name, total.amount))
     }
 
     fn check_total(&self, name: &str, found: i64) -> Result<(), String> {

@@ -8,7 +8,7 @@
 
 use super::{ADMIN_CLIENT, Context, error_text, timed_out};
 use crate::workloads::{AuditQuery, AuditRound};
-use crate::{TrafficEvent, Unhashed, Workload};
+use crate::{Total, TrafficEvent, Unhashed, Workload};
 use alloc::{collections::VecDeque, string::String, vec::Vec};
 use shardlab_base::{Duration, Time};
 use shardlab_runtime::client::Backoff;
@@ -38,8 +38,8 @@ struct Audit {
     started: Time,
     step: AuditStep,
     remaining: VecDeque<AuditQuery>,
-    /// The name and value of each total that has been read so far.
-    totals: Vec<(&'static str, i64)>,
+    /// The totals that have been read so far.
+    totals: Vec<Total>,
 }
 
 /// The statement whose result an audit awaits.
@@ -90,11 +90,16 @@ impl Admin {
         self.is_idle()
     }
 
+    fn schedule(&mut self, task: Task, time: Time) {
+ self.task = task;
+ self.wakeup = Some(time);
+ }
+
     pub(super) fn start_setup(&mut self, shard_count: u32, cx: &mut Context<'_>) {
         let statements = cx.generator.spec.workload.setup(shard_count);
         if !statements.is_empty() {
             cx.emit(TrafficEvent::SetupStarted);
-            (self.task, self.wakeup) = (Task::Setup(statements.into()), Some(cx.now));
+            self.schedule(Task::Setup(statements.into()), cx.now);
         }
     }
 
@@ -111,7 +116,7 @@ impl Admin {
         if !remaining.is_empty() {
             let audit =
                 Audit { round, started, step: AuditStep::Begin, remaining, totals: Vec::new() };
-            (self.task, self.wakeup) = (Task::Audit(audit), Some(started));
+            self.schedule(Task::Audit(audit), started);
         }
     }
 
@@ -157,19 +162,17 @@ impl Admin {
         let is_user_sql = matches!(cx.generator.spec.workload, Workload::Templates(_));
         let has_run_before =
             |error: &SqlError| is_user_sql && DUPLICATE_ERRORS.contains(&error.state.code());
-        let wakeup = match result {
-            Err(error) if !has_run_before(error) => {
-                cx.emit(TrafficEvent::SetupFailed { error: error_text(error) });
-                self.retry_time(cx)
-            }
-            _ => {
-                statements.pop_front();
-                self.consecutive_failures = 0;
-                cx.now
-            }
-        };
+        if let Err(error) = result
+            && !has_run_before(error)
+        {
+            cx.emit(TrafficEvent::SetupFailed { error: error_text(error) });
+            let retry_time = self.retry_time(cx);
+            return self.schedule(Task::Setup(statements), retry_time);
+        }
+        statements.pop_front();
+        self.consecutive_failures = 0;
         if !statements.is_empty() {
-            (self.task, self.wakeup) = (Task::Setup(statements), Some(wakeup));
+            self.schedule(Task::Setup(statements), cx.now);
         }
     }
 

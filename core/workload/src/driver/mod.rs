@@ -94,10 +94,10 @@ pub struct Traffic {
     /// The workload that starts when this one has finished.
     successor: Option<TrafficSpec>,
     is_stopping: bool,
-    /// A command has arrived since the last call.
+    /// The driver has been created, stopped or given a successor since it last advanced.
     needs_poll: bool,
     seed: u64,
-    /// Time of the latest command. No request arrives before it, whatever `from` says.
+    /// When `needs_poll` was last served. No request arrives before then, whatever `from` says.
     requested_at: Time,
     /// Time of the latest call.
     now: Time,
@@ -159,7 +159,8 @@ impl Traffic {
     /// Stops, then runs `spec` on the same connections. Unique sequences continue.
     pub fn replace(&mut self, spec: TrafficSpec, shard_count: u32) {
         self.stop();
-        (self.successor, self.shard_count) = (Some(spec), shard_count);
+        self.successor = Some(spec);
+ self.shard_count = shard_count;
     }
 
     #[must_use]
@@ -214,7 +215,8 @@ impl Traffic {
         if self.needs_poll {
             self.requested_at = cx.now;
         }
-        (self.now, self.needs_poll) = (cx.now, false);
+        self.now = cx.now;
+ self.needs_poll = false;
         self.pool.wake_clients(&mut cx);
         while let Some(phase) = self.next_phase(&mut cx) {
             self.phase = phase;

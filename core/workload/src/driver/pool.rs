@@ -57,7 +57,9 @@ impl ClientPool {
     }
 
     pub(super) fn stop(&mut self) {
-        (self.queued, self.next_arrival, self.deadline) = (VecDeque::new(), None, None);
+        self.queued.clear();
+ self.next_arrival = None;
+ self.deadline = None;
     }
 
     pub(super) fn is_idle(&self) -> bool {
@@ -132,17 +134,18 @@ impl ClientPool {
     /// Draws the time of an open loop's next arrival. The gaps of a Poisson process are
     /// exponential.
     fn schedule_arrival(&mut self, previous: Time, cx: &mut Context<'_>) {
-        let rate = cx.generator.spec.rate_millionths.filter(|_| self.remaining_arrivals > 0);
-        self.next_arrival = rate.map(|rate| {
+        self.next_arrival = None;
+        if self.remaining_arrivals == 0 {
+            return;
+        }
+        let Some(rate) = cx.generator.spec.rate_millionths else { return };
             let rng = self.arrival_rng.as_mut().unwrap_or(cx.rng);
-            // The sample has a mean of 1, in fixed point, so that every platform computes the same
-            // gap.
+            // The sample has a mean of 1, in fixed point, so that every platform computes the same gap.
             let sample = u128::from(fixed::exponential(rng.next_u64()));
             let fixed_micros = sample * MICROS_PER_SECOND * MILLION / u128::from(rate);
             let one = u128::from(fixed::ONE);
             let rounded_micros = (fixed_micros + one / 2) / one;
-            previous + Duration(rounded_micros as u64)
-        });
+            self.next_arrival = Some(previous + Duration(rounded_micros as u64));
     }
 
     /// Gives a request to an idle client, or else queues or sheds it.
@@ -159,7 +162,9 @@ impl ClientPool {
 
     fn begin_attempt(&mut self, id: u32, mut client: Client, origin: Origin, cx: &mut Context<'_>) {
         self.last_txn += 1;
-        self.wakeups.extend(client.begin(self.last_txn, origin, cx).map(|time| (time, id)));
+        if let Some(time) = client.begin(self.last_txn, origin, cx) {
+ self.wakeups.insert((time, id));
+ }
         self.busy.insert(id, client);
     }
 }

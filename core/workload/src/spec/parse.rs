@@ -68,7 +68,8 @@ impl TrafficSpec {
                 self.parse_template(reader, Some(share))
             }
             (Some(Unit::Rate), _) | (Some(_), "/s") => {
-                parse_rate(reader).map(|rate| self.rate_millionths = Some(rate))
+                self.rate_millionths = Some(parse_rate(reader)?);
+ Ok(())
             }
             (Some(Unit::Time), _) => reader.expected_next("`for` before a duration"),
             (Some(_), noun) => self.parse_count(reader, noun),
@@ -155,7 +156,7 @@ impl TrafficSpec {
         share: Option<u32>,
     ) -> ParseResult<()> {
         let is_named = reader.peek().is_some_and(|token| token.kind == TokenKind::Word);
-        let name = is_named.then(|| reader.word("a template name")).transpose()?;
+        let name = if is_named { Some(reader.word("a template name")?) } else { None };
         let sql = read_sql(reader)?;
         self.templates(reader)?.add(name, share, &sql).or_else(|message| reader.fail(message))
     }

@@ -4,7 +4,7 @@
 //! therefore fixes only its kind, its sequence number and a private random stream. `run` derives
 //! everything else from those, such as the keys and the values of parameters.
 
-use super::{Distribution, YCSB_ZIPF_EXPONENT, append, bank, smallbank, tpcc, ycsb};
+use super::{Distribution, WeightedKind, YCSB_ZIPF_EXPONENT, append, bank, smallbank, tpcc, ycsb};
 use crate::script::{Request, Script, Step};
 use crate::{TrafficSpec, Workload};
 use alloc::{rc::Rc, vec, vec::Vec};
@@ -66,8 +66,7 @@ impl Sampler {
 #[derive(Debug)]
 pub(crate) struct Generator {
     pub(crate) spec: TrafficSpec,
-    /// Transaction types and their weights.
-    mix: Vec<(Rc<str>, u64)>,
+    mix: Vec<WeightedKind>,
     /// One for each parameter of the templates, or the one for YCSB's keys.
     samplers: Vec<Sampler>,
 }
@@ -75,7 +74,7 @@ pub(crate) struct Generator {
 impl Generator {
     pub(crate) fn new(spec: TrafficSpec) -> Self {
         let owned =
-            |mix: &[(&str, u64)]| mix.iter().map(|&(kind, weight)| (kind.into(), weight)).collect();
+            |mix: &[(&str, u64)]| mix.iter().map(|&(kind, weight)| WeightedKind { kind: kind.into(), weight }).collect();
         let (mix, distributions) = match &spec.workload {
             Workload::Tpcc(_) => (owned(tpcc::MIX), vec![]),
             Workload::SmallBank { .. } => (owned(smallbank::MIX), vec![]),
@@ -93,15 +92,7 @@ impl Generator {
     /// Creates a request of a kind that is chosen by weight. `sequence` counts the dataset's
     /// requests, and provides unique keys.
     pub(crate) fn draw(&self, arrived_at: Time, sequence: &mut u64, rng: &mut Rng) -> Request {
-        let mut point: u64 = rng.below(self.mix.iter().map(|(_, weight)| weight).sum());
-        let mut kind: Rc<str> = Rc::default();
-        for (candidate, weight) in &self.mix {
-            if point < *weight {
-                kind = Rc::clone(candidate);
-                break;
-            }
-            point -= weight;
-        }
+        let kind = self.draw_kind(rng);
         let request = Request {
             kind,
             rng: Rng::derive(rng.next_u64(), 0),
@@ -114,6 +105,19 @@ impl Generator {
             *sequence += 1;
         }
         request
+    }
+
+    /// Lays the weights end to end, and picks the kind at a random point.
+    fn draw_kind(&self, rng: &mut Rng) -> Rc<str> {
+        let mut point = rng.below(self.mix.iter().map(|entry| entry.weight).sum());
+        for WeightedKind { kind, weight } in &self.mix {
+            if point < *weight {
+                return Rc::clone(kind);
+            }
+            point -= weight;
+        }
+        // Reached only if all weights are zero. No template has this name, so nothing runs.
+        Rc::default()
     }
 
     /// Runs the request's transaction up to its first statement without a result.

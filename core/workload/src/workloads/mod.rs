@@ -19,8 +19,9 @@ pub use templates::Templates;
 pub use tpcc::Tpcc;
 pub use ycsb::YcsbMix;
 
+use crate::Total;
 use crate::script::{Row, first_row, integer, join, text};
-use alloc::{format, string::String, vec, vec::Vec};
+use alloc::{format, rc::Rc, string::String, vec, vec::Vec};
 use shardlab_base::{number::pluralize, tagged};
 
 /// YCSB's default skew of 0.99, in thousandths.
@@ -53,6 +54,13 @@ tagged!(Workload {
     5 Templates(templates),
 });
 
+/// A kind of request. Its share of the requests is its part of the sum of all weights.
+#[derive(Debug)]
+struct WeightedKind {
+    kind: Rc<str>,
+    weight: u64,
+}
+
 /// Which audit of a workload is meant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum AuditRound {
@@ -77,19 +85,19 @@ impl AuditQuery {
         sql
     }
 
-    /// Interprets the query's result: appends its totals by name, or describes the violation that
+    /// Interprets the query's result: appends its totals, or describes the violation that
     /// it shows.
     pub(crate) fn read(
         &self,
         rows: &[Row],
-        totals: &mut Vec<(&'static str, i64)>,
+        totals: &mut Vec<Total>,
     ) -> Result<(), String> {
         match (self, rows) {
             (Self::Totals(names, _), _) => {
                 for (column, name) in names.iter().enumerate() {
                     let value = first_row(rows).and_then(|row| integer(row, column));
                     let value = value.map_err(|_| format!("an audit found no value for {name}"))?;
-                    totals.push((name, value));
+                    totals.push(Total { name, amount: value });
                 }
                 Ok(())
             }

@@ -5,7 +5,7 @@
 //! one value for each parameter, and substitutes those into the text. `spec::parse` builds a
 //! [`Templates`] one option at a time, and the errors returned here are shown to the user.
 
-use super::{AuditQuery, FINAL_AUDIT, transaction::Transaction};
+use super::{AuditQuery, FINAL_AUDIT, WeightedKind, transaction::Transaction};
 use crate::script::{Interrupt, Script, Step};
 use crate::sql_text::{is_begin, is_end, parameter_names, split, split_template, substitute};
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -195,11 +195,11 @@ impl Templates {
         unused.map_or(Ok(()), |name| Err(format!("no template uses `:{name}` outside a string")))
     }
 
-    /// The weight of each template, by name.
-    pub(super) fn mix(&self) -> Vec<(Rc<str>, u64)> {
+    /// One kind of request for each template. `finish` has given each a share.
+    pub(super) fn mix(&self) -> Vec<WeightedKind> {
         self.templates
             .iter()
-            .map(|template| (template.name.clone(), template.share.unwrap_or(0).into()))
+            .map(|template| WeightedKind { kind: template.name.clone(), weight: template.share.unwrap_or(0).into() })
             .collect()
     }
 

@@ -49,7 +49,8 @@ type IdsByDistrict = BTreeMap<u64, u64>;
 
 impl Tpcc {
     pub(super) fn run(&self, txn: &mut Script<'_>, clients: u64) -> Step {
-        let (w, d) = (self.home_warehouse(txn, clients), txn.rng.between(1, DISTRICTS));
+        let w = self.home_warehouse(txn, clients);
+ let d = txn.rng.between(1, DISTRICTS);
         match &*txn.request.kind {
             "new-order" => self.new_order(txn, w, d),
             "payment" => self.payment(txn, w, d),
@@ -104,14 +105,15 @@ impl Tpcc {
     /// New-Order (clause 2.4): takes the district's next order number, and reserves the stock.
     fn new_order(&self, txn: &mut Script<'_>, w: u64, d: u64) -> Step {
         txn.begin()?;
-        let (c, lines) =
-            (nurand(txn, CUSTOMER_MASK, CUSTOMERS_PER_DISTRICT), self.draw_lines(txn, w));
+        let c = nurand(txn, CUSTOMER_MASK, CUSTOMERS_PER_DISTRICT);
+ let lines = self.draw_lines(txn, w);
         let prices = read_prices(txn, w, d, c, &lines)?;
         let district = txn.query_row(format_args!(
             "update district set d_next_o_id = d_next_o_id + 1 where d_w_id = {w} and d_id = {d} \
              returning d_next_o_id - 1, d_tax"
         ))?;
-        let (o, count) = (integer::<u64>(district, 0)?, lines.len());
+        let o: u64 = integer(district, 0)?;
+ let count = lines.len();
         let all_local = u8::from(lines.iter().all(|line| line.supplier == w));
         txn.query(format_args!(
             "insert into orders values ({w}, {d}, {o}, {c}, now(), null, {count}, {all_local})"
@@ -122,8 +124,9 @@ impl Tpcc {
             stock.extend_from_slice(update_stock(txn, w, d, lines)?);
         }
         let values = (1..).zip(&lines).map(|(number, OrderLine { supplier, item, quantity })| {
-            let (price, info) =
-                (values_for(prices, *item).concat(), values_for(&stock, *item).concat());
+            // An order's items are distinct, so each has one row in either result.
+ let price = values_for(prices, *item).concat();
+ let info = values_for(&stock, *item).concat();
             format!(
                 "({w}, {d}, {o}, {number}, {item}, {supplier}, null, {quantity}, \
                  {quantity} * {price}, '{info}')"
@@ -139,7 +142,8 @@ impl Tpcc {
     /// lock briefly.
     fn payment(&self, txn: &mut Script<'_>, w: u64, d: u64) -> Step {
         txn.begin()?;
-        let (id, cents) = (txn.id, txn.rng.between(100, 500_000));
+        let id = txn.id;
+ let cents = txn.rng.between(100, 500_000);
         let amount = format!("{}.{:02}", cents / 100, cents % 100);
         let c_w = self.pick_warehouse(txn, w, self.remote_payments);
         let c_d = if c_w == w { d } else { txn.rng.between(1, DISTRICTS) };
@@ -219,7 +223,8 @@ fn read_prices<'a>(
 
 /// Updates the stock for lines with the same supplier.
 fn update_stock<'a>(txn: &mut Script<'a>, w: u64, d: u64, lines: &[OrderLine]) -> Step<&'a [Row]> {
-    let (supplier, items) = (lines[0].supplier, join(lines.iter().map(|line| line.item), ", "));
+    let supplier = lines[0].supplier;
+ let items = join(lines.iter().map(|line| line.item), ", ");
     let cases =
         join(lines.iter().map(|line| format!("when {} then {}", line.item, line.quantity)), " ");
     let remote = u8::from(supplier != w);
@@ -295,7 +300,8 @@ fn claim_oldest_orders(txn: &mut Script<'_>, w: u64) -> Step<IdsByDistrict> {
 /// Delivery (clause 2.7): delivers each district's oldest order, and charges its customer.
 fn delivery(txn: &mut Script<'_>, w: u64) -> Step {
     txn.begin()?;
-    let (carrier, orders) = (txn.rng.between(1, 10), claim_oldest_orders(txn, w)?);
+    let carrier = txn.rng.between(1, 10);
+ let orders = claim_oldest_orders(txn, w)?;
     if orders.is_empty() {
         return Ok(());
     }
@@ -327,7 +333,8 @@ fn stock_level(txn: &mut Script<'_>, w: u64, d: u64) -> Step {
     txn.begin()?;
     let sql = format!("select d_next_o_id from district where d_w_id = {w} and d_id = {d}");
     let next: u64 = integer(txn.query_row(sql)?, 0)?;
-    let (first, threshold) = (next.saturating_sub(20), txn.rng.between(10, 20));
+    let first = next.saturating_sub(20);
+ let threshold = txn.rng.between(10, 20);
     txn.query_row(format_args!(
         "select count(distinct s_i_id) from order_line \
          join stock on s_w_id = ol_w_id and s_i_id = ol_i_id where ol_w_id = {w} and ol_d_id = {d} \

@@ -128,7 +128,9 @@ fn read_modify_write(txn: &mut Script<'_>, key: u64) -> Step {
 fn prepare_update(txn: &mut Script<'_>, key: u64) -> String {
     txn.record(Access::Write { key });
     txn.add_to_total(WRITES, 1);
-    let (id, field, version) = (txn.id, txn.rng.below(FIELDS), set_version(txn.id));
+    let id = txn.id;
+ let field = txn.rng.below(FIELDS);
+ let version = set_version(id);
     format!(
         "update usertable set field{field} = '{id:0100}', {version} where ycsb_key = {key} \
          returning previous"
