@@ -206,8 +206,10 @@ impl TrafficEvent {
             Self::AuditStarted { .. } => "audit started".into(),
             Self::AuditFinished { totals } if totals.is_empty() => "audit finished".into(),
             Self::AuditFinished { totals } => {
-                let totals: Vec<_> =
-                    totals.iter().map(|Total { name, amount }| format!("{name} = {amount}")).collect();
+                let totals: Vec<_> = totals
+                    .iter()
+                    .map(|Total { name, amount }| format!("{name} = {amount}"))
+                    .collect();
                 format!("audit found {}", totals.join(", "))
             }
             Self::AuditFailed { error } => format!("audit could not finish: {error}"),

@@ -43,7 +43,7 @@ impl SchemaImporter {
         if let Some(keyword) = reader.eat_any(&["primary", "unique"]) {
             reader.eat_any(&["key", "index"]);
             let primary = keyword == "primary";
- let nulls_sql = read_nulls(reader);
+            let nulls_sql = read_nulls(reader);
             let Some(columns) = self.read_key_columns(reader, column, &draft.name, line) else {
                 return true;
             };

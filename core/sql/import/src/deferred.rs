@@ -350,7 +350,8 @@ impl SchemaImporter {
 
     /// Whether DDL can run as written. Only folding can translate a foreign type or option.
     fn is_native(&self, statement: &[Token]) -> bool {
-        let is_declared = |name: &str| self.user_types.iter().any(|declared| declared.path.name == name);
+        let is_declared =
+            |name: &str| self.user_types.iter().any(|declared| declared.path.name == name);
         self.parses(statement)
             && !detect::has_foreign_element(TokenReader::new(statement), &is_declared)
     }

@@ -26,7 +26,7 @@ impl Definitions {
     /// Applies the DDL in `text`, and ignores other statements.
     pub fn read(&mut self, text: &str) -> Vec<ImportWarning> {
         let entries = dump::split(text, /* first_line */ 1);
- let importer = &mut self.importer;
+        let importer = &mut self.importer;
         importer.is_mysql = detect::is_mysql(&entries);
         importer.is_drafting_only = true;
         for entry in &entries {

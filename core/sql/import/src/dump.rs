@@ -234,9 +234,9 @@ impl<'t> Splitter<'t> {
                 Some(3 + version.iter().take_while(|byte| byte.is_ascii_digit()).count())
             }
             [b'*', b'/', ..] if self.in_version_comment => {
- self.in_version_comment = false;
- Some(2)
- }
+                self.in_version_comment = false;
+                Some(2)
+            }
             // A comment in MySQL's style, unless it is PostgreSQL's JSON operator.
             [b'#', ..] if !token.text.starts_with("#>") && starts_line() => Some(line().len()),
             [b'\\', ..] if starts_statement || starts_line() => {

@@ -54,7 +54,9 @@ impl SchemaImporter {
             // table.
             let table = if item.eat(&["on"]) { item.name() } else { None };
             match kind {
-                Some("table") => self.drafts.retain(|draft| !draft.source_name.is_same_object(&path)),
+                Some("table") => {
+                    self.drafts.retain(|draft| !draft.source_name.is_same_object(&path));
+                }
                 Some("view") => self.deferred.retain(|view| {
                     !view.view_name.as_ref().is_some_and(|name| name.is_same_object(&path))
                 }),
@@ -143,7 +145,7 @@ impl SchemaImporter {
         let rename_in = |tokens: &mut [Token]| {
             for token in tokens.iter_mut().filter(|token| is_named(token, old)) {
                 token.kind = TokenKind::QuotedIdent;
- token.text = new.into();
+                token.text = new.into();
             }
         };
         draft.columns.iter_mut().map(|column| &mut column.name).for_each(rename);

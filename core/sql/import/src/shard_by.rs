@@ -33,9 +33,9 @@ impl SchemaImporter {
                     let mapped =
                         &draft.columns.iter().find(|column| column.name == *name)?.data_type;
                     if mapped.warning.is_some() {
- return None;
- }
- vendor_hash.key_type(mapped.builtin()?)
+                        return None;
+                    }
+                    vendor_hash.key_type(mapped.builtin()?)
                 };
                 if columns.iter().all(|name| key_type(name).is_some()) {
                     return format!("{} using {}", shard_by_hash(columns), vendor_hash.keyword());

@@ -34,9 +34,9 @@ mod ssi;
 mod wire;
 
 pub use calls::{CallIdentity, Caller};
-pub use sequences::SequenceUpdate;
 pub(crate) use predicate_lock::predicate_locks;
 pub use predicate_lock::{PredicateLock, WrittenRow};
+pub use sequences::SequenceUpdate;
 pub(crate) use wire::ReportSeq;
 pub use wire::{
     DecidedTxn, GatewayReport, MetadataReply, MetadataRequest, MetadataResponse, Participants,

@@ -46,7 +46,8 @@ impl MetadataService {
         }
         let state = self.durable_mut().sequence_states.entry(sequence.id.clone()).or_default();
         if state.restart_count != sequence.restart_count {
-            *state = SequenceState { position: sequence.initial, restart_count: sequence.restart_count };
+            *state =
+                SequenceState { position: sequence.initial, restart_count: sequence.restart_count };
         }
         let before = state.position;
         match update {

@@ -100,8 +100,8 @@ impl ShardTxn {
         {
             let mut overlay = Overlay::new(table);
             for LatestWrite { row_id, write } in self.writes(name) {
- overlay.set(row_id, write.row());
-}
+                overlay.set(row_id, write.row());
+            }
             self.overlays.insert(name.into(), Rc::new(overlay));
         }
     }
@@ -172,8 +172,10 @@ impl ShardTxn {
 
     /// The simulated size of this state.
     pub(super) fn bytes(&self) -> u64 {
-        let intents =
-            self.tables().flat_map(|table| self.writes(table)).filter_map(|latest| latest.write.row());
+        let intents = self
+            .tables()
+            .flat_map(|table| self.writes(table))
+            .filter_map(|latest| latest.write.row());
         let imported = self.imported.values().flat_map(BTreeMap::values);
         let staged =
             self.staged_schema.iter().flat_map(|staged| &staged.ops).flat_map(SchemaOp::rows);

@@ -141,7 +141,10 @@ impl ShardStore {
             // `changed` is sorted, because the rows were locked in row ID order.
             let is_changed = |row: &Row| changed.binary_search(&modification.row_id(row)).is_ok();
             let recheck = TxnContext {
-                recheck_rows: vec![RecheckRows { table: Rc::clone(&table), row_ids: changed.clone() }],
+                recheck_rows: vec![RecheckRows {
+                    table: Rc::clone(&table),
+                    row_ids: changed.clone(),
+                }],
                 ..context.clone()
             };
             rows.retain(|row| !is_changed(row));

@@ -12,8 +12,8 @@
 use super::read_view::{Overlays, ReadView, RowOverrides};
 use super::store::unknown_table;
 use super::{
-    ConcurrentChange, ProbedRow, RowWrite, ShardRequest, ShardResponse, ShardStore, StageInput, TablePartition,
-    TableReadView,
+    ConcurrentChange, ProbedRow, RowWrite, ShardRequest, ShardResponse, ShardStore, StageInput,
+    TablePartition, TableReadView,
 };
 use crate::txn::{Timestamp, TxnContext, TxnId, TxnRef, restart_error};
 use alloc::borrow::Cow;
@@ -21,8 +21,7 @@ use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
 use shardlab_sql_query::executor::{
-    AggregateMode, Executor, PhysicalPlan, ResourceMeter, ScannedRow,
-    visit_scanned_columns,
+    AggregateMode, Executor, PhysicalPlan, ResourceMeter, ScannedRow, visit_scanned_columns,
 };
 use shardlab_sql_query::storage::{ScanRole, row_id};
 use shardlab_sql_value::error::protocol_error;
@@ -85,7 +84,11 @@ impl ShardStore {
             }
             ShardRequest::AwaitLock(_) => {
                 let blockers = self.txn_refs(&self.state.locks.waits_for(context.txn.id));
-                Ok(if blockers.is_empty() { ShardResponse::Done } else { ShardResponse::Blocked(blockers) })
+                Ok(if blockers.is_empty() {
+                    ShardResponse::Done
+                } else {
+                    ShardResponse::Blocked(blockers)
+                })
             }
             ShardRequest::Changes { table, after } => {
                 let changes = self

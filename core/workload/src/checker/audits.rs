@@ -283,7 +283,7 @@ impl Audits {
     ) -> Result<(), AuditError> {
         let periodic = workload.audit(AuditRound::Periodic(0));
         let mut totals = Vec::new();
- let mut final_problem = None;
+        let mut final_problem = None;
         for audit_query in workload.audit(AuditRound::Final) {
             let rows = query(audit_query.sql()).map_err(|error| {
                 let reason = "the audit of the final state failed";

@@ -91,9 +91,9 @@ impl Admin {
     }
 
     fn schedule(&mut self, task: Task, time: Time) {
- self.task = task;
- self.wakeup = Some(time);
- }
+        self.task = task;
+        self.wakeup = Some(time);
+    }
 
     pub(super) fn start_setup(&mut self, shard_count: u32, cx: &mut Context<'_>) {
         let statements = cx.generator.spec.workload.setup(shard_count);

@@ -160,7 +160,7 @@ impl Traffic {
     pub fn replace(&mut self, spec: TrafficSpec, shard_count: u32) {
         self.stop();
         self.successor = Some(spec);
- self.shard_count = shard_count;
+        self.shard_count = shard_count;
     }
 
     #[must_use]
@@ -216,7 +216,7 @@ impl Traffic {
             self.requested_at = cx.now;
         }
         self.now = cx.now;
- self.needs_poll = false;
+        self.needs_poll = false;
         self.pool.wake_clients(&mut cx);
         while let Some(phase) = self.next_phase(&mut cx) {
             self.phase = phase;

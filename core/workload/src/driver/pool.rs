@@ -58,8 +58,8 @@ impl ClientPool {
 
     pub(super) fn stop(&mut self) {
         self.queued.clear();
- self.next_arrival = None;
- self.deadline = None;
+        self.next_arrival = None;
+        self.deadline = None;
     }
 
     pub(super) fn is_idle(&self) -> bool {
@@ -139,13 +139,13 @@ impl ClientPool {
             return;
         }
         let Some(rate) = cx.generator.spec.rate_millionths else { return };
-            let rng = self.arrival_rng.as_mut().unwrap_or(cx.rng);
-            // The sample has a mean of 1, in fixed point, so that every platform computes the same gap.
-            let sample = u128::from(fixed::exponential(rng.next_u64()));
-            let fixed_micros = sample * MICROS_PER_SECOND * MILLION / u128::from(rate);
-            let one = u128::from(fixed::ONE);
-            let rounded_micros = (fixed_micros + one / 2) / one;
-            self.next_arrival = Some(previous + Duration(rounded_micros as u64));
+        let rng = self.arrival_rng.as_mut().unwrap_or(cx.rng);
+        // The sample has a mean of 1, in fixed point, so that every platform computes the same gap.
+        let sample = u128::from(fixed::exponential(rng.next_u64()));
+        let fixed_micros = sample * MICROS_PER_SECOND * MILLION / u128::from(rate);
+        let one = u128::from(fixed::ONE);
+        let rounded_micros = (fixed_micros + one / 2) / one;
+        self.next_arrival = Some(previous + Duration(rounded_micros as u64));
     }
 
     /// Gives a request to an idle client, or else queues or sheds it.
@@ -163,8 +163,8 @@ impl ClientPool {
     fn begin_attempt(&mut self, id: u32, mut client: Client, origin: Origin, cx: &mut Context<'_>) {
         self.last_txn += 1;
         if let Some(time) = client.begin(self.last_txn, origin, cx) {
- self.wakeups.insert((time, id));
- }
+            self.wakeups.insert((time, id));
+        }
         self.busy.insert(id, client);
     }
 }

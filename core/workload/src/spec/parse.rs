@@ -69,7 +69,7 @@ impl TrafficSpec {
             }
             (Some(Unit::Rate), _) | (Some(_), "/s") => {
                 self.rate_millionths = Some(parse_rate(reader)?);
- Ok(())
+                Ok(())
             }
             (Some(Unit::Time), _) => reader.expected_next("`for` before a duration"),
             (Some(_), noun) => self.parse_count(reader, noun),

@@ -73,8 +73,9 @@ pub(crate) struct Generator {
 
 impl Generator {
     pub(crate) fn new(spec: TrafficSpec) -> Self {
-        let owned =
-            |mix: &[(&str, u64)]| mix.iter().map(|&(kind, weight)| WeightedKind { kind: kind.into(), weight }).collect();
+        let owned = |mix: &[(&str, u64)]| {
+            mix.iter().map(|&(kind, weight)| WeightedKind { kind: kind.into(), weight }).collect()
+        };
         let (mix, distributions) = match &spec.workload {
             Workload::Tpcc(_) => (owned(tpcc::MIX), vec![]),
             Workload::SmallBank { .. } => (owned(smallbank::MIX), vec![]),

@@ -87,11 +87,7 @@ impl AuditQuery {
 
     /// Interprets the query's result: appends its totals, or describes the violation that
     /// it shows.
-    pub(crate) fn read(
-        &self,
-        rows: &[Row],
-        totals: &mut Vec<Total>,
-    ) -> Result<(), String> {
+    pub(crate) fn read(&self, rows: &[Row], totals: &mut Vec<Total>) -> Result<(), String> {
         match (self, rows) {
             (Self::Totals(names, _), _) => {
                 for (column, name) in names.iter().enumerate() {

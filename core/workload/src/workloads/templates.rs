@@ -199,7 +199,10 @@ impl Templates {
     pub(super) fn mix(&self) -> Vec<WeightedKind> {
         self.templates
             .iter()
-            .map(|template| WeightedKind { kind: template.name.clone(), weight: template.share.unwrap_or(0).into() })
+            .map(|template| WeightedKind {
+                kind: template.name.clone(),
+                weight: template.share.unwrap_or(0).into(),
+            })
             .collect()
     }
 

@@ -50,7 +50,7 @@ type IdsByDistrict = BTreeMap<u64, u64>;
 impl Tpcc {
     pub(super) fn run(&self, txn: &mut Script<'_>, clients: u64) -> Step {
         let w = self.home_warehouse(txn, clients);
- let d = txn.rng.between(1, DISTRICTS);
+        let d = txn.rng.between(1, DISTRICTS);
         match &*txn.request.kind {
             "new-order" => self.new_order(txn, w, d),
             "payment" => self.payment(txn, w, d),
@@ -106,14 +106,14 @@ impl Tpcc {
     fn new_order(&self, txn: &mut Script<'_>, w: u64, d: u64) -> Step {
         txn.begin()?;
         let c = nurand(txn, CUSTOMER_MASK, CUSTOMERS_PER_DISTRICT);
- let lines = self.draw_lines(txn, w);
+        let lines = self.draw_lines(txn, w);
         let prices = read_prices(txn, w, d, c, &lines)?;
         let district = txn.query_row(format_args!(
             "update district set d_next_o_id = d_next_o_id + 1 where d_w_id = {w} and d_id = {d} \
              returning d_next_o_id - 1, d_tax"
         ))?;
         let o: u64 = integer(district, 0)?;
- let count = lines.len();
+        let count = lines.len();
         let all_local = u8::from(lines.iter().all(|line| line.supplier == w));
         txn.query(format_args!(
             "insert into orders values ({w}, {d}, {o}, {c}, now(), null, {count}, {all_local})"
@@ -125,8 +125,8 @@ impl Tpcc {
         }
         let values = (1..).zip(&lines).map(|(number, OrderLine { supplier, item, quantity })| {
             // An order's items are distinct, so each has one row in either result.
- let price = values_for(prices, *item).concat();
- let info = values_for(&stock, *item).concat();
+            let price = values_for(prices, *item).concat();
+            let info = values_for(&stock, *item).concat();
             format!(
                 "({w}, {d}, {o}, {number}, {item}, {supplier}, null, {quantity}, \
                  {quantity} * {price}, '{info}')"
@@ -143,7 +143,7 @@ impl Tpcc {
     fn payment(&self, txn: &mut Script<'_>, w: u64, d: u64) -> Step {
         txn.begin()?;
         let id = txn.id;
- let cents = txn.rng.between(100, 500_000);
+        let cents = txn.rng.between(100, 500_000);
         let amount = format!("{}.{:02}", cents / 100, cents % 100);
         let c_w = self.pick_warehouse(txn, w, self.remote_payments);
         let c_d = if c_w == w { d } else { txn.rng.between(1, DISTRICTS) };
@@ -224,7 +224,7 @@ fn read_prices<'a>(
 /// Updates the stock for lines with the same supplier.
 fn update_stock<'a>(txn: &mut Script<'a>, w: u64, d: u64, lines: &[OrderLine]) -> Step<&'a [Row]> {
     let supplier = lines[0].supplier;
- let items = join(lines.iter().map(|line| line.item), ", ");
+    let items = join(lines.iter().map(|line| line.item), ", ");
     let cases =
         join(lines.iter().map(|line| format!("when {} then {}", line.item, line.quantity)), " ");
     let remote = u8::from(supplier != w);
@@ -301,7 +301,7 @@ fn claim_oldest_orders(txn: &mut Script<'_>, w: u64) -> Step<IdsByDistrict> {
 fn delivery(txn: &mut Script<'_>, w: u64) -> Step {
     txn.begin()?;
     let carrier = txn.rng.between(1, 10);
- let orders = claim_oldest_orders(txn, w)?;
+    let orders = claim_oldest_orders(txn, w)?;
     if orders.is_empty() {
         return Ok(());
     }
@@ -334,7 +334,7 @@ fn stock_level(txn: &mut Script<'_>, w: u64, d: u64) -> Step {
     let sql = format!("select d_next_o_id from district where d_w_id = {w} and d_id = {d}");
     let next: u64 = integer(txn.query_row(sql)?, 0)?;
     let first = next.saturating_sub(20);
- let threshold = txn.rng.between(10, 20);
+    let threshold = txn.rng.between(10, 20);
     txn.query_row(format_args!(
         "select count(distinct s_i_id) from order_line \
          join stock on s_w_id = ol_w_id and s_i_id = ol_i_id where ol_w_id = {w} and ol_d_id = {d} \

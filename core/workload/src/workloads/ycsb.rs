@@ -129,8 +129,8 @@ fn prepare_update(txn: &mut Script<'_>, key: u64) -> String {
     txn.record(Access::Write { key });
     txn.add_to_total(WRITES, 1);
     let id = txn.id;
- let field = txn.rng.below(FIELDS);
- let version = set_version(id);
+    let field = txn.rng.below(FIELDS);
+    let version = set_version(id);
     format!(
         "update usertable set field{field} = '{id:0100}', {version} where ycsb_key = {key} \
          returning previous"

@@ -79,7 +79,8 @@ impl FinalTables<'_> {
                     _ => None,
                 })
                 .collect();
-            let writes = rows.into_iter().map(|(row_id, row)| RowOverwrite { row_id, row: Some(row) });
+            let writes =
+                rows.into_iter().map(|(row_id, row)| RowOverwrite { row_id, row: Some(row) });
             database.overwrite_rows(name, &Vec::from_iter(writes))?;
         }
         Ok(database)

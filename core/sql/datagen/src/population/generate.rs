@@ -71,7 +71,7 @@ impl Population<'_> {
     /// Adds NULLs and most common values to `known`, each with its real frequency.
     fn with_common_values(&mut self, table: usize, known: &PartialRow) -> PartialRow {
         let specs = Rc::clone(&self.specs);
- let mut row = known.clone();
+        let mut row = known.clone();
         for (column, spec) in specs[table].columns.iter().enumerate() {
             let Some(stats) = &spec.stats else { continue };
             let is_set_by_recent_parent = |link: &Link| {

@@ -139,7 +139,7 @@ impl<'a> Population<'a> {
     /// Converts the user's rows. Those that do not fit their types are skipped.
     fn parse_sample(&self, table: usize) -> Rows {
         let width = self.tables[table].types.len();
- let mut rows = Rows::default();
+        let mut rows = Rows::default();
         let value = |(column, cell): (usize, &Cell)| {
             cell.as_ref().map_or(Some(Value::Null), |text| self.parse(table, column, text))
         };

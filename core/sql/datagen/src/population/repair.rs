@@ -65,8 +65,8 @@ impl Checks {
                     // Two numbered values serve a check without literals, such as `low < high`.
                     options.extend([1, 2].map(|number| values.nth(spec.sql_type, number)));
                     if !spec.not_null {
- options.push(Value::Null);
- }
+                        options.push(Value::Null);
+                    }
                     checks.candidates.push(ColumnCandidates { column, values: options });
                 }
             }
@@ -96,7 +96,7 @@ impl Checks {
             }
             self.remaining_trials -= 1;
             let is_time_to_reuse = trial_number == FAILURES_BEFORE_REUSE;
- let reused = if is_time_to_reuse { self.last_valid.as_ref() } else { None };
+            let reused = if is_time_to_reuse { self.last_valid.as_ref() } else { None };
             for &ColumnCandidates { column, ref values } in &self.candidates {
                 if fixed.contains_key(&column) {
                     continue;

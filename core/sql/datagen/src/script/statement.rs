@@ -100,7 +100,7 @@ impl<'t> Insert<'t> {
         let targets: Vec<_> =
             key.referenced_columns.iter().map(|target| &parent.columns[*target]).collect();
         let table = self.table;
- let count = filler.count(&parent.name);
+        let count = filler.count(&parent.name);
         let position = key.columns.last().copied().unwrap_or(0);
         // SQL that picks a parent, if the parents are numbered from `first`.
         let pick = |first: i64| {

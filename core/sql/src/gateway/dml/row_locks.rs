@@ -209,7 +209,10 @@ impl RowLocker {
             let row_ids: Vec<i64> =
                 self.pending_rechecks.iter().map(|recheck| recheck.row_ids[position]).collect();
             let tables = target.table.index_tables().chain([&target.table]);
-            rows.extend(tables.map(|table| RecheckRows { table: table.name.as_str().into(), row_ids: row_ids.clone() }));
+            rows.extend(tables.map(|table| RecheckRows {
+                table: table.name.as_str().into(),
+                row_ids: row_ids.clone(),
+            }));
         }
         rows
     }

@@ -96,7 +96,9 @@ impl Restorer {
             // The row ID must be the only value beyond the declared columns.
             let width = definition.columns.len();
             let writes = rows.iter().map(|row| match row.get(width..) {
-                Some([Value::Integer(row_id)]) => Ok(RowOverwrite { row_id: *row_id, row: Some(row) }),
+                Some([Value::Integer(row_id)]) => {
+                    Ok(RowOverwrite { row_id: *row_id, row: Some(row) })
+                }
                 _ => Err(SqlError::new(SqlState::BadCopyFileFormat, "the columns have changed")),
             });
             database.overwrite_rows(table, &writes.collect::<SqlResult<Vec<_>>>()?)?;
