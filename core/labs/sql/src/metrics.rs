@@ -388,7 +388,7 @@ impl MetricsCollector for SqlMetrics {
             // `vacuous_reason` covers the whole cluster. The name may belong to another cluster.
             let name = name?;
             let is_part = self.parts.iter().any(|part| *part.deployment.name == *name);
-            let is_template = self.workload.by_kind().any(|(template, _)| template == name);
+            let is_template = self.workload.has_kind(name);
             if !is_part && !is_template {
                 return None;
             }

@@ -41,6 +41,7 @@ impl SchemaImporter {
 
     /// Passes on the ALTER of a type, domain or sequence, as `kind` says.
     fn alter_prerequisite(&mut self, kind: &str, mut reader: TokenReader<'_>, line: u32) {
+        reader.eat(&["if", "exists"]);
         let name = reader.qualified_name().unwrap_or_default().name;
         self.read_sequence_owner(&name, &mut reader, line);
         if reader.at(&["owner"]) {
@@ -112,7 +113,12 @@ impl SchemaImporter {
         }
         if reader.eat(&["add"]) {
             reader.eat(&["column"]);
-            reader.eat(&["if", "not", "exists"]);
+            if reader.eat(&["if", "not", "exists"])
+                && let Some(name) = reader.clone().name()
+                && draft.columns.iter().any(|column| column.name == name)
+            {
+                return;
+            }
             // MySQL adds several columns in parentheses.
             if let Some(elements) = reader.bracketed() {
                 for element in split_commas(elements) {

@@ -52,10 +52,14 @@ impl SchemaImporter {
             let Some(path) = item.qualified_name() else { continue };
             // MySQL writes `DROP INDEX name ON table`, because its index names are unique only per
             // table.
-            let table = item.eat(&["on"]).then(|| item.name()).flatten();
+            let table = if item.eat(&["on"]) { item.name() } else { None };
             match kind {
-                Some("table") => self.drafts.retain(|draft| draft.source_name != path),
-                Some("view") => self.deferred.retain(|view| view.view_name.as_ref() != Some(&path)),
+                Some("table") => {
+                    self.drafts.retain(|draft| !draft.source_name.is_same_object(&path));
+                }
+                Some("view") => self.deferred.retain(|view| {
+                    !view.view_name.as_ref().is_some_and(|name| name.is_same_object(&path))
+                }),
                 Some(_) => {
                     for draft in &mut self.drafts {
                         if table.as_ref().is_none_or(|table| *table == draft.name) {
@@ -140,7 +144,8 @@ impl SchemaImporter {
         };
         let rename_in = |tokens: &mut [Token]| {
             for token in tokens.iter_mut().filter(|token| is_named(token, old)) {
-                (token.kind, token.text) = (TokenKind::QuotedIdent, new.into());
+                token.kind = TokenKind::QuotedIdent;
+                token.text = new.into();
             }
         };
         draft.columns.iter_mut().map(|column| &mut column.name).for_each(rename);

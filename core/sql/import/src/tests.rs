@@ -483,3 +483,42 @@ fn reports_each_change_to_handwritten_mysql() {
         assert_contains_all(&warnings.join("\n"), &[warning]);
     }
 }
+
+#[test]
+fn add_column_if_not_exists_keeps_an_existing_column() {
+    let imported = import_and_run(
+        "create extension x; create table t (id int primary key, a int); \
+         alter table t add column if not exists a text, add column if not exists b text",
+    );
+    assert_contains_all(&imported.text, &["a integer,\n  b text"]);
+}
+
+#[test]
+fn applies_alter_sequence_if_exists() {
+    let imported = import_and_run(
+        "create extension x; create sequence s; alter sequence if exists s restart with 5",
+    );
+    assert_contains_all(&imported.text, &["alter sequence s restart with 5"]);
+}
+
+#[test]
+fn merges_inherited_columns_in_the_order_of_the_parents() {
+    let imported = import_and_run(
+        "create extension x; create table p (id int, a int); create table q (id int, b int); \
+         create table c (own int, id int not null) inherits (p, q)",
+    );
+    let columns = "id integer not null,\n  a integer,\n  b integer,\n  own integer";
+    assert_contains_all(&imported.text, &[columns]);
+}
+
+#[test]
+fn a_replayed_drop_takes_public_for_the_default_schema() {
+    let mut definitions = crate::Definitions::default();
+    definitions.read(
+        "create table a (id int); create table public.b (id int); create table c (id int); \
+         create view v as select 1; drop table public.a, b, other.c; drop view public.v",
+    );
+    let names = Vec::from_iter(definitions.tables().iter().map(|table| table.name.as_str()));
+    assert_eq!(names, ["c"]);
+    assert!(definitions.views().is_empty());
+}
