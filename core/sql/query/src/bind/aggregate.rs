@@ -11,6 +11,7 @@ use super::call_collector::{CallCollector, CollectedCall, ScalarContext};
 use super::json::reject_json_comparison;
 use super::refinement::array_of_domain;
 use super::{Binder, CteScope, Scope};
+use crate::optimizer::is_volatile;
 use crate::plan::{Aggregate, AggregateCall, ColumnInfo, ColumnSet, Expr, OrderKey, PlanExpr};
 use alloc::vec::Vec;
 use alloc::{format, vec};
@@ -132,6 +133,10 @@ impl Binder<'_> {
         // Only an aggregate that buffers its input depends on the order.
         if !function.is_buffered() {
             order_by.clear();
+        }
+        // The executor evaluates the arguments and the sort keys separately.
+        if order_by.iter().any(|key| args.contains(&key.expr) && is_volatile(&key.expr)) {
+            self.reject_volatile_copy("an argument by which an aggregate sorts", span)?;
         }
         let AggregateOverload { function, result_type } =
             self.resolve_aggregate(function, &mut args, span)?;

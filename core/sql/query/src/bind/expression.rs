@@ -11,9 +11,9 @@
 use super::call_collector::CallCollector;
 use super::group::is_constant;
 use super::refinement::is_refined;
-use super::subquery::{as_row, select_columns};
+use super::subquery::as_row;
 use super::{Binder, CteScope, Scope, row_comparison};
-use crate::optimizer::{fold_constants, is_foldable};
+use crate::optimizer::{fold_constants, is_foldable, is_volatile};
 use crate::plan::size::{expr_bytes, node_bytes};
 use crate::plan::{Expr, LogicalPlan, PlanExpr};
 use alloc::boxed::Box;
@@ -21,7 +21,7 @@ use alloc::format;
 use alloc::vec::Vec;
 use shardlab_sql_syntax::ast::{self, ExprKind, LikeOptions, Query};
 use shardlab_sql_value::error::{Span, unsupported};
-use shardlab_sql_value::operator::BinaryOp;
+use shardlab_sql_value::operator::{BinaryOp, Comparison};
 use shardlab_sql_value::{SqlError, SqlResult, SqlState, Type, Value, limits};
 
 impl Binder<'_> {
@@ -240,10 +240,7 @@ impl Binder<'_> {
                 self.bind_single_column_query(query, span, scope, ctes).map(Expr::ScalarSubquery)
             }
             ExprKind::SubqueryColumn { query, position, width } => {
-                self.count_table_ref()?;
-                let plan = self.bind_row_subquery(query, *width, span, scope, ctes)?;
-                let columns = alloc::vec![plan.columns[*position]];
-                Ok(Expr::ScalarSubquery(select_columns(plan, columns).into()))
+                self.bind_subquery_column(query, *position, *width, span, scope, ctes)
             }
             ExprKind::Exists(query) => {
                 let plan = self.bind_query(query, scope, ctes)?.plan;
@@ -327,7 +324,11 @@ impl Binder<'_> {
         {
             let expanded =
                 row_comparison::expand_comparison(*comparison, first, right, span, &self.memory)?;
-            return self.bind_row_comparison(&expanded, scope, ctes, calls);
+            let bound = self.bind_row_comparison(&expanded, scope, ctes, calls)?;
+            if repeats_volatile_member(*comparison, &bound) {
+                self.reject_volatile_copy("an ordering comparison of rows", span)?;
+            }
+            return Ok(bound);
         }
         let mut left = self.bind_expr(first, scope, ctes, calls)?;
         if let [(BinaryOp::Compare(comparison), right)] = rest {
@@ -373,6 +374,15 @@ impl Binder<'_> {
         }
         Ok(Expr::Case { operand, arms: pairs, otherwise: else_result })
     }
+}
+
+/// Whether the expansion of a row comparison evaluates a volatile member more than once. An ordering
+/// repeats all members but the last, and those are the ones that its leading disjuncts contain.
+fn repeats_volatile_member(comparison: Comparison, expansion: &PlanExpr) -> bool {
+    let is_ordering = !matches!(comparison, Comparison::Equal | Comparison::NotEqual);
+    let Expr::Or(disjuncts) = expansion else { return false };
+    let [leading @ .., _] = &disjuncts[..] else { return false };
+    is_ordering && leading.iter().any(is_volatile)
 }
 
 /// Whether the chain has the form `(a, b) < (SELECT …)`.

@@ -3,7 +3,8 @@
 //! The query is first planned as if it grouped by all the keys. Each set then gets a copy of that
 //! aggregation with only its own keys, and NULL in place of the others. For example,
 //! `GROUP BY ROLLUP (a, b)` becomes the union of the groupings by `(a, b)`, by `(a)` and by
-//! nothing. This reads the input once for each set, but needs no new operator.
+//! nothing. This reads the input once for each set, but needs no new operator. The copies
+//! must agree, so a volatile function in the aggregation or its input is refused.
 //!
 //! A call of `GROUPING` tells those NULLs from real ones. It is a constant within each branch.
 
@@ -11,6 +12,7 @@ use super::call_collector::{CallCollector, ScalarContext};
 use super::group::is_constant;
 use super::select::{Output, resolve_output_ref};
 use super::{Binder, CteScope, Scope};
+use crate::optimizer::is_volatile_plan;
 use crate::plan::size::{NODE_BYTES, column_bytes, plan_bytes};
 use crate::plan::{
     Aggregate, Aggregation, ColumnId, ColumnSet, Expr, LogicalOp, LogicalPlan, PlanExpr,
@@ -19,7 +21,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_sql_syntax::ast::{FunctionCall, Select, SetKind, SetOperator};
-use shardlab_sql_value::error::unsupported;
+use shardlab_sql_value::error::{Span, unsupported};
 use shardlab_sql_value::{SqlError, SqlResult, SqlState, Value};
 
 /// The result of `GROUPING` has one bit for each argument, and must fit into an INTEGER.
@@ -84,11 +86,15 @@ impl Binder<'_> {
         keys: &[PlanExpr],
         sets: &[Vec<usize>],
         groupings: &[GroupingCall],
+        span: Span,
     ) -> SqlResult<LogicalPlan> {
         let LogicalOp::Aggregate(aggregation) = &plan.operation else { return Ok(plan) };
         if !groupings.iter().flat_map(|call| &call.args).all(|arg| keys.contains(arg)) {
             let message = "arguments to GROUPING must be grouping expressions";
             return Err(SqlError::new(SqlState::GroupingError, message));
+        }
+        if sets.len() > 1 && is_volatile_plan(&plan) {
+            self.reject_volatile_copy("a query with several grouping sets", span)?;
         }
         // A plain GROUP BY that calls `GROUPING` counts as one set of all the keys.
         let plain = sets.is_empty().then(|| keys.to_vec());

@@ -50,6 +50,7 @@ mod query;
 mod record;
 mod recursive;
 mod refinement;
+mod repeated_evaluation;
 mod row_comparison;
 mod scope;
 mod select;

@@ -130,6 +130,7 @@ impl Binder<'_> {
                 &group_keys,
                 &select.grouping_sets,
                 &calls.groupings,
+                select.span,
             )?;
         }
 

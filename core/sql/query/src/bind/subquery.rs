@@ -8,10 +8,11 @@
 use super::call_collector::CallCollector;
 use super::{Binder, BoundQuery, CteScope, Scope};
 use crate::functions::{Builtin, Param};
+use crate::optimizer::is_volatile_plan;
 use crate::plan::{ColumnId, ColumnSet, Expr, Function, LogicalOp, LogicalPlan, PlanExpr};
-use alloc::format;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
+use alloc::{format, vec};
 use shardlab_sql_syntax::ast::{self, ExprKind, Query};
 use shardlab_sql_value::error::Span;
 use shardlab_sql_value::{Record, SqlError, SqlResult, SqlState, Type, Value};
@@ -88,6 +89,28 @@ impl Binder<'_> {
             Err(values) => Expr::Call(Function::Builtin(&IN_OPERANDS), values),
         };
         Ok(Expr::InSubquery { operand: operand.into(), query: plan.into(), negated })
+    }
+
+    /// Binds one of the `width` columns of a split subquery. Each column runs a copy of its own.
+    pub(super) fn bind_subquery_column(
+        &mut self,
+        query: &Query,
+        position: usize,
+        width: usize,
+        span: Span,
+        scope: &Scope<'_>,
+        ctes: Option<&CteScope<'_>>,
+    ) -> SqlResult<PlanExpr> {
+        self.count_table_ref()?;
+        let plan = self.bind_row_subquery(query, width, span, scope, ctes)?;
+        // A volatile call in the final projection is harmless, as it affects only its own column.
+        let shared_plan =
+            if let LogicalOp::Project(input, _) = &plan.operation { input } else { &plan };
+        if width > 1 && is_volatile_plan(shared_plan) {
+            self.reject_volatile_copy("a subquery that supplies several values", span)?;
+        }
+        let columns = vec![plan.columns[position]];
+        Ok(Expr::ScalarSubquery(select_columns(plan, columns).into()))
     }
 
     /// Binds a subquery that must have `width` columns. Its filters are pushed down at once.

@@ -11,6 +11,7 @@ use super::call_collector::{CallCollector, CollectedCall};
 use super::coercion::without_scale;
 use super::refinement::is_domain;
 use super::{Binder, CteScope, Scope};
+use crate::optimizer::is_volatile;
 use crate::plan::{
     Aggregate, ColumnInfo, Expr, PlanExpr, Signature, WindowAggregate, WindowCall, WindowFrame,
     WindowFunction,
@@ -68,6 +69,7 @@ impl Binder<'_> {
             }
         };
         reject_unsupported_modifiers(call, span)?;
+        let is_named = over.base.is_some();
         let over = resolve_window(over, &calls.named_windows)?;
 
         // Bind the arguments and FILTER.
@@ -120,6 +122,13 @@ impl Binder<'_> {
             self.set_refined_type(id, self.common_refined_type(alternatives).filter(is_domain));
         }
         let call = WindowCall { function, aggregate, args, filter, partition_by, order_by, frame };
+        // Each call has its own copy of a named window's keys, and so might see another order.
+        if is_named
+            && has_volatile_key(&call)
+            && windows.iter().any(|earlier| has_volatile_key(&earlier.call))
+        {
+            self.reject_volatile_copy("the keys of several window calls", span)?;
+        }
         windows.push(CollectedCall { call, column: id });
         calls.windows = Some(windows);
         Ok(Expr::Column(id))
@@ -166,6 +175,11 @@ impl Binder<'_> {
         }
         Ok(())
     }
+}
+
+fn has_volatile_key(call: &WindowCall) -> bool {
+    let sort_keys = call.order_by.iter().map(|key| &key.expr);
+    call.partition_by.iter().chain(sort_keys).any(is_volatile)
 }
 
 /// Like PostgreSQL, we allow neither ORDER BY nor DISTINCT inside the call of a window function.

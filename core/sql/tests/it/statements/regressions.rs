@@ -309,3 +309,32 @@ fn an_inner_join_takes_a_using_column_from_the_side_that_needs_no_cast() {
         assert_eq!(run_with_table(&sql), expected, "{sql}");
     }
 }
+
+#[test]
+fn a_volatile_function_is_refused_where_the_plan_would_copy_it() {
+    for sql in [
+        "select w, count(*) from t where random() < 0.5 group by rollup (w)",
+        "select w, sum(random()) from t group by cube (w)",
+        "update t set (id, w) = (select r, r::text from (select (random() * 99)::int r) q)",
+        "select (1, 0) = (select r, r from (select (random() < 0.5)::int r) q)",
+        "select ((random() < 0.5)::int, 0) <= (1, 1)",
+        "select array_agg(distinct random() < 0.5) from t",
+        "select percentile_disc(0.5) within group (order by random()) from t",
+        "select rank() over o, row_number() over o from t window o as (order by random())",
+    ] {
+        assert!(run_with_table(sql).contains("a volatile function in"), "{sql}");
+    }
+}
+
+#[test]
+fn a_volatile_function_is_allowed_where_it_is_not_copied() {
+    for sql in [
+        "with s as (select w from t where random() < 2)
+            select max(n) = 2 from (select count(*) n from s group by rollup (w)) g",
+        "select (1, random()) < (1, 2)",
+        "select (0, 0) = (select floor(random()), floor(random()))",
+        "select count(distinct random()) = 2 from t",
+    ] {
+        assert_eq!(run_with_table(sql), "t", "{sql}");
+    }
+}
