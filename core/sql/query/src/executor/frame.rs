@@ -12,6 +12,7 @@
 //! little, so [`SlidingAggregate`] adds the rows that enter and subtracts those that leave.
 
 use super::accumulator::Accumulator;
+use super::scans::is_volatile;
 use super::window::KeyedRow;
 use super::{Executor, KeyInterner, PhysicalAggregate};
 use crate::plan::WindowFrame;
@@ -287,6 +288,9 @@ impl RangeBound {
 /// be retracted (subtracted from the state), and recomputes otherwise.
 pub(super) struct SlidingAggregate<'c> {
     call: &'c PhysicalAggregate,
+    /// Retracting a row evaluates the call's expressions again. Volatile ones would then subtract
+    /// a value other than the one that was added.
+    is_volatile: bool,
     state: Accumulator,
     distinct_values: KeyInterner,
     /// The frame that `state` and `cached_result` currently cover.
@@ -301,6 +305,7 @@ impl<'c> SlidingAggregate<'c> {
         let state = Accumulator::new(call.function);
         Self {
             call,
+            is_volatile: call.exprs().any(is_volatile),
             state,
             distinct_values: KeyInterner::default(),
             ranges: FrameRanges::default(),
@@ -367,7 +372,8 @@ impl<'c> SlidingAggregate<'c> {
             && ranges.is_contiguous()
             && (old.start..=old.end).contains(&new.start)
             && old.end <= new.end;
-        if !slides_forward {
+        let has_leaving_rows = old.start < new.start;
+        if !slides_forward || (self.is_volatile && has_leaving_rows) {
             return Ok(false);
         }
         for pos in old.start..new.start {

@@ -6,6 +6,7 @@
 //! is 10. Both functions err on the side of reporting a conflict.
 
 use super::{Executor, PhysicalAggregate, PhysicalExpr, PhysicalPlan, ResourceMeter, SubPlan};
+use crate::optimizer::has_volatile_call;
 use crate::storage::AccessPath;
 use shardlab_sql_value::memory::MemoryBudget;
 use shardlab_sql_value::{Dialect, Value};
@@ -121,6 +122,17 @@ fn visit_subquery(subquery: &SubPlan, visit: PlanVisitor<'_>) {
 pub fn has_subquery(expr: &PhysicalExpr) -> bool {
     let mut found = expr.subquery().is_some();
     expr.for_each_child(&mut |child| found = found || has_subquery(child));
+    found
+}
+
+/// Whether evaluating `expr` may call a volatile function, including in a correlated subquery.
+pub(super) fn is_volatile(expr: &PhysicalExpr) -> bool {
+    let mut found = false;
+    visit_exprs([expr], &mut |part| {
+        if let PlanPart::Expr(subexpression) = part {
+            found = found || has_volatile_call(subexpression);
+        }
+    });
     found
 }
 

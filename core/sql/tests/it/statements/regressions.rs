@@ -338,3 +338,11 @@ fn a_volatile_function_is_allowed_where_it_is_not_copied() {
         assert_eq!(run_with_table(sql), "t", "{sql}");
     }
 }
+
+#[test]
+fn a_sliding_frame_does_not_subtract_a_volatile_argument() {
+    let sql = "select min(n) >= 0 and max(n) <= 2 from (
+        select sum((random() < 0.5)::int) over (order by i rows 1 preceding) n
+        from generate_series(1, 200) i) sums";
+    assert_eq!(run_with_table(sql), "t");
+}
