@@ -145,12 +145,10 @@ impl Planner<'_> {
     ) -> SqlResult<PhysicalExpr> {
         let on_shards = self.in_shard_subquery
             || matches!(fragment.location, Location::Replicated | Location::Shards(..));
-        // An `Anywhere` fragment may later be placed on every shard without another check. A shard
-        // might be unable to evaluate a subquery or an outer reference, and each shard would get
-        // its own result from a volatile call, so these pin the fragment to the gateway.
+        // An `Anywhere` fragment may later be placed on every shard without another check.
         if fragment.location == Location::Anywhere
             && !on_shards
-            && (self.has_subquery_or_outer_ref(expr) || has_volatile_call(expr))
+            && self.may_need_gateway(expr)
         {
             fragment.location = Location::Gateway;
         }
@@ -182,8 +180,11 @@ impl Planner<'_> {
         self.outer_scopes.iter().any(|scope| columns.contains_any(&scope.columns))
     }
 
-    pub(super) fn has_subquery_or_outer_ref(&self, expr: &PlanExpr) -> bool {
+    /// Whether `expr` is unsafe on an arbitrary shard. That shard might lack the rows of a subquery
+    /// or of an enclosing query, and only the gateway makes volatile calls.
+    pub(super) fn may_need_gateway(&self, expr: &PlanExpr) -> bool {
         has_subquery(expr)
+            || has_volatile_call(expr)
             || (!self.outer_scopes.is_empty() && self.has_outer_column(&ColumnSet::from_expr(expr)))
     }
 

@@ -20,7 +20,7 @@ impl Planner<'_> {
         calls: &[PlanExpr],
         with_ordinality: bool,
     ) -> SqlResult<Fragment> {
-        let is_constant = !calls.iter().any(|call| self.has_subquery_or_outer_ref(call));
+        let is_constant = !calls.iter().any(|call| self.may_need_gateway(call));
         let label = || {
             let calls: Vec<_> =
                 calls.iter().map(|call| format_expr(call, self.column_info)).collect();

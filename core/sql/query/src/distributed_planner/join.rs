@@ -24,7 +24,7 @@ use super::join_movement::TransferVolumes;
 use super::partitioning::EquiKey;
 use super::{ExplainNode, Fragment, Location, Partitioning, Planner};
 use crate::executor::{HashJoin, JoinKey, JoinType, PhysicalPlan};
-use crate::optimizer::has_subquery;
+use crate::optimizer::{has_subquery, has_volatile_call};
 use crate::plan::size::NODE_BYTES;
 use crate::plan::{ColumnId, ColumnSet, Expr, OuterJoin, PlanExpr};
 use alloc::string::String;
@@ -262,10 +262,9 @@ impl Planner<'_> {
         if matches!(location, Location::Gateway) || self.in_shard_subquery {
             return true;
         }
-        // An `Anywhere` fragment may later be placed on a shard without another check, so it must
-        // not contain a subquery or outer reference, which a shard might be unable to evaluate.
+        // An `Anywhere` fragment may later be placed on a shard without another check.
         if *location == Location::Anywhere
-            && on.iter().any(|condition| self.has_subquery_or_outer_ref(condition))
+            && on.iter().any(|condition| self.may_need_gateway(condition))
         {
             return false;
         }
@@ -285,7 +284,8 @@ impl Planner<'_> {
 /// Matches an equality between an expression on one input and an expression on the other.
 fn equi_key<'e>(condition: &'e PlanExpr, sides: &JoinSides) -> Option<EquiKey<'e>> {
     let Expr::Compare(Comparison::Equal, operands) = condition else { return None };
-    if has_subquery(condition) {
+    // A key is evaluated once for each row, but a volatile condition must be for each pair of rows.
+    if has_subquery(condition) || has_volatile_call(condition) {
         return None;
     }
     let references_only = |expr: &PlanExpr, side: &Fragment, opposite: &Fragment| {

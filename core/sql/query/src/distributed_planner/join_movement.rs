@@ -170,8 +170,7 @@ impl Planner<'_> {
         let gather_right = gather_cost(right, volumes.right);
         let gather_both = gather_left.in_parallel(gather_right);
         let mut candidates = vec![Candidate { movement: JoinMovement::Gather, cost: gather_both }];
-        // A shard may be unable to evaluate a subquery or an outer reference.
-        if spec.on.iter().any(|condition| self.has_subquery_or_outer_ref(condition)) {
+        if spec.on.iter().any(|condition| self.may_need_gateway(condition)) {
             return candidates;
         }
 

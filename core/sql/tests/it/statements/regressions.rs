@@ -346,3 +346,17 @@ fn a_sliding_frame_does_not_subtract_a_volatile_argument() {
         from generate_series(1, 200) i) sums";
     assert_eq!(run_with_table(sql), "t");
 }
+
+#[test]
+fn volatile_join_conditions_and_function_scans_stay_at_the_gateway() {
+    let setup = "create table n (id int primary key); insert into n select generate_series(1, 200)";
+    for query in [
+        "select count(b.id) = 200 from n a left join n b on a.id = b.id and random() < 2",
+        "select count(distinct r) = 1 from n, random() r",
+        // As a hash key, the call would be made once, and all rows or none would match.
+        "select count(b.id) between 1 and 199 from n a
+            left join n b on b.id = 1 and a.id * 0 = b.id * (random() < 0.5)::int",
+    ] {
+        assert_on_all_layouts(setup, query, &["t"]);
+    }
+}
