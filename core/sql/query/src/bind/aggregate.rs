@@ -45,7 +45,8 @@ impl Binder<'_> {
         self.check_aggregate_syntax(function, call, span)?;
         let TypedCall { call: bound, data_type } =
             self.bind_aggregate_call(function, call, span, scope, ctes)?;
-        let (name, mut referenced) = (&call.name.text, ColumnSet::default());
+        let name = &call.name.text;
+        let mut referenced = ColumnSet::default();
         bound.exprs().for_each(|expr| referenced.add_expr(expr));
         // In PostgreSQL such a call would aggregate the rows of the outer query.
         if !self.dialect.is_sqlite() && scope.has_only_outer_references(&referenced) {

@@ -52,7 +52,10 @@ impl Binder<'_> {
         // Binding comes before the check, so that such a call is reported as unsupported and not as
         // misplaced.
         let bound = self.bind_aggregate(function, call, span, scope, ctes, calls)?;
-        calls.forbidden_in.map_or(Ok(bound), |context| Err(context.aggregate_error(span)))
+        match calls.forbidden_in {
+            Some(context) => Err(context.aggregate_error(span)),
+            None => Ok(bound),
+        }
     }
 
     /// Binds a call of a function in the registry or, failing that, of a native one.
@@ -77,9 +80,9 @@ impl Binder<'_> {
             args.push(if observes_padding(name) { self.padded(argument) } else { argument });
         }
         let native = Function::from_name(name, arg_count, self.dialect);
-        let native = native.filter(|_| !self.has_overload(name, &args));
-        let Some(Signature { function, min_args, max_args }) = native else {
-            return self.bind_builtin(name, args, span);
+        let Signature { function, min_args, max_args } = match native {
+            Some(signature) if !self.has_overload(name, &args) => signature,
+            _ => return self.bind_builtin(name, args, span),
         };
         if arg_count < min_args || arg_count > max_args || call.star {
             return Err(argument_count_error(name, min_args, max_args, arg_count, span));

@@ -30,8 +30,8 @@ pub(super) fn cast_expr(operand: PlanExpr, target: DeclaredType) -> PlanExpr {
     }
 }
 
-/// Removes the cast from a string or NUMERIC constant whose type no longer matters, so that the enclosing
-/// expression can match a group key or an index that is written without it.
+/// Removes the cast from a string or NUMERIC constant whose type no longer matters, so that the
+/// enclosing expression can match a group key or an index that is written without it.
 pub(super) fn strip_literal_cast(expr: &mut PlanExpr) {
     if let Some(value) = bare_literal(expr) {
         *expr = Expr::Literal(value.clone());

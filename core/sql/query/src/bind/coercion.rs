@@ -68,14 +68,13 @@ impl Binder<'_> {
         first: &PlanExpr,
         rest: &[(BinaryOp, PlanExpr)],
     ) -> Option<Type> {
+        let operands = core::iter::once(first).chain(rest.iter().map(|(_, operand)| operand));
         if self.dialect.is_sqlite() {
-            let operands = core::iter::once(first).chain(rest.iter().map(|(_, operand)| operand));
             let is_real = operands
                 .filter_map(|operand| self.infer_type(operand))
                 .any(|found| found == Type::Real);
             return Some(if is_real { Type::Real } else { Type::BigInt });
         }
-        let operands = core::iter::once(first).chain(rest.iter().map(|(_, operand)| operand));
         let result =
             operands.filter_map(|operand| self.infer_type(operand)).reduce(|left, right| {
                 match left.common_type(right) {

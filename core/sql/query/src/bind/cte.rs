@@ -57,7 +57,8 @@ impl Binder<'_> {
     }
 
     fn bind_cte(&mut self, scope: &CteScope<'_>, position: usize) -> SqlResult<BoundQuery> {
-        let (cte, first_column) = (&scope.ctes[position], self.next_column_id());
+        let cte = &scope.ctes[position];
+        let first_column = self.next_column_id();
         let visible = CteScope { ctes: visible_ctes(scope.ctes, position), ..*scope };
         let start = self.bind_position();
         let mut bound = match &cte.body {

@@ -117,7 +117,7 @@ impl Binder<'_> {
                     let name = &self.columns[id as usize].name;
                     let message = format!(
                         "column \"{name}\" must appear in the GROUP BY clause \
-                     or be used in an aggregate function"
+                         or be used in an aggregate function"
                     );
                     return Err(SqlError::at(SqlState::GroupingError, *span, message).hint(
                         "add the column to GROUP BY, or wrap it in an aggregate such as max()",

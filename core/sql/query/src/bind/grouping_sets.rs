@@ -56,7 +56,8 @@ impl Binder<'_> {
     ) -> SqlResult<PlanExpr> {
         let error = |state, message: &str| Err(SqlError::at(state, call.name.span, message));
         if !(1..=MAX_GROUPING_ARGS).contains(&call.arguments.len()) {
-            return error(SqlState::SyntaxError, "GROUPING must have between 1 and 31 arguments");
+            let message = format!("GROUPING must have between 1 and {MAX_GROUPING_ARGS} arguments");
+            return error(SqlState::SyntaxError, &message);
         }
         let inner = &mut CallCollector::forbidden(ScalarContext::AggregateArgument);
         let args = call.arguments.iter().map(|arg| self.bind_expr(arg, scope, ctes, inner));
@@ -88,7 +89,9 @@ impl Binder<'_> {
         groupings: &[GroupingCall],
         span: Span,
     ) -> SqlResult<LogicalPlan> {
-        let LogicalOp::Aggregate(aggregation) = &plan.operation else { return Ok(plan) };
+        let LogicalOp::Aggregate(aggregation) = &plan.operation else {
+            return Err(SqlError::new(SqlState::InternalError, "grouping sets without an aggregation"));
+        };
         if !groupings.iter().flat_map(|call| &call.args).all(|arg| keys.contains(arg)) {
             let message = "arguments to GROUPING must be grouping expressions";
             return Err(SqlError::new(SqlState::GroupingError, message));
@@ -97,13 +100,14 @@ impl Binder<'_> {
             self.reject_volatile_copy("a query with several grouping sets", span)?;
         }
         // A plain GROUP BY that calls `GROUPING` counts as one set of all the keys.
-        let plain = sets.is_empty().then(|| keys.to_vec());
-        let sets =
-            sets.iter().map(|set| set.iter().map(|position| keys[*position].clone()).collect());
-        let mut branches = Vec::new();
+        let all_keys = [(0..keys.len()).collect()];
+        let sets = if sets.is_empty() { &all_keys[..] } else { sets };
+        // A branch is a copy of the plan, and a projection with an expression for each column.
         let width = (plan.columns.len() + groupings.len()) as u64;
         let branch_bytes = plan_bytes(&plan) + width * (NODE_BYTES + column_bytes("key"));
-        for set in sets.chain(plain) {
+        let mut branches = Vec::new();
+        for positions in sets {
+            let set: Vec<_> = positions.iter().map(|position| keys[*position].clone()).collect();
             self.memory.charge(branch_bytes)?;
             self.check_ungrouped_columns(aggregation, &set)?;
             let input = group_by_set(aggregation, &plan.columns, &set);
@@ -159,7 +163,8 @@ fn group_by_set(aggregation: &Aggregation, outputs: &[ColumnId], set: &[PlanExpr
     }
 }
 
-/// Refuses a key that the select list has twice, if it is a constant or is also listed twice.
+/// Refuses a key that is selected twice and may stand for two different keys. That is possible if
+/// GROUP BY also lists it twice, or if it is a constant, which stands for only one output.
 ///
 /// PostgreSQL identifies a key by its output, whereas we identify it by its expression. For
 /// example, in `SELECT a, a FROM t GROUP BY GROUPING SETS (1, 2)` it makes one output NULL in each

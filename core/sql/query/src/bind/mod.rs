@@ -325,7 +325,8 @@ impl<'c> Binder<'c> {
                 SqlError::at(SqlState::FeatureNotSupported, expr.span, message)
             }
         })?;
-        self.memory.charge(value_bytes(&value)).map(|()| value)
+        self.memory.charge(value_bytes(&value))?;
+        Ok(value)
     }
 
     /// A reference to a column that the statement names, which is recorded in `named_columns`.

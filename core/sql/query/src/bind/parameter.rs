@@ -39,7 +39,8 @@ impl Binder<'_> {
         parameter: &Rc<Parameter>,
         span: Span,
     ) -> SqlResult<PlanExpr> {
-        let data_type = parameter.data_type.get().filter(|_| !self.dialect.is_sqlite());
+        // SQLite has no static types, so there a parameter is only a value.
+        let data_type = if self.dialect.is_sqlite() { None } else { parameter.data_type.get() };
         let Some(value) = &parameter.value else {
             let text: Rc<str> = self.placeholders.len().to_string().into();
             let placeholder = Expr::Literal(Value::Text(Rc::clone(&text)));

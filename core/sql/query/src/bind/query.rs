@@ -369,7 +369,7 @@ impl Binder<'_> {
             };
             let Expr::Column(id) = expr else {
                 let message = "invalid UNION/INTERSECT/EXCEPT ORDER BY clause: only result \
-                 columns can be used";
+                    columns can be used";
                 return Err(SqlError::at(SqlState::FeatureNotSupported, key.expr.span, message));
             };
             keys.push(self.sort_key(key, id));

@@ -23,40 +23,43 @@ use shardlab_sql_value::{Record, SqlError, SqlResult, SqlState, Type, Value};
 /// The name of a hidden column that stands for the whole row. No identifier matches it.
 pub(super) const SCALAR_ROW: &str = "";
 
-/// The fields of a record as pairs of a name and a value, in order.
-type Fields = Vec<(String, PlanExpr)>;
+/// One field of a record that is being bound.
+pub(super) struct RecordField {
+    pub(super) name: String,
+    pub(super) value: PlanExpr,
+}
 
 /// The fields of a constant record or of a constructor; `None` for any other expression.
-fn known_fields(record: PlanExpr) -> Option<Fields> {
-    let names =
-        |record: &Record| record.columns.iter().map(|(name, _)| name.clone()).collect::<Vec<_>>();
+fn known_fields(record: PlanExpr) -> Option<Vec<RecordField>> {
     match record {
         Expr::Literal(Value::Record(record)) => {
             let fields = record.fields.iter().zip(&*record.columns);
-            let typed = fields.map(|(value, (_, data_type))| {
-                Expr::Cast(Expr::Literal(value.clone()).into(), *data_type)
+            let typed = fields.map(|(value, (name, data_type))| RecordField {
+                name: name.clone(),
+                value: Expr::Cast(Expr::Literal(value.clone()).into(), *data_type),
             });
-            Some(names(&record).into_iter().zip(typed).collect())
+            Some(typed.collect())
         }
         Expr::Call(Function::Composite(CompositeOp::Record), args) => {
             let mut args = args.into_iter();
             let Expr::Literal(Value::Record(template)) = args.next()? else { return None };
-            Some(names(&template).into_iter().zip(args).collect())
+            let names = template.columns.iter().map(|(name, _)| name.clone());
+            Some(names.zip(args).map(|(name, value)| RecordField { name, value }).collect())
         }
         _ => None,
     }
 }
 
 impl Binder<'_> {
-    pub(super) fn make_record(&self, fields: Fields) -> PlanExpr {
-        let column = |(name, expr): &(String, PlanExpr)| {
-            (name.clone(), self.infer_type(expr).unwrap_or(Type::Text))
+    pub(super) fn make_record(&self, fields: Vec<RecordField>) -> PlanExpr {
+        let column = |field: &RecordField| {
+            (field.name.clone(), self.infer_type(&field.value).unwrap_or(Type::Text))
         };
         // Holding the names as values keeps constructors that differ only in names unequal.
-        let names = fields.iter().map(|(name, _)| Value::text(name)).collect();
+        let names = fields.iter().map(|field| Value::text(&field.name)).collect();
         let template = Record { columns: fields.iter().map(column).collect(), fields: names };
         let mut args = vec![Expr::Literal(Value::Record(template.into()))];
-        args.extend(fields.into_iter().map(|(_, expr)| expr));
+        args.extend(fields.into_iter().map(|field| field.value));
         composite_call(CompositeOp::Record, args)
     }
 
@@ -68,14 +71,16 @@ impl Binder<'_> {
         ctes: Option<&CteScope<'_>>,
         calls: &mut CallCollector,
     ) -> SqlResult<PlanExpr> {
-        let mut fields = Vec::with_capacity(items.len());
+        let mut values = Vec::with_capacity(items.len());
         for item in items {
             match self.expand_record_star(item, scope, ctes, calls)? {
-                Some(expanded) => fields.extend(expanded.into_iter().map(|(_, expr)| expr)),
-                None => fields.push(self.bind_expr(item, scope, ctes, calls)?),
+                Some(expanded) => values.extend(expanded.into_iter().map(|field| field.value)),
+                None => values.push(self.bind_expr(item, scope, ctes, calls)?),
             }
         }
-        Ok(self.make_record((1..).map(|number| format!("f{number}")).zip(fields).collect()))
+        let names = (1..).map(|number| format!("f{number}"));
+        let fields = names.zip(values).map(|(name, value)| RecordField { name, value });
+        Ok(self.make_record(fields.collect()))
     }
 
     /// The fields of `table.*` or `(record).*`; `None` for any other expression.
@@ -85,12 +90,14 @@ impl Binder<'_> {
         scope: &Scope<'_>,
         ctes: Option<&CteScope<'_>>,
         calls: &mut CallCollector,
-    ) -> SqlResult<Option<Fields>> {
+    ) -> SqlResult<Option<Vec<RecordField>>> {
         let ExprKind::Composite(composite) = &expr.kind else { return Ok(None) };
         let record = match &**composite {
             CompositeExpr::Field(record, None) => self.bind_expr(record, scope, ctes, calls)?,
             CompositeExpr::WholeRow(table) => match self.bind_whole_row(table, scope)? {
-                scalar @ Expr::Column(_) => return Ok(Some(vec![(table.text.clone(), scalar)])),
+                value @ Expr::Column(_) => {
+                    return Ok(Some(vec![RecordField { name: table.text.clone(), value }]));
+                }
                 record => record,
             },
             _ => return Ok(None),
@@ -128,9 +135,8 @@ impl Binder<'_> {
         let visible = columns.iter().filter(|column| column.visibility != ColumnVisibility::Hidden);
         let field_bytes = |column: &ScopeColumn| NODE_BYTES + column_bytes(&column.name);
         self.memory.charge(visible.clone().map(field_bytes).sum())?;
-        let record = self.make_record(
-            visible.map(|column| (column.name.clone(), Expr::Column(column.id))).collect(),
-        );
+        let fields = visible.map(|column| RecordField { name: column.name.clone(), value: Expr::Column(column.id) });
+        let record = self.make_record(fields.collect());
         if !columns.iter().all(|column| self.null_extended_columns.contains(column.id)) {
             return Ok(record);
         }
@@ -152,7 +158,7 @@ impl Binder<'_> {
         })
     }
 
-    fn record_fields(&self, record: PlanExpr, span: Span) -> SqlResult<Fields> {
+    fn record_fields(&self, record: PlanExpr, span: Span) -> SqlResult<Vec<RecordField>> {
         let data_type = self.infer_type(&record).unwrap_or(Type::Text);
         if data_type != Type::Record {
             let message = format!("type {} is not composite", data_type.name());
@@ -172,9 +178,9 @@ impl Binder<'_> {
         let Some(field) = field else {
             return Err(unsupported("row expansion via \"*\" in this context").with_span(span));
         };
-        let found =
-            self.record_fields(record, span)?.into_iter().find(|(name, _)| *name == field.text);
-        found.map(|(_, expr)| expr).ok_or_else(|| {
+        let fields = self.record_fields(record, span)?;
+        let found = fields.into_iter().find(|candidate| candidate.name == field.text);
+        found.map(|found| found.value).ok_or_else(|| {
             let message = format!("could not identify column \"{}\" in record", field.text);
             SqlError::at(SqlState::UndefinedColumn, field.span, message)
         })

@@ -50,7 +50,7 @@ impl Binder<'_> {
         let Some(WorkingTable { cte_id, columns }) = &cte.working_table else {
             let message = format!(
                 "recursive reference to query \"{}\" must not appear within \
-             its non-recursive term",
+                 its non-recursive term",
                 cte.name
             );
             return Err(SqlError::at(SqlState::InvalidRecursion, span, message)
@@ -193,8 +193,8 @@ impl Binder<'_> {
 
     /// Refuses ORDER BY on a recursive query. LIMIT and OFFSET are allowed only in SQLite.
     fn reject_order_and_limit(&self, query: &Query) -> SqlResult<()> {
-        let unsupported_limit =
-            query.limit.as_ref().or(query.offset.as_ref()).filter(|_| !self.dialect.is_sqlite());
+        let limit_or_offset = query.limit.as_ref().or(query.offset.as_ref());
+        let unsupported_limit = if self.dialect.is_sqlite() { None } else { limit_or_offset };
         if let Some(expr) = query.order_by.first().map(|key| &key.expr).or(unsupported_limit) {
             let message = "ORDER BY, LIMIT and OFFSET in a recursive query are not implemented";
             return Err(SqlError::at(SqlState::FeatureNotSupported, expr.span, message)
@@ -222,7 +222,7 @@ impl Binder<'_> {
                 let (base_type, recursive_type) = (base_type.name(), recursive_type.name());
                 let message = format!(
                     "column \"{name}\" has type {base_type} in the \
-                 non-recursive term but type {recursive_type} in the recursive term"
+                     non-recursive term but type {recursive_type} in the recursive term"
                 );
                 return Err(SqlError::at(SqlState::DatatypeMismatch, span, message)
                     .hint("cast the output of the non-recursive term to the correct type"));

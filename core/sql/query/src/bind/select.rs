@@ -361,9 +361,9 @@ impl Binder<'_> {
                 }
                 SelectItem::Expr(expr, name) => {
                     if let Some(fields) = self.expand_record_star(expr, scope, ctes, calls)? {
-                        for (name, field) in fields {
-                            names.push(name);
-                            outputs.push(Output { expr: field, span: expr.span });
+                        for field in fields {
+                            names.push(field.name);
+                            outputs.push(Output { expr: field.value, span: expr.span });
                         }
                         continue;
                     }

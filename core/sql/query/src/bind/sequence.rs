@@ -241,7 +241,8 @@ impl Binder<'_> {
         rows: &mut [Vec<PlanExpr>],
         columns: &[ColumnId],
     ) -> SqlResult<OutputLists> {
-        let (null, mut lists) = (Expr::Literal(Value::Null), Vec::new());
+        let null = Expr::Literal(Value::Null);
+        let mut lists = Vec::new();
         for row in rows.iter_mut() {
             let mut operands =
                 Operands { first_id: self.columns.len() as ColumnId, exprs: Vec::new() };

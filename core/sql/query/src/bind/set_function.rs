@@ -11,7 +11,7 @@
 use super::array::literal_value;
 use super::call_collector::{CallCollector, ScalarContext};
 use super::from_clause::{BoundFrom, aliased_names, lateral_join};
-use super::record::SCALAR_ROW;
+use super::record::{RecordField, SCALAR_ROW};
 use super::scope::{ColumnVisibility, ScopeColumn, ScopeRelation};
 use super::{Binder, CteScope, Scope};
 use crate::executor::{Executor, PhysicalPlan, ResourceMeter};
@@ -41,10 +41,11 @@ pub(super) struct SetCall {
 
 /// Whether `expr` uses the result of one of `calls`.
 fn references_any(expr: &PlanExpr, calls: &[SetCall]) -> bool {
-    !calls.is_empty() && {
-        let referenced = ColumnSet::from_expr(expr);
-        calls.iter().any(|call| referenced.contains_any(&call.columns))
+    if calls.is_empty() {
+        return false;
     }
+    let referenced = ColumnSet::from_expr(expr);
+    calls.iter().any(|call| referenced.contains_any(&call.columns))
 }
 
 /// Fails if `expr` uses the result of one of `calls`. `context` names the place in the error.
@@ -191,7 +192,7 @@ impl Binder<'_> {
 
     /// The value of a call in an expression: its only column, or a record of several.
     fn set_call_output(&self, columns: &[ColumnId]) -> PlanExpr {
-        let field = |id: &ColumnId| (self.columns[*id as usize].name.clone(), Expr::Column(*id));
+        let field = |id: &ColumnId| RecordField { name: self.columns[*id as usize].name.clone(), value: Expr::Column(*id) };
         match columns {
             [id] => Expr::Column(*id),
             _ => self.make_record(columns.iter().map(field).collect()),

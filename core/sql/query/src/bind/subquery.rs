@@ -68,7 +68,8 @@ impl Binder<'_> {
             _ => core::slice::from_ref(operand),
         };
         let values = members.iter().map(|member| self.bind_expr(member, scope, ctes, calls));
-        let (mut values, span) = (values.collect::<SqlResult<Vec<_>>>()?, operand.span);
+        let mut values = values.collect::<SqlResult<Vec<_>>>()?;
+        let span = operand.span;
         let mut plan = self.bind_row_subquery(query, values.len(), span, scope, ctes)?;
         if !self.dialect.is_sqlite() {
             // If the comparison casts a column, the subquery must apply that cast.

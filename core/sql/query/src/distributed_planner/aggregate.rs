@@ -59,8 +59,8 @@ impl Planner<'_> {
         let mut required = Self::required_columns(&ColumnSet::default(), exprs());
         // Buffered aggregates default to insertion order. Gathering from several shards loses
         // that order, so keep the row ID to sort by.
-        let row_id =
-            row_id_column(&aggregation.input).filter(|_| depends_on_input_order(aggregation));
+        let needs_order = depends_on_input_order(aggregation);
+        let row_id = if needs_order { row_id_column(&aggregation.input) } else { None };
         if let Some(id) = row_id {
             required.insert(id);
         }

@@ -1,8 +1,8 @@
 //! Plans filters, so that rows are discarded before they cross the network.
 //!
 //! Each condition runs where its input already is, if that node can evaluate it (see `compile`).
-//! The others run at the gateway. For example, in `WHERE total > 900 AND random() < 0.5`, the shards
-//! test the total, and the gateway makes the volatile call for the rows that remain.
+//! The others run at the gateway. For example, in `WHERE total > 900 AND random() < 0.5`, the
+//! shards test the total, and the gateway makes the volatile call for the rows that remain.
 //!
 //! The parent module defines *fragment*, *gather*, `needed` and `required`.
 

@@ -137,7 +137,8 @@ impl Planner<'_> {
             // A partial index is selective even without key bounds.
             candidate.score += u32::from(index.predicate.is_some());
             if candidate.score > best.score && implies_index_predicate(index, columns, conditions) {
-                (best, best_index) = (candidate, position);
+                best = candidate;
+ best_index = position;
             }
         }
         if best.score == 0 {
@@ -147,7 +148,8 @@ impl Planner<'_> {
         for KeyRange { values, low, high } in best.ranges {
             let mut compile = |exprs: &[PlanExpr]| -> SqlResult<Vec<PhysicalExpr>> {
                 // Bounds are constant during the scan: they read no input row and move no data.
-                let (input_columns, mut exchanges) = (&[], Vec::new());
+                let input_columns = &[];
+ let mut exchanges = Vec::new();
                 self.compile_exprs(exprs, input_columns, self.in_shard_subquery, &mut exchanges)
             };
             compiled.push(IndexRange {

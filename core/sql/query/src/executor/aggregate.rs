@@ -135,7 +135,8 @@ impl Executor<'_> {
         aggregate: &HashAggregate,
         sink: &mut RowSink<'_>,
     ) -> SqlResult<RowFlow> {
-        let (groups, mut row) = (self.build_groups(aggregate)?, Vec::new());
+        let groups = self.build_groups(aggregate)?;
+let mut row = Vec::new();
         for group_id in 0..groups.group_count {
             row.clear();
             self.write_group(aggregate, &groups, group_id, &mut row)?;

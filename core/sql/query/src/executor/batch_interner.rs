@@ -254,7 +254,10 @@ impl BatchInterner {
     /// An empty interner for keys like those in `vectors`, which hold one key column each.
     pub(super) fn new(vectors: &[ColumnVector<'_>], encoding: KeyEncoding) -> Self {
         let level = |vector| Level {
-            primitive_type: primitive_type(vector).filter(|_| encoding == KeyEncoding::Typed),
+            primitive_type: match encoding {
+                KeyEncoding::Typed => primitive_type(vector),
+                KeyEncoding::Untyped => None,
+            },
             ..Level::default()
         };
         Self { levels: vectors.iter().map(level).collect() }

@@ -111,8 +111,9 @@ pub(super) fn gather<'b, T: Copy + Default>(
     values: &'b [T],
     selection: Option<&[u32]>,
 ) -> Cow<'b, [T]> {
-    let Some(selection) = selection.filter(|_| !values.is_empty()) else {
-        return Cow::Borrowed(values);
+    let selection = match selection {
+        Some(selection) if !values.is_empty() => selection,
+        _ => return Cow::Borrowed(values),
     };
     let mut selected = alloc::vec![T::default(); selection.len()];
     let out = &mut selected[..];

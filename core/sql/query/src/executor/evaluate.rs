@@ -61,7 +61,8 @@ pub(crate) fn evaluate_for_folding(expr: &PhysicalExpr, dialect: Dialect) -> Sql
         if operand.literal().is_some());
     let expansion = if is_cast { MAX_CAST_EXPANSION } else { 1 };
     let allowance = MemoryBudget::new(MAX_FOLDING_GROWTH + expansion * input_bytes);
-    allowance.require(value_bytes(&value)).map(|()| value)
+    allowance.require(value_bytes(&value))?;
+    Ok(value)
 }
 
 /// `None` (UNKNOWN) if either operand is NULL.

@@ -321,15 +321,18 @@ impl<'c> SlidingAggregate<'c> {
         ranges: &FrameRanges,
         row_at: &dyn Fn(usize) -> &'r Row,
     ) -> SqlResult<Value> {
-        if let Some(value) = self.cached_result.as_ref().filter(|_| self.ranges == *ranges) {
+        if self.ranges == *ranges && let Some(value) = &self.cached_result {
             return Ok(value.clone());
         }
-        let ranges_to_add = if self.retract_to(executor, ranges, row_at)? {
+        let is_state_reusable = self.retract_to(executor, ranges, row_at)?;
+        if !is_state_reusable {
+            self.state = Accumulator::new(self.call.function);
+            self.distinct_values = KeyInterner::default();
+            executor.meter.memory.release(core::mem::take(&mut self.charged_bytes));
+        }
+        let ranges_to_add = if is_state_reusable {
             FrameRanges::contiguous(self.ranges.before.end..ranges.before.end)
         } else {
-            (self.state, self.distinct_values) =
-                (Accumulator::new(self.call.function), KeyInterner::default());
-            executor.meter.memory.release(core::mem::take(&mut self.charged_bytes));
             ranges.clone()
         };
         let used_memory = executor.meter.memory.used();
@@ -352,7 +355,8 @@ impl<'c> SlidingAggregate<'c> {
             executor.charge_rows(inputs.len())?;
         }
         let value = executor.charge_value(self.state.result(self.call, executor.dialect)?)?;
-        (self.ranges, self.cached_result) = (ranges.clone(), Some(value.clone()));
+        self.ranges = ranges.clone();
+self.cached_result = Some(value.clone());
         Ok(value)
     }
 

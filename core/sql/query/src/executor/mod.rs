@@ -290,8 +290,8 @@ impl ResourceMeter {
     /// A meter for evaluating those expressions again outside the statement, as a replica does to
     /// maintain its indexes.
     ///
-    /// **Invariant:** an evaluation that succeeded under `for_new_row` also succeeds here, and takes
-    /// no more memory than it did then.
+    /// **Invariant:** an evaluation that succeeded under `for_new_row` also succeeds here, and
+    /// takes no more memory than it did then.
     #[must_use]
     pub(crate) fn for_accepted_row() -> Self {
         Self::default()

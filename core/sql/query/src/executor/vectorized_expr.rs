@@ -63,7 +63,7 @@ impl PrimitiveVector<'_> {
         if scale <= other_scale {
             let factor = 10_i64.checked_pow((other_scale - scale).into())?;
             let max_abs = self.max_abs.checked_mul(factor as u64)?;
-            i64::try_from(max_abs).ok()?;
+            if i64::try_from(max_abs).is_err() { return None; }
             self.max_abs = max_abs;
             self.values.to_mut().iter_mut().for_each(|raw| *raw = raw.wrapping_mul(factor));
             self.data_type = PrimitiveType::Decimal(other_scale);
@@ -94,7 +94,7 @@ impl PrimitiveVector<'_> {
             _ => return None,
         };
         // If the bound fits, none of the wrapping operations below can actually wrap.
-        i64::try_from(max_abs).ok()?;
+        if i64::try_from(max_abs).is_err() { return None; }
         let (lhs, lhs_mask) = (&self.values[..], self.index_mask());
         let (rhs, rhs_mask) = (&other.values[..], other.index_mask());
         let row_count = lhs.len().max(rhs.len());
@@ -192,10 +192,11 @@ impl Executor<'_> {
             values.push(self.evaluate(expr, row)?);
             Ok(())
         })?;
-        let (vector, mut owned) = (ColumnVector::from_values(values), ColumnVector::default());
+        let vector = ColumnVector::from_values(values);
         let Visited::DictionaryEntries { codes } = visited else { return Ok(vector) };
         // Expand the results from one per dictionary entry to one per row. The selection borrows
         // from the local `vector`, so it is copied into `owned`.
+        let mut owned = ColumnVector::default();
         owned.append(&vector.select(Some(&codes)));
         Ok(owned)
     }

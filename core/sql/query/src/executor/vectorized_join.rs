@@ -183,13 +183,13 @@ impl Executor<'_> {
                     "join input has an unexpected number of columns",
                 ));
             }
-            let mut emit = |mut joined: Batch<'_>, right_rows: Vec<u32>| {
+            let mut emit = |left: Batch<'_>, right_rows: Vec<u32>| {
                 let build_side = ChunkSelection {
                     chunk: &chunk,
                     selection: Some(right_rows),
                     width: join.right_width,
                 };
-                let (mut inputs, len) = (core::mem::take(&mut joined.inputs), joined.len);
+                let Batch { mut inputs, len } = left;
                 inputs.push(build_side);
                 let joined = self.filter_batch(&join.residual, Batch { inputs, len })?;
                 if joined.len == 0 { Ok(()) } else { visit(&joined) }
