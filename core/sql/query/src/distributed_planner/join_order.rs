@@ -16,9 +16,14 @@ use super::join::JoinSides;
 use super::{Fragment, Planner};
 use crate::executor::JoinType;
 use crate::plan::{ColumnSet, Expr, LogicalPlan, PlanExpr};
+use alloc::format;
 use alloc::vec::Vec;
-use shardlab_sql_value::SqlResult;
 use shardlab_sql_value::operator::Comparison;
+use shardlab_sql_value::{SqlError, SqlResult, SqlState};
+
+/// The number of bits in a mask. The parser's limit on a FROM clause does not imply this one,
+/// because the binder flattens nested joins and subqueries into a single join.
+const MAX_JOIN_INPUTS: usize = u128::BITS as usize;
 
 /// A planned input that is waiting to be joined.
 pub(super) struct JoinInput {
@@ -76,6 +81,10 @@ impl Planner<'_> {
         inputs: &[LogicalPlan],
         required: &ColumnSet,
     ) -> SqlResult<Vec<JoinInput>> {
+        if inputs.len() > MAX_JOIN_INPUTS {
+            let message = format!("join has more than {MAX_JOIN_INPUTS} inputs");
+            return Err(SqlError::new(SqlState::StatementTooComplex, message));
+        }
         let mut planned = Vec::with_capacity(inputs.len());
         for (index, input) in inputs.iter().enumerate() {
             planned.push(JoinInput { bit: 1 << index, fragment: self.plan_node(input, required)? });

@@ -360,3 +360,13 @@ fn volatile_join_conditions_and_function_scans_stay_at_the_gateway() {
         assert_on_all_layouts(setup, query, &["t"]);
     }
 }
+
+#[test]
+fn nested_joins_with_too_many_inputs_are_refused() {
+    let join = |prefix: &str| {
+        let items: Vec<_> = (0..70).map(|number| format!("(select 1) {prefix}{number}")).collect();
+        items.join(" cross join ")
+    };
+    let sql = format!("select count(*) from ({}), ({})", join("a"), join("b"));
+    assert!(run_with_table(&sql).contains("join has more than 128 inputs"));
+}
