@@ -130,7 +130,8 @@ impl Table {
         let meter = ResourceMeter::for_new_row(memory);
         let computed_key = index.computed_key(row, &meter)?.unwrap_or_default();
         // The entry of a global index is a row of a table with the same columns.
-        let global_entry_values = if index.backing_table.is_some() { self.columns.len() } else { 0 };
+        let global_entry_values =
+            if index.backing_table.is_some() { self.columns.len() } else { 0 };
         let other_values = (index.columns.len() + global_entry_values) as u64;
         Ok(WRITE_BYTES + other_values * VALUE_BYTES + values_bytes(&computed_key))
     }

@@ -376,8 +376,8 @@ impl Binder<'_> {
     }
 }
 
-/// Whether the expansion of a row comparison evaluates a volatile member more than once. An ordering
-/// repeats all members but the last, and those are the ones that its leading disjuncts contain.
+/// Whether the expansion of a row comparison evaluates a volatile member more than once. An
+/// ordering repeats every member but the last, and its leading disjuncts hold just those members.
 fn repeats_volatile_member(comparison: Comparison, expansion: &PlanExpr) -> bool {
     let is_ordering = !matches!(comparison, Comparison::Equal | Comparison::NotEqual);
     let Expr::Or(disjuncts) = expansion else { return false };

@@ -249,7 +249,8 @@ impl Binder<'_> {
         let loses_refinement = sides
             .each_ref()
             .map(|side| self.refined_type_of(side) != self.common_refined_type(&sides));
-        let mut common = if self.dialect.is_sqlite() { None } else { self.common_type(sides.iter()) };
+        let mut common =
+            if self.dialect.is_sqlite() { None } else { self.common_type(sides.iter()) };
         if loses_refinement.contains(&true) {
             common = common.map(Type::without_precision);
         }

@@ -90,7 +90,10 @@ impl Binder<'_> {
         span: Span,
     ) -> SqlResult<LogicalPlan> {
         let LogicalOp::Aggregate(aggregation) = &plan.operation else {
-            return Err(SqlError::new(SqlState::InternalError, "grouping sets without an aggregation"));
+            return Err(SqlError::new(
+                SqlState::InternalError,
+                "grouping sets without an aggregation",
+            ));
         };
         if !groupings.iter().flat_map(|call| &call.args).all(|arg| keys.contains(arg)) {
             let message = "arguments to GROUPING must be grouping expressions";
@@ -100,7 +103,7 @@ impl Binder<'_> {
             self.reject_volatile_copy("a query with several grouping sets", span)?;
         }
         // A plain GROUP BY that calls `GROUPING` counts as one set of all the keys.
-        let all_keys = [(0..keys.len()).collect()];
+        let all_keys = [(0..keys.len()).collect::<Vec<_>>()];
         let sets = if sets.is_empty() { &all_keys[..] } else { sets };
         // A branch is a copy of the plan, and a projection with an expression for each column.
         let width = (plan.columns.len() + groupings.len()) as u64;

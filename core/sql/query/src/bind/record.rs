@@ -135,7 +135,10 @@ impl Binder<'_> {
         let visible = columns.iter().filter(|column| column.visibility != ColumnVisibility::Hidden);
         let field_bytes = |column: &ScopeColumn| NODE_BYTES + column_bytes(&column.name);
         self.memory.charge(visible.clone().map(field_bytes).sum())?;
-        let fields = visible.map(|column| RecordField { name: column.name.clone(), value: Expr::Column(column.id) });
+        let fields = visible.map(|column| RecordField {
+            name: column.name.clone(),
+            value: Expr::Column(column.id),
+        });
         let record = self.make_record(fields.collect());
         if !columns.iter().all(|column| self.null_extended_columns.contains(column.id)) {
             return Ok(record);

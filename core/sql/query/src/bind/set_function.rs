@@ -192,7 +192,10 @@ impl Binder<'_> {
 
     /// The value of a call in an expression: its only column, or a record of several.
     fn set_call_output(&self, columns: &[ColumnId]) -> PlanExpr {
-        let field = |id: &ColumnId| RecordField { name: self.columns[*id as usize].name.clone(), value: Expr::Column(*id) };
+        let field = |id: &ColumnId| RecordField {
+            name: self.columns[*id as usize].name.clone(),
+            value: Expr::Column(*id),
+        };
         match columns {
             [id] => Expr::Column(*id),
             _ => self.make_record(columns.iter().map(field).collect()),

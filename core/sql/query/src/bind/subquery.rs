@@ -106,7 +106,7 @@ impl Binder<'_> {
         let plan = self.bind_row_subquery(query, width, span, scope, ctes)?;
         // A volatile call in the final projection is harmless, as it affects only its own column.
         let shared_plan =
-            if let LogicalOp::Project(input, _) = &plan.operation { input } else { &plan };
+            if let LogicalOp::Project(input, _) = &plan.operation { &**input } else { &plan };
         if width > 1 && is_volatile_plan(shared_plan) {
             self.reject_volatile_copy("a subquery that supplies several values", span)?;
         }

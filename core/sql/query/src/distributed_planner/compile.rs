@@ -146,10 +146,7 @@ impl Planner<'_> {
         let on_shards = self.in_shard_subquery
             || matches!(fragment.location, Location::Replicated | Location::Shards(..));
         // An `Anywhere` fragment may later be placed on every shard without another check.
-        if fragment.location == Location::Anywhere
-            && !on_shards
-            && self.may_need_gateway(expr)
-        {
+        if fragment.location == Location::Anywhere && !on_shards && self.may_need_gateway(expr) {
             fragment.location = Location::Gateway;
         }
         self.compile_expr(expr, &fragment.columns, on_shards, &mut fragment.exchanges)

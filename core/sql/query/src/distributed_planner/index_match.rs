@@ -138,7 +138,7 @@ impl Planner<'_> {
             candidate.score += u32::from(index.predicate.is_some());
             if candidate.score > best.score && implies_index_predicate(index, columns, conditions) {
                 best = candidate;
- best_index = position;
+                best_index = position;
             }
         }
         if best.score == 0 {
@@ -149,7 +149,7 @@ impl Planner<'_> {
             let mut compile = |exprs: &[PlanExpr]| -> SqlResult<Vec<PhysicalExpr>> {
                 // Bounds are constant during the scan: they read no input row and move no data.
                 let input_columns = &[];
- let mut exchanges = Vec::new();
+                let mut exchanges = Vec::new();
                 self.compile_exprs(exprs, input_columns, self.in_shard_subquery, &mut exchanges)
             };
             compiled.push(IndexRange {

@@ -284,7 +284,7 @@ impl Planner<'_> {
 /// Matches an equality between an expression on one input and an expression on the other.
 fn equi_key<'e>(condition: &'e PlanExpr, sides: &JoinSides) -> Option<EquiKey<'e>> {
     let Expr::Compare(Comparison::Equal, operands) = condition else { return None };
-    // A key is evaluated once for each row, but a volatile condition must be for each pair of rows.
+    // A key is evaluated once per row, whereas a volatile condition must run once per pair.
     if has_subquery(condition) || has_volatile_call(condition) {
         return None;
     }

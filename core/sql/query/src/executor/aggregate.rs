@@ -136,7 +136,7 @@ impl Executor<'_> {
         sink: &mut RowSink<'_>,
     ) -> SqlResult<RowFlow> {
         let groups = self.build_groups(aggregate)?;
-let mut row = Vec::new();
+        let mut row = Vec::new();
         for group_id in 0..groups.group_count {
             row.clear();
             self.write_group(aggregate, &groups, group_id, &mut row)?;

@@ -321,7 +321,9 @@ impl<'c> SlidingAggregate<'c> {
         ranges: &FrameRanges,
         row_at: &dyn Fn(usize) -> &'r Row,
     ) -> SqlResult<Value> {
-        if self.ranges == *ranges && let Some(value) = &self.cached_result {
+        if self.ranges == *ranges
+            && let Some(value) = &self.cached_result
+        {
             return Ok(value.clone());
         }
         let is_state_reusable = self.retract_to(executor, ranges, row_at)?;
@@ -356,7 +358,7 @@ impl<'c> SlidingAggregate<'c> {
         }
         let value = executor.charge_value(self.state.result(self.call, executor.dialect)?)?;
         self.ranges = ranges.clone();
-self.cached_result = Some(value.clone());
+        self.cached_result = Some(value.clone());
         Ok(value)
     }
 

@@ -194,8 +194,8 @@ fn substr(text: &str, args: &[Value], dialect: Dialect) -> SqlResult<Value> {
             start = 1;
         }
         if let Some(negative_count) = count.filter(|count| *count < 0) {
-start = start.saturating_add(negative_count);
-count = Some(negative_count.saturating_neg());
+            start = start.saturating_add(negative_count);
+            count = Some(negative_count.saturating_neg());
         }
     } else if count.is_some_and(|count| count < 0) {
         return Err(SqlError::new(

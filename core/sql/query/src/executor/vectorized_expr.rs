@@ -63,7 +63,9 @@ impl PrimitiveVector<'_> {
         if scale <= other_scale {
             let factor = 10_i64.checked_pow((other_scale - scale).into())?;
             let max_abs = self.max_abs.checked_mul(factor as u64)?;
-            if i64::try_from(max_abs).is_err() { return None; }
+            if i64::try_from(max_abs).is_err() {
+                return None;
+            }
             self.max_abs = max_abs;
             self.values.to_mut().iter_mut().for_each(|raw| *raw = raw.wrapping_mul(factor));
             self.data_type = PrimitiveType::Decimal(other_scale);
@@ -94,7 +96,9 @@ impl PrimitiveVector<'_> {
             _ => return None,
         };
         // If the bound fits, none of the wrapping operations below can actually wrap.
-        if i64::try_from(max_abs).is_err() { return None; }
+        if i64::try_from(max_abs).is_err() {
+            return None;
+        }
         let (lhs, lhs_mask) = (&self.values[..], self.index_mask());
         let (rhs, rhs_mask) = (&other.values[..], other.index_mask());
         let row_count = lhs.len().max(rhs.len());
