@@ -3,7 +3,8 @@
 //! The query is first planned as if it grouped by all the keys. Each set then gets a copy of that
 //! aggregation with only its own keys, and NULL in place of the others. For example,
 //! `GROUP BY ROLLUP (a, b)` becomes the union of the groupings by `(a, b)`, by `(a)` and by
-//! nothing. This reads the input once for each set, but needs no new operator.
+//! nothing. This reads the input once for each set, but needs no new operator. The copies
+//! must agree, so a volatile function in the aggregation or its input is refused.
 //!
 //! A call of `GROUPING` tells those NULLs from real ones. It is a constant within each branch.
 
@@ -11,6 +12,7 @@ use super::call_collector::{CallCollector, ScalarContext};
 use super::group::is_constant;
 use super::select::{Output, resolve_output_ref};
 use super::{Binder, CteScope, Scope};
+use crate::optimizer::is_volatile_plan;
 use crate::plan::size::{NODE_BYTES, column_bytes, plan_bytes};
 use crate::plan::{
     Aggregate, Aggregation, ColumnId, ColumnSet, Expr, LogicalOp, LogicalPlan, PlanExpr,
@@ -19,7 +21,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_sql_syntax::ast::{FunctionCall, Select, SetKind, SetOperator};
-use shardlab_sql_value::error::unsupported;
+use shardlab_sql_value::error::{Span, unsupported};
 use shardlab_sql_value::{SqlError, SqlResult, SqlState, Value};
 
 /// The result of `GROUPING` has one bit for each argument, and must fit into an INTEGER.
@@ -54,7 +56,8 @@ impl Binder<'_> {
     ) -> SqlResult<PlanExpr> {
         let error = |state, message: &str| Err(SqlError::at(state, call.name.span, message));
         if !(1..=MAX_GROUPING_ARGS).contains(&call.arguments.len()) {
-            return error(SqlState::SyntaxError, "GROUPING must have between 1 and 31 arguments");
+            let message = format!("GROUPING must have between 1 and {MAX_GROUPING_ARGS} arguments");
+            return error(SqlState::SyntaxError, &message);
         }
         let inner = &mut CallCollector::forbidden(ScalarContext::AggregateArgument);
         let args = call.arguments.iter().map(|arg| self.bind_expr(arg, scope, ctes, inner));
@@ -84,20 +87,30 @@ impl Binder<'_> {
         keys: &[PlanExpr],
         sets: &[Vec<usize>],
         groupings: &[GroupingCall],
+        span: Span,
     ) -> SqlResult<LogicalPlan> {
-        let LogicalOp::Aggregate(aggregation) = &plan.operation else { return Ok(plan) };
+        let LogicalOp::Aggregate(aggregation) = &plan.operation else {
+            return Err(SqlError::new(
+                SqlState::InternalError,
+                "grouping sets without an aggregation",
+            ));
+        };
         if !groupings.iter().flat_map(|call| &call.args).all(|arg| keys.contains(arg)) {
             let message = "arguments to GROUPING must be grouping expressions";
             return Err(SqlError::new(SqlState::GroupingError, message));
         }
+        if sets.len() > 1 && is_volatile_plan(&plan) {
+            self.reject_volatile_copy("a query with several grouping sets", span)?;
+        }
         // A plain GROUP BY that calls `GROUPING` counts as one set of all the keys.
-        let plain = sets.is_empty().then(|| keys.to_vec());
-        let sets =
-            sets.iter().map(|set| set.iter().map(|position| keys[*position].clone()).collect());
-        let mut branches = Vec::new();
+        let all_keys = [(0..keys.len()).collect::<Vec<_>>()];
+        let sets = if sets.is_empty() { &all_keys[..] } else { sets };
+        // A branch is a copy of the plan, and a projection with an expression for each column.
         let width = (plan.columns.len() + groupings.len()) as u64;
         let branch_bytes = plan_bytes(&plan) + width * (NODE_BYTES + column_bytes("key"));
-        for set in sets.chain(plain) {
+        let mut branches = Vec::new();
+        for positions in sets {
+            let set: Vec<_> = positions.iter().map(|position| keys[*position].clone()).collect();
             self.memory.charge(branch_bytes)?;
             self.check_ungrouped_columns(aggregation, &set)?;
             let input = group_by_set(aggregation, &plan.columns, &set);
@@ -153,7 +166,8 @@ fn group_by_set(aggregation: &Aggregation, outputs: &[ColumnId], set: &[PlanExpr
     }
 }
 
-/// Refuses a key that the select list has twice, if it is a constant or is also listed twice.
+/// Refuses a key that is selected twice and may stand for two different keys. That is possible if
+/// GROUP BY also lists it twice, or if it is a constant, which stands for only one output.
 ///
 /// PostgreSQL identifies a key by its output, whereas we identify it by its expression. For
 /// example, in `SELECT a, a FROM t GROUP BY GROUPING SETS (1, 2)` it makes one output NULL in each

@@ -12,6 +12,7 @@
 //! little, so [`SlidingAggregate`] adds the rows that enter and subtracts those that leave.
 
 use super::accumulator::Accumulator;
+use super::scans::is_volatile;
 use super::window::KeyedRow;
 use super::{Executor, KeyInterner, PhysicalAggregate};
 use crate::plan::WindowFrame;
@@ -287,6 +288,9 @@ impl RangeBound {
 /// be retracted (subtracted from the state), and recomputes otherwise.
 pub(super) struct SlidingAggregate<'c> {
     call: &'c PhysicalAggregate,
+    /// Retracting a row evaluates the call's expressions again. Volatile ones would then subtract
+    /// a value other than the one that was added.
+    is_volatile: bool,
     state: Accumulator,
     distinct_values: KeyInterner,
     /// The frame that `state` and `cached_result` currently cover.
@@ -301,6 +305,7 @@ impl<'c> SlidingAggregate<'c> {
         let state = Accumulator::new(call.function);
         Self {
             call,
+            is_volatile: call.exprs().any(is_volatile),
             state,
             distinct_values: KeyInterner::default(),
             ranges: FrameRanges::default(),
@@ -316,15 +321,20 @@ impl<'c> SlidingAggregate<'c> {
         ranges: &FrameRanges,
         row_at: &dyn Fn(usize) -> &'r Row,
     ) -> SqlResult<Value> {
-        if let Some(value) = self.cached_result.as_ref().filter(|_| self.ranges == *ranges) {
+        if self.ranges == *ranges
+            && let Some(value) = &self.cached_result
+        {
             return Ok(value.clone());
         }
-        let ranges_to_add = if self.retract_to(executor, ranges, row_at)? {
+        let is_state_reusable = self.retract_to(executor, ranges, row_at)?;
+        if !is_state_reusable {
+            self.state = Accumulator::new(self.call.function);
+            self.distinct_values = KeyInterner::default();
+            executor.meter.memory.release(core::mem::take(&mut self.charged_bytes));
+        }
+        let ranges_to_add = if is_state_reusable {
             FrameRanges::contiguous(self.ranges.before.end..ranges.before.end)
         } else {
-            (self.state, self.distinct_values) =
-                (Accumulator::new(self.call.function), KeyInterner::default());
-            executor.meter.memory.release(core::mem::take(&mut self.charged_bytes));
             ranges.clone()
         };
         let used_memory = executor.meter.memory.used();
@@ -347,7 +357,8 @@ impl<'c> SlidingAggregate<'c> {
             executor.charge_rows(inputs.len())?;
         }
         let value = executor.charge_value(self.state.result(self.call, executor.dialect)?)?;
-        (self.ranges, self.cached_result) = (ranges.clone(), Some(value.clone()));
+        self.ranges = ranges.clone();
+        self.cached_result = Some(value.clone());
         Ok(value)
     }
 
@@ -367,7 +378,8 @@ impl<'c> SlidingAggregate<'c> {
             && ranges.is_contiguous()
             && (old.start..=old.end).contains(&new.start)
             && old.end <= new.end;
-        if !slides_forward {
+        let has_leaving_rows = old.start < new.start;
+        if !slides_forward || (self.is_volatile && has_leaving_rows) {
             return Ok(false);
         }
         for pos in old.start..new.start {

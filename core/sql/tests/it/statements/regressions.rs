@@ -309,3 +309,64 @@ fn an_inner_join_takes_a_using_column_from_the_side_that_needs_no_cast() {
         assert_eq!(run_with_table(&sql), expected, "{sql}");
     }
 }
+
+#[test]
+fn a_volatile_function_is_refused_where_the_plan_would_copy_it() {
+    for sql in [
+        "select w, count(*) from t where random() < 0.5 group by rollup (w)",
+        "select w, sum(random()) from t group by cube (w)",
+        "update t set (id, w) = (select r, r::text from (select (random() * 99)::int r) q)",
+        "select (1, 0) = (select r, r from (select (random() < 0.5)::int r) q)",
+        "select ((random() < 0.5)::int, 0) <= (1, 1)",
+        "select array_agg(distinct random() < 0.5) from t",
+        "select percentile_disc(0.5) within group (order by random()) from t",
+        "select rank() over o, row_number() over o from t window o as (order by random())",
+    ] {
+        assert!(run_with_table(sql).contains("a volatile function in"), "{sql}");
+    }
+}
+
+#[test]
+fn a_volatile_function_is_allowed_where_it_is_not_copied() {
+    for sql in [
+        "with s as (select w from t where random() < 2)
+            select max(n) = 2 from (select count(*) n from s group by rollup (w)) g",
+        "select (1, random()) < (1, 2)",
+        "select (0, 0) = (select floor(random()), floor(random()))",
+        "select count(distinct random()) = 2 from t",
+    ] {
+        assert_eq!(run_with_table(sql), "t", "{sql}");
+    }
+}
+
+#[test]
+fn a_sliding_frame_does_not_subtract_a_volatile_argument() {
+    let sql = "select min(n) >= 0 and max(n) <= 2 from (
+        select sum((random() < 0.5)::int) over (order by i rows 1 preceding) n
+        from generate_series(1, 200) i) sums";
+    assert_eq!(run_with_table(sql), "t");
+}
+
+#[test]
+fn volatile_join_conditions_and_function_scans_stay_at_the_gateway() {
+    let setup = "create table n (id int primary key); insert into n select generate_series(1, 200)";
+    for query in [
+        "select count(b.id) = 200 from n a left join n b on a.id = b.id and random() < 2",
+        "select count(distinct r) = 1 from n, random() r",
+        // As a hash key, the call would be made once, and all rows or none would match.
+        "select count(b.id) between 1 and 199 from n a
+            left join n b on b.id = 1 and a.id * 0 = b.id * (random() < 0.5)::int",
+    ] {
+        assert_on_all_layouts(setup, query, &["t"]);
+    }
+}
+
+#[test]
+fn nested_joins_with_too_many_inputs_are_refused() {
+    let join = |prefix: &str| {
+        let items: Vec<_> = (0..70).map(|number| format!("(select 1) {prefix}{number}")).collect();
+        items.join(" cross join ")
+    };
+    let sql = format!("select count(*) from ({}), ({})", join("a"), join("b"));
+    assert!(run_with_table(&sql).contains("join has more than 128 inputs"));
+}
