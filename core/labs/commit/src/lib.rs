@@ -66,6 +66,7 @@ pub mod cost;
 pub mod display;
 pub mod escrow;
 pub mod group;
+pub mod imbalance;
 pub mod inspect;
 pub mod invariants;
 pub mod keywords;
@@ -92,6 +93,7 @@ pub mod spec;
 pub mod timeline;
 mod two_phase;
 pub mod view_model;
+mod waits_for;
 pub mod wal;
 
 pub use machine::Process;

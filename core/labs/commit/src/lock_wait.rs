@@ -7,11 +7,11 @@
 //! to each of them. For example, transfer A holds an account on n1 and waits on n2, while B holds
 //! the account on n2 and waits on n1. Each shard sees just one ordinary wait, and only the
 //! coordinator's timeout ends the deadlock. Preparing the shards in a global order prevents this,
-//! at the price of one round trip per shard.
+//! at the price of one round trip per shard. `waits_for.rs` counts the deadlocks.
 
 use super::message::{AttemptId, BankEventKind, Timer, TxnBranch};
 use super::node::{BankNode, Ctx};
-use alloc::collections::BTreeMap;
+
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId};
@@ -76,69 +76,5 @@ impl BankNode {
         if !self.waiters.is_empty() {
             ctx.set_timer(Timer::WakeWaiters, Duration::ZERO);
         }
-    }
-}
-
-/// An edge of the waits-for graph.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct LockWait {
-    pub(super) waiter: AttemptId,
-    pub(super) holder: AttemptId,
-}
-
-/// The global waits-for graph. Used for metrics only; no node can see it.
-#[derive(Clone, Debug, Default)]
-pub(super) struct WaitsForGraph {
-    /// Maps a waiter and shard to the lock holder.
-    edges: BTreeMap<(AttemptId, NodeId), AttemptId>,
-    /// Number of deadlocks; `None` if no transfer ever waited.
-    pub(super) deadlock_count: Option<u64>,
-}
-
-impl WaitsForGraph {
-    /// Updates the graph for an event that `shard` emitted about `txn`.
-    pub(super) fn observe(&mut self, txn: AttemptId, shard: NodeId, kind: &BankEventKind) {
-        match kind {
-            BankEventKind::LockWait(holder) => {
-                self.edges.insert((txn, shard), *holder);
-                let closes_cycle = self.has_path(*holder, txn);
-                *self.deadlock_count.get_or_insert(0) += u64::from(closes_cycle);
-            }
-            BankEventKind::Prepared | BankEventKind::Rejected(_) => {
-                self.edges.remove(&(txn, shard));
-            }
-            BankEventKind::Decided { .. }
-            | BankEventKind::Applied { .. }
-            | BankEventKind::Aborted => {
-                self.edges.retain(|(waiter, _), holder| *waiter != txn && *holder != txn);
-            }
-            _ => {}
-        }
-    }
-
-    /// Forgets the waits on a shard that has lost its queue in a crash or failover.
-    pub(super) fn remove_shard(&mut self, shard: NodeId) {
-        self.edges.retain(|(_, edge_shard), _| *edge_shard != shard);
-    }
-
-    /// Whether `from` waits for `to`, directly or indirectly. This is a breadth-first search.
-    fn has_path(&self, from: AttemptId, to: AttemptId) -> bool {
-        let (mut reached, mut index) = (Vec::from([from]), 0);
-        while let Some(next) = reached.get(index).copied() {
-            for ((waiter, _), holder) in self.edges.iter() {
-                if *waiter == next && !reached.contains(holder) {
-                    reached.push(*holder);
-                }
-            }
-            index += 1;
-        }
-        reached.contains(&to)
-    }
-
-    /// One edge of a current cycle, if there is any.
-    pub(super) fn deadlock(&self) -> Option<LockWait> {
-        let mut waits =
-            self.edges.iter().map(|(&(waiter, _), &holder)| LockWait { waiter, holder });
-        waits.find(|wait| self.has_path(wait.holder, wait.waiter))
     }
 }

@@ -1,19 +1,15 @@
 //! The metrics of a bank: throughput, latency, the cost of the protocol, lock times, and the
 //! timelines of recent transfers for the UI. The runtime passes every trace event to `BankMetrics`.
 //! The crate root defines the terms.
-//!
-//! The *imbalance* is the error in the total balance that a reader would see. It is the sum of the
-//! applied legs of all transfers that no lock hides. For example, a saga that has debited 30 and
-//! not yet credited it causes an imbalance of 30. Two-phase commit causes none, because the reader
-//! would wait for the shard that is still prepared.
 
 use super::Process;
 use super::auditors::AuditResult;
 use super::escrow::ShareSummary;
+use super::imbalance::{ImbalanceSeries, ImbalanceTracker};
 use super::ledger::may_be_partly_visible;
-use super::lock_wait::WaitsForGraph;
 use super::message::{AttemptId, BankEvent, BankEventKind, Takeover, Transfer, TransferOutcome};
 use super::request_metrics::RequestMetrics;
+use super::waits_for::WaitsForGraph;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -56,111 +52,6 @@ struct HeldLock {
 struct LeaderTerm {
     group: NodeId,
     term: u32,
-}
-
-/// A transfer that some shards have locked or applied, and others have not finished.
-#[derive(Clone, Copy, Debug, Default)]
-struct PartialTransfer {
-    /// Sum of the balance changes applied so far.
-    net_delta: i64,
-    /// Number of shards whose locks hide the partial state from readers.
-    locked_shard_count: u32,
-}
-
-impl PartialTransfer {
-    /// The error that this transfer causes in the total that a reader sees.
-    fn visible_delta(self) -> i64 {
-        if self.locked_shard_count == 0 { self.net_delta } else { 0 }
-    }
-}
-
-/// Tracks how long readers would see a wrong total. The tracker follows trace events. If a shard
-/// logs a balance change and crashes before tracing it, the change counts as unapplied until the
-/// transfer ends and `reconcile_with_state` clears it.
-#[derive(Clone, Debug, Default)]
-struct ImbalanceTracker {
-    partials: BTreeMap<AttemptId, PartialTransfer>,
-    /// Number of transfers that are visibly partial.
-    visible_count: u32,
-    /// The time up to which `elapsed_imbalanced` and `series` are complete.
-    updated_at: Time,
-    elapsed_imbalanced: Duration,
-    /// Combined balance change of the visibly partial transfers.
-    net_delta: i64,
-    /// Money created or destroyed for good. It is read from node state, because a shard that loses
-    /// a prepared transfer, and so never applies its part, emits no event.
-    permanent_imbalance: u64,
-    series: ImbalanceSeries,
-}
-
-/// Peak error of the observed total in each time bucket.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct ImbalanceSeries {
-    /// Buckets are `2^doublings` milliseconds wide.
-    doublings: u32,
-    pub peaks: Vec<u64>,
-}
-
-impl ImbalanceSeries {
-    const MAX_BUCKETS: u64 = 128;
-
-    #[must_use]
-    pub fn bucket_width(&self) -> Duration {
-        Duration(1_000 << self.doublings)
-    }
-
-    /// Records a constant error from the previous update until `at`.
-    fn extend_to(&mut self, at: Time, imbalance: u64) {
-        // Merge neighboring buckets until `at` fits, so that the series has a bounded size.
-        while at.0 / self.bucket_width().0 >= Self::MAX_BUCKETS {
-            self.doublings += 1;
-            self.peaks =
-                self.peaks.chunks(2).map(|pair| pair.iter().copied().fold(0, u64::max)).collect();
-        }
-        if let Some(last) = self.peaks.last_mut() {
-            *last = imbalance.max(*last);
-        }
-        let count = (at.0 / self.bucket_width().0) as usize + 1;
-        self.peaks.resize(count.max(self.peaks.len()), imbalance);
-    }
-}
-
-impl ImbalanceTracker {
-    /// Changes the record of one transfer, and accounts for any change in what readers see.
-    fn update(&mut self, txn: AttemptId, at: Time, update: impl FnOnce(&mut PartialTransfer)) {
-        let partial = self.partials.entry(txn).or_default();
-        let before = partial.visible_delta();
-        update(partial);
-        let after = partial.visible_delta();
-        let is_finished = partial.net_delta == 0 && partial.locked_shard_count == 0;
-        if is_finished {
-            self.partials.remove(&txn);
-        }
-        if after != before {
-            self.advance_to(at);
-            self.net_delta += after - before;
-            self.visible_count =
-                self.visible_count + u32::from(after != 0) - u32::from(before != 0);
-        }
-    }
-
-    /// Records that the current imbalance has lasted until `at`.
-    fn advance_to(&mut self, at: Time) {
-        if at > self.updated_at {
-            self.series.extend_to(at, self.magnitude());
-            (self.elapsed_imbalanced, self.updated_at) = (self.imbalanced_time(at), at);
-        }
-    }
-
-    fn magnitude(&self) -> u64 {
-        self.net_delta.unsigned_abs().max(self.permanent_imbalance)
-    }
-
-    fn imbalanced_time(&self, now: Time) -> Duration {
-        let is_imbalanced = self.visible_count > 0 || self.permanent_imbalance > 0;
-        self.elapsed_imbalanced
-            + if is_imbalanced { now.since(self.updated_at) } else { Duration::ZERO }
-    }
 }
 
 /// Everything that is measured about one bank.
@@ -213,14 +104,12 @@ impl BankMetrics {
         self.committed() > 0
             || self.lock_time.sample_count() > 0
             || !self.locks.is_empty()
-            || self.imbalance.updated_at > Time::ZERO
+            || self.imbalance.has_changed()
     }
 
     #[must_use]
     pub fn imbalance_series(&self, now: Time) -> ImbalanceSeries {
-        let mut series = self.imbalance.series.clone();
-        series.extend_to(now, self.imbalance.magnitude());
-        series
+        self.imbalance.series_until(now)
     }
 
     /// Corrects the imbalance from node state, because a crashed or deposed node may not have
@@ -231,20 +120,11 @@ impl BankMetrics {
         cluster: &ClusterView<'_, Process>,
     ) {
         let at = cluster.now();
-        if !self.imbalance.partials.is_empty() {
-            // Forget transfers that have finished, or whose protocol never exposes a partial state.
-            let may_be_visible = may_be_partly_visible(cluster);
-            let find_hidden = |imbalance: &ImbalanceTracker| {
-                imbalance.partials.keys().copied().find(|txn| !may_be_visible(*txn))
-            };
-            while let Some(txn) = find_hidden(&self.imbalance) {
-                self.imbalance.update(txn, at, |partial| *partial = PartialTransfer::default());
-            }
+        // Reading the state of all nodes is expensive, and needless without a partial transfer.
+        if self.imbalance.has_partial_transfers() {
+            self.imbalance.retain_transfers(at, may_be_partly_visible(cluster));
         }
-        if permanent_imbalance != self.imbalance.permanent_imbalance {
-            self.imbalance.advance_to(at);
-            self.imbalance.permanent_imbalance = permanent_imbalance;
-        }
+        self.imbalance.set_permanent_imbalance(at, permanent_imbalance);
     }
 
     /// Counts attempts, not transfers.

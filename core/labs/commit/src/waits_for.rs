@@ -1,0 +1,77 @@
+//! Finds deadlocks for the metrics and the UI. The crate root defines the terms.
+//!
+//! Each shard knows only its own lock waits, so none of them can see a deadlock (`lock_wait.rs`).
+//! This module combines the trace events of all shards into one *waits-for graph*, with an edge
+//! from each waiting attempt to the holder of its lock. A deadlock is a cycle in that graph.
+//!
+//! For example, A waits for B on n2. When B then starts to wait for A on n1, a path already leads
+//! from the holder A to the waiter B, so the new edge closes a cycle.
+
+use super::message::{AttemptId, BankEventKind};
+use alloc::collections::BTreeMap;
+use alloc::vec::Vec;
+use shardlab_base::NodeId;
+
+/// An edge of the waits-for graph.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct LockWait {
+    pub(super) waiter: AttemptId,
+    pub(super) holder: AttemptId,
+}
+
+/// The global waits-for graph. Used for metrics only; no node can see it.
+#[derive(Clone, Debug, Default)]
+pub(super) struct WaitsForGraph {
+    /// Maps a waiter and shard to the lock holder.
+    edges: BTreeMap<(AttemptId, NodeId), AttemptId>,
+    /// Number of deadlocks; `None` if no transfer ever waited.
+    pub(super) deadlock_count: Option<u64>,
+}
+
+impl WaitsForGraph {
+    /// Updates the graph for an event that `shard` emitted about `txn`.
+    pub(super) fn observe(&mut self, txn: AttemptId, shard: NodeId, kind: &BankEventKind) {
+        match kind {
+            BankEventKind::LockWait(holder) => {
+                self.edges.insert((txn, shard), *holder);
+                let closes_cycle = self.has_path(*holder, txn);
+                *self.deadlock_count.get_or_insert(0) += u64::from(closes_cycle);
+            }
+            BankEventKind::Prepared | BankEventKind::Rejected(_) => {
+                self.edges.remove(&(txn, shard));
+            }
+            BankEventKind::Decided { .. }
+            | BankEventKind::Applied { .. }
+            | BankEventKind::Aborted => {
+                self.edges.retain(|(waiter, _), holder| *waiter != txn && *holder != txn);
+            }
+            _ => {}
+        }
+    }
+
+    /// Forgets the waits on a shard that has lost its queue in a crash or failover.
+    pub(super) fn remove_shard(&mut self, shard: NodeId) {
+        self.edges.retain(|(_, edge_shard), _| *edge_shard != shard);
+    }
+
+    /// Whether `from` waits for `to`, directly or indirectly. This is a breadth-first search.
+    fn has_path(&self, from: AttemptId, to: AttemptId) -> bool {
+        let (mut reached, mut index) = (Vec::from([from]), 0);
+        while let Some(next) = reached.get(index).copied() {
+            for ((waiter, _), holder) in self.edges.iter() {
+                if *waiter == next && !reached.contains(holder) {
+                    reached.push(*holder);
+                }
+            }
+            index += 1;
+        }
+        reached.contains(&to)
+    }
+
+    /// One edge of a current cycle, if there is any.
+    pub(super) fn deadlock(&self) -> Option<LockWait> {
+        let mut waits =
+            self.edges.iter().map(|(&(waiter, _), &holder)| LockWait { waiter, holder });
+        waits.find(|wait| self.has_path(wait.holder, wait.waiter))
+    }
+}
