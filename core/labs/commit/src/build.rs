@@ -19,6 +19,7 @@ use super::spec::PROTOCOLS;
 use super::wal::DurableState;
 use super::{Message, Process, Request, Spec, keywords};
 use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -77,10 +78,12 @@ impl Spec {
             (index == 0).then_some(initial_shared_balance)
         };
         let accounts = (1..self.accounts).filter(|account| account % self.shards == index);
-        let accounts = accounts.map(|account| (account, self.initial_balance));
-        DurableState::with_accounts(
-            share.map(|share| (SHARED_ACCOUNT, share)).into_iter().chain(accounts),
-        )
+        let mut balances: BTreeMap<u32, i64> =
+            accounts.map(|account| (account, self.initial_balance)).collect();
+        if let Some(share) = share {
+            balances.insert(SHARED_ACCOUNT, share);
+        }
+        DurableState::with_balances(balances)
     }
 
     /// Installs all replicas in node ID order.
@@ -203,14 +206,15 @@ impl Setup for Spec {
             bugs: bugs.into(),
         });
         self.install(&first_replicas, &settings, builder);
+        // Audits take their snapshot from the oracle, or else from the coordinator, which under
+        // Calvin is the sequencer.
+        let timestamp_node = if self.snapshot_reads { oracle.or(coordinator) } else { None };
         let config = clients::ClientsConfig {
             settings,
             coordinator: coordinator.or(self.client_coordinates.then_some(client_node)),
             clients: self.clients,
             auditors: self.auditors,
-            // Audits take their snapshot from the oracle, or else from the coordinator, which under
-            // Calvin is the sequencer.
-            timestamp_node: oracle.or(coordinator).filter(|_| self.snapshot_reads),
+            timestamp_node,
             debit_shared_account: self.initial_shared_balance.is_some()
                 || self.protocol.has_shared_account(),
             accounts: self.accounts,

@@ -70,11 +70,11 @@ impl BankNode {
         if sequenced.sequence <= self.state.max_timestamp {
             // The transfer is already queued but unfinished, so a read result may have been lost.
             self.request_missing_reads(txn, ctx);
-        } else if let Some(&(_, predecessor)) =
-            sequenced.predecessors.iter().find(|(shard, _)| *shard == ctx.id)
+        } else if let Some(&predecessor) =
+            sequenced.predecessors.iter().find(|predecessor| predecessor.shard == ctx.id)
         {
             // Hold the transfer until the previous one that involves this shard has been queued.
-            self.reorder_buffer.insert(predecessor, sequenced);
+            self.reorder_buffer.insert(predecessor.sequence, sequenced);
         }
         self.run_queue(ctx);
     }

@@ -10,7 +10,7 @@ use super::Process;
 use super::ledger::GlobalLedger;
 use super::spec::{Protocol, Spec};
 use alloc::string::String;
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 use shardlab_base::Duration;
 use shardlab_base::number::{Number, fraction_millionths};
 use shardlab_runtime::lab::LabView;
@@ -32,12 +32,28 @@ pub const SPANNER_LATENCIES: [PublishedLatency; 5] = [
     PublishedLatency { participants: 25, mean: Duration(35_500), p99: Duration(100_400) },
 ];
 
-/// A predicted count: the text of a formula in the number of participants n, and its value.
-pub type Formula = (&'static str, u32);
+/// A predicted number of messages or of forced writes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Formula {
+    /// An expression in the number of participants n, such as `2n + 1`.
+    pub text: &'static str,
+    pub value: u32,
+}
+
+/// Serialized as an array of the text and the value.
+impl Serialize for Formula {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        (self.text, self.value).serialize(serializer)
+    }
+}
+
+const fn formula(text: &'static str, value: u32) -> Formula {
+    Formula { text, value }
+}
 
 const P99_PER_MILLE: u64 = 990;
 /// A one-phase commit needs no messages between nodes, and one forced write.
-const ONE_PHASE_COST: [Formula; 2] = [("0", 0), ("1", 1)];
+const ONE_PHASE_COST: [Formula; 2] = [formula("0", 0), formula("1", 1)];
 
 /// The average cost of a committed transfer in one bank.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -55,34 +71,40 @@ pub struct TransferCost {
     pub mean_and_p99_latency: [Duration; 2],
 }
 
-/// Expected messages and forced writes, as (formula, value), for `n` participants. `debited_shards`
+/// The expected messages and forced writes, in that order, for `n` participants. `debited_shards`
 /// is how many of them are debited, or `None` if that varies. Asking the timestamp oracle costs two
 /// messages; a coordinator on a shard saves the messages to that shard.
 fn formulas(spec: &Spec, n: u32, debited_shards: Option<u32>) -> Option<[Formula; 2]> {
     let uses_oracle = spec.has_oracle();
     let on_shard = spec.first_shard_coordinates;
     // Forced writes per participant, plus one for the transfer as a whole.
-    let two_writes_each = ("2n + 1", 2 * n + 1);
-    let one_write_each = ("n + 1", n + 1);
+    let two_writes_each = formula("2n + 1", 2 * n + 1);
+    let one_write_each = formula("n + 1", n + 1);
     Some(match spec.protocol {
-        Protocol::TwoPhase if uses_oracle && on_shard => [("4n − 2", 4 * n - 2), two_writes_each],
-        Protocol::TwoPhase if uses_oracle => [("4n + 2", 4 * n + 2), two_writes_each],
-        Protocol::TwoPhase if on_shard => [("4n − 4", 4 * n - 4), two_writes_each],
-        Protocol::TwoPhase => [("4n", 4 * n), two_writes_each],
+        Protocol::TwoPhase if uses_oracle && on_shard => {
+            [formula("4n − 2", 4 * n - 2), two_writes_each]
+        }
+        Protocol::TwoPhase if uses_oracle => [formula("4n + 2", 4 * n + 2), two_writes_each],
+        Protocol::TwoPhase if on_shard => [formula("4n − 4", 4 * n - 4), two_writes_each],
+        Protocol::TwoPhase => [formula("4n", 4 * n), two_writes_each],
         // The decision is neither logged nor acknowledged.
-        Protocol::Parallel if on_shard => [("3n − 3", 3 * n - 3), ("n", n)],
-        Protocol::Parallel => [("3n", 3 * n), ("n", n)],
+        Protocol::Parallel if on_shard => [formula("3n − 3", 3 * n - 3), formula("n", n)],
+        Protocol::Parallel => [formula("3n", 3 * n), formula("n", n)],
         // Two timestamps, a prewrite per shard, the primary's commit and one message per secondary.
-        Protocol::Percolator if uses_oracle && on_shard => [("3n + 1", 3 * n + 1), one_write_each],
-        Protocol::Percolator if uses_oracle => [("3n + 5", 3 * n + 5), one_write_each],
+        Protocol::Percolator if uses_oracle && on_shard => {
+            [formula("3n + 1", 3 * n + 1), one_write_each]
+        }
+        Protocol::Percolator if uses_oracle => [formula("3n + 5", 3 * n + 5), one_write_each],
         // A request and a result per step.
-        Protocol::Saga if on_shard => [("2n − 2", 2 * n - 2), one_write_each],
-        Protocol::Saga => [("2n", 2 * n), one_write_each],
+        Protocol::Saga if on_shard => [formula("2n − 2", 2 * n - 2), one_write_each],
+        Protocol::Saga => [formula("2n", 2 * n), one_write_each],
         // A request and an acknowledgment per shard. Each debited shard also sends its read result
         // to the other shards and the sequencer.
         Protocol::Calvin => match debited_shards? {
-            1 => [("3n", 3 * n), ("1", 1)],
-            debited_shards if debited_shards + 1 == n => [("n² + n", n * n + n), ("1", 1)],
+            1 => [formula("3n", 3 * n), formula("1", 1)],
+            debited_shards if debited_shards + 1 == n => {
+                [formula("n² + n", n * n + n), formula("1", 1)]
+            }
             _ => return None,
         },
         _ => return None,
@@ -110,7 +132,9 @@ impl TransferCost {
         let debited_shards =
             debited_counts.all(|count| count == first_count).then_some(first_count);
         let is_one_phase = transfers().all(|transfer| settings.is_one_phase(transfer));
-        let formulas = if is_one_phase {
+        let formulas = if !is_uniform || spec.replicas > 1 {
+            None
+        } else if is_one_phase {
             Some(ONE_PHASE_COST)
         } else {
             formulas(spec, min_shards, debited_shards)
@@ -123,7 +147,7 @@ impl TransferCost {
             participant_count_range: (min_shards, max_shards),
             messages_and_writes: [metrics.messages(), metrics.forced_writes]
                 .map(|total| Number::ratio(fraction_millionths(total, metrics.committed()))),
-            formulas: formulas.filter(|_| is_uniform && spec.replicas == 1),
+            formulas,
             mean_and_p99_latency: [latency.mean(), latency.quantile(P99_PER_MILLE)],
         })
     }

@@ -32,11 +32,18 @@ pub struct SequencedTransfer {
     pub transfer: Rc<Transfer>,
     /// One-based position in the global order.
     pub sequence: u64,
-    /// Each participating shard with the sequence number of its previous transfer, or 0 if there is
-    /// none.
-    pub predecessors: Vec<(NodeId, u64)>,
+    /// One entry for each participating shard.
+    pub predecessors: Vec<Predecessor>,
     /// The node to which the shards report their results.
     pub sequencer: NodeId,
+}
+
+/// The transfer that a shard must queue immediately before a given one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct Predecessor {
+    pub shard: NodeId,
+    /// The sequence number of the shard's previous transfer, or 0 if there is none.
+    pub sequence: u64,
 }
 
 impl BankNode {
@@ -57,8 +64,10 @@ impl BankNode {
             return self.respond(from, txn, TransferOutcome::Expired, ctx);
         }
         let shards = self.settings.shards_of(&transfer.legs);
-        let predecessors =
-            shards.iter().map(|shard| (*shard, self.last_sequence_on(*shard))).collect();
+        let predecessors = shards
+            .iter()
+            .map(|&shard| Predecessor { shard, sequence: self.last_sequence_on(shard) })
+            .collect();
         // Under Calvin, `max_timestamp` holds the last sequence number.
         let sequence = self.state.max_timestamp + 1;
         let sequenced =

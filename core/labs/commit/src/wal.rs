@@ -354,9 +354,9 @@ impl DurableState {
             WalRecord::Sequenced(sequenced) => {
                 self.try_begin(sequenced.transfer.txn);
                 self.max_timestamp = sequenced.sequence;
-                // `predecessors` has one entry for each participating shard.
-                for (shard, _) in &sequenced.predecessors {
-                    self.last_sequence.insert(*shard, sequenced.sequence);
+
+                for predecessor in &sequenced.predecessors {
+                    self.last_sequence.insert(predecessor.shard, sequenced.sequence);
                 }
                 self.unacked_sequenced.insert(sequenced.transfer.txn, sequenced.clone());
             }
@@ -501,9 +501,9 @@ impl DurableState {
 
     /// The initial state of a shard, given the balance of each of its accounts.
     #[must_use]
-    pub fn with_accounts(accounts: impl Iterator<Item = (u32, i64)>) -> Self {
+    pub fn with_balances(balances: BTreeMap<u32, i64>) -> Self {
         let mut state = Self::default();
-        for (account, balance) in accounts {
+        for (account, balance) in balances {
             state.accounts.insert(account, Account { balance, commit_ts: NO_TIMESTAMP });
             state.total_balance += balance;
         }

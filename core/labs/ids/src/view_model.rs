@@ -17,15 +17,22 @@ pub fn generators(session: &Session, cluster: usize) -> Option<GeneratorsView> {
         .and_then(inspect::generators)
 }
 
-/// A recent ID of each cluster that has generated one, keyed by the cluster's name. The decoder
-/// offers them as examples.
+/// An ID that a cluster has generated recently, which the decoder offers as an example.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RecentId {
+    pub cluster_name: String,
+    /// The ID in its scheme's text form.
+    pub id: String,
+}
+
+/// A recent ID of each cluster that has generated one.
 #[must_use]
-pub fn recent_ids(session: &Session) -> Vec<(String, String)> {
+pub fn recent_ids(session: &Session) -> Vec<RecentId> {
     let clusters = session.lab_views().filter_map(inspect::generators);
     clusters
         .filter_map(|cluster| {
             let (_node_name, id) = cluster.last_ids.into_iter().next()?;
-            Some((cluster.name, id))
+            Some(RecentId { cluster_name: cluster.name, id })
         })
         .collect()
 }

@@ -15,10 +15,25 @@ use shardlab_storage::disk::lsm::{CompactionStyle, LsmConfig};
 use shardlab_storage::disk::{Btree, DiskEngine, EngineConfig, Lsm};
 
 /// A lower and an upper estimate in millionths, which are serialized as an array of two.
-pub type AmplificationRange = (i64, i64);
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[serde(into = "[i64; 2]")]
+pub struct AmplificationRange {
+    pub low: i64,
+    pub high: i64,
+}
+
+impl From<AmplificationRange> for [i64; 2] {
+    fn from(range: AmplificationRange) -> Self {
+        [range.low, range.high]
+    }
+}
+
+fn between(low: i64, high: i64) -> AmplificationRange {
+    AmplificationRange { low, high }
+}
 
 /// The range in which each kind of amplification should lie.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct ExpectedAmplification {
     pub write: AmplificationRange,
     /// Blocks or pages accessed per point read of an existing key.
@@ -48,7 +63,7 @@ pub fn expected(
             expected_for_btree(tree, btree.page_bytes, entry_bytes)
         }
         // The configuration does not match the engine.
-        _ => ExpectedAmplification { write: (0, 0), read: (0, 0), space: (0, 0) },
+        _ => ExpectedAmplification::default(),
     }
 }
 
@@ -60,19 +75,22 @@ fn expected_for_lsm(tree: &Lsm, config: &LsmConfig) -> ExpectedAmplification {
     let writes = |by_compaction: i64| ONE * (WRITES_BEFORE_COMPACTION + by_compaction);
     // A memtable hit reads no block. Without filters, any other read may cost one block per run.
     let has_filters = config.bloom_bits_per_key > 0;
-    let read = (0, if has_filters { FILTERED_READ } else { ONE * run_count as i64 });
+    let read = between(0, if has_filters { FILTERED_READ } else { ONE * run_count as i64 });
     match config.compaction {
         CompactionStyle::Levelled => ExpectedAmplification {
-            write: (writes(deeper_levels * fanout / 2), writes(deeper_levels * (fanout + 1))),
+            write: between(
+                writes(deeper_levels * fanout / 2),
+                writes(deeper_levels * (fanout + 1)),
+            ),
             read,
             // The upper levels, about 1/T of the last, may all overwrite keys that it holds.
-            space: (ONE, ONE + ONE / fanout),
+            space: between(ONE, ONE + ONE / fanout),
         },
         CompactionStyle::Tiered => ExpectedAmplification {
-            write: (writes(0), writes(deeper_levels)),
+            write: between(writes(0), writes(deeper_levels)),
             read,
             // Each of the T runs in the last level may hold a version of every key.
-            space: (ONE, ONE * fanout),
+            space: between(ONE, ONE * fanout),
         },
     }
 }
@@ -85,9 +103,9 @@ fn expected_for_btree(tree: &Btree, page_bytes: u32, entry_bytes: u64) -> Expect
     ExpectedAmplification {
         // One WAL write, plus the page and its journal copy. At best all of a page's entries share
         // those two writes; at worst one entry pays for them.
-        write: (3 * ONE, ONE + 2 * entries_per_page),
-        read: (pages_per_lookup, pages_per_lookup),
+        write: between(3 * ONE, ONE + 2 * entries_per_page),
+        read: between(pages_per_lookup, pages_per_lookup),
         // From full pages to twice the size at the typical fill.
-        space: (ONE, 2 * inverse_fill),
+        space: between(ONE, 2 * inverse_fill),
     }
 }

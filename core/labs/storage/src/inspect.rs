@@ -62,9 +62,20 @@ pub fn describe_disk(_: &Rc<EngineNodeConfig>, disk: &EngineDisk) -> Option<Stri
     Some(format_bytes(disk.files.bytes()))
 }
 
-/// The data of one gauge, `(part, total)`: usage and capacity, or completed and total work. It is
+/// The data of one gauge: usage and capacity, or completed and total work. It is
 /// serialized as an array of two.
-pub type PartOfTotal = (u64, u64);
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(into = "[u64; 2]")]
+pub struct PartOfTotal {
+    pub part: u64,
+    pub total: u64,
+}
+
+impl From<PartOfTotal> for [u64; 2] {
+    fn from(gauge: PartOfTotal) -> Self {
+        [gauge.part, gauge.total]
+    }
+}
 
 /// One storage engine at the current time.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -182,15 +193,18 @@ fn lsm_view(tree: &Lsm) -> LsmView {
             bytes: (tree.levels().bytes(level), capacity),
         }
     });
-    let done_and_total = |progress: JobProgress| (progress.done_bytes, progress.total_bytes);
+    let done_and_total = |progress: JobProgress| PartOfTotal {
+        part: progress.done_bytes,
+        total: progress.total_bytes,
+    };
     let source_level = compaction.map(|plan| plan.source_level);
     let compaction_progress = tree.compaction_progress().map(done_and_total);
     LsmView {
-        memtable: (memtable.bytes, config.memtable_bytes),
+        memtable: PartOfTotal { part: memtable.bytes, total: config.memtable_bytes },
         flush: tree.flush_progress().map(done_and_total),
         levels: levels.collect(),
         compaction: source_level.zip(compaction_progress),
-        cache: (tree.cached_bytes(), config.cache_bytes),
+        cache: PartOfTotal { part: tree.cached_bytes(), total: config.cache_bytes },
     }
 }
 
@@ -227,9 +241,9 @@ fn btree_view(tree: &Btree, files: &Files) -> BtreeView {
     }
     let checkpoint = tree.checkpoint().map(|checkpoint| {
         let completed_steps = checkpoint.total_steps - checkpoint.remaining_steps();
-        (u64::from(completed_steps), u64::from(checkpoint.total_steps))
+        PartOfTotal { part: u64::from(completed_steps), total: u64::from(checkpoint.total_steps) }
     });
-    let cache = (pool.len() as u64, pool.capacity() as u64);
+    let cache = PartOfTotal { part: pool.len() as u64, total: pool.capacity() as u64 };
     BtreeView { levels, cache, checkpoint }
 }
 
@@ -256,6 +270,13 @@ pub fn engine(view: LabView<'_, Process>) -> Option<EngineView> {
     });
     let cluster_metrics = core::iter::once(metrics);
     let entry_bytes = u64::from(spec.workload.value_bytes) + u64::from(ENTRY_HEADER_BYTES);
+    // The textbook estimates assume one version per key.
+    let expected_amplification = match process {
+        Some(process) if !spec.workload.mvcc => {
+            Some(amplification::expected(process.engine(), &spec.engine, entry_bytes))
+        }
+        _ => None,
+    };
     Some(EngineView {
         name: view.spec.name.clone(),
         kind: spec.title(),
@@ -268,9 +289,6 @@ pub fn engine(view: LabView<'_, Process>) -> Option<EngineView> {
         // Amplification ignores that time.
         measured_amplification: AMPLIFICATION_METRICS
             .map(|name| MetricsCollector::aggregate(name, &cluster_metrics, Time::ZERO)),
-        // The textbook estimates assume one version per key.
-        expected_amplification: process
-            .filter(|_| !spec.workload.mvcc)
-            .map(|process| amplification::expected(process.engine(), &spec.engine, entry_bytes)),
+        expected_amplification,
     })
 }

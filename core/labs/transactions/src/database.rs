@@ -12,11 +12,11 @@
 //! Only committed rows are durable, so a restart discards all sessions and their transactions.
 
 use super::level::DatabaseProduct;
-use super::log::RowWrites;
+use super::log::{RowWrite, RowWrites};
 use super::machine::{CommitBatch, DatabaseConfig, DatabaseDisk, DatabaseWrite, Process};
 use super::message::{
-    AccessLog, DatabaseEvent, EndedTxn, ExecutionTime, NamedRow, SavepointRollback, StepError,
-    StepOutcome, StepResult, UNKNOWN_VERSION, WoundedTxn, WrittenVersion,
+    AccessLog, DatabaseEvent, EndedTxn, ExecutionTime, NamedRow, NamedVersion, SavepointRollback,
+    StepError, StepOutcome, StepResult, UNKNOWN_VERSION, WoundedTxn, WrittenVersion,
 };
 use super::serve::{ClientConnection, ClientKey};
 use super::spec::{MAX_NAMED_ROWS, MAX_ROWS};
@@ -32,7 +32,7 @@ use shardlab_isolation::{
     self as isolation, Engine, Filter, IsolationLevel, Key, KeySet, SavepointName, SavepointOp,
     StatementOutput, TxnError,
 };
-use shardlab_isolation::{AccessKind, ReadOnlyMode, Timestamp, TransactionId, VersionId};
+use shardlab_isolation::{AccessKind, ReadOnlyMode, Timestamp, TransactionId};
 
 /// The database's side of a scripted session.
 #[derive(Clone, Debug)]
@@ -65,10 +65,10 @@ pub struct SessionStatus<'d> {
 #[derive(Default)]
 struct StepAccesses {
     /// `None` if the step did not search for rows.
-    examined: Option<Vec<(Arc<str>, VersionId)>>,
+    examined: Option<Vec<NamedVersion>>,
     writes: Vec<WrittenVersion>,
     /// The versions that a rollback to a savepoint undid.
-    undone: Vec<(Arc<str>, VersionId)>,
+    undone: Vec<NamedVersion>,
 }
 
 /// An open database: the isolation engine, and the sessions and clients that use it.
@@ -134,7 +134,9 @@ impl Database {
             engine.collect_garbage();
         }
         let initial_write = (!durable.initialized).then(|| {
-            let rows = rows.iter().map(|(name, value)| (name.clone(), Some(*value)));
+            let rows = rows
+                .iter()
+                .map(|(name, value)| RowWrite { row: name.clone(), value: Some(*value) });
             DatabaseWrite::Rows(CommitBatch(rows.collect()))
         });
         let database = Self {
@@ -174,10 +176,11 @@ impl Database {
     }
 
     /// The committed rows.
-    pub fn committed_rows(&self) -> impl Iterator<Item = (&Arc<str>, i64)> {
+    pub fn committed_rows(&self) -> impl Iterator<Item = NamedRow> {
         let rows = self.engine.committed_rows().into_iter();
         rows.filter_map(|(key, value)| {
-            Some((self.row_names.get(usize::try_from(key).ok()?)?, value))
+            let name = self.row_names.get(usize::try_from(key).ok()?)?;
+            Some(NamedRow { name: name.clone(), value })
         })
     }
 
@@ -193,7 +196,7 @@ impl Database {
     /// The final value of each row that the transaction wrote.
     pub(super) fn write_set(&self, id: TransactionId) -> RowWrites {
         let written = self.engine.write_set(id).into_iter();
-        written.map(|(key, value)| (self.row_name(key), value)).collect()
+        written.map(|(key, value)| RowWrite { row: self.row_name(key), value }).collect()
     }
 
     pub(super) fn row_name(&self, key: Key) -> Arc<str> {
@@ -541,11 +544,14 @@ impl Database {
         for access in accesses {
             match access.kind {
                 AccessKind::Read(_, versions) => {
-                    let named =
-                        versions.into_iter().map(|(key, version)| (self.row_name(key), version));
+                    let named = versions
+                        .into_iter()
+                        .map(|(key, id)| NamedVersion { row: self.row_name(key), id });
                     taken.examined = Some(named.collect());
                 }
-                AccessKind::Undo(key, version) => taken.undone.push((self.row_name(key), version)),
+                AccessKind::Undo(key, id) => {
+                    taken.undone.push(NamedVersion { row: self.row_name(key), id })
+                }
                 AccessKind::Write(key, version, value) => {
                     taken.writes.push(WrittenVersion { row: self.row_name(key), version, value });
                 }
@@ -613,7 +619,7 @@ impl Database {
         // Build the events.
         if self.access_log.is_some() {
             // The versions went to `access_log`, so the step reports only the committed values.
-            for (row, value) in &write_set {
+            for RowWrite { row, value } in &write_set {
                 writes.push(WrittenVersion {
                     row: row.clone(),
                     version: UNKNOWN_VERSION,

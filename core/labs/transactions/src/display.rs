@@ -250,7 +250,7 @@ pub fn event(event: &DatabaseEvent, nodes: &NodeTable) -> EventDescription {
             )
         }
         DatabaseEvent::WorkloadCommitted(commit) => {
-            let rows = commit.rows.iter().map(|(row, value)| format_write(row, *value));
+            let rows = commit.rows.iter().map(|write| format_write(&write.row, write.value));
             let rows = rows.collect::<Vec<_>>().join(", ");
             EventDescription::new(
                 TimelineLane::Network,
@@ -260,7 +260,7 @@ pub fn event(event: &DatabaseEvent, nodes: &NodeTable) -> EventDescription {
         }
         DatabaseEvent::RolledBackToSavepoint(rollback) => {
             let rows =
-                rollback.versions.iter().map(|(row, _)| &**row).collect::<Vec<_>>().join(", ");
+                rollback.versions.iter().map(|undone| &*undone.row).collect::<Vec<_>>().join(", ");
             let text = format!("{} rolls back its writes to {rows}", rollback.session);
             EventDescription::new(TimelineLane::Protocol, "savepoint-rollback", text)
         }

@@ -14,9 +14,10 @@
 //! started step at that moment. The workload's lost updates are detected by comparing the sum of
 //! all rows with the changes that its clients intended.
 
-use super::log::RowWrites;
+use super::log::{RowWrite, RowWrites};
 use super::message::{
-    DatabaseEvent, SavepointRollback, StepOutcome, StepResult, UNKNOWN_VERSION, WrittenVersion,
+    DatabaseEvent, NamedVersion, SavepointRollback, StepOutcome, StepResult, UNKNOWN_VERSION,
+    WrittenVersion,
 };
 use super::step::SessionStep;
 use alloc::collections::BTreeMap;
@@ -174,7 +175,7 @@ impl History {
 
     /// Updates the latest versions in place: workload commits are too many to keep.
     fn apply_workload_commit(&mut self, rows: &RowWrites) {
-        for (row, value) in rows {
+        for RowWrite { row, value } in rows {
             if let Some(last) = self.latest_committed(row) {
                 let stored_value = &mut self.versions[last].value;
                 self.total += value.unwrap_or(0) - stored_value.unwrap_or(0);
@@ -206,7 +207,7 @@ impl History {
     fn roll_back(&mut self, rollback: &SavepointRollback) {
         let current_step = self.last_step();
         for version in &mut self.versions {
-            let is_target = |(row, id): &(Arc<str>, VersionId)| {
+            let is_target = |NamedVersion { row, id }: &NamedVersion| {
                 *row == version.row
                     && version.ids.contains(&EngineId { epoch: self.epoch, id: *id })
             };

@@ -14,7 +14,7 @@
 //! missing from the trace. The history then learns the transaction's writes from the commit itself.
 
 use super::history::{EngineId, History};
-use super::log::RowWrites;
+use super::log::{RowWrite, RowWrites};
 use super::message::{DatabaseEvent, StepOutcome, UNKNOWN_VERSION, WrittenVersion};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
@@ -79,7 +79,9 @@ impl InDoubtCommits {
         let mut final_values: BTreeMap<Arc<str>, Option<i64>> = BTreeMap::new();
         let mut survivor_count = 0;
         for (index, commit) in self.commits.iter().enumerate() {
-            final_values.extend(commit.rows.iter().cloned());
+            for write in &commit.rows {
+                final_values.insert(write.row.clone(), write.value);
+            }
             if final_values.iter().all(|(row, value)| value_of(row) == *value) {
                 survivor_count = index + 1;
             }
@@ -101,11 +103,11 @@ impl History {
         let writer = Some(position as u32);
         // A write that the commit lacks was rolled back to a savepoint.
         for version in self.versions.iter_mut().filter(|version| version.writer == writer) {
-            if commit.rows.iter().all(|(row, _)| *row != version.row) {
+            if commit.rows.iter().all(|write| write.row != version.row) {
                 version.rollback_step = version.rollback_step.or(Some(current_step));
             }
         }
-        for (row, value) in &commit.rows {
+        for RowWrite { row, value } in &commit.rows {
             let last_recorded = self.versions.iter().rfind(|version| {
                 version.writer == writer && version.row == *row && version.rollback_step.is_none()
             });
@@ -125,7 +127,7 @@ impl History {
     pub(super) fn acknowledged_rows(&self, epoch: u32, event: &DatabaseEvent) -> Vec<Arc<str>> {
         match event {
             DatabaseEvent::WorkloadCommitted(commit) => {
-                commit.rows.iter().map(|(row, _)| row.clone()).collect()
+                commit.rows.iter().map(|write| write.row.clone()).collect()
             }
             DatabaseEvent::StepExecuted(outcome) if outcome.result.is_commit() => {
                 let engine_id = outcome.transaction.map(|id| EngineId { epoch, id });

@@ -11,22 +11,28 @@ use super::explain::SessionLockView;
 use super::history::{History, StepRecord, TransactionStatus};
 use super::level::{self, LevelName};
 use super::machine::{Config, DatabaseDisk};
-use super::message::{ConflictDetail, StepResult};
+use super::message::{ConflictDetail, NamedRow, StepResult};
 use super::step::SessionStep;
 use super::verdict::AnomalyFinding;
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 use shardlab_base::{NodeId, NodeTable, Time};
 use shardlab_check::isolation::weakest;
 pub use shardlab_raft::Role;
 use shardlab_runtime::lab::{ClusterView, LabView};
 
-fn format_rows<'r>(rows: impl Iterator<Item = (&'r Arc<str>, i64)>) -> String {
-    let rows: Vec<String> = rows.map(|(name, value)| format!("{name} = {value}")).collect();
+fn format_rows(rows: impl Iterator<Item = NamedRow>) -> String {
+    let rows: Vec<String> =
+        rows.map(|NamedRow { name, value }| format!("{name} = {value}")).collect();
     if rows.is_empty() { String::from("no rows") } else { rows.join(", ") }
+}
+
+fn format_table(rows: &BTreeMap<Arc<str>, i64>) -> String {
+    format_rows(rows.iter().map(|(name, &value)| NamedRow { name: name.clone(), value }))
 }
 
 /// A node's state as label-value pairs.
@@ -41,8 +47,8 @@ pub fn describe_state(process: &Process, _: &NodeTable) -> Vec<(String, String)>
             lines.push((String::from("Role"), role));
             // Only the leader runs a database with sessions; other replicas hold just the rows.
             let Some(database) = replica.database() else {
-                let rows = replica.table().rows.iter().map(|(name, value)| (name, *value));
-                lines.push((String::from("Committed"), format_rows(rows)));
+                let rows = format_table(&replica.table().rows);
+                lines.push((String::from("Committed"), rows));
                 return lines;
             };
             database
@@ -72,9 +78,7 @@ pub fn describe_state(process: &Process, _: &NodeTable) -> Vec<(String, String)>
 #[must_use]
 pub fn describe_disk(config: &Config, durable: &DatabaseDisk) -> Option<String> {
     match config {
-        Config::Database(_) => {
-            Some(format_rows(durable.rows.iter().map(|(name, value)| (name, *value))))
-        }
+        Config::Database(_) => Some(format_table(&durable.rows)),
         Config::Replica(_) => {
             Some(format!("Raft log up to index {}", durable.log.log.last().index.0))
         }
@@ -106,10 +110,26 @@ pub struct DatabaseView {
     /// Empty if the database is not replicated.
     pub replicas: Vec<DatabaseReplicaView>,
     pub locks: Vec<SessionLockView>,
-    /// The session with the oldest snapshot, and the first step whose commit it cannot see.
-    /// Versions superseded before that step can be garbage-collected.
-    pub watermark: Option<(Arc<str>, u32)>,
+    /// `None` if no transaction holds a snapshot.
+    pub watermark: Option<WatermarkView>,
     pub snapshots: Vec<SnapshotView>,
+}
+
+/// The garbage collection watermark, which the oldest snapshot holds back.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct WatermarkView {
+    /// The session with the oldest snapshot.
+    pub session: Arc<str>,
+    /// The first step whose commit that snapshot cannot see. Versions superseded before this step
+    /// can be garbage-collected.
+    pub first_invisible_step: u32,
+}
+
+/// Serialized as an array of the session and the step.
+impl Serialize for WatermarkView {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        (&self.session, self.first_invisible_step).serialize(serializer)
+    }
 }
 
 /// The snapshot of an open transaction. Both fields index `DatabaseView::transactions`.
@@ -268,12 +288,11 @@ pub fn database(view: LabView<'_, Process>) -> Option<DatabaseView> {
     let transactions = spans.collect();
     let LevelName { product, keyword } = level::name_of(spec.level);
     // Locks and the watermark are shown only for scripted sessions, from the primary's live state.
-    let scripted_database = metrics.primary.filter(|_| spec.workload.is_none()).and_then(|node| {
-        match view.cluster.machine(node)? {
-            Process::Database(database) => Some(&**database),
-            Process::Replica(replica) => replica.database(),
-            Process::Clients(_) | Process::SessionClients(_) => None,
-        }
+    let scripted_primary = if spec.workload.is_none() { metrics.primary } else { None };
+    let scripted_database = scripted_primary.and_then(|node| match view.cluster.machine(node)? {
+        Process::Database(database) => Some(&**database),
+        Process::Replica(replica) => replica.database(),
+        Process::Clients(_) | Process::SessionClients(_) => None,
     });
     let conflict = &metrics.workload.last_conflict;
     let latest_conflict_description = conflict
@@ -313,18 +332,17 @@ fn snapshots(database: &Database, history: &History) -> Vec<SnapshotView> {
     snapshots.collect()
 }
 
-/// Computes `DatabaseView::watermark`; `None` if no transaction holds a snapshot.
-fn watermark(database: &Database, history: &History) -> Option<(Arc<str>, u32)> {
+fn watermark(database: &Database, history: &History) -> Option<WatermarkView> {
     let snapshot = database.engine.watermark_holder()?;
     let first_invisible_step = snapshot
         .later_commits
         .iter()
         .filter_map(|id| history.transaction_by_id(id.0)?.end_step)
         .min();
-    Some((
-        database.session_name_of(snapshot.holder),
-        first_invisible_step.unwrap_or(history.steps.len() as u32),
-    ))
+    Some(WatermarkView {
+        session: database.session_name_of(snapshot.holder),
+        first_invisible_step: first_invisible_step.unwrap_or(history.steps.len() as u32),
+    })
 }
 
 /// The versions of a history, regrouped by row.
@@ -383,16 +401,16 @@ impl VersionChains {
             return Vec::new();
         };
         let StepResult::Rows(rows) = &record.outcome.result else { return Vec::new() };
-        let returned = examined.iter().filter(|(name, _)| rows.iter().any(|row| row.name == *name));
-        let positions =
-            returned.filter_map(|(_, version_id)| history.version_index(txn, *version_id));
+        let returned =
+            examined.iter().filter(|version| rows.iter().any(|row| row.name == version.row));
+        let positions = returned.filter_map(|version| history.version_index(txn, version.id));
         positions.map(|index| self.positions[index]).collect()
     }
 
     fn examined(&self, history: &History, record: &StepRecord) -> Vec<VersionPosition> {
         let examined = record.outcome.examined.iter().flatten();
-        let positions = examined
-            .filter_map(|(_, version_id)| history.version_index(record.transaction?, *version_id));
+        let positions =
+            examined.filter_map(|version| history.version_index(record.transaction?, version.id));
         positions.map(|index| self.positions[index]).collect()
     }
 

@@ -15,8 +15,30 @@ use shardlab_raft::{Index, entry::Payload};
 pub(super) const VALUE_BYTES: u64 = 8;
 const COMMIT_HEADER_BYTES: u64 = 8;
 
-/// The final value of each written row; `None` for a deletion.
-pub type RowWrites = Vec<(Arc<str>, Option<i64>)>;
+/// The final value that a transaction gave to one row.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct RowWrite {
+    pub row: Arc<str>,
+    /// `None` for a deletion.
+    pub value: Option<i64>,
+}
+
+impl RowWrite {
+    /// The simulated size of the write on disk.
+    pub(super) fn bytes(&self) -> u64 {
+        self.row.len() as u64 + VALUE_BYTES
+    }
+
+    pub(super) fn apply_to(&self, rows: &mut BTreeMap<Arc<str>, i64>) {
+        match self.value {
+            Some(value) => rows.insert(self.row.clone(), value),
+            None => rows.remove(&self.row),
+        };
+    }
+}
+
+/// The writes of one or more commits, in the order in which they apply.
+pub type RowWrites = Vec<RowWrite>;
 
 /// The log entry of one committed transaction.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -54,8 +76,7 @@ impl Payload for TableApp {
     type State = Rc<ReplicatedTable>;
 
     fn command_bytes(commit: &Rc<CommitRecord>) -> u64 {
-        COMMIT_HEADER_BYTES
-            + commit.rows.iter().map(|(name, _)| name.len() as u64 + VALUE_BYTES).sum::<u64>()
+        COMMIT_HEADER_BYTES + commit.rows.iter().map(RowWrite::bytes).sum::<u64>()
     }
 
     fn state_bytes(table: &Rc<ReplicatedTable>) -> u64 {
@@ -85,11 +106,8 @@ impl App for TableApp {
     ) -> Rc<CommitRecord> {
         let table = Rc::make_mut(table);
         table.initialized = true;
-        for (name, value) in &commit.rows {
-            match value {
-                Some(value) => table.rows.insert(name.clone(), *value),
-                None => table.rows.remove(name),
-            };
+        for write in &commit.rows {
+            write.apply_to(&mut table.rows);
         }
         if let Some(CommitStep { outcome, seq }) = &commit.session_step {
             table.dedup_table.insert(outcome.session.clone(), *seq);

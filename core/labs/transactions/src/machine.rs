@@ -9,7 +9,7 @@ use super::clients::{self, WorkloadClients};
 use super::database::Database;
 use super::in_doubt::PendingCommit;
 use super::level::DatabaseProduct;
-use super::log::{RowWrites, TableApp, VALUE_BYTES};
+use super::log::{RowWrite, RowWrites, TableApp, VALUE_BYTES};
 use super::replica::{self, Replica};
 use super::session_clients::SessionClients;
 use super::{DatabaseEvent, Message, Request, Timer};
@@ -91,7 +91,7 @@ pub struct DatabaseDisk {
     pub log: raft::Durable<TableApp>,
 }
 
-/// Row values written atomically; `None` for a deletion.
+/// Row values that are written atomically.
 #[derive(Clone, Debug)]
 pub struct CommitBatch(pub(super) RowWrites);
 
@@ -201,11 +201,8 @@ impl Machine for Process {
             DatabaseWrite::Log(write) => return write.apply(&mut durable.log),
         };
         durable.initialized = true;
-        for (name, value) in rows {
-            match value {
-                Some(value) => durable.rows.insert(name, value),
-                None => durable.rows.remove(&name),
-            };
+        for write in &rows {
+            write.apply_to(&mut durable.rows);
         }
     }
 
@@ -292,7 +289,7 @@ impl Machine for Process {
         match write {
             DatabaseWrite::Rows(CommitBatch(rows))
             | DatabaseWrite::Group { batch: CommitBatch(rows), .. } => {
-                rows.iter().map(|(name, _)| name.len() as u64 + VALUE_BYTES).sum()
+                rows.iter().map(RowWrite::bytes).sum()
             }
             DatabaseWrite::Log(write) => write.bytes(),
         }

@@ -227,8 +227,14 @@ pub struct WoundedTxn {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct SavepointRollback {
     pub session: Arc<str>,
-    /// The row name and ID of each version undone.
-    pub versions: Vec<(Arc<str>, VersionId)>,
+    pub versions: Vec<NamedVersion>,
+}
+
+/// Identifies a version by the name of its row and the engine's version ID.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct NamedVersion {
+    pub row: Arc<str>,
+    pub id: VersionId,
 }
 
 /// A workload client's transaction that the database has committed.
@@ -302,9 +308,9 @@ pub struct StepOutcome {
     pub result: StepResult,
     /// The database aborted the transaction.
     pub aborts_txn: bool,
-    /// Row name and ID of each version examined, whether or not it matched the step's predicate.
+    /// The versions examined, whether or not they matched the step's predicate.
     /// `None` if the step does not search for rows.
-    pub examined: Option<Vec<(Arc<str>, VersionId)>>,
+    pub examined: Option<Vec<NamedVersion>>,
     pub writes: Vec<WrittenVersion>,
     pub conflict: ConflictDetail,
     pub executed_at: ExecutionTime,
@@ -333,7 +339,7 @@ impl Hash for ConflictDetail {
     fn hash<H: Hasher>(&self, _: &mut H) {}
 }
 
-/// A row that a read returned.
+/// A row with its value, as a read returns it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize)]
 pub struct NamedRow {
     pub name: Arc<str>,

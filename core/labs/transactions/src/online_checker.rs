@@ -21,7 +21,7 @@
 //! so phantoms are found too.
 
 use super::message::{AccessLog, DatabaseEvent, EndedTxn};
-use super::row_catalog::{BEFORE_INSERT, RowCatalog};
+use super::row_catalog::{BEFORE_INSERT, RowCatalog, VersionRef};
 use super::serial_order::{SerialOrder, Suspect, Suspicion};
 use super::verdict::{AnomalyFinding, IsolationVerdict};
 use super::window::{WorkloadTxn, check_window};
@@ -77,8 +77,12 @@ impl OnlineChecker {
                 // The database (re)started: open transactions are lost and version IDs restart.
                 self.catalog = RowCatalog::new(rows.clone());
                 self.has_unresolved_dirty_read |= !self.dirty_reads.is_empty();
-                self.order = SerialOrder::new((0..).zip(rows.iter().map(|row| row.version)));
-                (self.dirty_reads, self.open_txns) = (BTreeMap::new(), BTreeMap::new());
+                let initial_versions = (0..)
+                    .zip(rows.iter())
+                    .map(|(key, row)| VersionRef { key, version: row.version });
+                self.order = SerialOrder::new(initial_versions);
+                self.dirty_reads.clear();
+                self.open_txns.clear();
                 self.window.clear();
                 self.finished_count = 0;
                 self.has_lost_session_commit |= self.pending_session_commits > 0;
@@ -192,7 +196,7 @@ impl OnlineChecker {
         let (mut reads, writes) = (txn.versions_read(), txn.writes());
         // The earliest finished transaction whose aborted or intermediate version was read.
         let mut dirty_writer: Option<u64> = None;
-        for &(key, version) in &reads {
+        for &VersionRef { key, version } in &reads {
             if self.order.is_committed(key, version) {
                 continue;
             }
@@ -212,7 +216,7 @@ impl OnlineChecker {
                 // The row has vanished. Like a dirty read, this is an anomaly without a cycle.
                 dirty_writer = dirty_writer.or(Some(number));
             } else {
-                reads.push((key, BEFORE_INSERT));
+                reads.push(VersionRef { key, version: BEFORE_INSERT });
             }
         }
         let misplaced = self.order.place(number, &reads, &writes, dirty_reader);

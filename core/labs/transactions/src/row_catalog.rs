@@ -20,6 +20,13 @@ use shardlab_storage::{CowTree, OrderedStore};
 /// The version of a row that has never been inserted. The engine's IDs start at 1.
 pub(super) const BEFORE_INSERT: VersionId = 0;
 
+/// Identifies one version of one row.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct VersionRef {
+    pub(super) key: Key,
+    pub(super) version: VersionId,
+}
+
 /// The rows of a database since it last opened.
 #[derive(Clone, Debug, Default)]
 pub(super) struct RowCatalog {

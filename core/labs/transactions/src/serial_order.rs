@@ -15,7 +15,7 @@
 //! that this dependency spans form a *disordered range*. Within it, a later transaction may close a
 //! cycle although it seems to fit, so such a transaction is suspect too.
 
-use super::row_catalog::BEFORE_INSERT;
+use super::row_catalog::{BEFORE_INSERT, VersionRef};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::ops::{Bound, RangeInclusive};
@@ -69,10 +69,10 @@ pub(super) struct SerialOrder {
 }
 
 impl SerialOrder {
-    pub(super) fn new(initial_versions: impl Iterator<Item = (Key, VersionId)>) -> Self {
+    pub(super) fn new(initial_versions: impl Iterator<Item = VersionRef>) -> Self {
         let mut order = Self::default();
-        for version in initial_versions {
-            order.writers.put((version, Placed::default()));
+        for VersionRef { key, version } in initial_versions {
+            order.writers.put(((key, version), Placed::default()));
         }
         order
     }
@@ -92,7 +92,7 @@ impl SerialOrder {
     pub(super) fn place(
         &mut self,
         number: u64,
-        reads: &[(Key, VersionId)],
+        reads: &[VersionRef],
         writes: &BTreeMap<Key, VersionId>,
         dirty_reader: Option<u64>,
     ) -> Option<Suspect> {
@@ -101,7 +101,7 @@ impl SerialOrder {
         let mut last_predecessor = 0;
         let mut successors = Vec::new();
         let mut suspicion = Suspicion::StaleRead;
-        for &(key, version) in reads {
+        for &VersionRef { key, version } in reads {
             let writer =
                 self.writers.get(&(key, version)).map(|(_, writer)| *writer).unwrap_or_default();
             self.has_dependency |= writer.number > 0;
@@ -132,19 +132,24 @@ impl SerialOrder {
         let end = number * SPACING;
         let last_disordered = self.disordered.last().map_or(0, |range| *range.end());
         let first_successor = successors.iter().map(|successor| successor.position).min();
-        let (position, suspect) = match first_successor {
-            None => (end, None),
-            Some(first) if first > last_predecessor.max(last_disordered) + 1 => (first - 1, None),
+        let mut position = end;
+        let mut suspect = None;
+        match first_successor {
+            None => {}
+            Some(first) if first > last_predecessor.max(last_disordered) + 1 => {
+                position = first - 1
+            }
             Some(first) => {
                 let numbers = successors.iter().map(|successor| successor.number);
                 let earliest_successor = numbers.min().unwrap_or(number);
                 // A transaction's position never exceeds its number times `SPACING`.
                 let earliest_in_cycle = self.mark_disordered(first, end) / SPACING;
-                (end, Some(Suspect { suspicion, earliest_successor, earliest_in_cycle }))
+                suspect = Some(Suspect { suspicion, earliest_successor, earliest_in_cycle });
             }
-        };
+        }
+
         // Record the transaction's accesses, which constrain later transactions.
-        for key in reads.iter().map(|(key, _)| key).chain(writes.keys()) {
+        for key in reads.iter().map(|read| &read.key).chain(writes.keys()) {
             let last_use = self.last_use.entry(*key).or_default();
             *last_use = position.max(*last_use);
         }

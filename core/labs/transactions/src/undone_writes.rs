@@ -38,13 +38,13 @@ pub(super) fn step_uses_values(history: &History, txn: u32, step: &StepRecord) -
         other_step => matches!(other_step, SessionStep::Read(..)),
     };
     let has_examined =
-        |row: &str| step.outcome.examined.iter().flatten().any(|(name, _)| **name == *row);
+        |row: &str| step.outcome.examined.iter().flatten().any(|version| *version.row == *row);
     let own_steps = history.steps.iter().filter(|other| other.transaction == Some(txn));
     // The write was undone. It counts only if it was an increment whose result was inspected.
     let mut inspected =
         own_steps.filter(inspects_values).flat_map(|other| other.outcome.examined.iter().flatten());
     matches!(step.outcome.step, SessionStep::Write(_, Assignment::By(_)))
-        && inspected.any(|(row, id)| has_examined(row) && is_undone(*id))
+        && inspected.any(|version| has_examined(&version.row) && is_undone(version.id))
 }
 
 /// Like `step_uses_values`, for a database with workload clients.

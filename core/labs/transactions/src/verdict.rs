@@ -17,7 +17,7 @@
 
 use super::classify::classify_anomalies;
 use super::history::{History, StepRecord, TransactionStatus};
-use super::message::{StepError, StepOutcome, StepResult};
+use super::message::{NamedVersion, StepError, StepOutcome, StepResult};
 use super::step::{RowPredicate, SessionStep};
 use super::undone_writes::step_uses_values;
 use alloc::collections::BTreeMap;
@@ -199,7 +199,7 @@ fn statement_read<'d>(
     let mut visible = Vec::new();
     // The session learned nothing about the rows that `skip locked` passed over.
     let mut skipped = Vec::new();
-    for (name, version_id) in examined {
+    for NamedVersion { row: name, id: version_id } in examined {
         let row = symbols.intern(name);
         if let Some(index) = history.version_index(txn_index, *version_id) {
             visible.push((row, index as u64));
@@ -212,7 +212,7 @@ fn statement_read<'d>(
     // missing from `examined`. Add their tombstones, because the statement did find them absent.
     for index in history.implicit_tombstones(txn_index) {
         let name = &history.versions[index].row;
-        if predicate.covers(name) && examined.iter().all(|(other, _)| other != name) {
+        if predicate.covers(name) && examined.iter().all(|version| version.row != *name) {
             visible.push((symbols.intern(name), index as u64));
         }
     }
@@ -345,8 +345,8 @@ pub(super) fn depends_on_open_transaction(history: &History) -> bool {
         let (Some(reader), Some(seen)) = (step.transaction, &step.outcome.examined) else {
             return false;
         };
-        let mut writers = seen.iter().filter_map(|(_, version_id)| {
-            history.versions[history.version_index(reader, *version_id)?].writer
+        let mut writers = seen.iter().filter_map(|version| {
+            history.versions[history.version_index(reader, version.id)?].writer
         });
         status(reader) == TransactionStatus::Committed
             && writers.any(|writer| status(writer) == TransactionStatus::Open)

@@ -6,7 +6,7 @@
 //! matter.
 
 use super::classify::classify_anomalies;
-use super::row_catalog::{BEFORE_INSERT, RowCatalog};
+use super::row_catalog::{BEFORE_INSERT, RowCatalog, VersionRef};
 use super::undone_writes::read_uses_values;
 use super::verdict::IsolationVerdict;
 use alloc::collections::BTreeMap;
@@ -85,10 +85,11 @@ impl WorkloadTxn {
     }
 
     /// The versions of other transactions that this one examined.
-    pub(super) fn versions_read(&self) -> Vec<(Key, VersionId)> {
-        let examined = self.reads().flat_map(|read| read.visible.iter().copied());
+    pub(super) fn versions_read(&self) -> Vec<VersionRef> {
+        let examined = self.reads().flat_map(|read| read.visible);
         examined
-            .filter(|(_, version)| *version != SKIPPED_VERSION && !self.has_written(*version))
+            .map(|&(key, version)| VersionRef { key, version })
+            .filter(|read| read.version != SKIPPED_VERSION && !self.has_written(read.version))
             .collect()
     }
 }
@@ -198,8 +199,10 @@ pub(super) fn check_window(window: &[&WorkloadTxn], catalog: &RowCatalog) -> Iso
     for (txn_index, txn) in (0..).zip(window.iter().copied()) {
         builder.add_writes(txn_index, txn);
         // No level restricts the reads of an aborted transaction.
-        for read in txn.reads().filter(|_| txn.is_committed) {
-            statements.push(builder.statement(txn_index, txn, read));
+        if txn.is_committed {
+            for read in txn.reads() {
+                statements.push(builder.statement(txn_index, txn, read));
+            }
         }
         // The client and the times are placeholders: `OPEN` means "never returned", which implies
         // no real-time order.

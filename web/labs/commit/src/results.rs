@@ -67,7 +67,7 @@ fn cost_row(cost: &TransferCost) -> [String; 4] {
     let cell = |index: usize| {
         let measured = cost.messages_and_writes[index].format();
         match cost.formulas.map(|formulas| formulas[index]) {
-            Some((formula, value)) => format!("{measured} ({formula} = {value})"),
+            Some(formula) => format!("{measured} ({} = {})", formula.text, formula.value),
             None => measured,
         }
     };

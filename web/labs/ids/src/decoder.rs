@@ -32,13 +32,12 @@ pub fn IdDecoder(player: Player) -> impl IntoView {
     let decodings = Memo::new(move |_| text.with(|text| decode_id(text)));
     let is_empty = move || text.with(String::is_empty);
     let recent = player.watch(view_model::recent_ids);
-    // `recent` holds a (name, latest ID) pair per cluster of generators. Buttons are keyed by
-    // cluster, so that they stay in place while new IDs are generated.
-    let clusters = move || recent.get().into_iter().map(|(name, _)| name).enumerate();
+    // Buttons are keyed by cluster, so that they stay in place while new IDs are generated.
+    let clusters = move || recent.get().into_iter().map(|latest| latest.cluster_name).enumerate();
     let recent_button = move |(index, name): (usize, String)| {
         let fill_input = move |()| {
-            if let Some((_, id)) = recent.read_untracked().get(index) {
-                text.set(id.clone());
+            if let Some(latest) = recent.read_untracked().get(index) {
+                text.set(latest.id.clone());
             }
         };
         view! { <Button label=format!("Latest from {name}") class="small" on_press=fill_input /> }

@@ -7,7 +7,7 @@
 
 use std::fmt::Write as _;
 
-use shardlab_lab_storage::inspect::{BtreeView, PageState, PageView};
+use shardlab_lab_storage::inspect::{BtreeView, PageState, PageView, PartOfTotal};
 use shardlab_layout::figure::{CHAR_WIDTH, Figure, centered};
 use shardlab_layout::point::{Point, Rect};
 use shardlab_layout::unit;
@@ -44,11 +44,11 @@ pub fn diagram(tree: &BtreeView, wal_bytes: u64, width: f64) -> Figure {
     draw_subtree(&mut figure, &tree.levels, /* index */ 0, root_area, width);
     figure.height = TOP_MARGIN + tree.levels.len() as f64 * LEVEL_HEIGHT;
     draw_leaf_strip(&mut figure, tree.levels.last().map_or(&[], Vec::as_slice), width);
-    let (cached_pages, _capacity) = tree.cache;
+    let cached_pages = tree.cache.part;
     let gauges = [
         Gauge {
             label: format!("WAL {}", bytes(wal_bytes)),
-            value: Some((wal_bytes, WAL_GAUGE_BYTES)),
+            value: Some(PartOfTotal { part: wal_bytes, total: WAL_GAUGE_BYTES }),
         },
         Gauge { label: format!("cache {cached_pages} pages"), value: Some(tree.cache) },
         Gauge { label: "checkpoint".to_owned(), value: tree.checkpoint },

@@ -1,5 +1,6 @@
 //! The text of an engine's panel: its title, status line and amplification table.
 
+use shardlab_lab_storage::amplification::AmplificationRange;
 use shardlab_lab_storage::inspect::EngineView;
 use shardlab_layout::unit;
 
@@ -55,9 +56,13 @@ pub fn amplification(engine: &EngineView, index: usize) -> Amplification {
         .expected_amplification
         .map(|expected| [expected.write, expected.read, expected.space][index]);
     let expected = match expected_range {
-        Some((low, high)) if low == high => format!("{} ×", format_millionths(high)),
-        Some((0, high)) => format!("up to {} ×", format_millionths(high)),
-        Some((low, high)) => format!("{} to {} ×", format_millionths(low), format_millionths(high)),
+        Some(AmplificationRange { low, high }) if low == high => {
+            format!("{} ×", format_millionths(high))
+        }
+        Some(AmplificationRange { low: 0, high }) => format!("up to {} ×", format_millionths(high)),
+        Some(AmplificationRange { low, high }) => {
+            format!("{} to {} ×", format_millionths(low), format_millionths(high))
+        }
         None => "–".to_owned(),
     };
     Amplification { measured, expected }

@@ -120,7 +120,7 @@ fn draw_gauges(figure: &mut Figure, width: f64, gauges: [Gauge; 3]) {
             width: pitch - GAUGE_GAP,
             height: GAUGE_TRACK_HEIGHT,
         };
-        let filled = value.map_or(0.0, |(part, total)| labels::fraction(part, total));
+        let filled = value.map_or(0.0, |PartOfTotal { part, total }| labels::fraction(part, total));
         let label = if value.is_some() { label } else { format!("{label} idle") };
         figure.text("start small", track.x, track.y - GAUGE_LABEL_HEIGHT / 2.0, label);
         figure.rect("trough", track, 2.0);

@@ -6,7 +6,7 @@
 //!
 //! The figure grows downward: each step draws at `figure.height` and then increases it.
 
-use shardlab_lab_storage::inspect::{LsmLevelView, LsmView, TableView};
+use shardlab_lab_storage::inspect::{LsmLevelView, LsmView, PartOfTotal, TableView};
 use shardlab_layout::figure::{Figure, centered, text_width};
 use shardlab_layout::point::Rect;
 
@@ -34,7 +34,7 @@ const MIN_LABELLED_HEIGHT: f64 = 12.0;
 pub fn diagram(lsm: &LsmView, wal_bytes: u64, width: f64) -> Figure {
     let description = format!("An LSM tree with {} levels", lsm.levels.len());
     let mut figure = Figure { description, ..Figure::default() };
-    let (memtable_bytes, memtable_capacity) = lsm.memtable;
+    let PartOfTotal { part: memtable_bytes, total: memtable_capacity } = lsm.memtable;
     draw_memtable(&mut figure, memtable_bytes, memtable_capacity, width);
 
     let tables = lsm.levels.iter().flat_map(|level| level.runs.iter().flatten());
@@ -61,12 +61,12 @@ pub fn diagram(lsm: &LsmView, wal_bytes: u64, width: f64) -> Figure {
     }
     figure.height += HEADING_HEIGHT;
 
-    let (cached_bytes, _capacity) = lsm.cache;
+    let cached_bytes = lsm.cache.part;
     let gauges = [
         // The WAL has no fixed capacity; its gauge is scaled to two memtables.
         Gauge {
             label: format!("WAL {}", bytes(wal_bytes)),
-            value: Some((wal_bytes, memtable_capacity * 2)),
+            value: Some(PartOfTotal { part: wal_bytes, total: memtable_capacity * 2 }),
         },
         Gauge { label: format!("cache {}", bytes(cached_bytes)), value: Some(lsm.cache) },
         Gauge {

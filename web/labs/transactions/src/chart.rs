@@ -72,10 +72,10 @@ pub fn chart(db: &DatabaseView) -> impl IntoView + use<> {
         .enumerate()
         .map(|(index, step)| step_mark(db, step, index as u32, step_count));
     // The garbage-collection watermark: no snapshot needs versions superseded before this step.
-    let watermark = db.watermark.as_ref().map(|(_oldest_session, step)| {
+    let watermark = db.watermark.as_ref().map(|watermark| {
         let line = format!(
             "M{} {}V{height}",
-            step_x(*step) - STEP_WIDTH / 2,
+            step_x(watermark.first_invisible_step) - STEP_WIDTH / 2,
             session_count as u32 * LANE_HEIGHT
         );
         view! { <path class="watermark" data-role="watermark" d=line></path> }

@@ -117,7 +117,8 @@ fn lock_list(db: &DatabaseView) -> impl IntoView + use<> {
         let (class, verb) = if lock.granted { ("", "holds") } else { ("waiting", "waits for") };
         view! { <li class=class>{format!("{} {verb} {}", lock.session, lock.target)}<small>{lock.mode}</small></li> }
     });
-    let watermark = db.watermark.as_ref().map(|(session, _)| {
+    let watermark = db.watermark.as_ref().map(|watermark| {
+let session = &watermark.session;
         view! { <li>{format!("{session} holds back the GC watermark")}<small>"versions superseded before the watermark can be garbage-collected"</small></li> }
     });
     view! { <ul class="machines" aria-label="Locks and watermark" data-role="locks">{locks.collect_view()}{watermark}</ul> }

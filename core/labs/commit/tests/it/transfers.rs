@@ -124,7 +124,7 @@ fn cost_formulas_and_imbalance_match_measurements() {
         let expected = cost
             .formulas
             .expect("the protocol has cost formulas")
-            .map(|(_, count)| i64::from(count) * 1_000_000);
+            .map(|formula| i64::from(formula.value) * 1_000_000);
         let actual =
             ["transfer-messages", "transfer-writes"].map(|name| metric_millionths(&session, name));
         assert_eq!(
@@ -144,7 +144,7 @@ fn cost_formulas_and_imbalance_match_measurements() {
             .final_lab_views::<Process>()
             .find_map(TransferCost::from_view)
             .expect("a transfer committed");
-        assert_eq!(cost.formulas.map(|[(_, messages), _]| messages), predicted_messages);
+        assert_eq!(cost.formulas.map(|[messages, _]| messages.value), predicted_messages);
         let sent = metric_millionths(&session, "transfer-messages") / 1_000_000;
         assert_eq!(sent, sent_messages);
     }

@@ -106,7 +106,8 @@ fn amplification_is_near_textbook_estimates() {
             .map(|number| number.expect("amplification should be measured").millionths);
         // `measured` holds the same three amplification factors. All values are in millionths.
         let ranges = [expected.write, expected.read, expected.space];
-        for (measured, (low, high)) in measured.into_iter().zip(ranges) {
+        for (measured, range) in measured.into_iter().zip(ranges) {
+            let (low, high) = (range.low, range.high);
             // The estimates assume a large engine in steady state, so allow a margin.
             let within_margin = measured * 2 >= low && measured <= high * 3 / 2;
             assert!(within_margin, "{kind}: {measured} is too far outside {low}..={high}");

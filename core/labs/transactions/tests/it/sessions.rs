@@ -16,7 +16,7 @@ use shardlab_base::Time;
 use shardlab_lab_transactions::Process;
 use shardlab_lab_transactions::explain::{Dependency, Witness};
 use shardlab_lab_transactions::history::TransactionStatus;
-use shardlab_lab_transactions::inspect::{DatabaseView, align_steps, database};
+use shardlab_lab_transactions::inspect::{DatabaseView, WatermarkView, align_steps, database};
 use shardlab_lab_transactions::message::StepError;
 use shardlab_lab_transactions::message::StepResult;
 use shardlab_lab_transactions::view_model::zipf_thousandths;
@@ -371,7 +371,10 @@ fn view_shows_locks_and_watermark() {
             db.locks.iter().map(|lock| (&*lock.session, &*lock.target, lock.granted)).collect();
         assert_eq!(locks, [("t3", "x", true), ("t4", "x", false)]);
         // t1 has the oldest snapshot, and the first commit that it cannot see is at step 2.
-        assert_eq!(db.watermark, Some(("t1".into(), 2)));
+        assert_eq!(
+            db.watermark,
+            Some(WatermarkView { session: "t1".into(), first_invisible_step: 2 })
+        );
     }
 }
 
