@@ -105,30 +105,28 @@ impl Clients {
         self.auditors.insert(auditor_id, auditor);
         ctx.trace(BankEvent::without_cost(audit, BankEventKind::AuditStarted));
         ctx.set_timer(Timer::Audit { auditor_id }, self.config.attempt_timeout);
-        let (read_ts, uncertainty_limit) =
-            match (self.config.settings.clock, self.config.timestamp_node) {
-                (TimestampSource::Oracle, Some(to)) => {
-                    return self.router.send(
-                        to,
-                        Message::GetTimestamp(audit, TimestampPurpose::Read),
-                        ctx,
-                    );
-                }
-                // `Oracle` is also the default when snapshot reads are off. No node then timestamps
-                // audits, and each shard returns its current state.
-                (TimestampSource::Oracle, None) => (LATEST, NO_UNCERTAINTY),
+        match (self.config.settings.clock, self.config.timestamp_node) {
+            (TimestampSource::Oracle, Some(to)) => {
+                self.router.send(to, Message::GetTimestamp(audit, TimestampPurpose::Read), ctx);
+            }
+            // `Oracle` is also the default when snapshot reads are off. No node then timestamps
+            // audits, and each shard returns its current state.
+            (TimestampSource::Oracle, None) => {
+                self.send_audit_reads(audit, &[LATEST], NO_UNCERTAINTY, ctx)
+            }
+            (TimestampSource::Hybrid(max_offset), _) => {
                 // This clock may lag by `max_offset` while the writer's leads by `max_offset`. One
                 // more microsecond covers the logical counter in the writer's timestamp.
-                (TimestampSource::Hybrid(max_offset), _) => (
-                    timestamp_at(ctx.wall),
-                    timestamp_at(ctx.wall + max_offset + max_offset + Duration(1)),
-                ),
+                let uncertainty_limit =
+                    timestamp_at(ctx.wall + max_offset + max_offset + Duration(1));
+                self.send_audit_reads(audit, &[timestamp_at(ctx.wall)], uncertainty_limit, ctx);
+            }
+            (TimestampSource::CommitWait(max_offset), _) => {
                 // Read at the latest possible true time, which no completed commit exceeds.
-                (TimestampSource::CommitWait(max_offset), _) => {
-                    (timestamp_at(ctx.wall + max_offset), NO_UNCERTAINTY)
-                }
-            };
-        self.send_audit_reads(audit, &[read_ts], uncertainty_limit, ctx);
+                let read_ts = timestamp_at(ctx.wall + max_offset);
+                self.send_audit_reads(audit, &[read_ts], NO_UNCERTAINTY, ctx);
+            }
+        }
     }
 
     /// The auditor that is running `audit`; `None` if that audit has ended.

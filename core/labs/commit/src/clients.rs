@@ -1,9 +1,9 @@
 //! The clients that issue transfers. The crate root defines the terms.
 //!
-//! A client has one transfer in progress at a time. If an attempt aborts for a passing reason, such
-//! as a lock conflict, the client retries under a new attempt number after a random, exponentially
-//! growing backoff. If it gets no response, it gives the transfer up, because the attempt may have
-//! committed and a retry could move the money twice.
+//! A client has one transfer in progress at a time. If an attempt aborts for a transient reason,
+//! such as a lock conflict, the client retries under a new attempt number after an exponential
+//! backoff with jitter. If it gets no response, it gives the transfer up, because the attempt may
+//! have committed and a retry could move the money twice.
 //!
 //! Each request names the coordinator incarnation that the client last heard of, so that a
 //! restarted coordinator recognizes requests that were meant for its predecessor.
@@ -202,7 +202,9 @@ impl Clients {
     /// Starts a new transfer with its first attempt.
     fn begin(&mut self, client_id: u32, legs: Rc<[Leg]>, ctx: Ctx<'_, '_>) {
         if let Some(client) = self.by_id.get_mut(&client_id) {
-            (client.legs, client.started_at, client.retries) = (legs, ctx.now, 0);
+            client.legs = legs;
+            client.started_at = ctx.now;
+            client.retries = 0;
         }
         self.send_attempt(client_id, ctx);
     }
@@ -216,7 +218,8 @@ impl Clients {
         let first_shard = settings.shards_of(&legs).first().copied();
         let transfer = Rc::new(Transfer { txn, legs });
         // A one-phase transfer goes straight to its only shard.
-        let coordinator = self.config.coordinator.filter(|_| !settings.is_one_phase(&transfer));
+        let coordinator =
+            if settings.is_one_phase(&transfer) { None } else { self.config.coordinator };
         if let Some(to) = coordinator.or(first_shard) {
             ctx.trace(BankEvent::without_cost(txn, BankEventKind::Requested(transfer.clone())));
             let incarnation = self.incarnations.get(&to).copied().unwrap_or_default();

@@ -93,7 +93,8 @@ impl RaftProcess<ReplicatedWal> for Process {
     ) -> T {
         let mut effects = Vec::new();
         let mut inner = Context::new(ctx.id, ctx.now, ctx.rng, &mut effects);
-        (inner.wall, inner.completed_writes) = (ctx.wall, ctx.completed_writes);
+        inner.wall = ctx.wall;
+        inner.completed_writes = ctx.completed_writes;
         let result = run(&mut inner);
         for effect in effects {
             match effect {

@@ -467,6 +467,6 @@ impl MetricsCollector for BankMetrics {
 
     /// The trace position of the event that explains the metric's value.
     fn evidence(&self, metric: &str, _: &CommonMetrics) -> Option<u32> {
-        self.first_in_doubt_seq.filter(|_| metric == "in-doubt-time")
+        if metric == "in-doubt-time" { self.first_in_doubt_seq } else { None }
     }
 }

@@ -366,7 +366,8 @@ impl BankMonitor {
         let imbalance =
             Totals { money: money - initial.money, accounts: accounts - initial.accounts };
         if imbalance != self.imbalance {
-            (self.imbalance, self.imbalance_event) = (imbalance, seq);
+            self.imbalance = imbalance;
+            self.imbalance_event = seq;
         }
         let Totals { money, accounts } = self.imbalance;
         self.is_imbalance_in_doubt =

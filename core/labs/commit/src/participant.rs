@@ -24,7 +24,8 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 
-/// How long a prepared shard waits for the decision, relative to the coordinator's timeout.
+/// How long a prepared shard waits for the decision, relative to the coordinator's timeout. The
+/// wait is longer, so that a coordinator that misses a vote can abort before the shards ask.
 const IN_DOUBT_TIMEOUT_PERCENT: u32 = 200;
 
 /// How a prepared branch is to end.

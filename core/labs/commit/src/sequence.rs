@@ -170,16 +170,16 @@ impl Builder<'_, '_> {
         event.is_some_and(|event| matches!(event.kind, SimEventKind::WriteCompleted { .. }))
     }
 
-    /// Adds the rows for the trace event `seq`, if it is a fault or a message of this transfer. The
-    /// result only serves to return early.
-    fn add_event(&mut self, seq: u32) -> Option<()> {
-        let event = self.session.timeline().trace().get(seq)?;
+    /// Adds the rows for the trace event `seq`, if it is a fault or a message of this transfer.
+    fn add_event(&mut self, seq: u32) {
+        let Some(event) = self.session.timeline().trace().get(seq) else { return };
         let (at, node) = (event.at, event.node);
         match &event.kind {
             SimEventKind::Sent { to, message, .. } => {
-                let MessageLabel { txn, label, tone } = labels::message(message.get::<Process>()?)?;
+                let message_label = message.get::<Process>().and_then(labels::message);
+                let Some(MessageLabel { txn, label, tone }) = message_label else { return };
                 if txn != self.timeline.transfer.txn || !self.is_in_cluster(node) {
-                    return None;
+                    return;
                 }
                 // The message had to wait for a log write, which gets a row of its own.
                 if self.is_disk_write(event.cause) {
@@ -187,13 +187,8 @@ impl Builder<'_, '_> {
                     self.insert(RowKey::of_event(event.cause), at, node, "write", kind);
                 }
                 let to = self.ledger.settings.group_address(*to);
-                self.insert(
-                    RowKey::of_event(seq),
-                    at,
-                    node,
-                    label,
-                    RowKind::Message { to, tone, delivery: Delivery::InFlight },
-                );
+                let kind = RowKind::Message { to, tone, delivery: Delivery::InFlight };
+                self.insert(RowKey::of_event(seq), at, node, label, kind);
             }
             SimEventKind::Delivered { .. } => self.set_delivery(event.cause, Delivery::Delivered),
             SimEventKind::Lost { .. } => self.set_delivery(event.cause, Delivery::Lost),
@@ -205,7 +200,6 @@ impl Builder<'_, '_> {
             }
             _ => {}
         }
-        Some(())
     }
 
     /// Attempt IDs are unique only within a cluster.

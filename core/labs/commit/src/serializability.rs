@@ -67,7 +67,10 @@ struct Refusal {
 impl Refusal {
     /// Describes the anomaly of the refused `txn`, once both its cause and its effect are certain.
     fn aborted_read(&self, txn: AttemptId) -> Option<String> {
-        let cause = self.cause.filter(|_| self.is_known_to_client)?;
+        if !self.is_known_to_client {
+            return None;
+        }
+        let cause = self.cause?;
         Some(format!(
             "{} was refused because of a step of {} that was later compensated (G1a)",
             txn_name(txn),

@@ -180,10 +180,12 @@ impl Process {
         *in_flight =
             Some(InFlightOp { op, started_at: ctx.now, acked_writes_at_start: self.acked_writes });
         let mut out = EngineOutput::default();
-        match self.mvcc.as_mut().map(|mvcc| mvcc.submit(&mut self.engine, worker, op, read_ts)) {
-            Some(Ok(output)) => out = output,
-            // The key or timestamp space is exhausted.
-            Some(Err(_)) => return ctx.halt(),
+        match &mut self.mvcc {
+            Some(mvcc) => match mvcc.submit(&mut self.engine, worker, op, read_ts) {
+                Ok(output) => out = output,
+                // The key or timestamp space is exhausted.
+                Err(_) => return ctx.halt(),
+            },
             None => self.engine.submit(worker, op, &mut out),
         }
         self.apply_output(out, ctx);
@@ -304,13 +306,14 @@ impl Machine for Process {
         // The recovered entries go into the trace, where the checker looks for lost writes.
         let mut entries =
             if is_restart { recoverable_entries(config.engine, &disk.files) } else { Vec::new() };
-        let mvcc = config.workload.mvcc.then(|| {
+        let mut mvcc = None;
+        if config.workload.mvcc {
             // MVCC recovery scans everything to find the last timestamp and obsolete versions.
-            let RecoveredMvcc { mvcc, newest_versions } = Mvcc::open(&entries, config.bugs);
+            let RecoveredMvcc { mvcc: layer, newest_versions } = Mvcc::open(&entries, config.bugs);
+            mvcc = Some(Box::new(layer));
             entries = newest_versions;
             bytes_read = bytes_read.max(disk.files.bytes());
-            Box::new(mvcc)
-        });
+        }
         ctx.trace(EngineEvent::Opened(Rc::new(RecoveryReport {
             is_restart,
             bytes_read,

@@ -379,7 +379,8 @@ impl MetricsCollector for EngineMetrics {
         match name {
             "lost-writes" => self.lost_writes.first_event_seq,
             "wrong-reads" => self.wrong_reads.first_event_seq,
-            _ => self.last_event_seq.filter(|_| contains_keyword(super::keywords::METRICS, name)),
+            _ if contains_keyword(super::keywords::METRICS, name) => self.last_event_seq,
+            _ => None,
         }
     }
 }

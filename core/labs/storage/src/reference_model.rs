@@ -43,7 +43,7 @@ struct AckedWrite {
 impl AckedWrite {
     /// The result of a read that observes this write.
     fn visible(self) -> Option<Entry> {
-        self.entry.value_len.map(|_| self.entry)
+        self.entry.value_len.is_some().then_some(self.entry)
     }
 
     /// Checks a read that began after `acks_at_start` acknowledgements and returned `found`, which
@@ -162,7 +162,7 @@ impl ReferenceModel {
             StorageResponse::Scanned(found) if found.len() > limit => ReadCheck::Wrong,
             StorageResponse::Scanned(found) => {
                 // A scan that did not reach its limit claims that no further key exists.
-                let last = found.last().filter(|_| found.len() == limit);
+                let last = if found.len() == limit { found.last() } else { None };
                 let range = read.key..=last.map_or(Key::MAX, |entry| entry.key);
                 if read.context.is_snapshot_scan {
                     // No write overlaps the snapshot, so only the last of each key is allowed.

@@ -223,7 +223,10 @@ impl EngineWorkload {
         let text = reader.word("a time interval such as `1s..3s`")?;
         // Millionths of a second are microseconds, the unit of `Time`.
         let time = |bound: Quantity| {
-            u64::try_from(bound.millionths).ok().filter(|_| bound.unit == Unit::Time).map(Time)
+            if bound.unit != Unit::Time {
+                return None;
+            }
+            u64::try_from(bound.millionths).ok().map(Time)
         };
         let interval = parse_range(text).and_then(|(from, until)| time(from).zip(time(until)));
         let Some((from, until)) = interval.filter(|(from, until)| from < until) else {

@@ -270,8 +270,12 @@ impl MetricHooks for Spec {
                 |node: &NodeId| matches!(cluster.config(*node), Some(Config::Replica(_)));
             metrics.replica_count = cluster.nodes().filter(is_replica).count();
             match fault {
-                Fault::Corrupted | Fault::Wiped => _ = metrics.damaged_disks.insert(node),
-                Fault::Started => _ = metrics.damaged_disks.remove(&node),
+                Fault::Corrupted | Fault::Wiped => {
+                    metrics.damaged_disks.insert(node);
+                }
+                Fault::Started => {
+                    metrics.damaged_disks.remove(&node);
+                }
                 _ => {}
             }
         }

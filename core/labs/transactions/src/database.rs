@@ -15,8 +15,9 @@ use super::level::DatabaseProduct;
 use super::log::{RowWrite, RowWrites};
 use super::machine::{CommitBatch, DatabaseConfig, DatabaseDisk, DatabaseWrite, Process};
 use super::message::{
-    AccessLog, DatabaseEvent, EndedTxn, ExecutionTime, NamedRow, NamedVersion, SavepointRollback,
-    StepError, StepOutcome, StepResult, UNKNOWN_VERSION, WoundedTxn, WrittenVersion,
+    AccessLog, ConflictDetail, DatabaseEvent, EndedTxn, ExecutionTime, NamedRow, NamedVersion,
+    SavepointRollback, StepError, StepOutcome, StepResult, UNKNOWN_VERSION, WoundedTxn,
+    WrittenVersion,
 };
 use super::serve::{ClientConnection, ClientKey};
 use super::spec::{MAX_NAMED_ROWS, MAX_ROWS};
@@ -211,10 +212,11 @@ impl Database {
         }
         // A workload gets extra room for the rows that it inserts.
         let capacity = MAX_ROWS + if self.access_log.is_some() { MAX_INSERTS } else { 0 };
-        (self.row_names.len() < capacity).then(|| {
-            self.row_names.push(name.clone());
-            self.row_names.len() as Key - 1
-        })
+        if self.row_names.len() >= capacity {
+            return None;
+        }
+        self.row_names.push(name.clone());
+        Some(self.row_names.len() as Key - 1)
     }
 
     /// Translates a predicate for the engine. `None` at the row limit.
@@ -631,8 +633,10 @@ impl Database {
             let rollback = SavepointRollback { session: session.clone(), versions: undone };
             DatabaseEvent::RolledBackToSavepoint(Rc::new(rollback))
         });
-        let failed_txn = transaction.filter(|_| matches!(result, StepResult::Failed(_)));
-        let conflict = failed_txn.and_then(|id| self.describe_conflict(id)).unwrap_or_default();
+        let conflict = match (&result, transaction) {
+            (StepResult::Failed(_), Some(id)) => self.describe_conflict(id).unwrap_or_default(),
+            _ => ConflictDetail::default(),
+        };
         let event = DatabaseEvent::StepExecuted(Rc::new(StepOutcome {
             session,
             transaction: transaction.map(|id| id.0),

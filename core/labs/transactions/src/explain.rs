@@ -284,8 +284,10 @@ fn row_accesses(
         }
         if kind == AccessKind::Write {
             // A commit lists buffered writes again; the witness is the statement that made them.
-            let version =
-                version_of_row(&step.writes).filter(|_| step.step != SessionStep::Commit)?;
+            if step.step == SessionStep::Commit {
+                return None;
+            }
+            let version = version_of_row(&step.writes)?;
             return Some(RowAccess { step: index, version: Some(version) });
         }
         let covers_row = predicate_of(&step.step)?.covers(&db.rows[row].name);

@@ -243,8 +243,8 @@ impl History {
         let current_step = self.last_step();
         let open = self.transactions.iter_mut().filter(|txn| txn.status == TransactionStatus::Open);
         for transaction in open {
-            (transaction.status, transaction.end_step) =
-                (TransactionStatus::Aborted, Some(current_step));
+            transaction.status = TransactionStatus::Aborted;
+            transaction.end_step = Some(current_step);
         }
         for step in self.steps.iter_mut().filter(|step| step.completion_step.is_none()) {
             step.completion_step = Some(current_step);

@@ -268,7 +268,7 @@ impl Primary {
                 Effect::Persist(DatabaseWrite::Rows(CommitBatch(rows))) => {
                     // Log a session's commit step with its rows, so that a later leader can report
                     // the outcome and recognize a retransmission.
-                    // The event that reports the commit follows its write.
+                    // The database emits the event that reports a commit after its write.
                     let session_step =
                         remaining.as_slice().iter().find_map(|later| self.committed_step(later));
                     let commit = Rc::new(CommitRecord { rows, session_step });

@@ -203,7 +203,8 @@ impl Database {
     ) {
         let Some(connection) = self.clients.get_mut(&client_key) else { return };
         let request_id = connection.last_request;
-        (connection.txn, connection.first_attempt) = (None, None);
+        connection.txn = None;
+        connection.first_attempt = None;
         let write_set = self.write_set(id);
         self.engine.collect_garbage();
         // Forget the clients of transactions that the engine has just garbage-collected.

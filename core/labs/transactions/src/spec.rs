@@ -75,7 +75,8 @@ impl Spec {
                 let keywords: Vec<KeywordDoc> = PRODUCTS.iter().map(|(_, entry)| *entry).collect();
                 return reader.fail_unknown_keyword("database product", token, &keywords);
             };
-            (self.product, self.level) = (*product, product.default_level());
+            self.product = *product;
+            self.level = product.default_level();
             if reader.peek().is_none_or(|next| next.raw == ",") {
                 return self.resolve_level(reader);
             }

@@ -43,25 +43,27 @@ pub struct WorkloadMetrics {
 
 impl WorkloadMetrics {
     pub fn record(&mut self, at: Time, event: &DatabaseEvent, common: &mut CommonMetrics) {
-        let TxnAttempt { client, latency, statements, is_retry, outcome, conflict } = match event {
+        match event {
             DatabaseEvent::Opened(_) => {
                 self.tracked_reads_before_open +=
                     core::mem::take(&mut self.tracked_reads_since_open);
-                return;
             }
             DatabaseEvent::WorkloadCommitted(commit) => {
                 self.tracked_reads_since_open = commit.access_log.tracked_reads;
                 self.committed += 1;
-                return;
             }
-            DatabaseEvent::AttemptEnded(attempt) => &**attempt,
+            DatabaseEvent::AttemptEnded(attempt) => self.record_attempt(at, attempt, common),
             DatabaseEvent::StepExecuted(_)
             | DatabaseEvent::RolledBackToSavepoint(_)
             | DatabaseEvent::Raft(_)
             | DatabaseEvent::CommitStarted(_)
             | DatabaseEvent::Wounded(_)
-            | DatabaseEvent::CommitRecovered(..) => return,
-        };
+            | DatabaseEvent::CommitRecovered(..) => {}
+        }
+    }
+
+    fn record_attempt(&mut self, at: Time, attempt: &TxnAttempt, common: &mut CommonMetrics) {
+        let TxnAttempt { client, latency, statements, is_retry, outcome, conflict } = attempt;
         let statements = u64::from(*statements);
         self.statements += statements;
         self.retries += u64::from(*is_retry);
