@@ -36,6 +36,8 @@ pub struct Spec {
     level_keyword: Option<&'static str>,
     /// The name and value of each initial row.
     pub rows: Vec<(Arc<str>, i64)>,
+    /// How many of the `rows` were declared one by one, as in `x = 10`.
+    named_row_count: usize,
     pub workload: Option<TxnWorkload>,
     pub replicas: u32,
     /// Bounds of the randomized Raft election timeout.
@@ -53,6 +55,7 @@ impl Default for Spec {
             level: product.default_level(),
             level_keyword: None,
             rows: Vec::new(),
+            named_row_count: 0,
             workload: None,
             replicas: 1,
             deadlock_policy: DeadlockPolicy::Detect,
@@ -143,11 +146,29 @@ impl Spec {
         let name = parse_row_name(reader)?;
         reader.accept("=");
         let value = parse_value(reader)?;
+        if self.named_row_count == MAX_NAMED_ROWS {
+            return reader.fail(format!("a database can have at most {MAX_NAMED_ROWS} named rows"));
+        }
+        self.named_row_count += 1;
+        self.check_room_for(1, reader)?;
+        self.add_row(name, value, reader)
+    }
+
+    fn check_room_for(&self, row_count: usize, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
+        if self.rows.len() + row_count > MAX_ROWS {
+            return reader.fail(format!("a database can have at most {MAX_ROWS} rows"));
+        }
+        Ok(())
+    }
+
+    fn add_row(
+        &mut self,
+        name: Arc<str>,
+        value: i64,
+        reader: &mut Reader<'_, '_>,
+    ) -> ParseResult<()> {
         if self.rows.iter().any(|(other, _)| *other == name) {
             return reader.fail(format!("duplicate row `{name}`"));
-        }
-        if self.rows.len() == MAX_NAMED_ROWS {
-            return reader.fail(format!("a database can have at most {MAX_NAMED_ROWS} named rows"));
         }
         self.rows.push((name, value));
         Ok(())
@@ -188,15 +209,9 @@ impl Spec {
             return reader.expected_next("`rows`, `clients` or `replicas`");
         }
         let value = if reader.accept("=") { parse_value(reader)? } else { 0 };
-        if self.rows.len() + count > MAX_ROWS {
-            return reader.fail(format!("a database can have at most {MAX_ROWS} rows"));
-        }
+        self.check_room_for(count, reader)?;
         for number in 1..=count {
-            let name: Arc<str> = format!("r{number}").into();
-            if self.rows.iter().any(|(other, _)| *other == name) {
-                return reader.fail(format!("duplicate row `{name}`"));
-            }
-            self.rows.push((name, value));
+            self.add_row(format!("r{number}").into(), value, reader)?;
         }
         Ok(())
     }
