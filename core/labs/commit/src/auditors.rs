@@ -112,7 +112,7 @@ impl Clients {
             // `Oracle` is also the default when snapshot reads are off. No node then timestamps
             // audits, and each shard returns its current state.
             (TimestampSource::Oracle, None) => {
-                self.send_audit_reads(audit, &[LATEST], NO_UNCERTAINTY, ctx)
+                self.send_audit_reads(audit, &[LATEST], NO_UNCERTAINTY, ctx);
             }
             (TimestampSource::Hybrid(max_offset), _) => {
                 // This clock may lag by `max_offset` while the writer's leads by `max_offset`. One

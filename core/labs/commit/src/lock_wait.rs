@@ -11,7 +11,6 @@
 
 use super::message::{AttemptId, BankEventKind, Timer, TxnBranch};
 use super::node::{BankNode, Ctx};
-
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId};

@@ -354,7 +354,6 @@ impl DurableState {
             WalRecord::Sequenced(sequenced) => {
                 self.try_begin(sequenced.transfer.txn);
                 self.max_timestamp = sequenced.sequence;
-
                 for predecessor in &sequenced.predecessors {
                     self.last_sequence.insert(predecessor.shard, sequenced.sequence);
                 }

@@ -62,8 +62,8 @@ pub fn describe_disk(_: &Rc<EngineNodeConfig>, disk: &EngineDisk) -> Option<Stri
     Some(format_bytes(disk.files.bytes()))
 }
 
-/// The data of one gauge: usage and capacity, or completed and total work. It is
-/// serialized as an array of two.
+/// The data of one gauge: usage and capacity, or completed and total work. It is serialized as an
+/// array of two.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(into = "[u64; 2]")]
 pub struct PartOfTotal {

@@ -552,7 +552,7 @@ impl Database {
                     taken.examined = Some(named.collect());
                 }
                 AccessKind::Undo(key, id) => {
-                    taken.undone.push(NamedVersion { row: self.row_name(key), id })
+                    taken.undone.push(NamedVersion { row: self.row_name(key), id });
                 }
                 AccessKind::Write(key, version, value) => {
                     taken.writes.push(WrittenVersion { row: self.row_name(key), version, value });

@@ -137,7 +137,7 @@ impl SerialOrder {
         match first_successor {
             None => {}
             Some(first) if first > last_predecessor.max(last_disordered) + 1 => {
-                position = first - 1
+                position = first - 1;
             }
             Some(first) => {
                 let numbers = successors.iter().map(|successor| successor.number);
