@@ -14,9 +14,10 @@
 //! started step at that moment. The workload's lost updates are detected by comparing the sum of
 //! all rows with the changes that its clients intended.
 
-use super::log::RowWrites;
+use super::log::{RowWrite, RowWrites};
 use super::message::{
-    DatabaseEvent, SavepointRollback, StepOutcome, StepResult, UNKNOWN_VERSION, WrittenVersion,
+    DatabaseEvent, NamedVersion, SavepointRollback, StepOutcome, StepResult, UNKNOWN_VERSION,
+    WrittenVersion,
 };
 use super::step::SessionStep;
 use alloc::collections::BTreeMap;
@@ -174,7 +175,7 @@ impl History {
 
     /// Updates the latest versions in place: workload commits are too many to keep.
     fn apply_workload_commit(&mut self, rows: &RowWrites) {
-        for (row, value) in rows {
+        for RowWrite { row, value } in rows {
             if let Some(last) = self.latest_committed(row) {
                 let stored_value = &mut self.versions[last].value;
                 self.total += value.unwrap_or(0) - stored_value.unwrap_or(0);
@@ -206,7 +207,7 @@ impl History {
     fn roll_back(&mut self, rollback: &SavepointRollback) {
         let current_step = self.last_step();
         for version in &mut self.versions {
-            let is_target = |(row, id): &(Arc<str>, VersionId)| {
+            let is_target = |NamedVersion { row, id }: &NamedVersion| {
                 *row == version.row
                     && version.ids.contains(&EngineId { epoch: self.epoch, id: *id })
             };
@@ -242,8 +243,8 @@ impl History {
         let current_step = self.last_step();
         let open = self.transactions.iter_mut().filter(|txn| txn.status == TransactionStatus::Open);
         for transaction in open {
-            (transaction.status, transaction.end_step) =
-                (TransactionStatus::Aborted, Some(current_step));
+            transaction.status = TransactionStatus::Aborted;
+            transaction.end_step = Some(current_step);
         }
         for step in self.steps.iter_mut().filter(|step| step.completion_step.is_none()) {
             step.completion_step = Some(current_step);

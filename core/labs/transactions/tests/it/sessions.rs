@@ -16,7 +16,7 @@ use shardlab_base::Time;
 use shardlab_lab_transactions::Process;
 use shardlab_lab_transactions::explain::{Dependency, Witness};
 use shardlab_lab_transactions::history::TransactionStatus;
-use shardlab_lab_transactions::inspect::{DatabaseView, align_steps, database};
+use shardlab_lab_transactions::inspect::{DatabaseView, WatermarkView, align_steps, database};
 use shardlab_lab_transactions::message::StepError;
 use shardlab_lab_transactions::message::StepResult;
 use shardlab_lab_transactions::view_model::zipf_thousandths;
@@ -371,7 +371,10 @@ fn view_shows_locks_and_watermark() {
             db.locks.iter().map(|lock| (&*lock.session, &*lock.target, lock.granted)).collect();
         assert_eq!(locks, [("t3", "x", true), ("t4", "x", false)]);
         // t1 has the oldest snapshot, and the first commit that it cannot see is at step 2.
-        assert_eq!(db.watermark, Some(("t1".into(), 2)));
+        assert_eq!(
+            db.watermark,
+            Some(WatermarkView { session: "t1".into(), first_invisible_step: 2 })
+        );
     }
 }
 
@@ -671,4 +674,16 @@ fn lost_update_has_rw_and_ww_edges() {
 fn row_value_of_i64_min_is_rejected() {
     let (_, diagnostics) = parse(LABS, "database x = -9223372036854775808");
     assert_eq!(diagnostics.len(), 1, "{diagnostics:?}");
+}
+
+#[test]
+fn row_limits_apply_to_a_mix_of_generated_and_named_rows() {
+    let (_, diagnostics) = parse(LABS, "database 500 rows = 10, x = 1");
+    assert!(diagnostics[0].message.contains("at most 500 rows"), "{diagnostics:?}");
+
+    let (_, diagnostics) = parse(LABS, "database 64 rows = 10, x = 1");
+    assert!(
+        diagnostics.iter().all(|diagnostic| !diagnostic.message.contains("at most")),
+        "{diagnostics:?}"
+    );
 }
