@@ -50,6 +50,12 @@ impl Event<'_> {
         if self.kind == EventType::Ok && self.value.elements().iter().any(is_malformed_read) {
             return Err("expected a read with a key and its result, such as `[r x 1]`".into());
         }
+        // The value of an unsuccessful completion is not read, and may describe an error instead.
+        let is_value_read = matches!(self.kind, EventType::Invoke | EventType::Ok);
+        let has_surplus = |access: &Form<'_>| access.elements().len() > 3;
+        if is_value_read && self.value.elements().iter().any(has_surplus) {
+            return Err("expected at most a function, a key and a value in each operation".into());
+        }
         Ok(())
     }
 }
@@ -130,6 +136,9 @@ fn event_from_map<'f>(line: u32, map: &'f Form<'f>) -> Result<Option<Event<'f>>,
     let process = required("process")?;
     if process == NEMESIS {
         return Ok(None);
+    }
+    if let Some(field) = map.repeated_field() {
+        return Err(format!("the event field `{field}` is given twice"));
     }
     let is_set = |field: &str| map.field(field).is_some_and(|value| *value != Form::Nil);
     let kind = EventType::parse(required("type")?)?;

@@ -55,6 +55,19 @@ impl Form<'_> {
         }
     }
 
+    /// A name that a map has more than once. `field` would ignore all but its first value.
+    pub(super) fn repeated_field(&self) -> Option<&str> {
+        match self {
+            Self::Tagged(_, record) => record.repeated_field(),
+            Self::Map(pairs) => pairs.iter().enumerate().find_map(|(index, (key, _))| {
+                let name = key.name()?;
+                let is_repeated = pairs[..index].iter().any(|(earlier, _)| earlier == key);
+                is_repeated.then_some(name)
+            }),
+            _ => None,
+        }
+    }
+
     /// The elements of a list, or none for any other form.
     pub(super) fn elements(&self) -> &[Self] {
         match self {

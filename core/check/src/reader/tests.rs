@@ -479,3 +479,20 @@ fn an_append_must_complete_with_the_text_of_its_invocation() {
     let text = sequential_edn(&[["append", "\"y\"", "ok", "\"z\""]]);
     assert_eq!(Format::Jepsen.read(text.as_bytes()).err().map(|error| error.line), Some(2));
 }
+
+#[test]
+fn no_part_of_an_access_is_ignored() {
+    let batch = "{:process 0 :type :invoke :f :batch :value [[:cas :x [1 2]]]}
+                 {:process 0 :type :ok :f :batch :value [[:cas :x [1 2] false]]}";
+    assert_eq!(Format::Jepsen.read(batch.as_bytes()).err().map(|error| error.line), Some(2));
+    let txn = "{:process 0 :type :invoke :f :txn :value [[:append :x 1 2]]}";
+    let error = parse_transactions(txn.as_bytes(), /* is_list_append */ true).err();
+    assert_eq!(error.map(|error| error.line), Some(1));
+}
+
+#[test]
+fn an_event_field_must_not_be_repeated() {
+    let text = "{:process 0 :type :invoke :f :read :value nil}
+                {:process 0 :type :ok :f :read :value nil :value 2}";
+    assert_eq!(Format::Jepsen.read(text.as_bytes()).err().map(|error| error.line), Some(2));
+}
