@@ -2,7 +2,7 @@
 //!
 //! A statement visits the rows that its filter covers in key order. It locks each row before it
 //! examines it, and then acts on the latest version, which the lock keeps from changing. If a lock
-//! is not granted, the statement waits and later resumes at that row.
+//! is not granted, the statement waits (see `lock_wait`) and later resumes at that row.
 //!
 //! The levels differ in which locks they keep (see `LockScope`). Row locks cannot stop an insert,
 //! so the strongest scope also locks the *gaps* between the rows. For example, a scan of keys 1 to
@@ -20,8 +20,8 @@ use super::row::{RowId, ValueChange, Version};
 use super::statement::read_filter;
 use super::transaction::ActiveStatement;
 use super::{
-    DeadlockPolicy, Filter, Key, KeyBounds, KeySet, Statement, StatementStatus, TransactionId,
-    TxnError, Value, WaitPolicy,
+    Filter, Key, KeyBounds, KeySet, Statement, StatementStatus, TransactionId, TxnError, Value,
+    WaitPolicy,
 };
 use alloc::vec::Vec;
 
@@ -401,64 +401,5 @@ impl Engine {
         active_statement.affected_rows = 1;
         let change = ValueChange { old: None, new: Some(value) };
         self.write(id, RowId::first(key), change).map_err(Interruption::AbortTransaction)
-    }
-
-    /// Blocks, or aborts a victim if waiting would deadlock.
-    fn wait_for_locks(
-        &mut self,
-        id: TransactionId,
-        mut active_statement: ActiveStatement,
-        blockers: &[TransactionId],
-    ) -> StatementStatus {
-        // Wait-die and wound-wait prevent deadlocks by forbidding some waits, by transaction age.
-        if let Some(other) = self.first_forbidden_blocker(id, blockers) {
-            return self.abort_younger(id, active_statement, other);
-        }
-        let deadlocked_waiter = if self.deadlock_policy == DeadlockPolicy::Detect {
-            self.find_deadlocked_waiter(id)
-        } else {
-            None
-        };
-        let Some(waiter) = deadlocked_waiter else {
-            let other = blockers.first().copied().unwrap_or(id);
-            active_statement.waits_for = Some(other);
-            self.enqueue_waiter(id, active_statement);
-            return StatementStatus::Blocked(other);
-        };
-        // InnoDB aborts the transaction that is cheaper to roll back; other databases abort `id`.
-        // The cost is the number of versions written plus that of the distinct lock modes used.
-        let rollback_cost = |txn: TransactionId| {
-            let is_written_by_txn = |version: &&Version| version.writer == txn;
-            let versions = self.rows.iter().flat_map(|(_, row)| &row.versions);
-            versions.filter(is_written_by_txn).count() + self.locks.lock_mode_count(txn)
-        };
-        let aborts_waiter =
-            self.rules(id).innodb_locking && rollback_cost(waiter) < rollback_cost(id);
-        if !aborts_waiter {
-            self.report_deadlock(id, blockers);
-            return self.fail(id, TxnError::Deadlock);
-        }
-        self.report_deadlock(waiter, &[id]);
-        self.roll_back(waiter);
-        self.aborted_waiters.push((waiter, TxnError::Deadlock));
-        self.run_statement(id, active_statement)
-    }
-
-    /// Searches the wait-for graph for a cycle through `id` and returns the member that waits for
-    /// `id`.
-    fn find_deadlocked_waiter(&self, id: TransactionId) -> Option<TransactionId> {
-        let (mut visited, mut stack) = (Vec::from([id]), Vec::from([id]));
-        while let Some(next) = stack.pop() {
-            for other in self.locks.waits_for(next) {
-                if other == id {
-                    return Some(next);
-                }
-                if !visited.contains(&other) {
-                    visited.push(other);
-                    stack.push(other);
-                }
-            }
-        }
-        None
     }
 }

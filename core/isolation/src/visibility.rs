@@ -1,19 +1,17 @@
-//! Decides which version of a row a transaction sees, and scans the table with that rule.
+//! Decides which version of a row a transaction sees.
 //!
 //! A transaction sees the newest version that it wrote itself, or whose writer committed at or
 //! before its snapshot. For example, if a row has versions that committed at 2 and 5 and an
 //! uncommitted one, a snapshot at 4 sees the first, and a snapshot at 6 the second.
 //!
-//! Most rows have not changed recently, so a scan avoids their version chains. It first looks at
-//! the summary of the latest version (see `row_store`), which settles the question if that
-//! version's writer is frozen or inside the snapshot. The crate's documentation defines the terms.
+//! `scan` applies this rule to plain reads, with shortcuts for unchanged rows. The crate's
+//! documentation defines the terms.
 
 use super::access::VersionId;
-use super::bug::{Bug, Bugs};
+use super::bug::Bug;
 use super::engine::Engine;
 use super::level::{ReadPolicy, WritePolicy};
 use super::row::{Row, RowId, RowLock, SeenVersion, Version};
-use super::row_store::{LatestVersion, PageSlice};
 use super::statement::{Statement, read_filter};
 use super::transaction::TxnState;
 use super::txn_table::INITIAL_LOAD_TS;
@@ -42,25 +40,13 @@ pub struct OpenSnapshot {
 
 /// Everything that decides which versions a reader sees.
 #[derive(Clone, Copy)]
-struct ReadView {
-    reader: TransactionId,
+pub(super) struct ReadView {
+    pub(super) reader: TransactionId,
     read_uncommitted: bool,
     /// The latest commit timestamp that the reader sees.
-    snapshot: u64,
+    pub(super) snapshot: u64,
     /// Set by `Bug::TwoOracles`.
     oracle_lags: bool,
-}
-
-/// A snapshot scan and its results.
-pub(super) struct Scan {
-    view: ReadView,
-    filter: Filter,
-    is_ssi_tracked: bool,
-    /// The visible matching rows, in key order.
-    pub(super) rows: Vec<(Key, Value)>,
-    /// If `is_ssi_tracked`, the writers of versions that the reader cannot see. SSI derives
-    /// rw-antidependencies from them.
-    pub(super) invisible_writers: Vec<TransactionId>,
 }
 
 impl Engine {
@@ -128,7 +114,7 @@ impl Engine {
         OpenSnapshot { holder, later_commits: later.map(|(id, _)| id).collect() }
     }
 
-    fn read_view(&self, reader: TransactionId) -> ReadView {
+    pub(super) fn read_view(&self, reader: TransactionId) -> ReadView {
         let read_uncommitted = self.rules(reader).read_policy == ReadPolicy::Uncommitted;
         let txn = &self.transactions[reader.index()];
         // If set, `read_ts` decides what reads see, while `snapshot` still decides write conflicts.
@@ -136,7 +122,7 @@ impl Engine {
         ReadView { reader, read_uncommitted, snapshot, oracle_lags: self.bugs.has(Bug::TwoOracles) }
     }
 
-    fn version_in_view(&self, view: ReadView, row: &Row) -> Option<Version> {
+    pub(super) fn version_in_view(&self, view: ReadView, row: &Row) -> Option<Version> {
         let ReadView { reader, read_uncommitted, snapshot, oracle_lags } = view;
         if let Some(last) = row.versions.last()
             && (read_uncommitted || self.transactions.is_frozen(last.writer))
@@ -157,114 +143,6 @@ impl Engine {
             TxnState::Active | TxnState::Aborted => false,
         };
         row.versions.iter().rfind(is_visible).copied()
-    }
-
-    /// Scans the reader's snapshot for the rows that match `filter`.
-    pub(super) fn read(&self, reader: TransactionId, filter: Filter, is_ssi_tracked: bool) -> Scan {
-        let (view, rows, invisible_writers) = (self.read_view(reader), Vec::new(), Vec::new());
-        let mut scan = Scan { view, filter, is_ssi_tracked, rows, invisible_writers };
-        // Monomorphize per filter, since the predicate dominates the cost per row.
-        match filter {
-            Filter::All => self.scan_unfiltered(&mut scan, self.rows.len()),
-            Filter::Range { count, .. } => {
-                self.scan_unfiltered(&mut scan, self.rows.len().min(count as usize));
-            }
-            Filter::ValueEquals(wanted) => {
-                self.scan_filtered(&mut scan, |_, value| value == wanted);
-            }
-            Filter::Keys(_) | Filter::MultipleOf(_) => {
-                self.scan_filtered(&mut scan, |key, value| filter.matches(key, value));
-            }
-            Filter::Key(_) => self.covered_rows(filter).for_each(|(row_id, row)| {
-                let value = self.read_version_chain(&mut scan, row_id.key, row);
-                scan.rows.extend(value.map(|value| (row_id.key, value)));
-            }),
-        }
-        // If a key was deleted and re-inserted, a reader may see both the old row, through its
-        // snapshot, and the new one. Sorting orders such pairs by value.
-        if self.has_reinserted_keys {
-            scan.rows.sort();
-        }
-        scan
-    }
-
-    /// Reads all rows within the filter's bounds. A page is copied in bulk if the latest version of
-    /// each row has a frozen writer and is not a delete; otherwise it is read again row by row.
-    fn scan_unfiltered(&self, scan: &mut Scan, capacity: usize) {
-        scan.rows.reserve(capacity);
-        for page in self.rows.pages_between(scan.filter.bounds()) {
-            let (previous_len, mut all_frozen_and_live) = (scan.rows.len(), true);
-            scan.rows.extend(page.ids.iter().zip(page.latest).map(|(id, newest)| {
-                all_frozen_and_live &= self.transactions.is_frozen(newest.writer) & newest.exists;
-                (id.key, newest.value)
-            }));
-            if !all_frozen_and_live {
-                scan.rows.truncate(previous_len);
-                let matches_every_row = |_: Key, _: Value| true;
-                self.scan_page(scan, page, matches_every_row);
-            }
-        }
-    }
-
-    fn scan_filtered(&self, scan: &mut Scan, matches: impl Fn(Key, Value) -> bool) {
-        for page in self.rows.pages_between(scan.filter.bounds()) {
-            self.scan_page(scan, page, &matches);
-        }
-    }
-
-    fn scan_page(
-        &self,
-        scan: &mut Scan,
-        page: PageSlice<'_>,
-        matches: impl Fn(Key, Value) -> bool,
-    ) {
-        page.ids.iter().zip(page.latest).zip(page.rows).for_each(|((row_id, &newest), row)| {
-            let is_latest_visible = self.transactions.is_frozen(newest.writer)
-                || self.is_latest_in_snapshot(scan, newest);
-            let value = if is_latest_visible {
-                newest.value()
-            } else {
-                self.read_version_chain(scan, row_id.key, row)
-            };
-            if let Some(value) = value.filter(|value| matches(row_id.key, *value)) {
-                scan.rows.push((row_id.key, value));
-            }
-        });
-    }
-
-    /// When true, the row has no invisible writer and its version chain can be skipped.
-    fn is_latest_in_snapshot(&self, scan: &Scan, newest: LatestVersion) -> bool {
-        let is_committed = match self.state(newest.writer) {
-            TxnState::Committed(commit_ts) => commit_ts <= scan.view.snapshot,
-            TxnState::Active | TxnState::Aborted => false,
-        };
-        // Planted bugs can change visibility, which only the slow path models.
-        is_committed && self.bugs == Bugs::default()
-    }
-
-    /// Slow path for recently modified rows.
-    #[inline(never)]
-    fn read_version_chain(&self, scan: &mut Scan, key: Key, row: &Row) -> Option<Value> {
-        // For SSI, an invisible writer matters only if some version of the row matches the filter.
-        // This is a cheap first test; `collect_invisible_writers` makes the exact one.
-        let may_match = |filter| match filter {
-            Filter::ValueEquals(wanted) => {
-                row.versions.iter().any(|version| version.value == Some(wanted))
-            }
-            filter => filter.covers_key(key),
-        };
-        if scan.is_ssi_tracked && may_match(scan.filter) {
-            let (id, snapshot, filter) = (scan.view.reader, scan.view.snapshot, scan.filter);
-            self.collect_invisible_writers(
-                id,
-                snapshot,
-                filter,
-                key,
-                row,
-                &mut scan.invisible_writers,
-            );
-        }
-        self.version_in_view(scan.view, row)?.value
     }
 
     /// Visible versions of all rows the statement covers, matching or not.
