@@ -57,6 +57,7 @@ mod search;
 mod shrink;
 mod single_key;
 mod space;
+mod state_tuples;
 #[cfg(test)]
 mod tests;
 mod zone;

@@ -14,10 +14,10 @@ use super::rows::{OpenCall, OperationTable};
 use super::search::{DeadWrite, Lookahead, SearchModel};
 use super::single_key::SingleKeyModel;
 use super::space::StateId;
+use super::state_tuples::StateTuples;
 use crate::history::{History, OPEN};
 use crate::symbol::Symbol;
 use alloc::vec::Vec;
-use shardlab_base::hash::mix;
 
 /// The effect of an operation on one of its keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -37,10 +37,6 @@ struct KeyTarget {
     is_reachable: bool,
 }
 
-const INITIAL_SLOTS: usize = 64;
-/// Marks an unused slot of `MultiKeyModel::intern_table`.
-const FREE: StateId = StateId::MAX;
-
 /// The compiled operations of a partition with several keys, and the states that the search has
 /// met.
 #[derive(Clone, Debug)]
@@ -49,10 +45,7 @@ pub(super) struct MultiKeyModel {
     key_models: Vec<SingleKeyModel>,
     /// For each class, its effect on each key that it accesses.
     effects: Vec<Vec<KeyEffect>>,
-    /// The tuples, concatenated. A state is the position of its tuple in this sequence.
-    key_states: Vec<StateId>,
-    /// A hash table from a tuple to its state, with linear probing.
-    intern_table: Vec<StateId>,
+    tuples: StateTuples,
     /// Scratch tuple for the successor state.
     next_states: Vec<StateId>,
     targets: Vec<KeyTarget>,
@@ -114,66 +107,25 @@ impl MultiKeyModel {
         effects.append(&mut open_effects);
         let class_effects = rows.classify(effects, open_calls.into_iter()).class_effects;
 
-        let initial_states = key_models.iter().map(SearchModel::initial_state).collect();
-        let mut model = Self {
+        let initial_states: Vec<StateId> =
+            key_models.iter().map(SearchModel::initial_state).collect();
+        let mut tuples = StateTuples::new(key_models.len());
+        // The initial tuple is interned first, so it gets state ID 0.
+        tuples.intern(&initial_states);
+        Self {
             rows,
             key_models,
             effects: class_effects,
-            key_states: Vec::new(),
-            intern_table: alloc::vec![FREE; INITIAL_SLOTS],
+            tuples,
             next_states: initial_states,
             targets: Vec::new(),
-        };
-        // The initial tuple is interned first, so it gets state ID 0.
-        model.intern_next();
-        model
+        }
     }
 
     /// Copies the tuple of `state` to `next_states`, where a move then changes it.
     fn load_next(&mut self, state: StateId) {
-        let key_count = self.key_models.len();
         self.next_states.clear();
-        self.next_states
-            .extend_from_slice(&self.key_states[state as usize * key_count..][..key_count]);
-    }
-
-    /// The state of each key in `state`.
-    fn key_states(&self, state: StateId) -> &[StateId] {
-        let offset = state as usize * self.key_models.len();
-        &self.key_states[offset..offset + self.key_models.len()]
-    }
-
-    /// The slot of `intern_table` that holds the tuple, or the free slot where it belongs.
-    fn slot(&self, key_states: &[StateId]) -> usize {
-        let mask = self.intern_table.len() - 1;
-        let hash = key_states.iter().fold(1, |hash, state| mix(hash ^ u64::from(*state)));
-        let mut slot = hash as usize & mask;
-        while self.intern_table[slot] != FREE
-            && self.key_states(self.intern_table[slot]) != key_states
-        {
-            slot = (slot + 1) & mask;
-        }
-        slot
-    }
-
-    /// Interns the tuple in `next_states`.
-    fn intern_next(&mut self) -> StateId {
-        let mut slot = self.slot(&self.next_states);
-        let count = self.key_states.len() / self.key_models.len().max(1);
-        if self.intern_table[slot] == FREE {
-            // Double the table when it is half full.
-            if count * 2 >= self.intern_table.len() {
-                self.intern_table = alloc::vec![FREE; self.intern_table.len() * 2];
-                for state in 0..count as StateId {
-                    let slot = self.slot(self.key_states(state));
-                    self.intern_table[slot] = state;
-                }
-                slot = self.slot(&self.next_states);
-            }
-            self.key_states.extend_from_slice(&self.next_states);
-            self.intern_table[slot] = count as StateId;
-        }
-        self.intern_table[slot]
+        self.next_states.extend_from_slice(self.tuples.key_states(state));
     }
 
     /// The effects of a class on the keys that it accesses.
@@ -252,7 +204,7 @@ impl SearchModel for MultiKeyModel {
     }
 
     fn read_matches(&self, row: u32, state: StateId) -> bool {
-        let key_states = self.key_states(state);
+        let key_states = self.tuples.key_states(state);
         self.key_effects(self.rows.classes[row as usize]).all(|&KeyEffect { key, class }| {
             let key_model = &self.key_models[key];
             key_model.key_history.read_matches(key_model.effect(class), key_states[key])
@@ -266,7 +218,7 @@ impl SearchModel for MultiKeyModel {
             self.next_states[effect.key] =
                 self.key_models[effect.key].step(before, effect.class, history)?;
         }
-        Some(self.intern_next())
+        Some(self.tuples.intern(&self.next_states))
     }
 
     fn lookahead(&mut self, state: StateId, class: u32, history: &History) -> Option<Lookahead> {
@@ -295,7 +247,7 @@ impl SearchModel for MultiKeyModel {
         for &KeyEffect { key, class } in &self.effects[row_class as usize] {
             let key_model = &self.key_models[key];
             let Some(required) = key_model.effect(class).required_state() else { continue };
-            let is_current = self.key_states(state)[key] == required;
+            let is_current = self.tuples.key_states(state)[key] == required;
             // Without knowing every operation that can produce a state, assume it is reachable.
             let is_reachable = is_current || !key_model.key_history.producers_known;
             self.targets.push(KeyTarget { key, state: required, is_reachable });
@@ -348,7 +300,7 @@ impl SearchModel for MultiKeyModel {
 
     /// Whether some key can no longer reach a state that a remaining operation requires.
     fn is_dead_end(&self, state: StateId) -> bool {
-        let key_states = self.key_states(state);
+        let key_states = self.tuples.key_states(state);
         self.key_models
             .iter()
             .zip(key_states)
@@ -356,6 +308,6 @@ impl SearchModel for MultiKeyModel {
     }
 
     fn memory_words(&self) -> usize {
-        self.key_states.len() + self.intern_table.len()
+        self.tuples.memory_words()
     }
 }
