@@ -129,7 +129,10 @@ impl Model for CasRegister {
         output: Output,
         symbols: &SymbolTable,
     ) -> Option<Self::State> {
-        KvEntry.step(state, input, output, symbols).filter(|_| self.supports_input(input))
+        if !self.supports_input(input) {
+            return None;
+        }
+        KvEntry.step(state, input, output, symbols)
     }
 
     fn supports_input(&self, input: Input) -> bool {
@@ -151,7 +154,10 @@ impl Model for Register {
         output: Output,
         symbols: &SymbolTable,
     ) -> Option<Self::State> {
-        KvEntry.step(state, input, output, symbols).filter(|_| self.supports_input(input))
+        if !self.supports_input(input) {
+            return None;
+        }
+        KvEntry.step(state, input, output, symbols)
     }
 
     fn supports_input(&self, input: Input) -> bool {

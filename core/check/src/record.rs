@@ -7,7 +7,6 @@
 
 use super::history::{Access, History, Input, OPEN, Operation, Output};
 use super::symbol::{Symbol, SymbolTable};
-use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt;
@@ -28,9 +27,9 @@ pub enum HistoryError {
 /// Bounds the memory that an imported history can occupy.
 pub const MAX_OPERATIONS: usize = 2_000_000;
 
-/// The request for which a client awaits a return.
+/// A request and the key to which it is addressed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct PendingCall {
+pub struct KeyedInput {
     pub key: Symbol,
     pub input: Input,
 }
@@ -100,23 +99,19 @@ impl HistoryRecorder {
         Ok(operation)
     }
 
-    /// Records the call of an atomic batch of (key, input) pairs. They are stored as a range of
+    /// Records the call of an atomic batch. Its inputs are stored as a range of
     /// `History::accesses`; the operation itself carries only the first key.
     pub fn call_batch(
         &mut self,
         client: &str,
-        inputs: &[(Symbol, Input)],
+        inputs: &[KeyedInput],
         call_ref: u32,
     ) -> Result<u32, HistoryError> {
         let offset = self.history.accesses.len() as u32;
-        let key = inputs.first().map_or_else(Symbol::default, |(key, _)| *key);
+        let key = inputs.first().map_or_else(Symbol::default, |first| first.key);
         let input = Input::Batch { offset, len: inputs.len() as u32 };
         let operation = self.call(client, key, input, call_ref)?;
-        let access = |(key, input): &(Symbol, Input)| Access {
-            key: *key,
-            input: *input,
-            output: Output::Unknown,
-        };
+        let access = |&KeyedInput { key, input }| Access { key, input, output: Output::Unknown };
         self.history.accesses.extend(inputs.iter().map(access));
         Ok(operation)
     }
@@ -146,29 +141,27 @@ impl HistoryRecorder {
         let valid = accesses.len() == outputs.len()
             && results.all(|(access, output)| is_valid_output(access.input, *output));
         let input = self.pending_call(client)?.input;
-        let Input::Batch { offset, .. } = input else {
-            // Not reached: `pending_batch` has already rejected any other input.
-            return self.complete(client, Output::Done, return_ref);
+        let offset = match input {
+            Input::Batch { offset, .. } if valid => offset,
+            _ => {
+                let client = String::from(client);
+                return Err(HistoryError::OutputMismatch { client, operation: input.name() });
+            }
         };
-        if !valid {
-            return Err(HistoryError::OutputMismatch {
-                client: String::from(client),
-                operation: input.name(),
-            });
-        }
         for (access, output) in self.history.accesses[offset as usize..].iter_mut().zip(outputs) {
             access.output = *output;
         }
         self.complete(client, Output::Done, return_ref)
     }
 
-    pub fn pending_call(&mut self, client: &str) -> Result<PendingCall, HistoryError> {
+    /// The request for which the client awaits a return.
+    pub fn pending_call(&mut self, client: &str) -> Result<KeyedInput, HistoryError> {
         let client = self.client_index(client);
         let pending_index = self
             .pending_operation(client)
             .ok_or_else(|| HistoryError::NoPendingCall { client: self.client_name(client) })?;
         let operation = &self.history.operations[pending_index as usize];
-        Ok(PendingCall { key: operation.key, input: operation.input })
+        Ok(KeyedInput { key: operation.key, input: operation.input })
     }
 
     /// Records a return, and returns the operation's index. `Output::Unknown` frees the client but
@@ -288,7 +281,7 @@ impl fmt::Display for HistoryError {
                 write!(f, "invalid result for the pending `{input}` of client {client}")
             }
             Self::TooManyOperations => {
-                f.write_str(&format!("history exceeds {MAX_OPERATIONS} operations"))
+                write!(f, "history exceeds {MAX_OPERATIONS} operations")
             }
         }
     }

@@ -243,7 +243,7 @@ impl<'g> CycleSearch<'g> {
     fn accepts(&self, state: PathState, first: Edge, last: Edge) -> bool {
         // Two statements of the transaction that starts the cycle: one observes a write (`last`),
         // and one misses a write (`first`).
-        let observing_read = last.statement_index().filter(|_| last.kind == EdgeKind::Wr);
+        let observing_read = if last.kind == EdgeKind::Wr { last.statement_index() } else { None };
         let statements = observing_read.zip(first.statement_index());
         match self.shape {
             CycleShape::Any | CycleShape::Remaining | CycleShape::SingleKey => true,

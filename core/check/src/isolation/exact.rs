@@ -135,6 +135,26 @@ fn is_committed(history: &TxnHistory, writer: Option<u32>) -> bool {
     writer.is_none_or(|writer| outcome(writer) == Some(TxnOutcome::Committed))
 }
 
+/// Whether `seen`, a version that does not match, hid an installed one that does. Reading it is
+/// then dirty if it was never installed, although the statement did not return the row.
+///
+/// The exception is an intermediate version whose writer went on to install another non-matching
+/// one, which gives the same result.
+fn hides_match<F: Fn(Symbol, Symbol) -> bool>(
+    statement: &StatementRead<F>,
+    chain: &VersionChain,
+    seen: Version,
+) -> bool {
+    let is_match = |version: &InstalledVersion| statement.matches(seen.key, version.value);
+    let (earlier, later) = chain.installed.split_at(chain.installed_before(seen.number));
+    if !earlier.last().is_some_and(is_match) {
+        return false;
+    }
+    let final_write = later.iter().find(|version| version.writer == seen.writer);
+    let has_same_result = seen.is_retained && final_write.is_some_and(|write| !is_match(write));
+    !has_same_result
+}
+
 impl ExactChecker<'_> {
     fn has_committed(&self, writer: Option<u32>) -> bool {
         is_committed(self.history, writer)
@@ -247,19 +267,7 @@ impl ExactChecker<'_> {
 
         // A read by key observes the row whatever its value; a scan observes only matching rows.
         let is_observed = statement.keys.is_some() || statement.matches(key, version.value);
-        // Seeing a non-matching version that was never installed is still a dirty read if the
-        // version hid an installed one that matches. The exception is an intermediate version whose
-        // writer went on to install another non-matching one, which gives the same result.
-        let hides_match = || {
-            let is_match = |other: &InstalledVersion| statement.matches(key, other.value);
-            let (earlier, later) = chain.installed.split_at(chain.installed_before(version.number));
-            let writer_installed_mismatch = || {
-                let installed = later.iter().find(|other| other.writer == version.writer);
-                version.is_retained && installed.is_some_and(|installed| !is_match(installed))
-            };
-            earlier.last().is_some_and(is_match) && !writer_installed_mismatch()
-        };
-        if is_observed || hides_match() {
+        if is_observed || hides_match(statement, chain, version) {
             self.check_dirty_read(statement.reader, &version, is_final);
         }
 
@@ -318,7 +326,9 @@ impl ExactChecker<'_> {
         let seen_match = seen.filter(|seen| is_match(seen));
         // A reader that used the value depends on exactly this version, so any later write
         // conflicts.
-        if let Some(seen) = seen_match.filter(|_| statement.uses_values) {
+        if statement.uses_values
+            && let Some(seen) = seen_match
+        {
             self.add_dependency(seen.writer, reader, EdgeKind::Wr, evidence(seen.value));
             if let Some(next) = future.first() {
                 self.add_dependency(reader, next.writer, EdgeKind::Rw, evidence(seen.value));

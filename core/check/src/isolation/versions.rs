@@ -17,7 +17,7 @@ mod registers;
 use super::Anomaly;
 use super::blind_writes::Register;
 use super::graph::DependencyGraph;
-use super::history::{Transaction, TxnHistory, TxnOutcome};
+use super::history::{MicroOp, TxnHistory, TxnOutcome};
 use crate::symbol::Symbol;
 use alloc::format;
 use alloc::string::String;
@@ -39,9 +39,10 @@ pub(super) struct InferredDependencies {
     pub(super) has_unplaced_dirty_read: bool,
 }
 
-/// The origin of a value.
+/// A value and the access that wrote it.
 #[derive(Clone, Copy, Debug)]
 struct Write {
+    value: Symbol,
     txn: u32,
     /// The position among the accesses of its transaction.
     statement_index: usize,
@@ -59,11 +60,18 @@ struct ReadModifyWrite {
     txn: u32,
 }
 
+/// A transaction whose client saw it commit, so that the results of its reads are known.
+#[derive(Clone, Copy)]
+struct AcknowledgedTxn<'h> {
+    txn: u32,
+    accesses: &'h [MicroOp],
+}
+
 /// The state that the steps of the inference share.
 struct Analyzer<'h> {
     history: &'h TxnHistory,
-    /// Indexed by key: each value written to it, with its writer, sorted by value.
-    writes: Vec<Vec<(Symbol, Write)>>,
+    /// Indexed by key: the writes to it, sorted by value.
+    writes: Vec<Vec<Write>>,
     /// Per transaction: whether it is known or inferred to have committed.
     committed: Vec<bool>,
     graph: DependencyGraph,
@@ -72,8 +80,8 @@ struct Analyzer<'h> {
 }
 
 /// Builds `Analyzer::writes`.
-fn index_writes(history: &TxnHistory) -> Vec<Vec<(Symbol, Write)>> {
-    let mut writes: Vec<Vec<(Symbol, Write)>> = Vec::new();
+fn index_writes(history: &TxnHistory) -> Vec<Vec<Write>> {
+    let mut writes: Vec<Vec<Write>> = Vec::new();
     for (txn, transaction) in (0..).zip(&history.transactions) {
         for (statement_index, access) in transaction.accesses.iter().enumerate() {
             let Some(value) = access.written_value() else { continue };
@@ -83,11 +91,11 @@ fn index_writes(history: &TxnHistory) -> Vec<Vec<(Symbol, Write)>> {
                 later.any(|other| other.key() == key && other.written_value().is_some());
             let key_index = key.0 as usize;
             writes.resize(writes.len().max(key_index + 1), Vec::new());
-            writes[key_index].push((value, Write { txn, statement_index, is_intermediate }));
+            writes[key_index].push(Write { value, txn, statement_index, is_intermediate });
         }
     }
     for key_writes in &mut writes {
-        key_writes.sort_by_key(|(value, _)| *value);
+        key_writes.sort_by_key(|write| write.value);
     }
     writes
 }
@@ -125,19 +133,18 @@ pub(super) fn infer_dependencies(history: &TxnHistory) -> InferredDependencies {
 impl<'h> Analyzer<'h> {
     /// Transactions whose client saw the commit. Excludes inferred commits, whose reads are
     /// unknown.
-    fn acknowledged_transactions(
-        &self,
-    ) -> impl Iterator<Item = (u32, &'h Transaction)> + use<'_, 'h> {
+    fn acknowledged_transactions(&self) -> impl Iterator<Item = AcknowledgedTxn<'h>> + use<'_, 'h> {
         let transactions = (0..).zip(&self.history.transactions);
-        transactions.filter(|(_, transaction)| transaction.outcome == TxnOutcome::Committed)
+        transactions
+            .filter(|(_, transaction)| transaction.outcome == TxnOutcome::Committed)
+            .map(|(txn, transaction)| AcknowledgedTxn { txn, accesses: &transaction.accesses })
     }
 
     /// The write of `value` to `key`, or `None` if no transaction made one.
     fn writer(&self, key: Symbol, value: Symbol) -> Option<Write> {
         let writes = self.writes.get(key.0 as usize)?;
-        let index = writes.partition_point(|(written, _)| *written < value);
-        let (written, write) = *writes.get(index)?;
-        (written == value).then_some(write)
+        let index = writes.partition_point(|write| write.value < value);
+        writes.get(index).copied().filter(|write| write.value == value)
     }
 
     /// Records an anomaly, unless one with this name is already recorded. The description is built
@@ -166,8 +173,8 @@ impl<'h> Analyzer<'h> {
     /// An indeterminate transaction committed if a committed one read its write.
     fn infer_commits(&mut self) {
         let mut observed = Vec::new();
-        for (_, transaction) in self.acknowledged_transactions() {
-            for access in &transaction.accesses {
+        for AcknowledgedTxn { accesses, .. } in self.acknowledged_transactions() {
+            for access in accesses {
                 let Some(values) = access.values_read() else { continue };
                 let key = access.key();
                 observed.extend(values.iter().filter_map(|value| self.writer(key, *value)));

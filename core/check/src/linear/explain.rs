@@ -67,12 +67,6 @@ struct Return {
     operation: u32,
 }
 
-/// The part of the history that a probe searches.
-struct Probe {
-    operations: Vec<u32>,
-    cutoff_time: u32,
-}
-
 /// How a probe ended.
 enum ProbeResult {
     /// Holds the linearization found.
@@ -154,8 +148,8 @@ impl Explainer {
     pub(super) fn advance(&mut self, history: &History, work_budget: u64) {
         let work_limit = self.work.saturating_add(work_budget);
         while self.work < work_limit && !self.is_done() {
-            if self.search.is_none() && !self.start_probe(history) {
-                continue;
+            if self.search.is_none() {
+                self.start_probe_or_next_phase(history);
             }
             let Some(search) = self.search.as_mut() else { continue };
             let work_before = search.work();
@@ -177,50 +171,48 @@ impl Explainer {
         }
     }
 
-    /// Returns false if it advanced the phase instead of starting a search.
-    fn start_probe(&mut self, history: &History) -> bool {
+    /// Starts the current phase's next probe or, if it needs no more, moves on to the next phase.
+    fn start_probe_or_next_phase(&mut self, history: &History) {
         let exhausted = self.work >= MAX_WORK;
-        let probe = match &mut self.phase {
+        match &mut self.phase {
             Phase::Bisect if self.high - self.low > 1 && !exhausted => {
                 // `low` and `high` are counts, so the last of the first `n` returns is at `n - 1`.
                 let cutoff_time = self.returns[(self.low + self.high) / 2 - 1].time;
-                Some(Probe { operations: self.operations.clone(), cutoff_time })
+                self.start_probe(history, &self.operations.clone(), cutoff_time);
             }
             Phase::Bisect => {
                 self.violation.culprit = self.returns[self.high - 1].operation;
                 self.phase = Phase::FindPrefix;
-                None
             }
             Phase::FindPrefix => {
                 // The culprit is at index `high - 1`; cut off at the return before it.
                 let cutoff_time =
                     self.high.checked_sub(2).map_or(0, |previous| self.returns[previous].time);
-                Some(Probe { operations: self.operations.clone(), cutoff_time })
+                self.start_probe(history, &self.operations.clone(), cutoff_time);
             }
             Phase::Shrink(shrinker) => {
-                let cutoff_time = self.returns[self.high - 1].time;
-                match shrinker.next_candidate(history).filter(|_| !exhausted) {
-                    Some(operations) => Some(Probe { operations, cutoff_time }),
-                    None => {
-                        self.violation.is_minimal = !exhausted && !self.inconclusive;
-                        self.phase = Phase::Done;
-                        None
-                    }
+                if !exhausted && let Some(operations) = shrinker.next_candidate(history) {
+                    self.start_probe(history, &operations, self.returns[self.high - 1].time);
+                } else {
+                    self.violation.is_minimal = !exhausted && !self.inconclusive;
+                    self.phase = Phase::Done;
                 }
             }
-            Phase::Done => None,
-        };
-        let Some(Probe { operations, cutoff_time }) = probe else { return false };
+            Phase::Done => {}
+        }
+    }
+
+    /// Starts a search of `operations`, cut off at `cutoff_time`.
+    fn start_probe(&mut self, history: &History, operations: &[u32], cutoff_time: u32) {
         self.work += operations.len() as u64;
         let keys = &self.violation.keys;
         self.search = Some(PartitionSearch::new(
             history,
             keys,
-            &operations,
+            operations,
             cutoff_time,
             self.max_memory_words,
         ));
-        true
     }
 
     /// Applies a probe's result to the current phase.

@@ -272,7 +272,7 @@ impl KeyHistory {
         let first_write = sequence.iter().position(is_write).unwrap_or(sequence.len());
         let precondition = |(index, step): (usize, &BatchStep)| {
             let sees_prior_state = step.is_comparison || index < first_write;
-            step.effect.required_state().filter(|_| sees_prior_state)
+            if sees_prior_state { step.effect.required_state() } else { None }
         };
         // If a step fixes the state before the batch, running the batch from it gives the result.
         if let Some(before) = sequence.iter().enumerate().find_map(precondition) {
@@ -305,14 +305,16 @@ impl KeyHistory {
     ) -> Option<StateId> {
         let mut state = before;
         for BatchStep { is_comparison, effect } in sequence {
-            match effect {
-                Effect::CompareAndSwap { from, to } => state = (*from == before).then_some(*to)?,
+            state = match effect {
+                Effect::CompareAndSwap { from, to } if *from == before => *to,
+                Effect::CompareAndSwap { .. } => return None,
                 // A comparison that was false is tested against the prior state and writes nothing.
                 effect if *is_comparison => {
-                    self.step(before, *effect, history)?;
+                    let is_legal = self.step(before, *effect, history).is_some();
+                    if is_legal { state } else { return None }
                 }
-                effect => state = self.step(state, *effect, history)?,
-            }
+                effect => self.step(state, *effect, history)?,
+            };
         }
         Some(state)
     }

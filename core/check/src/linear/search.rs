@@ -530,7 +530,9 @@ impl<S: SearchModel> Search<S> {
             self.update_counts(move_id, /* is_linearized */ false);
         }
         let ConfigKey { frontier, state, holes } = self.memo.read(frame.config);
-        (self.frontier, self.state, self.holes_hash) = (frontier, state, frame.holes_hash);
+        self.frontier = frontier;
+        self.state = state;
+        self.holes_hash = frame.holes_hash;
         self.holes.clear();
         self.holes.extend_from_slice(holes);
     }

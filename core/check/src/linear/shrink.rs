@@ -159,7 +159,8 @@ impl Shrinker {
     fn as_of_cutoff(&self, operation: &Operation) -> Operation {
         let mut operation = *operation;
         if operation.return_time > self.cutoff_time {
-            (operation.output, operation.return_time) = (Output::Unknown, OPEN);
+            operation.output = Output::Unknown;
+            operation.return_time = OPEN;
         }
         operation
     }

@@ -157,7 +157,7 @@ impl SearchModel for SingleKeyModel {
     /// completed need not be linearized at all, so it is not a consumer.
     fn update_counts(&mut self, class: u32, is_completed: bool, is_linearized: bool) {
         let effect = self.effect(class);
-        if let Some(state) = effect.required_state().filter(|_| is_completed) {
+        if is_completed && let Some(state) = effect.required_state() {
             let was_unproducible = self.is_unproducible(state);
             adjust_count(&mut self.remaining_consumers[state as usize], is_linearized);
             adjust_count(&mut self.total_consumers, is_linearized);

@@ -8,9 +8,9 @@
 use crate::symbol::{ABSENT, Symbol};
 use alloc::borrow::Cow;
 use alloc::boxed::Box;
+use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use core::fmt::Write as _;
 
 /// One EDN or JSON value. It borrows from the file's text where it can.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -95,28 +95,25 @@ impl Form<'_> {
     }
 
     fn printed(&self) -> String {
-        let mut out = String::new();
-        // Writing to a `String` cannot fail.
-        let _ = match self {
-            Self::Nil => write!(out, "null"),
-            Self::Literal(text) => write!(out, "{text}"),
-            Self::Keyword(name) => write!(out, ":{name}"),
-            Self::Identifier(name) => write!(out, "'{name}"),
-            Self::Text(text) if is_plain_word(text) => write!(out, "{text}"),
-            Self::Text(text) => write!(out, "{text:?}"),
+        match self {
+            Self::Nil => String::from("null"),
+            Self::Literal(text) => String::from(&**text),
+            Self::Keyword(name) => format!(":{name}"),
+            Self::Identifier(name) => format!("'{name}"),
+            Self::Text(text) if is_plain_word(text) => String::from(&**text),
+            Self::Text(text) => format!("{text:?}"),
             Self::List(elements) => {
                 let elements: Vec<String> = elements.iter().map(Self::printed).collect();
-                write!(out, "[{}]", elements.join(" "))
+                format!("[{}]", elements.join(" "))
             }
-            Self::Set(members) => write!(out, "#{{{}}}", sorted(members.iter().map(Self::printed))),
+            Self::Set(members) => format!("#{{{}}}", sorted(members.iter().map(Self::printed))),
             Self::Map(pairs) => {
                 let entries =
                     pairs.iter().map(|(key, value)| [key.printed(), value.printed()].join(" "));
-                write!(out, "{{{}}}", sorted(entries))
+                format!("{{{}}}", sorted(entries))
             }
-            Self::Tagged(tag, value) => write!(out, "#{tag} {}", value.printed()),
-        };
-        out
+            Self::Tagged(tag, value) => format!("#{tag} {}", value.printed()),
+        }
     }
 }
 

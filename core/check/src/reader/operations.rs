@@ -13,7 +13,7 @@ use super::form::Form;
 use super::survey::Survey;
 use super::{ALL_KEYS, DEFAULT_KEY, Format};
 use crate::history::{History, Input, Output};
-use crate::record::{HistoryRecorder, PendingCall};
+use crate::record::{HistoryRecorder, KeyedInput};
 use crate::symbol::{ABSENT, Symbol};
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -144,7 +144,7 @@ impl OperationReader {
     }
 
     fn complete(&mut self, event: &Event<'_>, function: Function) -> Result<(), String> {
-        let PendingCall { key, input } =
+        let KeyedInput { key, input } =
             self.recorder.pending_call(event.process).map_err(|error| error.to_string())?;
         let access = self.access_of(event, function);
         if !self.matches_call(event, &access, key, input) {
@@ -170,7 +170,7 @@ impl OperationReader {
                 return Err("expected a write with a key and a value, such as `[put x 1]`".into());
             }
             let key = self.key_of(&access);
-            inputs.push((key, self.input(key, &access)?));
+            inputs.push(KeyedInput { key, input: self.input(key, &access)? });
         }
         let recorded = self.recorder.call_batch(event.process, &inputs, event.line);
         recorded.map(drop).map_err(|error| error.to_string())
@@ -214,10 +214,10 @@ impl OperationReader {
             && function != Function::Transaction
             && self.survey.has_pairs
             && !self.survey.has_bare_values;
-        match key_value_pair(function, event.value).filter(|_| has_pair) {
-            Some(pair) => KeyAccess { function, key: Some(pair.key), value: pair.value },
-            None => KeyAccess { function, key: event.key, value: event.value },
+        if has_pair && let Some(pair) = key_value_pair(function, event.value) {
+            return KeyAccess { function, key: Some(pair.key), value: pair.value };
         }
+        KeyAccess { function, key: event.key, value: event.value }
     }
 
     /// Interns the key of an access. Transactions and the single register get placeholder keys.

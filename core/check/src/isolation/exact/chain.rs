@@ -45,10 +45,12 @@ fn galloping_search<T>(items: &[T], hint: &Cell<usize>, is_before: impl Fn(&T) -
     // Widen a range around the hint in doubling steps until it contains the point, then bisect it.
     let (mut low, mut high, mut stride) = (hint.get(), hint.get(), 1);
     while low > 0 && !is_before(&items[low - 1]) {
-        (low, stride) = (low.saturating_sub(stride), stride * 2);
+        low = low.saturating_sub(stride);
+        stride *= 2;
     }
     while items.get(high).is_some_and(&is_before) {
-        (high, stride) = (items.len().min(high + stride), stride * 2);
+        high = items.len().min(high + stride);
+        stride *= 2;
     }
     hint.set(low + items[low..high].partition_point(is_before));
     hint.get()

@@ -5,8 +5,9 @@
 //! and `cycle` need search only the first. Finding the components takes linear time, so a history
 //! without cycles is cheap to check. The `isolation` module defines *hub*.
 
-use super::{DependencyGraph, EdgeKinds};
+use super::{DependencyGraph, Edge, EdgeKinds};
 use alloc::vec::Vec;
+use core::ops::Range;
 
 /// The order in which the transactions are tried as roots of a depth-first search.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -56,69 +57,112 @@ impl DependencyGraph {
         heights
     }
 
-    /// Visits the strongly connected components in reverse topological order (Tarjan, 1972). A
-    /// depth-first search numbers the nodes as it discovers them. A node's *lowlink* is the lowest
-    /// number that it is known to reach among the nodes still on `stack`. A node whose lowlink is
-    /// its own number when its edges are exhausted is the root of a component, which consists of
-    /// that node and those above it on `stack`. The search is iterative, since a path can be as
-    /// long as the history.
+    /// Visits the strongly connected components in reverse topological order.
     fn for_each_scc(&self, kinds: EdgeKinds, root_order: RootOrder, visit: &mut dyn FnMut(&[u32])) {
-        const UNSEEN: u32 = u32::MAX;
-        let count = self.node_count as usize;
-        let (mut discovery, mut lowlink) = (alloc::vec![UNSEEN; count], alloc::vec![0_u32; count]);
-        let mut on_stack = alloc::vec![false; count];
-        // `path` replaces the recursion: it holds each node being visited and its next edge.
-        let (mut stack, mut path): (Vec<u32>, Vec<(u32, usize)>) = (Vec::new(), Vec::new());
-        let mut next_discovery = 0;
-        for root in 0..self.node_count {
+        let mut search = ComponentSearch::new(self, kinds);
+        for index in 0..self.node_count {
             // Only the transactions are taken in reverse. The hubs come after them in either case.
-            let root = if root_order == RootOrder::LatestFirst && !self.is_hub(root) {
-                self.transaction_count - 1 - root
-            } else {
-                root
-            };
-            if discovery[root as usize] != UNSEEN {
-                continue;
-            }
-            path.push((root, self.out_edges(root).start));
-            while let Some((node, edge_index)) = path.last_mut() {
-                let (node, edge_range) = (*node as usize, self.out_edges(*node));
-                if discovery[node] == UNSEEN {
-                    (discovery[node], lowlink[node], on_stack[node]) =
-                        (next_discovery, next_discovery, true);
-                    next_discovery += 1;
-                    stack.push(node as u32);
-                }
-                if *edge_index < edge_range.end {
-                    let edge = self.edges[*edge_index];
-                    *edge_index += 1;
-                    let to = edge.to as usize;
-                    if !kinds.contains(edge.kind) {
-                        continue;
-                    }
-                    if discovery[to] == UNSEEN {
-                        path.push((edge.to, self.out_edges(edge.to).start));
-                    } else if on_stack[to] {
-                        lowlink[node] = lowlink[node].min(discovery[to]);
-                    }
-                    continue;
-                }
-                // All edges of the node are explored, so return to its parent.
-                path.pop();
-                if let Some((parent, _)) = path.last() {
-                    let parent = *parent as usize;
-                    lowlink[parent] = lowlink[parent].min(lowlink[node]);
-                }
-                if lowlink[node] == discovery[node] {
-                    let component_start =
-                        stack.iter().rposition(|member| *member as usize == node).unwrap_or(0);
-                    for member in &stack[component_start..] {
-                        on_stack[*member as usize] = false;
-                    }
-                    visit(&stack[component_start..]);
-                    stack.truncate(component_start);
-                }
+            let is_reversed = root_order == RootOrder::LatestFirst && !self.is_hub(index);
+            let root = if is_reversed { self.transaction_count - 1 - index } else { index };
+            if search.discovery[root as usize] == UNSEEN {
+                search.explore(root, visit);
             }
         }
+    }
+}
+
+/// The discovery number of a node that the search has not reached.
+const UNSEEN: u32 = u32::MAX;
+
+/// Tarjan's depth-first search, which numbers the nodes as it discovers them.
+///
+/// A node's *lowlink* is the lowest number that it is known to reach among the nodes still on
+/// `stack`. A node whose lowlink is its own number when its edges are exhausted is the root of a
+/// component, which consists of that node and those above it on `stack`.
+struct ComponentSearch<'g> {
+    graph: &'g DependencyGraph,
+    kinds: EdgeKinds,
+    /// Indexed by node, like `lowlink` and `on_stack`.
+    discovery: Vec<u32>,
+    lowlink: Vec<u32>,
+    on_stack: Vec<bool>,
+    next_discovery: u32,
+    /// The discovered nodes that belong to no finished component yet.
+    stack: Vec<u32>,
+    /// Replaces recursion, since a path can be as long as the history.
+    path: Vec<PathEntry>,
+}
+
+/// A node whose edges are being explored.
+struct PathEntry {
+    node: u32,
+    unexplored_edges: Range<usize>,
+}
+
+impl<'g> ComponentSearch<'g> {
+    fn new(graph: &'g DependencyGraph, kinds: EdgeKinds) -> Self {
+        let count = graph.node_count as usize;
+        Self {
+            graph,
+            kinds,
+            discovery: alloc::vec![UNSEEN; count],
+            lowlink: alloc::vec![0; count],
+            on_stack: alloc::vec![false; count],
+            next_discovery: 0,
+            stack: Vec::new(),
+            path: Vec::new(),
+        }
+    }
+
+    /// Visits the components that `root` reaches, except for those visited earlier.
+    fn explore(&mut self, root: u32, visit: &mut dyn FnMut(&[u32])) {
+        self.discover(root);
+        while let Some(entry) = self.path.last_mut() {
+            let node = entry.node;
+            match entry.unexplored_edges.next() {
+                Some(edge_index) => self.follow(self.graph.edges[edge_index]),
+                None => self.leave(node, visit),
+            }
+        }
+    }
+
+    fn discover(&mut self, node: u32) {
+        self.discovery[node as usize] = self.next_discovery;
+        self.lowlink[node as usize] = self.next_discovery;
+        self.next_discovery += 1;
+        self.on_stack[node as usize] = true;
+        self.stack.push(node);
+        self.path.push(PathEntry { node, unexplored_edges: self.graph.out_edges(node) });
+    }
+
+    fn follow(&mut self, edge: Edge) {
+        if !self.kinds.contains(edge.kind) {
+            return;
+        }
+        let (from, to) = (edge.from as usize, edge.to as usize);
+        if self.discovery[to] == UNSEEN {
+            self.discover(edge.to);
+        } else if self.on_stack[to] {
+            self.lowlink[from] = self.lowlink[from].min(self.discovery[to]);
+        }
+    }
+
+    /// Returns from `node` to its parent, and visits its component if it is the root of one.
+    fn leave(&mut self, node: u32, visit: &mut dyn FnMut(&[u32])) {
+        self.path.pop();
+        let lowlink = self.lowlink[node as usize];
+        if let Some(parent) = self.path.last() {
+            let parent = parent.node as usize;
+            self.lowlink[parent] = self.lowlink[parent].min(lowlink);
+        }
+        if lowlink != self.discovery[node as usize] {
+            return;
+        }
+        let start = self.stack.iter().rposition(|member| *member == node).unwrap_or(0);
+        for member in &self.stack[start..] {
+            self.on_stack[*member as usize] = false;
+        }
+        visit(&self.stack[start..]);
+        self.stack.truncate(start);
     }
 }

@@ -11,7 +11,7 @@
 //!
 //! The `isolation` module defines the other terms.
 
-use super::{Analyzer, ReadModifyWrite, Write};
+use super::{AcknowledgedTxn, Analyzer, ReadModifyWrite, Write};
 use crate::isolation::blind_writes::Register;
 use crate::isolation::graph::{EdgeKind, Evidence, Witness};
 use crate::isolation::{MicroOp, TxnOutcome};
@@ -64,8 +64,8 @@ impl<'h> Analyzer<'h> {
 
     fn accesses_by_list(&self) -> BTreeMap<Symbol, ListAccesses<'h>> {
         let mut lists: BTreeMap<Symbol, ListAccesses<'h>> = BTreeMap::new();
-        for (txn, transaction) in self.acknowledged_transactions() {
-            for (statement_index, access) in transaction.accesses.iter().enumerate() {
+        for AcknowledgedTxn { txn, accesses } in self.acknowledged_transactions() {
+            for (statement_index, access) in accesses.iter().enumerate() {
                 if let MicroOp::ReadList { key, values } = access {
                     let read = ListRead { txn, statement_index, values };
                     lists.entry(*key).or_default().reads.push(read);

@@ -7,7 +7,7 @@
 //!
 //! `isolation::level` explains the names of the anomalies.
 
-use super::Analyzer;
+use super::{AcknowledgedTxn, Analyzer};
 use crate::isolation::{MicroOp, TxnHistory, TxnOutcome};
 use crate::symbol::{ABSENT, Symbol};
 use alloc::collections::BTreeMap;
@@ -37,8 +37,8 @@ impl<'h> Analyzer<'h> {
     /// Checks each transaction's internal consistency and the origin of the values it read.
     pub(super) fn check_transactions(&mut self) {
         let transactions: Vec<_> = self.acknowledged_transactions().collect();
-        for (txn_index, transaction) in transactions {
-            self.check_transaction(txn_index, &transaction.accesses);
+        for AcknowledgedTxn { txn, accesses } in transactions {
+            self.check_transaction(txn, accesses);
         }
     }
 

@@ -11,7 +11,7 @@
 //!
 //! The `isolation` module defines the terms.
 
-use super::{Analyzer, ReadModifyWrite};
+use super::{AcknowledgedTxn, Analyzer, ReadModifyWrite};
 use crate::isolation::MicroOp;
 use crate::isolation::blind_writes::Register;
 use crate::isolation::graph::{EdgeKind, Evidence, Witness};
@@ -65,7 +65,9 @@ impl Analyzer<'_> {
         // For each write, the writer of the version that it is known to have replaced.
         let mut predecessors: BTreeMap<KeyWrite, u32> = BTreeMap::new();
         for (VersionId { key, value }, VersionUses { reads, overwriters }) in self.version_uses() {
-            let writer = self.writer(key, value).filter(|_| value != ABSENT).map(|write| write.txn);
+            // A read of `ABSENT` counts as one of the initial version, which has no writer.
+            let write = if value == ABSENT { None } else { self.writer(key, value) };
+            let writer = write.map(|write| write.txn);
             let evidence =
                 |statement_index| Evidence { key, value, statement_index, premise_txn: writer };
             for &txn in &overwriters {
@@ -124,9 +126,9 @@ impl Analyzer<'_> {
     /// nothing about other transactions, and is left out.
     fn version_uses(&self) -> BTreeMap<VersionId, VersionUses> {
         let mut uses: BTreeMap<VersionId, VersionUses> = BTreeMap::new();
-        for (txn, transaction) in self.acknowledged_transactions() {
+        for AcknowledgedTxn { txn, accesses } in self.acknowledged_transactions() {
             let mut key_uses: BTreeMap<Symbol, KeyUse> = BTreeMap::new();
-            for (statement_index, access) in transaction.accesses.iter().enumerate() {
+            for (statement_index, access) in accesses.iter().enumerate() {
                 match *access {
                     MicroOp::ReadRegister { key, value } => {
                         if let KeyUse::Read(_) = key_uses.entry(key).or_insert(KeyUse::Read(value))
@@ -151,7 +153,10 @@ impl Analyzer<'_> {
     fn registers(&self) -> BTreeMap<Symbol, Register> {
         let mut registers = BTreeMap::new();
         for (txn, transaction) in (0..).zip(&self.history.transactions) {
-            for access in transaction.accesses.iter().filter(|_| self.committed[txn as usize]) {
+            if !self.committed[txn as usize] {
+                continue;
+            }
+            for access in &transaction.accesses {
                 if let MicroOp::Write { key, .. } = *access {
                     let empty = Register { key, versions: BTreeMap::new() };
                     registers.entry(key).or_insert(empty).versions.insert(txn, Vec::new());
