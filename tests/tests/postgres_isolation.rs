@@ -9,13 +9,14 @@ use std::time::Duration;
 use harness::postgres::{Client, Server, normalize_response};
 use shardlab::base::Rng;
 use shardlab::isolation::{
-    Assignment, Engine, Filter, IsolationLevel, KeySet, SavepointOp, Statement, StatementOutput,
-    StatementStatus, TransactionId, TxnError, WaitPolicy,
+    Assignment, Engine, Filter, IsolationLevel, KeySet, KeyValue, ResumedStatement, SavepointOp,
+    Statement, StatementOutput, StatementStatus, TransactionId, TxnError, WaitPolicy,
 };
 use shardlab_testkit::report_skipped;
 use shardlab_testkit::scale;
 
-const INITIAL_ROWS: [(i64, i64); 3] = [(1, 10), (2, 20), (3, 30)];
+const INITIAL_ROWS: [KeyValue; 3] =
+    [KeyValue::new(1, 10), KeyValue::new(2, 20), KeyValue::new(3, 30)];
 
 fn condition(filter: Filter) -> String {
     match filter {
@@ -62,7 +63,7 @@ fn format_status(status: &StatementStatus) -> String {
     match status {
         StatementStatus::Done(StatementOutput::Rows(rows)) => {
             let rows: Vec<String> =
-                rows.iter().map(|(key, value)| format!("{key}={value}")).collect();
+                rows.iter().map(|KeyValue { key, value }| format!("{key}={value}")).collect();
             rows.join(",")
         }
         StatementStatus::Done(_) => String::new(),
@@ -126,7 +127,7 @@ enum SessionOp {
 type TxnHistory = Vec<(SessionOp, Option<StatementOutput>)>;
 
 /// Whether some serial order reproduces the transactions' results and the final rows.
-fn has_serial_order(engine: &Engine, remaining: &[TxnHistory], final_rows: &[(i64, i64)]) -> bool {
+fn has_serial_order(engine: &Engine, remaining: &[TxnHistory], final_rows: &[KeyValue]) -> bool {
     if remaining.is_empty() {
         return engine.committed_rows() == final_rows;
     }
@@ -231,12 +232,12 @@ impl Trial<'_> {
             self.clients[session].send(text);
         }
         self.record_result(session, ours, level);
-        let unblocked: Vec<(TransactionId, StatementStatus)> =
+        let unblocked: Vec<ResumedStatement> =
             std::iter::from_fn(|| self.engine.resume_next()).collect();
         if unblocked.len() > 1 && self.outcome == TrialOutcome::Same {
             self.outcome = TrialOutcome::Race;
         }
-        for (id, status) in unblocked {
+        for ResumedStatement { id, status } in unblocked {
             let other = self
                 .txn_ids
                 .iter()
@@ -255,7 +256,7 @@ fn run_trial(clients: &mut [Client], control: &mut Client, seed: u64) -> (TrialO
         (IsolationLevel::RepeatableRead, "begin isolation level repeatable read;"),
         (IsolationLevel::Serializable, "begin isolation level serializable;"),
     ][(seed % 3) as usize];
-    let values = INITIAL_ROWS.map(|(key, value)| format!("({key}, {value})")).join(", ");
+    let values = INITIAL_ROWS.map(|KeyValue { key, value }| format!("({key}, {value})")).join(", ");
     control.query(&format!(
         "drop table if exists test; create table test (id int primary key, value int); insert into test values {values};"
     ));

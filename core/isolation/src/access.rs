@@ -5,6 +5,7 @@
 //! must follow the deleter. The log therefore lists the tombstone of a deleted row even after
 //! garbage collection has removed it from the table.
 
+use super::row::SeenVersion;
 use super::{Filter, Key, KeyBounds, Statement, TransactionId, Value};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -58,15 +59,17 @@ impl AccessLog {
         }
     }
 
-    /// Records a read of the `visible` versions, and of the collected tombstones of the other keys
-    /// that it covers.
+    /// Records a read of the keys that `filter` covers: their versions in `seen` or, for a key that
+    /// has none there, its collected tombstone.
     pub(super) fn record_read(
         &mut self,
         txn: TransactionId,
         statement: Statement,
         filter: Filter,
-        mut visible: Vec<(Key, VersionId)>,
+        seen: &[SeenVersion],
     ) {
+        let covered = seen.iter().filter(|seen| filter.covers_key(seen.row_id.key));
+        let mut visible: Vec<_> = covered.map(|seen| (seen.row_id.key, seen.version_id)).collect();
         let KeyBounds { first, last } = filter.bounds();
         let tombstones = self.collected_tombstones.range(first..);
         for (&key, &tombstone) in tombstones.take_while(|(key, _)| **key <= last) {

@@ -47,10 +47,12 @@ impl Engine {
                 StatementStatus::Failed,
             );
         }
-        if self.is_ssi_tracked(id) && !self.ssi.may_commit(id, &self.transactions) {
+        if self.is_ssi_tracked(id)
+            && let Err(failure) = self.ssi.on_commit(id, &self.transactions)
+        {
             self.report_rw_dependency(id);
             self.roll_back(id);
-            return StatementStatus::Failed(TxnError::SerializationFailure);
+            return StatementStatus::Failed(failure);
         }
         if self.rules(id).write_policy == WritePolicy::TimestampOrdered
             && self.rules(id).validates_reads

@@ -23,9 +23,15 @@ pub struct ConflictReport {
     pub statement: Statement,
     pub other_txn: TransactionId,
     pub other_statement: Statement,
-    /// For a deadlock, the wait-for cycle starting at the victim: each transaction with the key it
-    /// waits on. Empty for any other conflict.
-    pub deadlock_cycle: Vec<(TransactionId, Key)>,
+    /// For a deadlock, the wait-for cycle starting at the victim. Empty for any other conflict.
+    pub deadlock_cycle: Vec<DeadlockedTxn>,
+}
+
+/// A member of a wait-for cycle.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct DeadlockedTxn {
+    pub id: TransactionId,
+    pub awaited_key: Key,
 }
 
 /// A statement and the changes that it made, by key.
@@ -156,8 +162,11 @@ impl Engine {
         self.report_conflict(id, cycle[1]);
         let reports = self.journal.as_mut().map(|journal| &mut journal.reports);
         if let Some((_, report)) = reports.and_then(|reports| reports.last_mut()) {
-            let awaited_key = |txn: TransactionId| self.transactions[txn.index()].current_key;
-            report.deadlock_cycle = cycle.iter().map(|txn| (*txn, awaited_key(*txn))).collect();
+            let member = |id: TransactionId| DeadlockedTxn {
+                id,
+                awaited_key: self.transactions[id.index()].current_key,
+            };
+            report.deadlock_cycle = cycle.into_iter().map(member).collect();
         }
     }
 

@@ -67,7 +67,7 @@ impl Engine {
         // A victim with a statement in progress is blocked, and that statement fails. An idle
         // victim learns of the abort from its next statement.
         match self.transactions[other.index()].active_statement {
-            Some(_) => self.aborted_waiters.push((other, TxnError::Wounded(id))),
+            Some(_) => self.fail_waiter(other, TxnError::Wounded(id)),
             None => self.transactions[other.index()].pending_failure = Some(TxnError::Wounded(id)),
         }
         self.roll_back(other);

@@ -25,8 +25,8 @@ use super::statement::read_filter;
 use super::transaction::{ActiveStatement, Transaction, TxnState};
 use super::txn_table::TxnTable;
 use super::{
-    Filter, IsolationLevel, Key, Statement, StatementOutput, StatementStatus, TransactionId,
-    TxnError, Value,
+    Filter, IsolationLevel, Key, KeyValue, Statement, StatementOutput, StatementStatus,
+    TransactionId, TxnError,
 };
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
@@ -53,8 +53,8 @@ pub struct Engine {
     /// Blocked transactions in FIFO order.
     pub(super) wait_queue: Vec<TransactionId>,
     pub(super) locks: LockTable,
-    /// Transactions aborted while blocked, to be reported by `resume_next`.
-    pub(super) aborted_waiters: Vec<(TransactionId, TxnError)>,
+    /// The failures of transactions aborted while blocked, to be reported by `resume_next`.
+    pub(super) aborted_waiters: Vec<ResumedStatement>,
     pub(super) deadlock_policy: DeadlockPolicy,
     /// Records statements for conflict reports, if enabled.
     pub(super) journal: Option<StatementJournal>,
@@ -65,6 +65,14 @@ pub struct Engine {
     pub(super) bugs: Bugs,
     /// Used only by `Bug::RowSnapshots`.
     row_snapshots: Vec<RowSnapshot>,
+}
+
+/// The new status of a statement that was blocked. It may be blocked again.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ResumedStatement {
+    /// The statement's transaction.
+    pub id: TransactionId,
+    pub status: StatementStatus,
 }
 
 /// The timestamp at which a transaction first accessed a key.
@@ -78,10 +86,10 @@ struct RowSnapshot {
 impl Engine {
     /// Loads `rows` in transaction 0.
     #[must_use]
-    pub fn new(rows: impl IntoIterator<Item = (Key, Value)>) -> Self {
+    pub fn new(rows: impl IntoIterator<Item = KeyValue>) -> Self {
         let mut engine = Self::default();
         let loader = engine.begin(IsolationLevel::ReadCommitted);
-        for (key, value) in rows {
+        for KeyValue { key, value } in rows {
             engine.execute(loader, Statement::Insert(key, value));
         }
         engine.commit(loader);
@@ -174,9 +182,9 @@ impl Engine {
         // SSI learns of the read before any row is written, and may abort the reader at once.
         if let Some(filter) = read_filter(statement)
             && self.is_read_tracked(id, filter)
-            && !self.track_read(id, filter)
+            && let Err(failure) = self.track_read(id, filter)
         {
-            return self.fail(id, TxnError::SerializationFailure);
+            return self.fail(id, failure);
         }
         self.run_statement(id, active_statement)
     }
@@ -246,9 +254,11 @@ impl Engine {
     fn read_snapshot(&mut self, id: TransactionId, filter: Filter) -> StatementStatus {
         let is_tracked = self.is_read_tracked(id, filter);
         let scan = self.read(id, filter, is_tracked);
-        if is_tracked && !self.ssi.on_read(id, filter, &scan.invisible_writers, &self.transactions)
+        if is_tracked
+            && let Err(failure) =
+                self.ssi.on_read(id, filter, &scan.invisible_writers, &self.transactions)
         {
-            return self.fail(id, TxnError::SerializationFailure);
+            return self.fail(id, failure);
         }
         StatementStatus::Done(StatementOutput::Rows(scan.rows.into()))
     }
@@ -276,10 +286,9 @@ impl Engine {
 
     /// Reports an aborted waiter, or resumes the longest-waiting unblocked statement. Call until it
     /// returns `None` whenever locks may have been released.
-    pub fn resume_next(&mut self) -> Option<(TransactionId, StatementStatus)> {
+    pub fn resume_next(&mut self) -> Option<ResumedStatement> {
         if !self.aborted_waiters.is_empty() {
-            let (id, failure) = self.aborted_waiters.remove(0);
-            return Some((id, StatementStatus::Failed(failure)));
+            return Some(self.aborted_waiters.remove(0));
         }
         let can_resume = |id: &TransactionId| {
             let Some(active_statement) = &self.transactions[id.index()].active_statement else {
@@ -301,10 +310,13 @@ impl Engine {
         let active_statement = self.transactions[id.index()].active_statement.take()?;
         // A deferrable read-only transaction waited for a snapshot that is safe from SSI anomalies,
         // not for a lock. Its statement has not started yet.
-        if self.transactions[id.index()].read_only_safety == Some(SnapshotSafety::Deferred) {
-            return Some((id, self.execute_general(id, active_statement.statement)));
-        }
-        Some((id, self.run_statement(id, *active_statement)))
+        let safety = self.transactions[id.index()].read_only_safety;
+        let status = if safety == Some(SnapshotSafety::Deferred) {
+            self.execute_general(id, active_statement.statement)
+        } else {
+            self.run_statement(id, *active_statement)
+        };
+        Some(ResumedStatement { id, status })
     }
 
     /// Whether the transaction is active and its client has called neither commit nor abort.
@@ -382,6 +394,12 @@ impl Engine {
         active_statement.blocker_lock_version = lock.since;
         self.enqueue_waiter(id, active_statement);
         StatementStatus::Blocked(other)
+    }
+
+    /// Has `resume_next` report that the blocked statement of `id` failed.
+    pub(super) fn fail_waiter(&mut self, id: TransactionId, failure: TxnError) {
+        self.aborted_waiters
+            .push(ResumedStatement { id, status: StatementStatus::Failed(failure) });
     }
 
     pub(super) fn enqueue_waiter(&mut self, id: TransactionId, active_statement: ActiveStatement) {

@@ -21,8 +21,8 @@ use super::row::{Row, RowId, RowLock, SeenVersion, ValueChange, Version};
 use super::statement::read_filter;
 use super::transaction::ActiveStatement;
 use super::{
-    Filter, IsolationLevel, Key, Statement, StatementOutput, StatementStatus, TransactionId,
-    TxnError, Value, VersionId, WaitPolicy,
+    Filter, IsolationLevel, Key, KeyValue, Statement, StatementOutput, StatementStatus,
+    TransactionId, TxnError, Value, WaitPolicy,
 };
 
 impl Engine {
@@ -33,7 +33,8 @@ impl Engine {
         mut active_statement: ActiveStatement,
     ) -> StatementStatus {
         // A resumed statement is no longer waiting for a lock.
-        (active_statement.waits_for, active_statement.lock_released) = (None, false);
+        active_statement.waits_for = None;
+        active_statement.lock_released = false;
         if self.uses_lock_table(id, active_statement.statement) {
             return self.execute_locking(id, active_statement);
         }
@@ -182,13 +183,8 @@ impl Engine {
         if let Some(filter) = read_filter(active_statement.statement)
             && self.access_log.is_enabled()
         {
-            let versions = active_statement
-                .read_versions
-                .drain(..)
-                .map(|seen| (seen.row_id.key, seen.version_id));
-            let is_covered = |(key, _): &(Key, VersionId)| filter.covers_key(*key);
-            let visible = versions.filter(is_covered).collect();
-            self.access_log.record_read(id, active_statement.statement, filter, visible);
+            let seen = core::mem::take(&mut active_statement.read_versions);
+            self.access_log.record_read(id, active_statement.statement, filter, &seen);
         }
     }
 
@@ -242,7 +238,9 @@ impl Engine {
         }
         match change {
             None => {
-                active_statement.result_rows.extend(current.map(|value| (row_id.key, value)));
+                active_statement
+                    .result_rows
+                    .extend(current.map(|value| KeyValue { key: row_id.key, value }));
                 self.lock_row(id, row_id);
                 if self.rules(id).write_policy == WritePolicy::Optimistic {
                     // Optimistic locks block no one, so validate the row at commit.
@@ -325,8 +323,8 @@ impl Engine {
         if let Some(journal) = &mut self.journal {
             journal.record_write(id, key, change);
         }
-        if self.is_ssi_tracked(id) && !self.ssi.on_write(id, key, change, &self.transactions) {
-            return Err(TxnError::SerializationFailure);
+        if self.is_ssi_tracked(id) {
+            self.ssi.on_write(id, key, change, &self.transactions)?;
         }
         Ok(())
     }

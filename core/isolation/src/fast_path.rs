@@ -14,7 +14,7 @@ use super::row::{RowId, ValueChange, Version};
 use super::row_store::{LatestVersion, RowPosition};
 use super::transaction::TxnState;
 use super::{
-    Filter, IsolationLevel, Statement, StatementOutput, StatementStatus, TransactionId, TxnError,
+    Filter, IsolationLevel, KeyValue, Statement, StatementOutput, StatementStatus, TransactionId,
     Value,
 };
 use smallvec::SmallVec;
@@ -65,25 +65,29 @@ impl Engine {
         let position = self.rows.position_of_key(key)?;
         let newest = self.rows.latest(position);
         // A deleted row, or one whose latest version is invisible, needs its version chain.
-        let value = newest.value().filter(|_| self.is_latest_visible(id, newest))?;
+        let value = newest.value()?;
+        if !self.is_latest_visible(id, newest) {
+            return None;
+        }
         if assignment.is_some() && newest.is_locked {
             return None;
         }
         // `&[]` lists the writers of versions too new to see: none, because the latest is visible.
-        // `on_read` and `on_write` return false if the transaction must abort.
-        if tracks_read && !self.ssi.on_read(id, Filter::Key(key), &[], &self.transactions) {
-            return Some(self.fail(id, TxnError::SerializationFailure));
+        if tracks_read
+            && let Err(failure) = self.ssi.on_read(id, Filter::Key(key), &[], &self.transactions)
+        {
+            return Some(self.fail(id, failure));
         }
         let Some(assignment) = assignment else {
-            let rows = SmallVec::from_buf([(key, value)]);
+            let rows = SmallVec::from_buf([KeyValue { key, value }]);
             return Some(StatementStatus::Done(StatementOutput::Rows(rows)));
         };
         let new_value = assignment.apply(value);
         // No key has been deleted and reinserted, so every row is its key's first incarnation.
         self.update_row(id, RowId::first(key), position, new_value);
         let change = ValueChange { old: Some(value), new: Some(new_value) };
-        if uses_ssi && !self.ssi.on_write(id, key, change, &self.transactions) {
-            return Some(self.fail(id, TxnError::SerializationFailure));
+        if uses_ssi && let Err(failure) = self.ssi.on_write(id, key, change, &self.transactions) {
+            return Some(self.fail(id, failure));
         }
         Some(StatementStatus::Done(StatementOutput::RowsAffected(1)))
     }

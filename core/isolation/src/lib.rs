@@ -35,10 +35,9 @@
 //! Read committed prevents dirty reads:
 //!
 //! ```
-//! use shardlab_isolation::{Assignment, Engine, Filter, IsolationLevel, Statement};
+//! use shardlab_isolation::{Assignment, Engine, Filter, IsolationLevel, KeyValue, Statement};
 //!
-//! // One row, with key 1 and value 10.
-//! let mut engine = Engine::new([(1, 10)]);
+//! let mut engine = Engine::new([KeyValue { key: 1, value: 10 }]);
 //! let reader = engine.begin(IsolationLevel::ReadCommitted);
 //! let writer = engine.begin(IsolationLevel::ReadCommitted);
 //! let read = Statement::Read(Filter::Key(1));
@@ -85,20 +84,20 @@ mod visibility;
 pub use access::{Access, AccessKind, SKIPPED_VERSION, VersionId};
 pub use bug::{Bug, Bugs};
 pub use clock::Timestamp;
-pub use conflict_report::ConflictReport;
+pub use conflict_report::{ConflictReport, DeadlockedTxn};
 pub use deadlock::DeadlockPolicy;
-pub use engine::Engine;
+pub use engine::{Engine, ResumedStatement};
 pub use level::IsolationLevel;
 pub use lock_info::LockInfo;
 pub use lock_table::{LockMode, LockTarget};
 pub use read_only::ReadOnlyMode;
 pub use savepoint::{SavepointName, SavepointOp};
 pub use statement::{
-    Assignment, Filter, Key, KeyBounds, KeySet, Statement, StatementOutput, StatementStatus,
-    TxnError, Value, WaitPolicy, read_filter,
+    Assignment, Filter, Key, KeyBounds, KeySet, KeyValue, Statement, StatementOutput,
+    StatementStatus, TxnError, Value, WaitPolicy, read_filter,
 };
 pub use transaction::TransactionId;
-pub use visibility::{CommittedVersion, OpenSnapshot};
+pub use visibility::{CommittedVersion, OpenSnapshot, WrittenKey};
 
 #[cfg(test)]
 mod tests;

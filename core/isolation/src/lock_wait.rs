@@ -54,7 +54,7 @@ impl Engine {
         }
         self.report_deadlock(waiter, &[id]);
         self.roll_back(waiter);
-        self.aborted_waiters.push((waiter, TxnError::Deadlock));
+        self.fail_waiter(waiter, TxnError::Deadlock);
         self.run_statement(id, active_statement)
     }
 

@@ -20,8 +20,8 @@ use super::row::{RowId, ValueChange, Version};
 use super::statement::read_filter;
 use super::transaction::ActiveStatement;
 use super::{
-    Filter, Key, KeyBounds, KeySet, Statement, StatementStatus, TransactionId, TxnError, Value,
-    WaitPolicy,
+    Filter, Key, KeyBounds, KeySet, KeyValue, Statement, StatementStatus, TransactionId, TxnError,
+    Value, WaitPolicy,
 };
 use alloc::vec::Vec;
 
@@ -172,7 +172,7 @@ impl Engine {
     /// The gap that contains `key`, or the gap before it if the row exists.
     fn gap(&self, key: Key) -> LockTarget {
         let row_id = RowId::first(key);
-        let low = self.rows.last_before(&row_id).map_or(Key::MIN, |(before, _)| before.key);
+        let low = self.rows.last_id_before(&row_id).map_or(Key::MIN, |before| before.key);
         let high = self.rows.iter_from(&row_id).next().map_or(Key::MAX, |(after, _)| after.key);
         LockTarget::Gap { low, high }
     }
@@ -193,7 +193,7 @@ impl Engine {
             }
             Filter::Range { .. } => Vec::from([filter.bounds().last]),
             Filter::All | Filter::ValueEquals(_) | Filter::MultipleOf(_) => {
-                let low = self.rows.last().map_or(Key::MIN, |(row_id, _)| row_id.key);
+                let low = self.rows.last_id().map_or(Key::MIN, |row_id| row_id.key);
                 return self.lock_gap(id, LockTarget::Gap { low, high: Key::MAX }, mode);
             }
         };
@@ -354,7 +354,7 @@ impl Engine {
             Statement::Update(_, assignment) => Some(assignment.apply(value)),
             Statement::Delete(_) => None,
             _ => {
-                active_statement.result_rows.push((key, value));
+                active_statement.result_rows.push(KeyValue { key, value });
                 return Ok(());
             }
         };

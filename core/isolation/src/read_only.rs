@@ -36,6 +36,18 @@ pub(super) enum SnapshotSafety {
     Safe,
 }
 
+/// A historical read needs one snapshot for all statements. A level that has none, because it reads
+/// under locks or takes a snapshot per statement, is therefore replaced with repeatable read.
+fn historical_read_level(level: IsolationLevel) -> IsolationLevel {
+    if level.rules().read_policy == ReadPolicy::TransactionSnapshot {
+        level
+    } else if level == IsolationLevel::CockroachReadCommitted {
+        IsolationLevel::CockroachRepeatableRead
+    } else {
+        IsolationLevel::RepeatableRead
+    }
+}
+
 impl Engine {
     /// Begins a transaction that may only read. It fails if the snapshot of `AsOf` lies in the
     /// future or may have been garbage-collected.
@@ -44,27 +56,14 @@ impl Engine {
         level: IsolationLevel,
         mode: ReadOnlyMode,
     ) -> Result<TransactionId, TxnError> {
-        let (level, snapshot) = match mode {
-            ReadOnlyMode::AsOf(Timestamp(ts))
-                if ts < self.gc_watermark || ts > self.last_commit_ts =>
-            {
-                return Err(TxnError::SnapshotUnavailable);
-            }
-            // A historical read needs one snapshot for all statements, so the level is raised.
-            ReadOnlyMode::AsOf(Timestamp(ts))
-                if level == IsolationLevel::CockroachReadCommitted =>
-            {
-                (IsolationLevel::CockroachRepeatableRead, Some(ts))
-            }
-            // Likewise, other levels that read under locks or without a transaction-wide snapshot
-            // become repeatable read.
-            ReadOnlyMode::AsOf(Timestamp(ts)) => {
-                let has_stable_snapshot =
-                    level.rules().read_policy == ReadPolicy::TransactionSnapshot;
-                (if has_stable_snapshot { level } else { IsolationLevel::RepeatableRead }, Some(ts))
-            }
-            ReadOnlyMode::Now | ReadOnlyMode::Deferrable => (level, None),
+        let snapshot = match mode {
+            ReadOnlyMode::AsOf(Timestamp(ts)) => Some(ts),
+            ReadOnlyMode::Now | ReadOnlyMode::Deferrable => None,
         };
+        if snapshot.is_some_and(|ts| ts < self.gc_watermark || ts > self.last_commit_ts) {
+            return Err(TxnError::SnapshotUnavailable);
+        }
+        let level = if snapshot.is_some() { historical_read_level(level) } else { level };
         let id = self.begin(level);
         let defers = mode == ReadOnlyMode::Deferrable && level == IsolationLevel::Serializable;
         let txn = &mut self.transactions[id.index()];

@@ -214,7 +214,7 @@ impl RowStore {
         }
     }
 
-    pub(super) fn iter(&self) -> impl DoubleEndedIterator<Item = (&RowId, &Row)> {
+    pub(super) fn iter(&self) -> impl Iterator<Item = (&RowId, &Row)> {
         self.pages.iter().flat_map(|page| page.ids.iter().zip(&page.rows))
     }
 
@@ -247,8 +247,8 @@ impl RowStore {
         })
     }
 
-    pub(super) fn last(&self) -> Option<(&RowId, &Row)> {
-        self.iter().next_back()
+    pub(super) fn last_id(&self) -> Option<&RowId> {
+        self.pages.last()?.ids.last()
     }
 
     /// The rows from `id` on, whether or not that row exists.
@@ -261,15 +261,14 @@ impl RowStore {
         })
     }
 
-    /// The last row whose ID is less than `id`.
-    pub(super) fn last_before(&self, id: &RowId) -> Option<(&RowId, &Row)> {
+    /// The greatest ID that is less than `id`.
+    pub(super) fn last_id_before(&self, id: &RowId) -> Option<&RowId> {
         let RowPosition { page, slot } = self.lower_bound(id);
-        let (page, slot) = match slot.checked_sub(1) {
-            Some(slot) => (page, slot),
-            None => (page.checked_sub(1)?, self.pages[page - 1].ids.len() - 1),
-        };
-        let page = self.pages.get(page)?;
-        Some((page.ids.get(slot)?, page.rows.get(slot)?))
+        if slot > 0 {
+            return self.pages[page].ids.get(slot - 1);
+        }
+        let previous_page = page.checked_sub(1)?;
+        self.pages[previous_page].ids.last()
     }
 }
 
@@ -299,7 +298,7 @@ mod tests {
                         let scanned = rows.iter_from(&id).take(200).map(|(id, _)| id);
                         assert!(scanned.eq(model.range(id..).take(200).map(|(id, _)| id)));
                         let last_before = model.range(..id).next_back().map(|(id, _)| id);
-                        assert_eq!(rows.last_before(&id).map(|(id, _)| id), last_before);
+                        assert_eq!(rows.last_id_before(&id), last_before);
                     }
                     _ => {
                         let position = rows.find_or_insert(id);

@@ -72,7 +72,11 @@ impl Engine {
                 Some(index) => transaction.savepoints.truncate(index),
                 None => return self.fail(id, TxnError::NoSavepoint),
             },
-            SavepointOp::RollbackTo(name) => match find(name).filter(|_| !is_finished) {
+            // Savepoints do not outlive the abort of their transaction.
+            SavepointOp::RollbackTo(_) if is_finished => {
+                return StatementStatus::Failed(TxnError::NoSavepoint);
+            }
+            SavepointOp::RollbackTo(name) => match find(name) {
                 Some(index) => {
                     let savepoint = transaction.savepoints[index];
                     transaction.savepoints.truncate(index + 1);
@@ -80,7 +84,7 @@ impl Engine {
                     self.roll_back_to(id, savepoint);
                 }
                 // The transaction has already failed, so there is nothing more to roll back.
-                None if is_finished || transaction.has_failed_statement => {
+                None if transaction.has_failed_statement => {
                     return StatementStatus::Failed(TxnError::NoSavepoint);
                 }
                 None => return self.fail(id, TxnError::NoSavepoint),

@@ -14,7 +14,7 @@ use super::row::Row;
 use super::row_store::{LatestVersion, PageSlice};
 use super::transaction::TxnState;
 use super::visibility::ReadView;
-use super::{Filter, Key, TransactionId, Value};
+use super::{Filter, Key, KeyValue, TransactionId, Value};
 use alloc::vec::Vec;
 
 /// A snapshot scan and its results.
@@ -23,7 +23,7 @@ pub(super) struct Scan {
     filter: Filter,
     is_ssi_tracked: bool,
     /// The visible matching rows, in key order.
-    pub(super) rows: Vec<(Key, Value)>,
+    pub(super) rows: Vec<KeyValue>,
     /// If `is_ssi_tracked`, the writers of versions that the reader cannot see. SSI derives
     /// rw-antidependencies from them.
     pub(super) invisible_writers: Vec<TransactionId>,
@@ -48,7 +48,7 @@ impl Engine {
             }
             Filter::Key(_) => self.covered_rows(filter).for_each(|(row_id, row)| {
                 let value = self.read_version_chain(&mut scan, row_id.key, row);
-                scan.rows.extend(value.map(|value| (row_id.key, value)));
+                scan.rows.extend(value.map(|value| KeyValue { key: row_id.key, value }));
             }),
         }
         // If a key was deleted and re-inserted, a reader may see both the old row, through its
@@ -67,7 +67,7 @@ impl Engine {
             let (previous_len, mut all_frozen_and_live) = (scan.rows.len(), true);
             scan.rows.extend(page.ids.iter().zip(page.latest).map(|(id, newest)| {
                 all_frozen_and_live &= self.transactions.is_frozen(newest.writer) & newest.exists;
-                (id.key, newest.value)
+                KeyValue { key: id.key, value: newest.value }
             }));
             if !all_frozen_and_live {
                 scan.rows.truncate(previous_len);
@@ -98,7 +98,7 @@ impl Engine {
                 self.read_version_chain(scan, row_id.key, row)
             };
             if let Some(value) = value.filter(|value| matches(row_id.key, *value)) {
-                scan.rows.push((row_id.key, value));
+                scan.rows.push(KeyValue { key: row_id.key, value });
             }
         });
     }

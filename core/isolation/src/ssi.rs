@@ -23,7 +23,7 @@ use super::read_set::ReadSet;
 use super::row::{Row, ValueChange};
 use super::transaction::TxnState;
 use super::txn_table::TxnTable;
-use super::{Filter, IsolationLevel, Key, TransactionId, Value};
+use super::{Filter, IsolationLevel, Key, TransactionId, TxnError, Value};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use smallvec::SmallVec;
@@ -92,6 +92,11 @@ impl SsiTracker {
         !self.doomed.is_empty() && self.doomed.contains(&id)
     }
 
+    #[inline(always)]
+    fn check_not_doomed(&self, id: TransactionId) -> Result<(), TxnError> {
+        if self.is_doomed(id) { Err(TxnError::SerializationFailure) } else { Ok(()) }
+    }
+
     /// Drops all state of transactions below `first_retained`.
     pub(super) fn prune(&mut self, first_retained: TransactionId) {
         self.read_set.prune(first_retained);
@@ -106,7 +111,7 @@ impl SsiTracker {
     }
 
     /// Records a read of the rows that match `filter`, which cannot see the versions of `writers`.
-    /// Returns false if the reader must abort.
+    /// Fails if the reader must abort.
     #[inline(always)]
     pub(super) fn on_read(
         &mut self,
@@ -114,15 +119,13 @@ impl SsiTracker {
         filter: Filter,
         writers: &[TransactionId],
         txns: &TxnTable,
-    ) -> bool {
-        if self.is_doomed(id) {
-            return false;
-        }
+    ) -> Result<(), TxnError> {
+        self.check_not_doomed(id)?;
         self.read_set.add(id, filter);
-        writers.iter().all(|writer| self.add_rw_edge(id, *writer, id, txns))
+        writers.iter().try_for_each(|writer| self.add_rw_edge(id, *writer, id, txns))
     }
 
-    /// Checks a write against tracked reads. Returns false if the writer must abort.
+    /// Checks a write against tracked reads. Fails if the writer must abort.
     #[inline(always)]
     pub(super) fn on_write(
         &mut self,
@@ -130,11 +133,12 @@ impl SsiTracker {
         key: Key,
         change: ValueChange,
         txns: &TxnTable,
-    ) -> bool {
-        if self.is_doomed(id) {
-            return false;
+    ) -> Result<(), TxnError> {
+        self.check_not_doomed(id)?;
+        if self.read_set.is_sole_reader(id, key) {
+            return Ok(());
         }
-        self.read_set.is_sole_reader(id, key) || self.check_readers(id, key, change, txns)
+        self.check_readers(id, key, change, txns)
     }
 
     /// Slow path of `on_write`: adds an edge from each concurrent reader.
@@ -145,7 +149,7 @@ impl SsiTracker {
         key: Key,
         change: ValueChange,
         txns: &TxnTable,
-    ) -> bool {
+    ) -> Result<(), TxnError> {
         let is_concurrent = |other: TransactionId| {
             other != id
                 && match txns[other.index()].state {
@@ -160,36 +164,36 @@ impl SsiTracker {
                 readers.insert(other);
             }
         });
-        readers.0.iter().all(|reader| self.add_rw_edge(*reader, id, id, txns))
+        readers.0.iter().try_for_each(|reader| self.add_rw_edge(*reader, id, id, txns))
     }
 
     /// Adds the edge `reader` → `writer` if they are distinct and both at the `Serializable` level.
-    /// Returns false if `actor`, the one now executing, must abort.
+    /// Fails if `actor`, the one now executing, must abort.
     fn add_rw_edge(
         &mut self,
         reader: TransactionId,
         writer: TransactionId,
         actor: TransactionId,
         txns: &TxnTable,
-    ) -> bool {
+    ) -> Result<(), TxnError> {
         let is_tracked = |id: TransactionId| txns[id.index()].level == IsolationLevel::Serializable;
         if reader == writer || !is_tracked(reader) || !is_tracked(writer) {
-            return true;
+            return Ok(());
         }
         self.edges.entry(reader).or_default().writers.insert(writer);
         self.edges.entry(writer).or_default().readers.insert(reader);
         if !self.is_writer_pivot(reader, writer, txns)
             && !self.is_reader_pivot(reader, writer, txns)
         {
-            return true;
+            return Ok(());
         }
         // The actor aborts if it is the writer (and so the pivot) or the writer has committed.
         // Otherwise the actor is T1 and the writer is an active pivot, which is doomed instead.
         if actor == writer || commit_ts(writer, txns).is_some() {
-            return false;
+            return Err(TxnError::SerializationFailure);
         }
         self.doomed.push(writer);
-        true
+        Ok(())
     }
 
     /// Whether the edge `reader` → `writer` is the first of a dangerous structure, because the
@@ -239,14 +243,12 @@ impl SsiTracker {
         !self.two_cycles_only || t1 == t3
     }
 
-    /// Pre-commit check: returns false if `id` is doomed. Otherwise dooms the pivot of each
+    /// Pre-commit check: fails if `id` is doomed. Otherwise dooms the pivot of each
     /// dangerous structure in which `id` is T3.
     #[inline]
-    pub(super) fn may_commit(&mut self, id: TransactionId, txns: &TxnTable) -> bool {
-        if self.is_doomed(id) {
-            return false;
-        }
-        let Some(edges) = self.edges.get(&id) else { return true };
+    pub(super) fn on_commit(&mut self, id: TransactionId, txns: &TxnTable) -> Result<(), TxnError> {
+        self.check_not_doomed(id)?;
+        let Some(edges) = self.edges.get(&id) else { return Ok(()) };
         for pivot in edges.readers.0.iter().copied() {
             // A pivot that has committed did so before T3, which is harmless. One that has aborted
             // or is doomed needs no further action.
@@ -266,7 +268,7 @@ impl SsiTracker {
                 self.doomed.push(pivot);
             }
         }
-        true
+        Ok(())
     }
 }
 
@@ -277,8 +279,8 @@ impl Engine {
         self.ssi.read_set.total_added()
     }
 
-    /// Records a read and its rw-antidependencies. Returns false if the reader must abort.
-    pub(super) fn track_read(&mut self, id: TransactionId, filter: Filter) -> bool {
+    /// Records a read and its rw-antidependencies. Fails if the reader must abort.
+    pub(super) fn track_read(&mut self, id: TransactionId, filter: Filter) -> Result<(), TxnError> {
         let snapshot = self.transactions[id.index()].snapshot.unwrap_or(self.last_commit_ts);
         let mut writers = Vec::new();
         self.covered_rows(filter).for_each(|(row_id, row)| {

@@ -13,6 +13,20 @@ pub type Key = i64;
 /// The one other column of a row.
 pub type Value = i64;
 
+/// A row as a client sees it. The derived order is by key, then by value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct KeyValue {
+    pub key: Key,
+    pub value: Value,
+}
+
+impl KeyValue {
+    #[must_use]
+    pub const fn new(key: Key, value: Value) -> Self {
+        Self { key, value }
+    }
+}
+
 /// A bit set of keys in `0..64`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct KeySet(u64);
@@ -159,7 +173,7 @@ pub fn read_filter(statement: Statement) -> Option<Filter> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StatementOutput {
     /// Rows in key order.
-    Rows(SmallVec<[(Key, Value); 1]>),
+    Rows(SmallVec<[KeyValue; 1]>),
     RowsAffected(u32),
     /// A savepoint operation succeeded.
     Savepoint,

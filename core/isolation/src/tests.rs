@@ -13,8 +13,8 @@ mod savepoints;
 mod scripts;
 
 use super::{
-    Access, Assignment, Bugs, Engine, Filter, IsolationLevel, SavepointOp, Statement,
-    StatementOutput, StatementStatus, TxnError,
+    Access, Assignment, Bugs, Engine, Filter, IsolationLevel, KeyValue, ResumedStatement,
+    SavepointOp, Statement, StatementOutput, StatementStatus, TxnError,
 };
 use super::{CommittedVersion, DeadlockPolicy, ReadOnlyMode, Timestamp, TransactionId};
 use alloc::string::String;
@@ -40,8 +40,10 @@ struct Schedule {
 fn format_status(status: &StatementStatus) -> String {
     match status {
         StatementStatus::Done(StatementOutput::Rows(rows)) => {
-            let rows: Vec<String> =
-                rows.iter().map(|(key, value)| alloc::format!("{key}={value}")).collect();
+            let rows: Vec<String> = rows
+                .iter()
+                .map(|KeyValue { key, value }| alloc::format!("{key}={value}"))
+                .collect();
             if rows.is_empty() { String::from("none") } else { rows.join(",") }
         }
         StatementStatus::Done(
@@ -85,7 +87,10 @@ impl Schedule {
         deadlock_policy: DeadlockPolicy,
         steps: &str,
     ) -> Self {
-        let mut schedule = Self { engine: Engine::new([(1, 10), (2, 20)]), outcomes: Vec::new() };
+        let mut schedule = Self {
+            engine: Engine::new([KeyValue::new(1, 10), KeyValue::new(2, 20)]),
+            outcomes: Vec::new(),
+        };
         schedule.engine.set_deadlock_policy(deadlock_policy);
         let mut txns = levels.map(|level| schedule.engine.begin(level));
         for step in steps.split("; ") {
@@ -156,7 +161,7 @@ impl Schedule {
                 other => panic!("unknown operation `{other}`"),
             };
             schedule.outcomes.push(format_status(&outcome));
-            while let Some((id, status)) = schedule.engine.resume_next() {
+            while let Some(ResumedStatement { id, status }) = schedule.engine.resume_next() {
                 let index = txns.iter().position(|txn| *txn == id).map_or(0, |index| index + 1);
                 schedule.outcomes.push(alloc::format!("T{index}:{}", format_status(&status)));
             }
@@ -326,7 +331,7 @@ fn deadlock_aborts_last_waiter() {
 
 #[test]
 fn gc_keeps_visible_versions() {
-    let mut engine = Engine::new([(1, 10), (2, 20)]);
+    let mut engine = Engine::new([KeyValue::new(1, 10), KeyValue::new(2, 20)]);
     let old_reader = engine.begin(IsolationLevel::RepeatableRead);
     assert_eq!(format_status(&engine.execute(old_reader, Statement::Read(Filter::Key(2)))), "2=20");
     for value in 0..5 {
@@ -347,7 +352,7 @@ fn gc_keeps_visible_versions() {
     engine.commit(old_reader);
     // Row 1 has five superseded versions, and row 2 has one deleted version.
     assert_eq!(engine.collect_garbage(), 6);
-    assert_eq!(engine.committed_rows(), [(1, 4)]);
+    assert_eq!(engine.committed_rows(), [KeyValue::new(1, 4)]);
 }
 
 /// A committed transaction's statements and results.
@@ -378,7 +383,7 @@ struct RandomRun {
     /// Transactions started.
     txn_count: usize,
     /// The rows at the end.
-    rows: Vec<(i64, i64)>,
+    rows: Vec<KeyValue>,
     /// Whether any transaction aborted on a conflict.
     had_conflict_abort: bool,
     /// The engine's log of reads and writes.
@@ -427,7 +432,7 @@ fn random_run_with_bugs(level: IsolationLevel, bugs: Bugs, rng: &mut Rng) -> Ran
                 }
             }
         }
-        while let Some((id, status)) = engine.resume_next() {
+        while let Some(ResumedStatement { id, status }) = engine.resume_next() {
             let index = txns
                 .iter()
                 .position(|txn| *txn == id)
@@ -470,14 +475,15 @@ fn is_conflict_abort(outcome: &StatementStatus) -> bool {
     )
 }
 
-const INITIAL_ROWS: [(i64, i64); 3] = [(1, 10), (2, 20), (3, 30)];
+const INITIAL_ROWS: [KeyValue; 3] =
+    [KeyValue::new(1, 10), KeyValue::new(2, 20), KeyValue::new(3, 30)];
 
 /// Searches for a serial order that reproduces all results and the final `rows`. The order must
 /// begin with `prefix`, which holds indices into `histories`.
 fn has_serial_order(
     histories: &mut Vec<TxnHistory>,
     prefix: &mut Vec<usize>,
-    rows: &[(i64, i64)],
+    rows: &[KeyValue],
 ) -> bool {
     let mut engine = Engine::new(INITIAL_ROWS);
     for index in prefix.iter() {

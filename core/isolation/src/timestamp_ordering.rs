@@ -25,8 +25,8 @@ use super::row::{RowId, RowLock, SeenVersion, ValueChange};
 use super::statement::read_filter;
 use super::transaction::{ActiveStatement, TxnState};
 use super::{
-    Filter, IsolationLevel, Key, Statement, StatementOutput, StatementStatus, TransactionId,
-    TxnError, WaitPolicy,
+    Filter, IsolationLevel, Key, KeyValue, Statement, StatementOutput, StatementStatus,
+    TransactionId, TxnError, WaitPolicy,
 };
 use alloc::vec::Vec;
 
@@ -229,7 +229,7 @@ impl Engine {
                 }
                 Statement::Delete(_) => writes.push(write_of(None)),
                 Statement::Read(_) | Statement::Lock(..) | Statement::Insert(..) => {
-                    active_statement.result_rows.push((row_id.key, value));
+                    active_statement.result_rows.push(KeyValue { key: row_id.key, value });
                     to_lock.push(row_id);
                 }
             }
@@ -276,7 +276,8 @@ impl Engine {
         self.last_commit_ts += 1;
         let commit_ts = self.last_commit_ts;
         let txn = &mut self.transactions[id.index()];
-        (txn.state, txn.snapshot) = (TxnState::Committed(commit_ts), Some(commit_ts));
+        txn.state = TxnState::Committed(commit_ts);
+        txn.snapshot = Some(commit_ts);
         // The reads now count as made at `commit_ts` and did not see uncommitted writes. Push the
         // writers of those keys, so that they commit after `commit_ts`.
         for filter in txn.read_predicates.clone() {

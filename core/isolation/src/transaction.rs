@@ -7,7 +7,7 @@ use super::access::VersionId;
 use super::read_only::SnapshotSafety;
 use super::row::{RowId, SeenVersion};
 use super::savepoint::Savepoint;
-use super::{Filter, IsolationLevel, Key, Statement, TxnError, Value};
+use super::{Filter, IsolationLevel, Key, KeyValue, Statement, TxnError};
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -38,7 +38,7 @@ pub(super) struct ActiveStatement {
     pub(super) statement: Statement,
     /// Remaining rows, each with the version visible when the statement began.
     pub(super) rows: VecDeque<SeenVersion>,
-    pub(super) result_rows: Vec<(Key, Value)>,
+    pub(super) result_rows: Vec<KeyValue>,
     pub(super) affected_rows: u32,
     /// The transaction that blocks this statement.
     pub(super) waits_for: Option<TransactionId>,

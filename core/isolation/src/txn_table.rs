@@ -34,7 +34,8 @@ impl Default for TxnTable {
 impl TxnTable {
     fn frozen() -> Transaction {
         let mut frozen = Transaction::new(IsolationLevel::ReadCommitted);
-        (frozen.state, frozen.ended_by_client) = (TxnState::Committed(INITIAL_LOAD_TS), true);
+        frozen.state = TxnState::Committed(INITIAL_LOAD_TS);
+        frozen.ended_by_client = true;
         frozen
     }
 

@@ -15,7 +15,7 @@ use super::row::{Row, RowId, RowLock, SeenVersion, Version};
 use super::statement::{Statement, read_filter};
 use super::transaction::TxnState;
 use super::txn_table::INITIAL_LOAD_TS;
-use super::{Filter, Key, KeyBounds, TransactionId, Value};
+use super::{Filter, Key, KeyBounds, KeyValue, TransactionId, Value};
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 
@@ -29,6 +29,14 @@ pub struct CommittedVersion {
     pub key: Key,
     pub version: VersionId,
     pub value: Value,
+}
+
+/// A transaction's last write of a key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct WrittenKey {
+    pub key: Key,
+    /// `None` for a delete.
+    pub value: Option<Value>,
 }
 
 /// The snapshot of an active transaction, described by the commits that it does not see.
@@ -60,9 +68,9 @@ impl Engine {
         rows.collect()
     }
 
-    /// The final value of each key the transaction wrote; `None` for a delete.
+    /// The final value of each key the transaction wrote, in key order.
     #[must_use]
-    pub fn write_set(&self, id: TransactionId) -> Vec<(Key, Option<Value>)> {
+    pub fn write_set(&self, id: TransactionId) -> Vec<WrittenKey> {
         let mut written: BTreeMap<Key, Version> = BTreeMap::new();
         for row_id in &self.transactions[id.index()].touched_rows {
             let versions = self.rows.get(row_id).map_or(&[][..], |row| &row.versions);
@@ -74,14 +82,17 @@ impl Engine {
                 }
             }
         }
-        written.into_iter().map(|(key, version)| (key, version.value)).collect()
+        written.into_iter().map(|(key, version)| WrittenKey { key, value: version.value }).collect()
     }
 
     /// The committed rows.
     #[must_use]
-    pub fn committed_rows(&self) -> Vec<(Key, Value)> {
+    pub fn committed_rows(&self) -> Vec<KeyValue> {
         let newest = |row: &Row| self.latest_committed(row).and_then(|version| version.value);
-        self.rows.iter().filter_map(|(row_id, row)| Some((row_id.key, newest(row)?))).collect()
+        self.rows
+            .iter()
+            .filter_map(|(row_id, row)| Some(KeyValue { key: row_id.key, value: newest(row)? }))
+            .collect()
     }
 
     pub(super) fn latest_committed(&self, row: &Row) -> Option<Version> {
@@ -163,10 +174,10 @@ impl Engine {
         &self,
         id: TransactionId,
         rows: &VecDeque<SeenVersion>,
-    ) -> Vec<(Key, Value)> {
+    ) -> Vec<KeyValue> {
         let values = rows.iter().filter_map(|seen| {
             let version = self.visible_version(id, self.rows.get(&seen.row_id)?)?;
-            Some((seen.row_id.key, version.value?))
+            Some(KeyValue { key: seen.row_id.key, value: version.value? })
         });
         values.collect()
     }

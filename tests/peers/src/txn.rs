@@ -17,8 +17,8 @@ use shardlab::check::isolation::{
 };
 use shardlab::check::{ABSENT, OPEN, Symbol, SymbolTable};
 use shardlab::isolation::{
-    Assignment, Engine, Filter, IsolationLevel, Statement, StatementOutput, StatementStatus,
-    TransactionId,
+    Assignment, Engine, Filter, IsolationLevel, KeyValue, ResumedStatement, Statement,
+    StatementOutput, StatementStatus, TransactionId,
 };
 
 use crate::check::thread_cpu_seconds;
@@ -105,7 +105,7 @@ fn timed<T>(mut state: T, work: impl FnOnce(&mut T)) -> f64 {
 }
 
 fn preloaded_engine() -> Engine {
-    Engine::new((0..ROWS).map(|key| (key, key)))
+    Engine::new((0..ROWS).map(|key| KeyValue::new(key, key)))
 }
 
 fn preloaded_map() -> BTreeMap<i64, i64> {
@@ -189,7 +189,7 @@ fn map_ranges() -> f64 {
 
 /// Full scans of a 100-row table.
 fn scans() -> f64 {
-    timed(Engine::new((0..100).map(|key| (key, key))), |engine| {
+    timed(Engine::new((0..100).map(|key| KeyValue::new(key, key))), |engine| {
         run(engine, TRANSACTIONS / 10, |_| Statement::Read(Filter::All));
     })
 }
@@ -234,7 +234,7 @@ fn run_interleaved(
     rows: i64,
     mut next: impl FnMut(&mut Rng, &mut Vec<Statement>),
 ) -> f64 {
-    timed(Engine::new((0..rows).map(|key| (key, key))), |engine| {
+    timed(Engine::new((0..rows).map(|key| KeyValue::new(key, key))), |engine| {
         let mut rng = Rng::derive(15, 61);
         // Per slot: the transaction, its remaining statements (reversed), and whether it is
         // blocked.
@@ -263,7 +263,7 @@ fn run_interleaved(
                 next(&mut rng, statements);
                 statements.reverse();
                 begun += 1;
-                while let Some((id, status)) = engine.resume_next() {
+                while let Some(ResumedStatement { id, status }) = engine.resume_next() {
                     let entry = open.iter_mut().find(|(open_id, ..)| *open_id == id);
                     let (_, statements, is_blocked) = entry.expect("a resumed transaction is open");
                     *is_blocked = matches!(status, StatementStatus::Blocked(_));

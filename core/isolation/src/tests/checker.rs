@@ -13,8 +13,8 @@
 
 use super::{RandomRun, has_serial_order, random_run, random_run_with_bugs};
 use crate::{
-    AccessKind, Assignment, Bug, Bugs, Engine, Filter, IsolationLevel, Statement, StatementOutput,
-    StatementStatus, TransactionId, TxnError, VersionId, read_filter,
+    AccessKind, Assignment, Bug, Bugs, Engine, Filter, IsolationLevel, KeyValue, Statement,
+    StatementOutput, StatementStatus, TransactionId, TxnError, VersionId, read_filter,
 };
 use alloc::string::ToString;
 use alloc::vec::Vec;
@@ -220,7 +220,7 @@ fn predicate_read_misses_rows_only_with_early_gc() {
 #[test]
 fn reused_timestamp_is_caught() {
     for bugs in [Bugs::default(), Bugs::default().with(Bug::ReusedTimestamp)] {
-        let mut engine = Engine::new([(1, 1), (2, 1)]);
+        let mut engine = Engine::new([KeyValue::new(1, 1), KeyValue::new(2, 1)]);
         engine.set_bugs(bugs);
         engine.enable_access_log();
         let (initial_versions, level) =

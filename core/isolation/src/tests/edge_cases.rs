@@ -11,8 +11,8 @@ use super::checker::check_run;
 use super::{INITIAL_ROWS, RandomRun, Schedule, random_statement};
 use crate::statement::read_filter;
 use crate::{
-    DeadlockPolicy, Engine, IsolationLevel, ReadOnlyMode, SavepointOp, Statement, StatementOutput,
-    StatementStatus, Timestamp, WaitPolicy,
+    DeadlockPolicy, Engine, IsolationLevel, ReadOnlyMode, ResumedStatement, SavepointOp, Statement,
+    StatementOutput, StatementStatus, Timestamp, WaitPolicy,
 };
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -165,8 +165,8 @@ fn long_run(levels: &[IsolationLevel], seed: u64) -> RandomRun {
             8 => engine.execute(id, Statement::Insert(rng.between(1, 4) as i64, /* value */ 20)),
             _ => engine.execute(id, statement),
         };
-        let mut next = Some((id, status));
-        while let Some((id, status)) = next {
+        let mut next = Some(ResumedStatement { id, status });
+        while let Some(ResumedStatement { id, status }) = next {
             waiting.retain(|waiter| *waiter != id);
             waiting.extend(matches!(status, StatementStatus::Blocked(_)).then_some(id));
             committed.extend(

@@ -5,12 +5,13 @@
 //! statements wait.
 
 use super::random_statement;
-use crate::{Engine, IsolationLevel, StatementStatus, TransactionId};
+use crate::{Engine, IsolationLevel, KeyValue, ResumedStatement, StatementStatus, TransactionId};
 use alloc::format;
 use alloc::vec::Vec;
 use shardlab_base::Rng;
 
-const ROWS: [(i64, i64); 4] = [(1, 10), (2, 20), (3, 30), (4, 40)];
+const ROWS: [KeyValue; 4] =
+    [KeyValue::new(1, 10), KeyValue::new(2, 20), KeyValue::new(3, 30), KeyValue::new(4, 40)];
 const COMMIT_PROBABILITY_PPM: u32 = 300_000;
 
 /// Resumes waiters in both engines and removes finished ones from `blocked`.
@@ -20,8 +21,8 @@ fn resume_all(engines: &mut [Engine; 2], blocked: &mut Vec<TransactionId>) {
         assert_eq!(format!("{expected:?}"), format!("{actual:?}"));
         match expected {
             None => return,
-            Some((_, StatementStatus::Blocked(_))) => {}
-            Some((id, _)) => blocked.retain(|waiting| *waiting != id),
+            Some(ResumedStatement { status: StatementStatus::Blocked(_), .. }) => {}
+            Some(ResumedStatement { id, .. }) => blocked.retain(|waiting| *waiting != id),
         }
     }
 }

@@ -1,8 +1,8 @@
 //! Model test of MVCC against a plain list of all versions.
 
 use crate::{
-    Assignment, Engine, Filter, IsolationLevel, Key, ReadOnlyMode, Statement, StatementOutput,
-    StatementStatus, Timestamp, TransactionId, TxnError, Value,
+    Assignment, Engine, Filter, IsolationLevel, Key, KeyValue, ReadOnlyMode, Statement,
+    StatementOutput, StatementStatus, Timestamp, TransactionId, TxnError, Value,
 };
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -21,9 +21,9 @@ fn model_read(
         .iter()
         .filter(|(commit_ts, key, _)| *commit_ts <= read_ts && filter.covers_key(*key));
     let rows: BTreeMap<_, _> = visible.map(|(_, key, value)| (*key, *value)).collect();
-    let rows = rows.into_iter().filter_map(|(key, value)| Some((key, value?)));
+    let rows = rows.into_iter().filter_map(|(key, value)| Some(KeyValue::new(key, value?)));
     StatementStatus::Done(StatementOutput::Rows(
-        rows.filter(|(key, value)| filter.matches(*key, *value)).collect(),
+        rows.filter(|row| filter.matches(row.key, row.value)).collect(),
     ))
 }
 
@@ -34,10 +34,11 @@ fn historical_reads_match_model() {
         let rng_stream = 20;
         let mut rng = Rng::derive(seed, rng_stream);
         // Every fifth key starts absent, so that it can be inserted.
-        let rows = (0..KEY_COUNT as Key).filter(|key| key % 5 > 0).map(|key| (key, key));
+        let rows =
+            (0..KEY_COUNT as Key).filter(|key| key % 5 > 0).map(|key| KeyValue::new(key, key));
         let mut engine = Engine::new(rows.clone());
         let mut versions: Vec<_> =
-            rows.map(|(key, value)| (engine.now(), key, Some(value))).collect();
+            rows.map(|row| (engine.now(), row.key, Some(row.value))).collect();
         let mut readers: Vec<(TransactionId, Timestamp)> = Vec::new();
         for step in 0..1_000 {
             if seed % 2 == 1 {

@@ -11,8 +11,8 @@
 use super::{INITIAL_ROWS, Schedule, TxnHistory, has_serial_order, random_statement};
 use crate::statement::read_filter;
 use crate::{
-    Assignment, DeadlockPolicy, Engine, Filter, IsolationLevel, ReadOnlyMode, Statement,
-    StatementOutput, StatementStatus, Timestamp, TransactionId, TxnError,
+    Assignment, DeadlockPolicy, Engine, Filter, IsolationLevel, ReadOnlyMode, ResumedStatement,
+    Statement, StatementOutput, StatementStatus, Timestamp, TransactionId, TxnError,
 };
 use alloc::vec::Vec;
 use shardlab_base::Rng;
@@ -156,8 +156,8 @@ fn run_random_transactions(
             client.statements.push(statement);
             engine.execute(id, statement)
         };
-        let mut next = Some((id, status));
-        while let Some((id, status)) = next {
+        let mut next = Some(ResumedStatement { id, status });
+        while let Some(ResumedStatement { id, status }) = next {
             let client_index = |id| {
                 clients
                     .iter()

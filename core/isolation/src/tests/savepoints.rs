@@ -2,7 +2,8 @@
 
 use super::{INITIAL_ROWS, LEVELS, Schedule, random_statement};
 use crate::{
-    Engine, IsolationLevel, SavepointOp, Statement, StatementOutput, StatementStatus, TransactionId,
+    Engine, IsolationLevel, KeyValue, ResumedStatement, SavepointOp, Statement, StatementOutput,
+    StatementStatus, TransactionId,
 };
 use alloc::vec::Vec;
 use shardlab_base::Rng;
@@ -112,11 +113,7 @@ type TxnHistory = Vec<(Op, StatementOutput)>;
 
 /// Searches for a serial order that reproduces all results and the final `rows`. The order must
 /// begin with `prefix`, a list of indexes into `histories`.
-fn has_serial_order(
-    histories: &[TxnHistory],
-    prefix: &mut Vec<usize>,
-    rows: &[(i64, i64)],
-) -> bool {
+fn has_serial_order(histories: &[TxnHistory], prefix: &mut Vec<usize>, rows: &[KeyValue]) -> bool {
     let mut engine = Engine::new(INITIAL_ROWS);
     for index in prefix.iter() {
         // The transactions run one at a time, so the isolation level does not matter.
@@ -179,7 +176,7 @@ fn random_run(level: IsolationLevel, rng: &mut Rng) -> (bool, u32) {
             }
         }
         // The step may have released locks, so retry the blocked statements.
-        while let Some((id, status)) = engine.resume_next() {
+        while let Some(ResumedStatement { id, status }) = engine.resume_next() {
             let index = txns
                 .iter()
                 .position(|txn| *txn == id)

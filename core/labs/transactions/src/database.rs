@@ -27,12 +27,12 @@ use alloc::rc::Rc;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use shardlab_base::machine::Context;
-use shardlab_isolation::Statement;
 use shardlab_isolation::{
     self as isolation, Engine, Filter, IsolationLevel, Key, KeySet, SavepointName, SavepointOp,
     StatementOutput, TxnError,
 };
 use shardlab_isolation::{AccessKind, ReadOnlyMode, Timestamp, TransactionId, VersionId};
+use shardlab_isolation::{KeyValue, ResumedStatement, Statement, WrittenKey};
 
 /// The database's side of a scripted session.
 #[derive(Clone, Debug)]
@@ -123,7 +123,8 @@ impl Database {
         } else {
             db_config.rows.iter().cloned().collect()
         };
-        let mut engine = Engine::new((0..).zip(&rows).map(|(key, (_, value))| (key, *value)));
+        let mut engine =
+            Engine::new((0..).zip(&rows).map(|(key, (_, value))| KeyValue::new(key, *value)));
         engine.enable_conflict_reports();
         engine.set_bugs(db_config.bugs);
         engine.set_deadlock_policy(db_config.deadlock_policy);
@@ -176,7 +177,7 @@ impl Database {
     /// The committed rows.
     pub fn committed_rows(&self) -> impl Iterator<Item = (&Arc<str>, i64)> {
         let rows = self.engine.committed_rows().into_iter();
-        rows.filter_map(|(key, value)| {
+        rows.filter_map(|KeyValue { key, value }| {
             Some((self.row_names.get(usize::try_from(key).ok()?)?, value))
         })
     }
@@ -193,7 +194,7 @@ impl Database {
     /// The final value of each row that the transaction wrote.
     pub(super) fn write_set(&self, id: TransactionId) -> RowWrites {
         let written = self.engine.write_set(id).into_iter();
-        written.map(|(key, value)| (self.row_name(key), value)).collect()
+        written.map(|WrittenKey { key, value }| (self.row_name(key), value)).collect()
     }
 
     pub(super) fn row_name(&self, key: Key) -> Arc<str> {
@@ -368,7 +369,7 @@ impl Database {
     pub(super) fn run_unblocked_statements(&mut self, ctx: Ctx<'_, '_>) {
         loop {
             // Blocked statements go first. Each belongs to a workload client or to a session.
-            while let Some((id, result)) = self.engine.resume_next() {
+            while let Some(ResumedStatement { id, status: result }) = self.engine.resume_next() {
                 let client = self.clients.iter().find(|(_, connection)| connection.txn == Some(id));
                 if let Some((client_key, _)) = client {
                     self.respond(*client_key, id, result, ctx);
@@ -498,7 +499,7 @@ impl Database {
     fn to_step_result(&self, status: isolation::StatementStatus) -> StepResult {
         match status {
             isolation::StatementStatus::Done(StatementOutput::Rows(rows)) => {
-                let row = |(key, value): (Key, i64)| NamedRow { name: self.row_name(key), value };
+                let row = |KeyValue { key, value }| NamedRow { name: self.row_name(key), value };
                 StepResult::Rows(rows.into_iter().map(row).collect())
             }
             isolation::StatementStatus::Done(StatementOutput::RowsAffected(count)) => {

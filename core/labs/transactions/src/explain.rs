@@ -81,7 +81,7 @@ impl Database {
         let cycle = report
             .deadlock_cycle
             .iter()
-            .map(|(id, key)| (self.session_name_of(*id), self.row_name(*key)))
+            .map(|member| (self.session_name_of(member.id), self.row_name(member.awaited_key)))
             .collect();
         Some(ConflictDetail { text: Some(text.into()), cycle })
     }

@@ -164,7 +164,7 @@ impl Database {
             StatementStatus::Done(StatementOutput::Rows(rows)) => {
                 // A reply carries one value. The minimum is the answer to `Min`, and for a point
                 // read it is simply the row's value.
-                WorkloadReply::Value(rows.iter().map(|(_, value)| *value).min())
+                WorkloadReply::Value(rows.iter().map(|row| row.value).min())
             }
             StatementStatus::Done(StatementOutput::RowsAffected(_)) => WorkloadReply::Done,
             // `serve` handles a successful commit itself, and clients set no savepoints. Any other
