@@ -55,6 +55,6 @@ pub use budget::{BudgetRef, ExecutionBudget};
 pub use distribution::DelayDistribution;
 pub use id::NodeId;
 pub use message_class::MessageClass;
-pub use nodes::{NodeTable, Role};
+pub use nodes::{NodeSet, NodeTable, Role};
 pub use rng::Rng;
 pub use time::{Duration, Time};

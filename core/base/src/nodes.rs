@@ -45,8 +45,13 @@ impl NodeEntry {
     }
 }
 
-/// An entry of a map from the name of a set of nodes to the names of its members.
-type NamedMembers = (String, Vec<String>);
+/// A set of nodes that a scenario has named, as in `group left: n1 n2` or `rack r1: n1 n2`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NodeSet {
+    pub name: String,
+    /// Node names, which need not exist yet.
+    pub members: Vec<String>,
+}
 
 /// All nodes, indexed by `NodeId`. Copy-on-write.
 #[derive(Clone, Debug, Default)]
@@ -54,9 +59,9 @@ pub struct NodeTable {
     entries: Rc<Vec<NodeEntry>>,
     cluster_names: Rc<[Rc<str>]>,
     /// The groups of nodes that the scenario defines.
-    groups: Rc<[NamedMembers]>,
+    groups: Rc<[NodeSet]>,
     /// Racks and geographic regions. Node and group names shadow these.
-    locations: Rc<[NamedMembers]>,
+    locations: Rc<[NodeSet]>,
 }
 
 impl NodeTable {
@@ -64,8 +69,8 @@ impl NodeTable {
     #[must_use]
     pub fn new<'p>(
         clusters: impl Iterator<Item = &'p str>,
-        groups: &[NamedMembers],
-        locations: Vec<NamedMembers>,
+        groups: &[NodeSet],
+        locations: Vec<NodeSet>,
     ) -> Self {
         Self {
             entries: Rc::default(),
@@ -172,13 +177,12 @@ impl NodeTable {
     }
 
     fn group_members(&self, name: &str) -> Option<&[String]> {
-        let (_, members) = self.groups.iter().find(|(group, _)| group == name)?;
-        Some(members.as_slice())
+        let group = self.groups.iter().find(|group| group.name == name)?; Some(&group.members)
     }
 
     /// The members of every location called `name`. A member may appear more than once.
     fn location_members(&self, name: &str) -> impl Iterator<Item = &String> {
-        let matching = self.locations.iter().filter(move |(location, _)| location == name);
-        matching.flat_map(|(_, members)| members)
+        let matching = self.locations.iter().filter(move |location| location.name == name);
+        matching.flat_map(|location| &location.members)
     }
 }

@@ -8,7 +8,7 @@
 //! For example, `1541815603606036480` is plausible as a tweet's ID from June 2022, and implausibly
 //! large for a counter. `42` is plausible only as a counter.
 
-use super::layout::{BitField, FieldRole, field_values};
+use super::layout::{BitField, FieldRole, FieldValue, field_values};
 use super::scheme::IdScheme;
 use super::{timestamp, ulid, uuid};
 use alloc::format;
@@ -221,7 +221,7 @@ fn gregorian_timestamp(id: u128, version: u8) -> Option<u64> {
 fn decode_fields(fields: &[BitField], id: u128) -> Vec<DecodedField> {
     let mut decoded = Vec::new();
     let mut offset = 0;
-    for (field, value) in field_values(fields, id) {
+    for FieldValue { field, value } in field_values(fields, id) {
         let is_valid = match field.role {
             FieldRole::Fixed(required) => u128::from(required) == value,
             _ => true,

@@ -94,12 +94,16 @@ pub fn pack(fields: &[BitField], mut components: IdComponents) -> u128 {
     id
 }
 
+/// A field of a layout, and the bits that one ID has in it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct FieldValue { pub field: BitField, pub value: u128 }
+
 /// Each field with its value, most significant first.
-pub fn field_values(fields: &[BitField], id: u128) -> impl Iterator<Item = (BitField, u128)> {
+pub fn field_values(fields: &[BitField], id: u128) -> impl Iterator<Item = FieldValue> {
     let mut remaining = fields.iter().map(|field| field.bits).sum::<u32>();
     fields.iter().map(move |field| {
         remaining -= field.bits;
-        (*field, low_bits(id >> remaining, field.bits))
+        FieldValue { field: *field, value: low_bits(id >> remaining, field.bits) }
     })
 }
 
@@ -107,7 +111,7 @@ pub fn field_values(fields: &[BitField], id: u128) -> impl Iterator<Item = (BitF
 #[must_use]
 pub fn unpack(fields: &[BitField], id: u128) -> IdComponents {
     let mut components = IdComponents::default();
-    for (field, value) in field_values(fields, id) {
+    for FieldValue { field, value } in field_values(fields, id) {
         let append_bits = |number: &mut u64| {
             *number = number.checked_shl(field.bits).unwrap_or(0) | value as u64;
         };

@@ -9,9 +9,16 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
 
-/// The superseded versions of one key, as a small sorted map from the timestamp of the superseding
-/// write to the version. Most chains have one entry, which is stored inline.
-pub type Chain<T, V> = SmallVec<[(T, V); 1]>;
+/// A version that is no longer the latest of its key.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OldVersion<T, V> {
+    /// The timestamp of the write that replaced this version.
+    pub superseded_at: T,
+    pub version: V,
+}
+
+/// The superseded versions of one key, oldest first. Most chains have one, which is stored inline.
+pub type Chain<T, V> = SmallVec<[OldVersion<T, V>; 1]>;
 
 /// A map from keys to chains. Implementations trade lookups by time against the cost of cloning.
 pub trait ChainMap<K, T, V> {
@@ -46,7 +53,7 @@ impl<K: Ord + Clone, T: Ord + Copy, V> ChainMap<K, T, V> for IndexedChains<K, T,
 
     fn prepare_insert(&mut self, key: K, timestamp: T) -> &mut Chain<T, V> {
         let chain = self.by_key.entry(key.clone()).or_default();
-        if chain.binary_search_by_key(&timestamp, |(superseded_at, _)| *superseded_at).is_err() {
+        if chain.binary_search_by_key(&timestamp, |old| old.superseded_at).is_err() {
             self.keys_by_time.entry(timestamp).or_default().push(key);
         }
         chain

@@ -13,7 +13,7 @@
 #[cfg(test)]
 mod tests;
 
-use crate::chains::{ChainMap, IndexedChains};
+use crate::chains::{ChainMap, IndexedChains, OldVersion};
 use core::marker::PhantomData;
 use core::ops::Bound;
 use serde::{Deserialize, Serialize};
@@ -37,48 +37,44 @@ impl<K, T: Ord + Copy, V, M: ChainMap<K, T, V>> VersionHistory<K, T, V, M> {
     /// recorded for that write. Timestamps may arrive in any order.
     pub fn record(&mut self, key: K, timestamp: T, version: V) -> Option<V> {
         let chain = self.chains.prepare_insert(key, timestamp);
-        match chain.binary_search_by_key(&timestamp, |(superseded_at, _)| *superseded_at) {
-            Ok(position) => {
-                let (_, recorded) = &mut chain[position];
-                Some(core::mem::replace(recorded, version))
-            }
+        match chain.binary_search_by_key(&timestamp, |old| old.superseded_at) {
+            Ok(position) => Some(core::mem::replace(&mut chain[position].version, version)),
             Err(position) => {
-                chain.insert(position, (timestamp, version));
+                chain.insert(position, OldVersion { superseded_at: timestamp, version });
                 None
             }
         }
     }
 
     /// The chain of `key`, oldest first.
-    pub fn versions(&self, key: &K) -> &[(T, V)] {
+    pub fn versions(&self, key: &K) -> &[OldVersion<T, V>] {
         self.chains.get(key).map_or(&[], |chain| chain)
     }
 
     /// The versions of `key` superseded after `snapshot`, oldest first.
-    pub fn versions_after(&self, key: &K, snapshot: T) -> &[(T, V)] {
+    pub fn versions_after(&self, key: &K, snapshot: T) -> &[OldVersion<T, V>] {
         let chain = self.versions(key);
-        &chain[chain.partition_point(|(superseded_at, _)| *superseded_at <= snapshot)..]
+        &chain[chain.partition_point(|old| old.superseded_at <= snapshot)..]
     }
 
     /// The version of `key` that `snapshot` sees, or `None` if it sees the latest.
     pub fn visible_at(&self, key: &K, snapshot: T) -> Option<&V> {
-        self.versions_after(key, snapshot).first().map(|(_, version)| version)
+        self.versions_after(key, snapshot).first().map(|old| &old.version)
     }
 
     /// The version of `key` superseded exactly at `timestamp`.
     fn get(&self, key: &K, timestamp: T) -> Option<&V> {
         let chain = self.versions(key);
         let position =
-            chain.binary_search_by_key(&timestamp, |(superseded_at, _)| *superseded_at).ok()?;
-        let (_, version) = &chain[position];
-        Some(version)
+            chain.binary_search_by_key(&timestamp, |old| old.superseded_at).ok()?;
+        Some(&chain[position].version)
     }
 
     /// Removes the versions that no snapshot at or after `horizon` sees.
     pub fn collect_garbage(&mut self, horizon: T, mut on_remove: impl FnMut(V)) {
         self.chains.prune(horizon, |chain| {
-            let expired = chain.partition_point(|(superseded_at, _)| *superseded_at <= horizon);
-            chain.drain(..expired).for_each(|(_, version)| on_remove(version));
+            let expired = chain.partition_point(|old| old.superseded_at <= horizon);
+            chain.drain(..expired).for_each(|old| on_remove(old.version));
         });
     }
 }
@@ -94,7 +90,7 @@ impl<K: Ord + Clone, T: Ord + Copy, V> VersionHistory<K, T, V> {
 
     /// All versions, ordered by key and then by timestamp.
     pub fn iter(&self) -> impl Iterator<Item = &V> {
-        self.chains.by_key.values().flatten().map(|(_, version)| version)
+        self.chains.by_key.values().flatten().map(|old| &old.version)
     }
 
     /// The lowest horizon at which there is garbage to collect.

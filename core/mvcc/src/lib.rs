@@ -29,6 +29,6 @@ mod chains;
 mod history;
 mod locks;
 
-pub use chains::{Chain, ChainMap, IndexedChains};
+pub use chains::{Chain, ChainMap, IndexedChains, OldVersion};
 pub use history::VersionHistory;
 pub use locks::{LockMode, LockTable};

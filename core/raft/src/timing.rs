@@ -6,6 +6,7 @@
 
 use super::config::Config;
 use alloc::format;
+use shardlab_base::text::QuantityRange;
 use shardlab_base::Duration;
 use shardlab_base::text::quantity::Unit;
 use shardlab_base::text::reader::{ParseResult, Reader, parse_range};
@@ -72,7 +73,7 @@ pub fn parse_election_timeout(reader: &mut Reader<'_, '_>) -> ParseResult<(Durat
         return reader.expected_next(EXPECTED);
     };
     match parse_range(token.raw) {
-        Some((low, high)) if low.unit == Unit::Time && high.unit == Unit::Time => {
+        Some(QuantityRange { low, high }) if low.unit == Unit::Time && high.unit == Unit::Time => {
             // A quantity is stored in millionths of its unit, which for a time is the second.
             let duration = |micros: i64| Duration(u64::try_from(micros).unwrap_or(0));
             Ok((duration(low.millionths), duration(high.millionths)))

@@ -38,13 +38,13 @@ pub const COMMANDS: &[CommandDoc] = &[
 /// Events that `when` can wait for.
 pub const EVENTS: &[KeywordDoc] = &[
     shared_keywords::LEADER,
-    ("configured", "the controller commits a new configuration"),
-    ("adopted", "a group adopts a new configuration"),
-    ("shard-sent", "the source starts sending a shard"),
-    ("shard-installed", "the target installs a shard and starts serving it"),
-    ("checksum-mismatch", "checksum verification fails and the copy restarts"),
-    ("move-cancelled", "a migration is cancelled and the source keeps the shard"),
-    ("shard-deleted", "the source deletes a migrated shard"),
+    KeywordDoc::new("configured", "the controller commits a new configuration"),
+    KeywordDoc::new("adopted", "a group adopts a new configuration"),
+    KeywordDoc::new("shard-sent", "the source starts sending a shard"),
+    KeywordDoc::new("shard-installed", "the target installs a shard and starts serving it"),
+    KeywordDoc::new("checksum-mismatch", "checksum verification fails and the copy restarts"),
+    KeywordDoc::new("move-cancelled", "a migration is cancelled and the source keeps the shard"),
+    KeywordDoc::new("shard-deleted", "the source deletes a migrated shard"),
 ];
 
 pub const SHARD_MOVES: MetricDoc = MetricDoc::count(

@@ -46,6 +46,10 @@ impl HeapNode {
     }
 }
 
+/// An item of the queue, and the time at which it is due.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Timed<T> { pub due: Time, pub item: T }
+
 /// A priority queue by due time; ties are FIFO.
 #[derive(Clone, Debug)]
 pub struct EventQueue<T> {
@@ -120,37 +124,36 @@ impl<T> EventQueue<T> {
 
     /// Removes the earliest item, and returns it with its due time.
     #[inline]
-    pub fn pop(&mut self) -> Option<(Time, T)> {
-        let key = match (self.near.last(), self.heap.first()) {
-            (near, Some(&heap_min)) if near.is_none_or(|near| heap_min < *near) => {
-                let last = self.heap.pop()?;
-                if !self.heap.is_empty() {
-                    self.sift_down(last);
-                }
-                heap_min
-            }
-            _ => self.near.pop()?,
-        };
-        self.horizon = due_of(key) + NEAR_WINDOW;
-        self.take_item(key)
-    }
+    pub fn pop(&mut self) -> Option<Timed<T>> {
+        let is_heap_earlier = self.heap.first().is_some_and(|heap_min| self.near.last().is_none_or(|near_min| heap_min < near_min));
+let key = if is_heap_earlier { self.pop_heap()? } else { self.near.pop()? };
+self.horizon = due_of(key) + NEAR_WINDOW; self.take_item(key) }
+
+/// Removes the root of the heap.
+#[inline(always)]
+fn pop_heap(&mut self) -> Option<Key> {
+let root = *self.heap.first()?;
+let last = self.heap.pop()?;
+if !self.heap.is_empty() { self.sift_down(last); }
+Some(root)
+}
 
     /// Frees the slot of a key that has been removed, and returns its item with the due time.
     #[inline(always)]
-    fn take_item(&mut self, key: Key) -> Option<(Time, T)> {
+    fn take_item(&mut self, key: Key) -> Option<Timed<T>> {
         self.free_slots.push(slot_of(key));
         let item = self.slab.as_mut_slice()[slot_of(key) as usize].take()?;
-        Some((due_of(key), item))
+        Some(Timed { due: due_of(key), item })
     }
 
-    fn item(&self, key: Key) -> Option<(Time, &T)> {
+    fn item(&self, key: Key) -> Option<Timed<&T>> {
         let item = self.slab[slot_of(key) as usize].as_ref()?;
-        Some((due_of(key), item))
+        Some(Timed { due: due_of(key), item })
     }
 
     /// All items, in the order in which they would be popped.
     #[must_use]
-    pub fn sorted(&self) -> Vec<(Time, &T)> {
+    pub fn sorted(&self) -> Vec<Timed<&T>> {
         let mut keys = self.near.clone();
         keys.extend_from_slice(&self.heap);
         keys.sort_unstable();
@@ -158,7 +161,7 @@ impl<T> EventQueue<T> {
     }
 
     /// Iterates in arbitrary order.
-    pub fn iter(&self) -> impl Iterator<Item = (Time, &T)> {
+    pub fn iter(&self) -> impl Iterator<Item = Timed<&T>> {
         self.near.iter().chain(&self.heap).filter_map(|key| self.item(*key))
     }
 
@@ -166,11 +169,11 @@ impl<T> EventQueue<T> {
     pub fn remove_first(
         &mut self,
         mut predicate: impl FnMut(Time, &T) -> bool,
-    ) -> Option<(Time, T)> {
+    ) -> Option<Timed<T>> {
         self.heap.append(&mut self.near);
         // A sorted list is a valid heap, and remains one when any element is removed.
         self.heap.sort_unstable();
-        let is_match = |key: &Key| self.item(*key).is_some_and(|(due, item)| predicate(due, item));
+        let is_match = |key: &Key| self.item(*key).is_some_and(|Timed { due, item }| predicate(due, item));
         let index = self.heap.iter().position(is_match)?;
         let key = self.heap.remove(index);
         self.take_item(key)
@@ -258,7 +261,7 @@ mod tests {
             }
         }
         let mut last = (Time::ZERO, 0);
-        while let Some((due, number)) = queue.pop() {
+        while let Some(Timed { due, item: number }) = queue.pop() {
             assert!((due, number) >= last, "{due:?} {number} after {last:?}");
             last = (due, number);
         }
@@ -267,17 +270,17 @@ mod tests {
     #[test]
     fn matches_sorted_list() {
         let (mut rng, mut now) = (Rng::derive(1, 2), Time::ZERO);
-        let (mut queue, mut list) = (EventQueue::default(), Vec::new());
+        let (mut queue, mut list) = (EventQueue::default(), Vec::<Timed<u64>>::new());
         let mut near_was_full = false;
         for number in 0..5_000_u64 {
             // Alternate between growing and draining.
             if rng.bernoulli(if number % 400 < 200 { 80 * PERCENT } else { 20 * PERCENT }) {
                 let due = now + Duration::millis(rng.below(16));
                 queue.push(due, number);
-                list.insert(list.partition_point(|entry| *entry < (due, number)), (due, number));
+                list.insert(list.partition_point(|entry| entry.due <= due), Timed { due, item: number });
             } else if number % 97 == 0 {
                 // Occasionally remove an arbitrary item instead of the earliest.
-                let index = list.iter().position(|(_, item)| item % 3 == 0);
+                let index = list.iter().position(|entry| entry.item % 3 == 0);
                 assert_eq!(
                     queue.remove_first(|_, item| item % 3 == 0),
                     index.map(|index| list.remove(index))
@@ -286,7 +289,7 @@ mod tests {
                 now = queue.next_due().unwrap_or(now);
                 assert_eq!(queue.pop(), (!list.is_empty()).then(|| list.remove(0)));
             }
-            assert_eq!(queue.next_due(), list.first().map(|(due, _)| *due));
+            assert_eq!(queue.next_due(), list.first().map(|entry| entry.due));
             assert_eq!((queue.len(), queue.iter().count()), (list.len(), list.len()));
             near_was_full |= queue.near.len() == MAX_NEAR_KEYS;
         }
@@ -299,8 +302,8 @@ mod tests {
         for number in [5_u64, 3, 8, 4, 9, 1] {
             queue.push(Time(number), number);
         }
-        assert_eq!(queue.remove_first(|_, number| number % 4 == 0), Some((Time(4), 4)));
-        let rest: Vec<u64> = core::iter::from_fn(|| queue.pop()).map(|(_, n)| n).collect();
+        assert_eq!(queue.remove_first(|_, number| number % 4 == 0), Some(Timed { due: Time(4), item: 4 }));
+        let rest: Vec<u64> = core::iter::from_fn(|| queue.pop()).map(|entry| entry.item).collect();
         assert_eq!(rest, [1, 3, 5, 8, 9]);
     }
 }

@@ -21,12 +21,12 @@ use super::NO_SLOWDOWN;
 use super::clock::Clock;
 use super::disk::{Disk, DiskProfile};
 use super::network::{LinkOutcome, LinkProfile, Network};
-use super::queue::EventQueue;
+use super::queue::{EventQueue, Timed};
 use super::trace::{Event, Fault, LossReason, NO_CAUSE, SimEventKind};
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
-pub use cpu::{CpuLoad, NodeCostChange};
+pub use cpu::{CpuLoad, NodeCostChange, ProcessedMessage};
 use shardlab_base::hash::tagged;
 use shardlab_base::machine::{Context, Effect, Input, Machine, RequestId, WriteError};
 use shardlab_base::{Duration, NodeId, Rng, Time};
@@ -43,9 +43,8 @@ pub enum PowerState {
     Down = 2,
 }
 
-/// The envelope of a message that has been sent and has not yet arrived.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct InFlightMessage {
+/// A message that has been sent and has not yet arrived.
+#[derive(Debug)] pub struct InFlightMessage<'w, Message> {
     /// Sequence number of the send event.
     pub send_seq: u32,
     pub from: NodeId,
@@ -53,8 +52,7 @@ pub struct InFlightMessage {
     pub sent_at: Time,
     /// The time at which the message will arrive.
     pub due: Time,
-    pub bytes: u32,
-}
+    pub bytes: u32, pub message: &'w Message, }
 
 /// What a scenario can do to one message in flight.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -234,9 +232,9 @@ impl<M: Machine> World<M> {
         &self.network
     }
 
-    /// The envelope and the contents of each message on the network, in arbitrary order.
-    pub fn in_flight(&self) -> impl Iterator<Item = (InFlightMessage, &M::Message)> {
-        self.queue.iter().filter_map(|(due, scheduled)| as_in_flight_message(due, scheduled))
+    /// The messages on the network, in arbitrary order.
+    pub fn in_flight(&self) -> impl Iterator<Item = InFlightMessage<'_, M::Message>> {
+        self.queue.iter().filter_map(|Timed { due, item }| as_in_flight_message(due, item))
     }
 
     #[must_use]
@@ -255,7 +253,7 @@ impl<M: Machine> World<M> {
 
     /// Processes the next scheduled event; returns false if there is none.
     pub fn step(&mut self, out: &mut Vec<Event<M>>) -> bool {
-        let Some((due, scheduled)) = self.queue.pop() else { return false };
+        let Some(Timed { due, item: scheduled }) = self.queue.pop() else { return false };
         self.now = self.now.max(due);
         let slot = &mut self.nodes.as_mut_slice()[scheduled.node().index()];
         if slot.power == PowerState::Paused {
@@ -384,7 +382,7 @@ impl<M: Machine> World<M> {
             matches!(scheduled, ScheduledEvent::Request { .. }) && scheduled.node() == node
         };
         self.next_due() == Some(self.now)
-            && self.queue.iter().any(|(_, scheduled)| is_request(scheduled))
+            && self.queue.iter().any(|queued| is_request(queued.item))
     }
 
     /// Records a trace event that no machine emitted.
@@ -515,18 +513,16 @@ impl<M: Machine> World<M> {
 fn as_in_flight_message<M: Machine>(
     due: Time,
     scheduled: &ScheduledEvent<M>,
-) -> Option<(InFlightMessage, &M::Message)> {
+) -> Option<InFlightMessage<'_, M::Message>> {
     match scheduled {
         ScheduledEvent::Arrival { from, to, send_seq, sent_at, bytes, message } => {
-            let in_flight = InFlightMessage {
+            Some(InFlightMessage {
                 send_seq: *send_seq,
                 from: *from,
                 to: *to,
                 sent_at: *sent_at,
                 due,
-                bytes: *bytes,
-            };
-            Some((in_flight, message))
+                bytes: *bytes, message })
         }
         _ => None,
     }

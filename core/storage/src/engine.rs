@@ -4,10 +4,7 @@
 //! A snapshot is a cheap clone, isolated from later changes. The stores do no I/O; the node that
 //! uses one must persist it.
 
-use core::ops::Bound;
-
-/// The lower and the upper end of a key range, as `BTreeMap::range` takes them.
-pub type Bounds<'a, K> = (Bound<&'a K>, Bound<&'a K>);
+use core::ops::RangeBounds;
 
 /// A map that can be scanned in key order. An entry contains its own key.
 pub trait OrderedStore: Clone + Default {
@@ -22,7 +19,7 @@ pub trait OrderedStore: Clone + Default {
     /// The entries within `bounds`, in key order. Reversed bounds give no entries.
     fn scan<'a>(
         &'a self,
-        bounds: Bounds<'_, Self::Key>,
+        bounds: impl RangeBounds<Self::Key>,
     ) -> impl DoubleEndedIterator<Item = &'a Self::Entry>;
     fn len(&self) -> u64;
 
@@ -41,7 +38,7 @@ pub trait OrderedStore: Clone + Default {
 mod tests {
     use super::super::item::{Item, Key, Value, Version};
     use super::super::{CowMap, CowTree};
-    use super::{Bounds, OrderedStore};
+    use super::OrderedStore;
     use alloc::collections::BTreeMap;
     use alloc::format;
     use alloc::vec::Vec;
@@ -106,7 +103,7 @@ mod tests {
                 let (low, high) = (alloc::boxed::Box::new(low), alloc::boxed::Box::new(high));
                 let (low, high): (&'static E::Key, &'static E::Key) =
                     (alloc::boxed::Box::leak(low), alloc::boxed::Box::leak(high));
-                let bounds: Bounds<'_, E::Key> =
+                let bounds =
                     (random_bound(&mut rng, low), random_bound(&mut rng, high));
                 // `BTreeMap::range` panics on equal excluded bounds.
                 let excludes_same_key_twice =

@@ -10,13 +10,13 @@
 //! the lookups of a hash table and can still scan a segment of the ring. When the buckets grow too
 //! long, one more bit is used, which splits each of them in two.
 
-use super::engine::{Bounds, OrderedStore};
+use super::engine::OrderedStore;
 use super::item::Key;
 use super::text_index::TextIndex;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::cmp::Ordering;
-use core::ops::Bound;
+use core::ops::{Bound, RangeBounds};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 /// An entry of a `CowMap`, which contains its own key.
@@ -315,13 +315,13 @@ impl<T: Keyed> OrderedStore for CowMap<T> {
         self.remove(key)
     }
 
-    fn scan<'a>(&'a self, (low, high): Bounds<'_, Key>) -> impl DoubleEndedIterator<Item = &'a T> {
-        let start = match low {
+    fn scan<'a>(&'a self, bounds: impl RangeBounds<Key>) -> impl DoubleEndedIterator<Item = &'a T> {
+        let start = match bounds.start_bound() {
             Bound::Included(key) => self.cursor_before(key),
             Bound::Excluded(key) => self.cursor_after(key),
             Bound::Unbounded => Cursor { bucket: 0, offset: 0 },
         };
-        let end = match high {
+        let end = match bounds.end_bound() {
             Bound::Included(key) => self.cursor_after(key),
             Bound::Excluded(key) => self.cursor_before(key),
             Bound::Unbounded => Cursor { bucket: self.buckets.len(), offset: 0 },

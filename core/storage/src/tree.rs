@@ -12,10 +12,10 @@
 //! **Invariant:** all leaves have equal depth; non-root nodes have `MIN_FANOUT..=MAX_FANOUT`
 //! entries; each `Child` has its subtree's exact minimum key and count.
 
-use super::engine::{Bounds, OrderedStore};
+use super::engine::OrderedStore;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use core::ops::{Bound, Range};
+use core::ops::{Bound, Range, RangeBounds};
 
 /// The most entries in a leaf, or children in an inner node.
 const MAX_FANOUT: usize = 32;
@@ -208,7 +208,7 @@ impl<K: Ord + Clone, V: Clone> Node<K, V> {
 impl<K: Ord + Clone, V: Clone> CowTree<K, V> {
     /// Number of entries within `bounds`.
     #[must_use]
-    pub fn count(&self, bounds: Bounds<'_, K>) -> u64 {
+    pub fn count(&self, bounds: impl RangeBounds<K>) -> u64 {
         let ranks = self.ranks(bounds);
         ranks.end - ranks.start
     }
@@ -228,13 +228,13 @@ impl<K: Ord + Clone, V: Clone> CowTree<K, V> {
     }
 
     /// The ranks of the entries within the bounds.
-    fn ranks(&self, (low, high): Bounds<'_, K>) -> Range<u64> {
-        let from = match low {
+    fn ranks(&self, bounds: impl RangeBounds<K>) -> Range<u64> {
+        let from = match bounds.start_bound() {
             Bound::Included(key) => self.root.rank_before(key),
             Bound::Excluded(key) => self.root.rank_after(key),
             Bound::Unbounded => 0,
         };
-        let to = match high {
+        let to = match bounds.end_bound() {
             Bound::Included(key) => self.root.rank_after(key),
             Bound::Excluded(key) => self.root.rank_before(key),
             Bound::Unbounded => self.len(),
@@ -284,7 +284,7 @@ impl<K: Ord + Clone, V: Clone> OrderedStore for CowTree<K, V> {
         old.map(|value| (key, value))
     }
 
-    fn scan<'a>(&'a self, bounds: Bounds<'_, K>) -> impl DoubleEndedIterator<Item = &'a (K, V)> {
+    fn scan<'a>(&'a self, bounds: impl RangeBounds<K>) -> impl DoubleEndedIterator<Item = &'a (K, V)> {
         Scan::new(&self.root, self.ranks(bounds))
     }
 

@@ -53,7 +53,7 @@ fn a_shared_command_goes_to_the_lab_of_its_cluster() {
 
 #[test]
 fn bug_and_invariant_keywords_are_unique_across_labs() {
-    let bugs = Vec::from_iter(LABS.bugs().map(|(keyword, _)| keyword));
+    let bugs = Vec::from_iter(LABS.bugs().map(|doc| doc.keyword));
     let invariants = Vec::from_iter(keywords::invariants(LABS).map(|invariant| invariant.keyword));
     for keywords in [bugs, invariants] {
         let mut seen = BTreeSet::new();
@@ -104,7 +104,7 @@ fn assert_valid_template(keyword: &str, template: &str) {
 
 #[test]
 fn only_invariant_keywords_resolve_and_known_ones_are_checked_at_end() {
-    let events = LABS.keywords(|lab| lab.events).map(|(word, _)| word);
+    let events = LABS.keywords(|lab| lab.events).map(|doc| doc.keyword);
     let metrics = LABS.keywords(|lab| lab.metrics).map(|metric| metric.keyword);
     assert!(events.chain(metrics).all(|word| LABS.invariant(word).is_none()));
     let words = keywords::invariants(LABS).map(|invariant| invariant.keyword);

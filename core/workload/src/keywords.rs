@@ -16,56 +16,56 @@ pub const COMMAND: CommandDoc = command_doc!(
 );
 
 pub const WORKLOADS: &[KeywordDoc] = &[
-    ("tpcc", "TPC-C's five transactions on scaled-down tables, sharded by warehouse"),
-    ("smallbank", "SmallBank's six transactions; serializable by default"),
-    ("bank", "90% transfers between accounts, 10% reads of the total"),
-    ("append", "Elle's list-append transactions; serializable by default"),
-    ("ycsb-a", "50% reads, 50% updates"),
-    ("ycsb-b", "95% reads, 5% updates"),
-    ("ycsb-c", "only reads"),
-    ("ycsb-d", "95% reads of the latest records, 5% inserts"),
-    ("ycsb-e", "95% short scans, 5% inserts"),
-    ("ycsb-f", "50% reads, 50% read-modify-writes"),
+    KeywordDoc::new("tpcc", "TPC-C's five transactions on scaled-down tables, sharded by warehouse"),
+    KeywordDoc::new("smallbank", "SmallBank's six transactions; serializable by default"),
+    KeywordDoc::new("bank", "90% transfers between accounts, 10% reads of the total"),
+    KeywordDoc::new("append", "Elle's list-append transactions; serializable by default"),
+    KeywordDoc::new("ycsb-a", "50% reads, 50% updates"),
+    KeywordDoc::new("ycsb-b", "95% reads, 5% updates"),
+    KeywordDoc::new("ycsb-c", "only reads"),
+    KeywordDoc::new("ycsb-d", "95% reads of the latest records, 5% inserts"),
+    KeywordDoc::new("ycsb-e", "95% short scans, 5% inserts"),
+    KeywordDoc::new("ycsb-f", "50% reads, 50% read-modify-writes"),
 ];
 
 pub const OPTIONS: &[KeywordDoc] = &[
-    ("clients", "connections; without a rate such as `200/s`, each is always busy: 16 clients"),
-    ("isolation", "`read committed`, `repeatable read` or `serializable`: isolation serializable"),
-    ("check", "checks the history against another level than it ran at: check serializable"),
-    ("from", "starts at this time, with the same arrivals in every cluster: from 500ms"),
-    ("for", "stops this long after the traffic has started: for 5s"),
-    ("transactions", "stops after this many requests: 3000 transactions"),
-    ("warehouses", "size of `tpcc`: 8 warehouses"),
-    ("accounts", "size of `bank` and `smallbank`: 100 accounts"),
-    ("records", "size of a YCSB workload: 1000 records"),
-    ("lists", "lists that `append` uses at a time: 8 lists"),
-    ("remote-lines", "TPC-C order lines supplied by another warehouse: remote-lines 1%"),
-    ("remote-payments", "TPC-C payments by another warehouse's customer: remote-payments 15%"),
-    ("setup", "idempotent SQL to run before templates: setup \"create table t (id int)\""),
-    ("audit", "a periodic query that must return no rows: audit \"select * from t where id < 0\""),
-    ("final-audit", "an audit that runs only after the traffic: final-audit \"select * from t\""),
+    KeywordDoc::new("clients", "connections; without a rate such as `200/s`, each is always busy: 16 clients"),
+    KeywordDoc::new("isolation", "`read committed`, `repeatable read` or `serializable`: isolation serializable"),
+    KeywordDoc::new("check", "checks the history against another level than it ran at: check serializable"),
+    KeywordDoc::new("from", "starts at this time, with the same arrivals in every cluster: from 500ms"),
+    KeywordDoc::new("for", "stops this long after the traffic has started: for 5s"),
+    KeywordDoc::new("transactions", "stops after this many requests: 3000 transactions"),
+    KeywordDoc::new("warehouses", "size of `tpcc`: 8 warehouses"),
+    KeywordDoc::new("accounts", "size of `bank` and `smallbank`: 100 accounts"),
+    KeywordDoc::new("records", "size of a YCSB workload: 1000 records"),
+    KeywordDoc::new("lists", "lists that `append` uses at a time: 8 lists"),
+    KeywordDoc::new("remote-lines", "TPC-C order lines supplied by another warehouse: remote-lines 1%"),
+    KeywordDoc::new("remote-payments", "TPC-C payments by another warehouse's customer: remote-payments 15%"),
+    KeywordDoc::new("setup", "idempotent SQL to run before templates: setup \"create table t (id int)\""),
+    KeywordDoc::new("audit", "a periodic query that must return no rows: audit \"select * from t where id < 0\""),
+    KeywordDoc::new("final-audit", "an audit that runs only after the traffic: final-audit \"select * from t\""),
 ];
 
 /// Distributions of a template parameter such as `:k`, which has one value per transaction.
 pub const DISTRIBUTIONS: &[KeywordDoc] = &[
-    ("uniform", "equally likely integers from 1: k uniform of 1000"),
-    ("zipf", "skewed integers from 1; the default exponent is 0.99: k zipf 1.2 of 1000"),
-    ("hot", "key 1 gets this share, and the others are uniform: k hot 60% of 1000"),
-    ("time", "the request's arrival time in simulated milliseconds: k time"),
-    ("unique", "a new integer for each request, by default from 1: k unique from 1001"),
-    ("client", "the number of the client, from 1: k client"),
+    KeywordDoc::new("uniform", "equally likely integers from 1: k uniform of 1000"),
+    KeywordDoc::new("zipf", "skewed integers from 1; the default exponent is 0.99: k zipf 1.2 of 1000"),
+    KeywordDoc::new("hot", "key 1 gets this share, and the others are uniform: k hot 60% of 1000"),
+    KeywordDoc::new("time", "the request's arrival time in simulated milliseconds: k time"),
+    KeywordDoc::new("unique", "a new integer for each request, by default from 1: k unique from 1001"),
+    KeywordDoc::new("client", "the number of the client, from 1: k client"),
 ];
 
 /// Every keyword that may follow `workload`.
 pub const ARGUMENTS: &[KeywordDoc] =
-    concat_keywords!(WORKLOADS, OPTIONS, DISTRIBUTIONS, &[("off", "stops the workload")]);
+    concat_keywords!(WORKLOADS, OPTIONS, DISTRIBUTIONS, &[KeywordDoc::new("off", "stops the workload")]);
 
 /// The workloads' section of the language reference. Each example is prefixed with a workload that
 /// accepts the option, so that it can be run.
 #[must_use]
 pub fn reference_section() -> ReferenceSection {
     ReferenceSection::new("SQL workloads", ARGUMENTS, |entry| {
-        let prerequisite = match entry.0 {
+        let prerequisite = match entry.keyword {
             "warehouses" | "remote-lines" | "remote-payments" => "tpcc, ",
             "records" => "ycsb-a, ",
             "lists" => "append, ",

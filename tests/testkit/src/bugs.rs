@@ -35,7 +35,7 @@ pub fn pinned_cases(manifest_dir: &str) -> Vec<ScenarioFile> {
 /// Asserts that the registry's bugs and the pinned cases correspond one to one, and runs each case.
 pub fn assert_all_pinned(labs: Registry, manifest_dir: &str) {
     let cases = pinned_cases(manifest_dir);
-    let planted: BTreeSet<&str> = labs.bugs().map(|(keyword, _)| keyword).collect();
+    let planted: BTreeSet<&str> = labs.bugs().map(|doc| doc.keyword).collect();
     let pinned: BTreeSet<&str> = cases.iter().map(|case| case.name.as_str()).collect();
     assert_eq!(planted, pinned, "each planted bug needs a file tests/bugs/<keyword>.lab");
     scale::par_map(&cases, |case| {

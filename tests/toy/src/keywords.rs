@@ -1,16 +1,16 @@
 //! Scenario keywords of the toy lab, with their help texts.
 
 use shardlab_base::command_doc;
-use shardlab_base::text::{CommandDoc, InvariantDoc, KeywordDoc, MetricDoc};
+use shardlab_base::text::{KeywordExample, CommandDoc, InvariantDoc, KeywordDoc, MetricDoc};
 
 /// Statements that declare a cluster.
-pub const STATEMENTS: &[KeywordDoc] = &[("toy", "a token ring")];
+pub const STATEMENTS: &[KeywordDoc] = &[KeywordDoc::new("toy", "a token ring")];
 
-pub const EXAMPLES: &[KeywordDoc] = &[("toy", "toy      a: 3 nodes, every 100ms")];
+pub const EXAMPLES: &[KeywordExample] = &[KeywordExample::new("toy", "toy      a: 3 nodes, every 100ms")];
 
 pub const OPTIONS: &[KeywordDoc] = &[
-    ("nodes", "number of nodes: 3 nodes"),
-    ("every", "time that each node holds the token: every 100ms"),
+    KeywordDoc::new("nodes", "number of nodes: 3 nodes"),
+    KeywordDoc::new("every", "time that each node holds the token: every 100ms"),
 ];
 
 /// Lab-specific commands.
@@ -18,7 +18,7 @@ pub const COMMANDS: &[CommandDoc] =
     &[command_doc!("hold", "delay a node's pending token pass", "hold n2 500ms")];
 
 /// Events that can trigger a `when` statement.
-pub const EVENTS: &[KeywordDoc] = &[("passed", "a node passes the token to its successor")];
+pub const EVENTS: &[KeywordDoc] = &[KeywordDoc::new("passed", "a node passes the token to its successor")];
 
 pub const METRICS: &[MetricDoc] =
     &[MetricDoc::count("passes", "number of token passes", "the token was passed {value} time[s]")];

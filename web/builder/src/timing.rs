@@ -28,7 +28,7 @@ pub(crate) fn delete(
     let (mut old_anchor, mut new_anchor) = (When::Start, When::Start);
     for statement in statements(text) {
         let start = statement.tokens[0].start;
-        let command = scenario.statements.iter().find(|command| command.span.0 == start);
+        let command = scenario.statements.iter().find(|command| command.span.start == start);
         let mut is_deleted = is_chosen(&statement);
         if let Some(command) = command {
             if !is_deleted && statement.starts_with("after") && old_anchor != new_anchor {

@@ -82,9 +82,9 @@ struct Difference {
 fn print_matrix(readme: &str, differences: &mut Vec<Difference>) -> Result<(), IsolationError> {
     let header = ["", "level"].into_iter().chain(ANOMALIES).map(str::to_owned).collect();
     let (mut lines, mut compared): (Vec<Vec<String>>, _) = (vec![header], 0);
-    for (dbms, level, (level_keyword, _)) in LEVELS {
+    for (dbms, level, doc) in LEVELS { let level_keyword = doc.keyword;
         let expected = published_row(readme, dbms.keyword(), level_keyword).unwrap_or_default();
-        let mut line = vec![dbms.keyword().to_owned(), (*level_keyword).to_owned()];
+        let mut line = vec![dbms.keyword().to_owned(), level_keyword.to_owned()];
         for (column, anomaly) in ANOMALIES.into_iter().enumerate() {
             let name = format!("{} {level_keyword} {anomaly}", dbms.keyword());
             // Holds our model's result (`prevented`) and our copy of Hermitage's (`published`).
@@ -121,8 +121,8 @@ fn print_matrix(readme: &str, differences: &mut Vec<Difference>) -> Result<(), I
 pub fn run(checkout: &Path) -> Result<bool, IsolationError> {
     let mut differences = Vec::new();
     print_matrix(&fs::read(&checkout.join("README.md"))?, &mut differences)?;
-    for (dbms, (dbms_keyword, _)) in PRODUCTS {
-        let file = checkout.join(dbms_keyword).with_extension("md");
+    for (dbms, doc) in PRODUCTS {
+        let file = checkout.join(doc.keyword).with_extension("md");
         if !file.exists() {
             continue;
         }

@@ -5,7 +5,7 @@
 
 use serde_json::{Value, json};
 use shardlab::base::hash::{
-    TailMode, cassandra_token, crc16, fnv1a_32, fnv1a_64, md5, merkle, murmur3 as murmur,
+    Murmur3Hash, TailMode, cassandra_token, crc16, fnv1a_32, fnv1a_64, md5, merkle, murmur3 as murmur,
     random_partitioner_token, sip13, sip24, xxh3, xxh3_128, xxh64,
 };
 
@@ -18,7 +18,7 @@ pub(super) fn header_checksums() -> ComputedFields {
     let mut digests = Vec::new();
     for len in 0..256_u64 {
         let key: Vec<u8> = (0..len).map(|byte| byte as u8).collect();
-        let (h1, h2) = murmur(&key, 256 - len, TailMode::Unsigned);
+        let Murmur3Hash { h1, h2 } = murmur(&key, 256 - len, TailMode::Unsigned);
         digests.extend_from_slice(&h1.to_le_bytes());
         digests.extend_from_slice(&h2.to_le_bytes());
     }
@@ -33,7 +33,7 @@ pub(super) fn header_checksums() -> ComputedFields {
 /// The two 64-bit halves of MurmurHash3 x64 128, which its author calls `h1` and `h2`.
 pub(super) fn murmur3(vector: &TestVector<'_>) -> Result<ComputedFields, VectorError> {
     let seed = if vector.has("seed") { vector.number("seed")? } else { 0 };
-    let (h1, h2) = murmur(&vector.input()?, seed, TailMode::Unsigned);
+    let Murmur3Hash { h1, h2 } = murmur(&vector.input()?, seed, TailMode::Unsigned);
     Ok(vec![computed_field("h1", format!("{h1:016x}")), computed_field("h2", format!("{h2:016x}"))])
 }
 

@@ -87,7 +87,7 @@ impl HashFunction {
         match self {
             Self::Xxh3 => xxh3(bytes, SEED),
             Self::Xxh64 => xxh64(bytes, SEED),
-            Self::Murmur3 => murmur3(bytes, SEED, TailMode::Unsigned).0,
+            Self::Murmur3 => murmur3(bytes, SEED, TailMode::Unsigned).h1,
             Self::Cassandra => cassandra_token(bytes) as u64,
             Self::Md5 => (u128::from_be_bytes(md5(bytes)) >> 64) as u64,
             Self::Fnv1a => fnv1a_64(bytes),

@@ -16,7 +16,7 @@ pub use crc::crc16;
 pub use fnv::{fnv1a_32, fnv1a_64};
 pub use function::HashFunction;
 pub use md5::{md5, random_partitioner_token};
-pub use murmur3::{TailMode, cassandra_token, murmur3};
+pub use murmur3::{Murmur3Hash, TailMode, cassandra_token, murmur3};
 pub use siphash::{sip13, sip24};
 pub use stable::{Digest, Prehashed, StableHasher};
 pub use xxhash::{xxh3, xxh3_128, xxh64};

@@ -48,9 +48,12 @@ fn read_le(bytes: &[u8]) -> u64 {
     bytes.iter().rev().fold(0, |word, &byte| word << 8 | u64::from(byte))
 }
 
-/// The two halves of the 128-bit hash, `(h1, h2)`. Systems that need 64 bits take the first.
+/// The two halves of a 128-bit hash. Systems that need only 64 bits take `h1`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Murmur3Hash { pub h1: u64, pub h2: u64 }
+
 #[must_use]
-pub fn murmur3(bytes: &[u8], seed: u64, tail: TailMode) -> (u64, u64) {
+pub fn murmur3(bytes: &[u8], seed: u64, tail: TailMode) -> Murmur3Hash {
     let (mut h1, mut h2) = (seed, seed);
     // Mix in the whole blocks.
     let mut blocks = bytes.chunks_exact(16);
@@ -84,8 +87,7 @@ pub fn murmur3(bytes: &[u8], seed: u64, tail: TailMode) -> (u64, u64) {
     h2 = fmix64(h2);
     h1 = h1.wrapping_add(h2);
     h2 = h2.wrapping_add(h1);
-    (h1, h2)
-}
+    Murmur3Hash { h1, h2 } }
 
 /// Token of Cassandra's `Murmur3Partitioner`. `i64::MIN` is reserved for the empty key; other keys
 /// with that hash map to `i64::MAX`.
@@ -94,8 +96,7 @@ pub fn cassandra_token(key: &[u8]) -> i64 {
     if key.is_empty() {
         return i64::MIN;
     }
-    let (h1, _) = murmur3(key, /* seed */ 0, TailMode::Signed);
-    match h1 as i64 {
+    let hash = murmur3(key, /* seed */ 0, TailMode::Signed); match hash.h1 as i64 {
         i64::MIN => i64::MAX,
         token => token,
     }
@@ -108,7 +109,7 @@ mod tests {
 
     #[test]
     fn matches_reference_vectors() {
-        let hash = |text: &str, seed| murmur3(text.as_bytes(), seed, TailMode::Unsigned);
+        let hash = |text: &str, seed| { let Murmur3Hash { h1, h2 } = murmur3(text.as_bytes(), seed, TailMode::Unsigned); (h1, h2) };
         assert_eq!(hash("", 0), (0, 0));
         assert_eq!(hash("hell", 0), (0x6299_4269_3e10_f867, 0x92db_0b82_baeb_5347));
         assert_eq!(hash("hello ", 2), (0x8a48_6b23_f422_e826, 0xf962_a2c5_8947_765f));
@@ -125,11 +126,11 @@ mod tests {
         let mut hashes = Vec::new();
         for len in 0..256_u64 {
             let key: Vec<u8> = (0..len).map(|byte| byte as u8).collect();
-            let (h1, h2) = murmur3(&key, 256 - len, TailMode::Unsigned);
+            let Murmur3Hash { h1, h2 } = murmur3(&key, 256 - len, TailMode::Unsigned);
             hashes.extend_from_slice(&h1.to_le_bytes());
             hashes.extend_from_slice(&h2.to_le_bytes());
         }
-        assert_eq!(murmur3(&hashes, 0, TailMode::Unsigned).0 as u32, 0x6384_ba69);
+        assert_eq!(murmur3(&hashes, 0, TailMode::Unsigned).h1 as u32, 0x6384_ba69);
     }
 
     #[test]

@@ -4,8 +4,34 @@
 //! reference are driven. A command, an invariant and a [metric](super::metric) each have a struct.
 //! Other keywords, such as options and events, need only a [`KeywordDoc`].
 
-/// A keyword and its one-line description. A table of these is written like the entries of a map.
-pub type KeywordDoc = (&'static str, &'static str);
+/// A keyword and its one-line description.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct KeywordDoc {
+    pub keyword: &'static str,
+    /// May end in a colon and comma-separated examples, as in `the disk's capacity: size 10MB`.
+    pub description: &'static str,
+}
+
+impl KeywordDoc {
+    #[must_use]
+    pub const fn new(keyword: &'static str, description: &'static str) -> Self {
+        Self { keyword, description }
+    }
+}
+
+/// A keyword that begins a statement, and a scenario line that shows its use.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct KeywordExample {
+    pub keyword: &'static str,
+    pub line: &'static str,
+}
+
+impl KeywordExample {
+    #[must_use]
+    pub const fn new(keyword: &'static str, line: &'static str) -> Self {
+        Self { keyword, line }
+    }
+}
 
 /// An entry of any keyword table, as completion and error messages see it.
 pub trait KeywordEntry: Copy {
@@ -15,18 +41,18 @@ pub trait KeywordEntry: Copy {
     fn description(&self) -> &'static str;
 
     fn keyword_doc(self) -> KeywordDoc {
-        (self.keyword(), self.description())
+        KeywordDoc::new(self.keyword(), self.description())
     }
 }
 
 impl KeywordEntry for KeywordDoc {
     #[inline]
     fn keyword(&self) -> &'static str {
-        self.0
+        self.keyword
     }
 
     fn description(&self) -> &'static str {
-        self.1
+        self.description
     }
 }
 

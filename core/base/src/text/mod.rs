@@ -14,12 +14,12 @@ pub mod reader;
 mod reference;
 pub mod token;
 
-pub use keyword::{CommandDoc, InvariantDoc, KeywordDoc, KeywordEntry, contains_keyword, nearest};
+pub use keyword::{CommandDoc, InvariantDoc, KeywordDoc, KeywordEntry, KeywordExample, contains_keyword, nearest};
 pub use metric::{Listing, MetricDoc};
-pub use quantity::{Quantity, Unit, parse_quantity};
+pub use quantity::{Quantity, QuantityRange, Unit, parse_quantity};
 pub use reader::{ErrorReported, ParseResult, Reader, parse_range};
 pub use reference::{ReferenceEntry, ReferenceSection};
-pub use token::{Line, Token, TokenKind, quote_if_needed, quoted, tokenize};
+pub use token::{Line, Span, Token, TokenKind, quote_if_needed, quoted, tokenize};
 
 use alloc::string::String;
 

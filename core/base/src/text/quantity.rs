@@ -26,6 +26,13 @@ pub struct Quantity {
     pub is_truncated: bool,
 }
 
+/// Two quantities with the same unit, such as `1ms..3ms`, of which `low` is at most `high`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct QuantityRange {
+    pub low: Quantity,
+    pub high: Quantity,
+}
+
 /// The text that may follow a number.
 struct Suffix {
     text: &'static str,

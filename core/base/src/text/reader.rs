@@ -10,8 +10,8 @@
 
 use super::Diagnostic;
 use super::keyword::{KeywordDoc, nearest};
-use super::quantity::{Quantity, Unit, is_unit, parse_quantity, unknown_unit_hint};
-use super::token::{Line, Token, TokenKind};
+use super::quantity::{Quantity, QuantityRange, Unit, is_unit, parse_quantity, unknown_unit_hint};
+use super::token::{Line, Span, Token, TokenKind};
 use crate::{DelayDistribution, Duration};
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -29,10 +29,6 @@ const MAX_LISTED_KEYWORDS: usize = 12;
 
 /// The result of parsing. The details of an error are in the reader's list of diagnostics.
 pub type ParseResult<T> = Result<T, ErrorReported>;
-
-/// The start and the exclusive end of a piece of the scenario, as byte offsets. It is a pair
-/// because view models serialize it as one.
-pub type Span = (u32, u32);
 
 /// A cursor over the tokens of a statement.
 ///
@@ -101,7 +97,7 @@ impl<'l, 't> Reader<'l, 't> {
     #[must_use]
     pub fn span(&self) -> Span {
         match self.previous() {
-            Some(token) => (token.start, token.end()),
+            Some(token) => token.span(),
             None => self.statement_span(),
         }
     }
@@ -112,12 +108,12 @@ impl<'l, 't> Reader<'l, 't> {
         let start = self.line.tokens.first().map_or(self.line.start, |token| token.start);
         let end = self.line.tokens.last().map_or(start, Token::end);
         // `verbatim_end` covers the untokenized text of a `title` or `summary` statement.
-        (start, end.max(self.line.verbatim_end))
+        Span { start, end: end.max(self.line.verbatim_end) }
     }
 
     /// Reports an error. `suggestion` is text that could replace the span.
     pub fn error_at(&mut self, span: Span, message: String, suggestion: Option<&str>) {
-        let (start, end) = span;
+        let Span { start, end } = span;
         self.diagnostics.push(Diagnostic {
             line: self.line.number,
             start,
@@ -130,9 +126,7 @@ impl<'l, 't> Reader<'l, 't> {
 
     /// Reports a warning at the last token read.
     pub fn warn(&mut self, message: String) {
-        let ((start, end), line) = (self.span(), self.line.number);
-        self.diagnostics.push(Diagnostic {
-            line,
+        let Span { start, end } = self.span(); self.diagnostics.push(Diagnostic { line: self.line.number,
             start,
             end,
             message,
@@ -178,24 +172,28 @@ impl<'l, 't> Reader<'l, 't> {
             }
             None => {
                 let examples: Vec<&str> =
-                    keywords.iter().map(|(word, _)| *word).take(MAX_LISTED_KEYWORDS).collect();
+                    keywords.iter().map(|doc| doc.keyword).take(MAX_LISTED_KEYWORDS).collect();
                 format!("unknown {kind} `{}`; expected one of: {}", token.raw, examples.join(", "))
             }
         };
-        self.error_at((token.start, token.end()), message, suggestion);
+        self.error_at(token.span(), message, suggestion);
         Err(ErrorReported)
     }
 
-    /// The closest keyword. Disabled after many diagnostics to bound the time spent on garbage.
+    /// The keyword that `word` most likely misspells.
     pub fn suggest(&self, word: &str, keywords: &[KeywordDoc]) -> Option<&'static str> {
-        let within_limit = self.diagnostics.len() < MAX_DIAGNOSTICS_WITH_SUGGESTIONS;
-        within_limit.then(|| nearest(word, keywords.iter().map(|(word, _)| *word))).flatten()
-    }
+        self.suggest_among(word, keywords.iter().map(|doc| doc.keyword))
+}
+
+/// Gives up after many diagnostics, to bound the time spent on text that is not a scenario.
+fn suggest_among<'w>(&self, word: &str, candidates: impl Iterator<Item = &'w str>) -> Option<&'w str> {
+if self.diagnostics.len() >= MAX_DIAGNOSTICS_WITH_SUGGESTIONS { return None; }
+nearest(word, candidates)
+}
 
     /// Rejects the last token, listing the alternatives and suggesting the closest.
     pub fn fail_not_one_of<T>(&mut self, word: &str, keywords: &[&str]) -> ParseResult<T> {
-        let within_limit = self.diagnostics.len() < MAX_DIAGNOSTICS_WITH_SUGGESTIONS;
-        let suggestion = within_limit.then(|| nearest(word, keywords.iter().copied())).flatten();
+        let suggestion = self.suggest_among(word, keywords.iter().copied());
         let mut message = format!("expected one of `{}`, found `{word}`", keywords.join("`, `"));
         if let Some(suggestion) = suggestion {
             message += &format!("; did you mean `{suggestion}`?");
@@ -254,10 +252,9 @@ impl<'l, 't> Reader<'l, 't> {
     }
 
     fn fail_at_end_of_line<T>(&mut self, expected: &str) -> ParseResult<T> {
-        let (_, end) = self.statement_span();
+        let end = self.statement_span().end;
         let start = self.line.tokens.last().map_or(self.line.start, |token| token.start);
-        self.error_at(
-            (start, end),
+        self.error_at(Span { start, end },
             format!("expected {expected}, found end of line"),
             /* suggestion */ None,
         );
@@ -381,7 +378,7 @@ impl<'l, 't> Reader<'l, 't> {
             text if text.contains("..") => {
                 let word = self.word(expected)?;
                 match parse_range(word) {
-                    Some((low, high)) if low.unit == Unit::Time && low.millionths >= 0 => {
+                    Some(QuantityRange { low, high }) if low.unit == Unit::Time && low.millionths >= 0 => {
                         Ok(DelayDistribution::Uniform {
                             low: Duration(low.millionths as u64),
                             high: Duration(high.millionths as u64),
@@ -427,7 +424,7 @@ impl<'l, 't> Reader<'l, 't> {
         if let Some(token) = self.peek() {
             let word = token.raw.trim_matches('"');
             let message = format!("expected end of line, found `{word}`");
-            self.error_at((token.start, token.end()), message, /* suggestion */ None);
+            self.error_at(token.span(), message, /* suggestion */ None);
         }
     }
 }
@@ -473,7 +470,7 @@ const NAME_TERMINATORS: [&str; 24] = [
 /// Parses `low..high` into its two bounds. A unitless lower bound inherits the unit of the upper
 /// bound, as in `1..3ms`. Returns `None` if the dimensions differ or the bounds are out of order.
 #[must_use]
-pub fn parse_range(word: &str) -> Option<(Quantity, Quantity)> {
+pub fn parse_range(word: &str) -> Option<QuantityRange> {
     let (low, high) = word.split_once("..")?;
     let high_quantity = parse_quantity(high)?;
     let mut low_quantity = parse_quantity(low)?;
@@ -483,5 +480,5 @@ pub fn parse_range(word: &str) -> Option<(Quantity, Quantity)> {
     }
     let is_valid = low_quantity.unit == high_quantity.unit
         && low_quantity.millionths <= high_quantity.millionths;
-    is_valid.then_some((low_quantity, high_quantity))
+    is_valid.then_some(QuantityRange { low: low_quantity, high: high_quantity })
 }

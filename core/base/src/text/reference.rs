@@ -25,9 +25,10 @@ impl ReferenceSection {
     /// An option's description may end in a colon and comma-separated examples. Returns the first
     /// of them if it contains the keyword, or else the keyword itself.
     #[must_use]
-    pub fn example((keyword, description): KeywordDoc) -> &'static str {
+    pub fn example(KeywordDoc { keyword, description }: KeywordDoc) -> &'static str {
         let examples = description.rsplit_once(": ").map_or(keyword, |(_, examples)| examples);
-        examples.split(',').next().filter(|first| first.contains(keyword)).unwrap_or(keyword)
+        let first = examples.split_once(',').map_or(examples, |(first, _)| first);
+if first.contains(keyword) { first } else { keyword }
     }
 
     /// `build_example` builds the example statement for each keyword.
@@ -37,10 +38,7 @@ impl ReferenceSection {
         keywords: &[KeywordDoc],
         build_example: impl Fn(KeywordDoc) -> String,
     ) -> Self {
-        let to_entry = |&(keyword, description): &KeywordDoc| ReferenceEntry {
-            keyword,
-            description: description.into(),
-            example: build_example((keyword, description)),
+        let to_entry = |doc: &KeywordDoc| ReferenceEntry { keyword: doc.keyword, description: doc.description.into(), example: build_example(*doc),
         };
         Self { title, entries: keywords.iter().map(to_entry).collect() }
     }

@@ -7,6 +7,21 @@
 
 use alloc::string::String;
 use alloc::vec::Vec;
+use serde::{Serialize, Serializer};
+
+/// A piece of the scenario text, as byte offsets. It is serialized as `[start, end]`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Span {
+    pub start: u32,
+    /// Exclusive.
+    pub end: u32,
+}
+
+impl Serialize for Span {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        [self.start, self.end].serialize(serializer)
+    }
+}
 
 /// The lexical class of a token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,7 +51,10 @@ impl<'t> Token<'t> {
         self.start + self.raw.len() as u32
     }
 
-    /// The text without its quotes, if it has any.
+    #[must_use]
+pub fn span(&self) -> Span { Span { start: self.start, end: self.end() } }
+
+/// The text without its quotes, if it has any.
     #[must_use]
     pub fn unquoted(&self) -> &'t str {
         match self.kind {

@@ -248,9 +248,9 @@ impl ClusterSyntax for Spec {
     fn reference_sections() -> Vec<ReferenceSection> {
         let entries: Vec<KeywordDoc> = PROTOCOLS.iter().map(|(_, entry)| *entry).collect();
         let mut options = keywords::OPTIONS.to_vec();
-        options.retain(|(option, _)| entries.iter().all(|(protocol, _)| protocol != option));
+        options.retain(|option| entries.iter().all(|protocol| protocol.keyword != option.keyword));
         Vec::from([
-            ReferenceSection::new("Commit protocols", &entries, |(keyword, _)| {
+            ReferenceSection::new("Commit protocols", &entries, |KeywordDoc { keyword, .. }| {
                 format!("transfers a: 3 shards, 12 accounts, 4 clients, {keyword}")
             }),
             ReferenceSection::new("Transfer options", &options, |entry| {

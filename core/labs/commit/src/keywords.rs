@@ -3,57 +3,57 @@
 //! root defines the terms.
 
 use shardlab_base::command_doc;
-use shardlab_base::text::{CommandDoc, InvariantDoc, KeywordDoc, MetricDoc};
+use shardlab_base::text::{KeywordExample, CommandDoc, InvariantDoc, KeywordDoc, MetricDoc};
 use shardlab_runtime::lab::shared_keywords;
 
 /// The keyword that declares a bank.
 pub const STATEMENTS: &[KeywordDoc] =
-    &[("transfers", "a teaching model of commit protocols on a sharded bank, separate from sql")];
+    &[KeywordDoc::new("transfers", "a teaching model of commit protocols on a sharded bank, separate from sql")];
 
-pub const EXAMPLES: &[KeywordDoc] =
-    &[("transfers", "transfers a: 3 shards, 12 accounts = 100, 4 clients, two-phase")];
+pub const EXAMPLES: &[KeywordExample] =
+    &[KeywordExample::new("transfers", "transfers a: 3 shards, 12 accounts = 100, 4 clients, two-phase")];
 
 /// The options of that statement. Each text ends with a usage example after the colon.
 pub const OPTIONS: &[KeywordDoc] = &[
-    ("shards", "number of shards: 3 shards"),
-    ("accounts", "number of accounts and their initial balance: 12 accounts = 100"),
-    ("clients", "number of background clients that issue transfers: 4 clients"),
-    (
+    KeywordDoc::new("shards", "number of shards: 3 shards"),
+    KeywordDoc::new("accounts", "number of accounts and their initial balance: 12 accounts = 100"),
+    KeywordDoc::new("clients", "number of background clients that issue transfers: 4 clients"),
+    KeywordDoc::new(
         "two-phase",
         "two-phase commit; all shards vote and the coordinator logs the decision: two-phase",
     ),
-    (
+    KeywordDoc::new(
         "percolator",
         "the primary shard's record is the commit point; an oracle issues timestamps: percolator",
     ),
-    ("parallel", "parallel commits; committed once all shards have prepared: parallel"),
-    ("saga", "sequential local commits without locks, compensated on failure: saga"),
-    ("queued", "a saga that responds after its debits; credits are asynchronous: queued"),
-    ("calvin", "a sequencer orders all transfers first, and shards run them in that order: calvin"),
-    ("escrow", "each shard pays from its own share of account 1: escrow"),
-    (
+    KeywordDoc::new("parallel", "parallel commits; committed once all shards have prepared: parallel"),
+    KeywordDoc::new("saga", "sequential local commits without locks, compensated on failure: saga"),
+    KeywordDoc::new("queued", "a saga that responds after its debits; credits are asynchronous: queued"),
+    KeywordDoc::new("calvin", "a sequencer orders all transfers first, and shards run them in that order: calvin"),
+    KeywordDoc::new("escrow", "each shard pays from its own share of account 1: escrow"),
+    KeywordDoc::new(
         "counters",
         "each shard counts its withdrawals from account 1 and reconciles by gossip: counters",
     ),
-    (
+    KeywordDoc::new(
         "stock",
         "initial balance of account 1, which every background transfer then debits: stock 1000",
     ),
-    ("replicas", "Raft group size for each shard, the coordinator and the oracle: 3 replicas"),
-    ("auditors", "number of background clients that sum all accounts: 2 auditors"),
-    ("snapshot-reads", "an audit reads all shards at one timestamp: snapshot-reads"),
-    ("hybrid", "snapshot reads using hybrid logical clocks with this maximum error: hybrid 5ms"),
-    (
+    KeywordDoc::new("replicas", "Raft group size for each shard, the coordinator and the oracle: 3 replicas"),
+    KeywordDoc::new("auditors", "number of background clients that sum all accounts: 2 auditors"),
+    KeywordDoc::new("snapshot-reads", "an audit reads all shards at one timestamp: snapshot-reads"),
+    KeywordDoc::new("hybrid", "snapshot reads using hybrid logical clocks with this maximum error: hybrid 5ms"),
+    KeywordDoc::new(
         "commit-wait",
         "snapshot reads using commit wait with this maximum clock error: commit-wait 5ms",
     ),
-    ("lock-wait", "wait for locks and break deadlocks by timeout: lock-wait"),
-    ("lock-order", "wait for locks and acquire them in shard order: lock-order"),
-    ("across", "number of shards per transfer; with 1, its accounts are co-located: across 3"),
-    ("shard-coordinated", "coordinate each transfer on its first shard: shard-coordinated"),
-    ("client-coordinated", "coordinate transfers on the client node: client-coordinated"),
-    ("until", "time at which the background workload stops: until 5s"),
-    ("timeout", "timeout for requests between nodes: timeout 250ms"),
+    KeywordDoc::new("lock-wait", "wait for locks and break deadlocks by timeout: lock-wait"),
+    KeywordDoc::new("lock-order", "wait for locks and acquire them in shard order: lock-order"),
+    KeywordDoc::new("across", "number of shards per transfer; with 1, its accounts are co-located: across 3"),
+    KeywordDoc::new("shard-coordinated", "coordinate each transfer on its first shard: shard-coordinated"),
+    KeywordDoc::new("client-coordinated", "coordinate transfers on the client node: client-coordinated"),
+    KeywordDoc::new("until", "time at which the background workload stops: until 5s"),
+    KeywordDoc::new("timeout", "timeout for requests between nodes: timeout 250ms"),
 ];
 
 /// The actions that a scenario can schedule.
@@ -69,13 +69,13 @@ pub const COMMANDS: &[CommandDoc] = &[
 
 /// Events that can trigger a statement, as in `when n2 prepared crash coordinator`.
 pub const EVENTS: &[KeywordDoc] = &[
-    ("prepared", "a shard prepares a transfer and holds its locks"),
-    ("in-doubt", "a prepared shard times out and queries the outcome"),
-    ("decided", "a commit decision is durable"),
-    ("applied", "a shard applies its part of a transfer"),
-    ("compensated", "a shard compensates a saga step"),
-    ("resolved", "an operator forces a shard to commit or abort"),
-    ("audited", "an audit completes"),
+    KeywordDoc::new("prepared", "a shard prepares a transfer and holds its locks"),
+    KeywordDoc::new("in-doubt", "a prepared shard times out and queries the outcome"),
+    KeywordDoc::new("decided", "a commit decision is durable"),
+    KeywordDoc::new("applied", "a shard applies its part of a transfer"),
+    KeywordDoc::new("compensated", "a shard compensates a saga step"),
+    KeywordDoc::new("resolved", "an operator forces a shard to commit or abort"),
+    KeywordDoc::new("audited", "an audit completes"),
 ];
 
 /// Each metric's keyword, its help text and the sentence that reports it in a verdict. In that

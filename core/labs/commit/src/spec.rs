@@ -48,41 +48,41 @@ pub enum Protocol {
 pub const PROTOCOLS: &[(Protocol, KeywordDoc)] = &[
     (
         Protocol::TwoPhase,
-        ("two-phase", "two-phase commit; all shards vote and the coordinator logs the decision"),
+        KeywordDoc::new("two-phase", "two-phase commit; all shards vote and the coordinator logs the decision"),
     ),
     (
         Protocol::Percolator,
-        (
+        KeywordDoc::new(
             "percolator",
             "the primary shard's record is the commit point; an oracle issues timestamps",
         ),
     ),
     (
         Protocol::Parallel,
-        (
+        KeywordDoc::new(
             "parallel",
             "parallel commits; committed once all shards have prepared, with no coordinator log",
         ),
     ),
     (
         Protocol::Saga,
-        (
+        KeywordDoc::new(
             "saga",
             "sequential local commits without locks; if one fails, the earlier ones are compensated",
         ),
     ),
     (
         Protocol::Queued,
-        ("queued", "a saga that responds after its debits; credits are asynchronous"),
+        KeywordDoc::new("queued", "a saga that responds after its debits; credits are asynchronous"),
     ),
     (
         Protocol::Calvin,
-        ("calvin", "a sequencer orders all transfers first, and shards run them in that order"),
+        KeywordDoc::new("calvin", "a sequencer orders all transfers first, and shards run them in that order"),
     ),
-    (Protocol::Escrow, ("escrow", "each shard pays from its own share of account 1")),
+    (Protocol::Escrow, KeywordDoc::new("escrow", "each shard pays from its own share of account 1")),
     (
         Protocol::Counters,
-        ("counters", "each shard counts its withdrawals from account 1 and reconciles by gossip"),
+        KeywordDoc::new("counters", "each shard counts its withdrawals from account 1 and reconciles by gossip"),
     ),
 ];
 
@@ -96,7 +96,7 @@ impl Protocol {
     #[must_use]
     pub fn keyword(self) -> &'static str {
         let entry = PROTOCOLS.iter().find(|(protocol, _)| *protocol == self);
-        entry.map_or("", |(_, (keyword, _))| keyword)
+        entry.map_or("", |(_, doc)| doc.keyword)
     }
 }
 
@@ -256,7 +256,7 @@ impl Spec {
     /// Parses the next option if it names a protocol. Returns whether it did.
     fn parse_protocol(&mut self, reader: &mut Reader<'_, '_>) -> bool {
         let next_word = reader.peek_text();
-        let Some((protocol, _)) = PROTOCOLS.iter().find(|(_, (keyword, _))| *keyword == next_word)
+        let Some((protocol, _)) = PROTOCOLS.iter().find(|(_, doc)| doc.keyword == next_word)
         else {
             return false;
         };

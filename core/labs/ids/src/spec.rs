@@ -34,13 +34,13 @@ pub struct Spec {
 /// ID scheme keywords, for diagnostics and completion.
 #[must_use]
 pub fn schemes() -> [KeywordDoc; IdScheme::ALL.len()] {
-    IdScheme::ALL.map(|scheme| (scheme.name(), scheme.description()))
+    IdScheme::ALL.map(|scheme| KeywordDoc::new(scheme.name(), scheme.description()))
 }
 
 /// The keywords that may follow `backwards`, for diagnostics and completion.
 #[must_use]
 pub fn regression_policies() -> [KeywordDoc; ClockRegressionPolicy::ALL.len()] {
-    ClockRegressionPolicy::ALL.map(|policy| (policy.name(), policy.description()))
+    ClockRegressionPolicy::ALL.map(|policy| KeywordDoc::new(policy.name(), policy.description()))
 }
 
 impl Spec {

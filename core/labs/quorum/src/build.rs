@@ -142,8 +142,7 @@ impl ClusterSyntax for Spec {
 
     /// This lab's sections of the scenario language reference.
     fn reference_sections() -> Vec<ReferenceSection> {
-        let option_example = |(keyword, description): KeywordDoc| {
-            let example = ReferenceSection::example((keyword, description));
+        let option_example = |doc @ KeywordDoc { keyword, .. }| { let example = ReferenceSection::example(doc);
             match keyword {
                 "suspect-rounds" => format!("quorum   5 nodes, gossip 100ms, {example}"),
                 "nodes" => format!("quorum   {example}"),
@@ -151,7 +150,7 @@ impl ClusterSyntax for Spec {
                 _ => format!("quorum   5 nodes, {example}"),
             }
         };
-        let level_example = |(keyword, _): KeywordDoc| match keyword {
+        let level_example = |doc: KeywordDoc| match doc.keyword {
             "ANY" => String::from("at 1s    c1: put x 1 by ANY"),
             keyword => format!("at 1s    c1: get x by {keyword}"),
         };

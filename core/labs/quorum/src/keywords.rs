@@ -5,52 +5,52 @@
 //! placeholders, and `[s]` or `[one|many]` follows the number.
 
 use shardlab_base::command_doc;
-use shardlab_base::text::{CommandDoc, InvariantDoc, KeywordDoc, MetricDoc};
+use shardlab_base::text::{KeywordExample, CommandDoc, InvariantDoc, KeywordDoc, MetricDoc};
 
 /// Statements that declare a cluster.
 pub const STATEMENTS: &[KeywordDoc] =
-    &[("quorum", "a leaderless store with N replicas per key, write quorum W and read quorum R")];
+    &[KeywordDoc::new("quorum", "a leaderless store with N replicas per key, write quorum W and read quorum R")];
 
-pub const EXAMPLES: &[KeywordDoc] =
-    &[("quorum", "quorum   5 nodes, 3 replicas, read 2, write 2, sloppy")];
+pub const EXAMPLES: &[KeywordExample] =
+    &[KeywordExample::new("quorum", "quorum   5 nodes, 3 replicas, read 2, write 2, sloppy")];
 
 pub const OPTIONS: &[KeywordDoc] = &[
-    ("nodes", "node count: 5 nodes"),
-    ("replicas", "replication factor N: 3 replicas"),
-    ("read", "read quorum R: read 2"),
-    ("write", "write quorum W: write 2"),
-    ("siblings", "keep concurrent writes as sibling values"),
-    ("lww", "last write wins, by client wall-clock timestamps"),
-    ("sloppy", "sloppy quorum, in which hints on fallback nodes count toward W"),
-    ("anti-entropy", "interval between Merkle tree comparisons: anti-entropy every 1s"),
-    (
+    KeywordDoc::new("nodes", "node count: 5 nodes"),
+    KeywordDoc::new("replicas", "replication factor N: 3 replicas"),
+    KeywordDoc::new("read", "read quorum R: read 2"),
+    KeywordDoc::new("write", "write quorum W: write 2"),
+    KeywordDoc::new("siblings", "keep concurrent writes as sibling values"),
+    KeywordDoc::new("lww", "last write wins, by client wall-clock timestamps"),
+    KeywordDoc::new("sloppy", "sloppy quorum, in which hints on fallback nodes count toward W"),
+    KeywordDoc::new("anti-entropy", "interval between Merkle tree comparisons: anti-entropy every 1s"),
+    KeywordDoc::new(
         "tombstones",
         "minimum tombstone lifetime, extended while a node is down: tombstones keep 10s",
     ),
-    ("hints", "lifetime of undelivered hints: hints keep 8s"),
-    ("gossip", "interval at which a node swaps heartbeats with a random peer: gossip 100ms"),
-    ("suspect-rounds", "silent gossip rounds before a peer is marked down: suspect-rounds 10"),
-    ("wait", "coordinator timeout for replica responses: wait 50ms"),
-    ("timeout", "client timeout per attempt: timeout 250ms"),
-    ("deadline", "client deadline across all attempts: deadline 1s"),
-    ("no", "disable a feature: no read-repair, no anti-entropy, no hints"),
+    KeywordDoc::new("hints", "lifetime of undelivered hints: hints keep 8s"),
+    KeywordDoc::new("gossip", "interval at which a node swaps heartbeats with a random peer: gossip 100ms"),
+    KeywordDoc::new("suspect-rounds", "silent gossip rounds before a peer is marked down: suspect-rounds 10"),
+    KeywordDoc::new("wait", "coordinator timeout for replica responses: wait 50ms"),
+    KeywordDoc::new("timeout", "client timeout per attempt: timeout 250ms"),
+    KeywordDoc::new("deadline", "client deadline across all attempts: deadline 1s"),
+    KeywordDoc::new("no", "disable a feature: no read-repair, no anti-entropy, no hints"),
 ];
 
 pub const CONSISTENCY_LEVELS: &[KeywordDoc] = &[
-    ("ANY", "any one node, even if it only stores a hint; writes only"),
-    ("ONE", "one replica"),
-    ("TWO", "two replicas"),
-    ("THREE", "three replicas"),
-    ("QUORUM", "a majority of all replicas"),
-    ("LOCAL_QUORUM", "a majority of the replicas in the coordinator's region"),
-    ("ALL", "all replicas"),
+    KeywordDoc::new("ANY", "any one node, even if it only stores a hint; writes only"),
+    KeywordDoc::new("ONE", "one replica"),
+    KeywordDoc::new("TWO", "two replicas"),
+    KeywordDoc::new("THREE", "three replicas"),
+    KeywordDoc::new("QUORUM", "a majority of all replicas"),
+    KeywordDoc::new("LOCAL_QUORUM", "a majority of the replicas in the coordinator's region"),
+    KeywordDoc::new("ALL", "all replicas"),
 ];
 
 /// Options that `no` can disable.
 pub const NEGATABLE_OPTIONS: &[KeywordDoc] = &[
-    ("read-repair", "reads do not repair stale replicas"),
-    ("anti-entropy", "nodes do not compare Merkle trees periodically"),
-    ("hints", "no hints are stored for unreachable replicas"),
+    KeywordDoc::new("read-repair", "reads do not repair stale replicas"),
+    KeywordDoc::new("anti-entropy", "nodes do not compare Merkle trees periodically"),
+    KeywordDoc::new("hints", "no hints are stored for unreachable replicas"),
 ];
 
 pub const COMMANDS: &[CommandDoc] =
@@ -58,13 +58,13 @@ pub const COMMANDS: &[CommandDoc] =
 
 /// Events that can trigger a scenario's `when` statement.
 pub const EVENTS: &[KeywordDoc] = &[
-    ("marked-down", "gossip makes a node consider a peer down"),
-    ("hinted", "a node stores a hint for an unreachable replica"),
-    ("hint-delivered", "a hint is delivered to its replica"),
-    ("siblings", "a read returns concurrent values"),
-    ("read-repair", "a read repairs stale replicas"),
-    ("quorum-failed", "a coordinator fails to reach a quorum"),
-    ("tombstone-purged", "a tombstone is purged"),
+    KeywordDoc::new("marked-down", "gossip makes a node consider a peer down"),
+    KeywordDoc::new("hinted", "a node stores a hint for an unreachable replica"),
+    KeywordDoc::new("hint-delivered", "a hint is delivered to its replica"),
+    KeywordDoc::new("siblings", "a read returns concurrent values"),
+    KeywordDoc::new("read-repair", "a read repairs stale replicas"),
+    KeywordDoc::new("quorum-failed", "a coordinator fails to reach a quorum"),
+    KeywordDoc::new("tombstone-purged", "a tombstone is purged"),
 ];
 
 pub const METRICS: &[MetricDoc] = &[

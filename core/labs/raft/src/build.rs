@@ -173,12 +173,12 @@ impl ClusterSyntax for Spec {
     }
 
     fn reference_sections() -> Vec<ReferenceSection> {
-        let read_example = |(keyword, _)| {
+        let read_example = |KeywordDoc { keyword, .. }| {
             // `within` is the bounded-staleness mode, which takes the bound as an argument.
             let bound = if keyword == "within" { " 500ms" } else { "" };
             format!("at 1s    c1: get x by {keyword}{bound}")
         };
-        let option_example = |(keyword, description): KeywordDoc| {
+        let option_example = |KeywordDoc { keyword, description }| {
             // An option's description ends in a colon and comma-separated examples.
             let example = description.rsplit(": ").next().unwrap_or_default();
             let example = example.split(',').next().unwrap_or_default();

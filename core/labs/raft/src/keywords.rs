@@ -6,28 +6,28 @@
 //! `[one|many]` follows the number.
 
 use shardlab_base::command_doc;
-use shardlab_base::text::{CommandDoc, InvariantDoc, KeywordDoc, MetricDoc};
+use shardlab_base::text::{KeywordExample, CommandDoc, InvariantDoc, KeywordDoc, MetricDoc};
 use shardlab_runtime::lab::shared_keywords;
 
 /// Statements that declare a cluster.
-pub const STATEMENTS: &[KeywordDoc] = &[("raft", "a key-value store replicated with Raft")];
+pub const STATEMENTS: &[KeywordDoc] = &[KeywordDoc::new("raft", "a key-value store replicated with Raft")];
 
 /// A sample declaration for each statement. `reads index` selects a mode from `READ_MODES`.
-pub const EXAMPLES: &[KeywordDoc] = &[("raft", "raft     5 nodes, reads index")];
+pub const EXAMPLES: &[KeywordExample] = &[KeywordExample::new("raft", "raft     5 nodes, reads index")];
 
 pub const OPTIONS: &[KeywordDoc] = &[
-    ("nodes", "number of voters: 5 nodes"),
-    ("learner", "number of non-voting replicas: 1 learner"),
-    ("election", "range of the randomized election timeout: election 150ms..300ms"),
-    ("heartbeat", "heartbeat interval: heartbeat 30ms"),
-    ("reads", "default read mode: reads index"),
-    ("lease", "duration of the leader's read lease: lease 100ms"),
-    ("snapshot", "log size that triggers compaction: snapshot every 10kB"),
-    ("chunk", "snapshot chunk size: chunk 1kB"),
-    ("window", "maximum in-flight appends per follower: window 64"),
-    ("timeout", "client timeout per attempt: timeout 500ms"),
-    ("deadline", "client deadline across all attempts: deadline 5s"),
-    ("no", "disable a feature: no pre-vote, no check-quorum, no snapshots"),
+    KeywordDoc::new("nodes", "number of voters: 5 nodes"),
+    KeywordDoc::new("learner", "number of non-voting replicas: 1 learner"),
+    KeywordDoc::new("election", "range of the randomized election timeout: election 150ms..300ms"),
+    KeywordDoc::new("heartbeat", "heartbeat interval: heartbeat 30ms"),
+    KeywordDoc::new("reads", "default read mode: reads index"),
+    KeywordDoc::new("lease", "duration of the leader's read lease: lease 100ms"),
+    KeywordDoc::new("snapshot", "log size that triggers compaction: snapshot every 10kB"),
+    KeywordDoc::new("chunk", "snapshot chunk size: chunk 1kB"),
+    KeywordDoc::new("window", "maximum in-flight appends per follower: window 64"),
+    KeywordDoc::new("timeout", "client timeout per attempt: timeout 500ms"),
+    KeywordDoc::new("deadline", "client deadline across all attempts: deadline 5s"),
+    KeywordDoc::new("no", "disable a feature: no pre-vote, no check-quorum, no snapshots"),
 ];
 
 pub const COMMANDS: &[CommandDoc] = &[
@@ -44,40 +44,40 @@ pub const COMMANDS: &[CommandDoc] = &[
 ];
 
 pub const READ_MODES: &[KeywordDoc] = &[
-    ("log", "committed through the log, like a write"),
-    ("index", "ReadIndex; served by the leader after a quorum confirms its leadership"),
-    ("lease", "served locally by the leader while its lease is valid"),
-    ("follower", "served by any replica after obtaining a read index from the leader"),
-    (
+    KeywordDoc::new("log", "committed through the log, like a write"),
+    KeywordDoc::new("index", "ReadIndex; served by the leader after a quorum confirms its leadership"),
+    KeywordDoc::new("lease", "served locally by the leader while its lease is valid"),
+    KeywordDoc::new("follower", "served by any replica after obtaining a read index from the leader"),
+    KeywordDoc::new(
         "within",
         "bounded staleness; served by any replica that was up to date within the given time",
     ),
-    ("session", "read-your-writes; served by any replica that has applied the client's last write"),
-    (
+    KeywordDoc::new("session", "read-your-writes; served by any replica that has applied the client's last write"),
+    KeywordDoc::new(
         "monotonic",
         "monotonic reads; served by any replica that has applied everything the client has seen",
     ),
-    ("local", "served immediately by any replica, with unbounded staleness"),
+    KeywordDoc::new("local", "served immediately by any replica, with unbounded staleness"),
 ];
 
 /// Events that can trigger a `when` statement.
 pub const EVENTS: &[KeywordDoc] = &[
     shared_keywords::LEADER,
-    ("candidate", "a node starts an election"),
-    ("follower", "a node becomes a follower"),
-    ("compacted", "a node compacts its log into a snapshot"),
-    ("installed", "a node installs a snapshot from the leader"),
-    ("truncated", "a node truncates conflicting entries from its log"),
-    ("members", "the membership of a Raft group changes"),
-    ("disk-lost", "a node detects that its disk lost acknowledged data"),
-    ("violated", "a Raft invariant is violated"),
+    KeywordDoc::new("candidate", "a node starts an election"),
+    KeywordDoc::new("follower", "a node becomes a follower"),
+    KeywordDoc::new("compacted", "a node compacts its log into a snapshot"),
+    KeywordDoc::new("installed", "a node installs a snapshot from the leader"),
+    KeywordDoc::new("truncated", "a node truncates conflicting entries from its log"),
+    KeywordDoc::new("members", "the membership of a Raft group changes"),
+    KeywordDoc::new("disk-lost", "a node detects that its disk lost acknowledged data"),
+    KeywordDoc::new("violated", "a Raft invariant is violated"),
 ];
 
 /// Options that can follow `no`.
 pub const NEGATABLE_OPTIONS: &[KeywordDoc] = &[
-    ("pre-vote", "nodes start elections without a pre-vote round"),
-    ("check-quorum", "a leader does not step down when it loses contact with a quorum"),
-    ("snapshots", "logs are never compacted"),
+    KeywordDoc::new("pre-vote", "nodes start elections without a pre-vote round"),
+    KeywordDoc::new("check-quorum", "a leader does not step down when it loses contact with a quorum"),
+    KeywordDoc::new("snapshots", "logs are never compacted"),
 ];
 
 pub const METRICS: &[MetricDoc] = &[

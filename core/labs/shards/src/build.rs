@@ -151,7 +151,7 @@ impl ClusterSyntax for Spec {
 
     fn reference_sections() -> Vec<ReferenceSection> {
         Vec::from([ReferenceSection::new("Sharded store", keywords::OPTIONS, |entry| {
-            let (keyword, _) = entry;
+            let keyword = entry.keyword;
             // Options that the example needs in order to be valid.
             let prerequisites = match keyword {
                 "split-size" | "split-load" | "versions" => "3 regions, ",

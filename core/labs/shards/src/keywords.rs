@@ -5,80 +5,80 @@
 //! text and the sentence that reports its value in a verdict. The [crate documentation](crate)
 //! defines the terms.
 
-use shardlab_base::text::{InvariantDoc, KeywordDoc, MetricDoc};
+use shardlab_base::text::{KeywordExample, InvariantDoc, KeywordDoc, MetricDoc};
 use shardlab_runtime::concat_keywords;
 use shardlab_sharding::keywords as sharding;
 
 pub const STATEMENTS: &[KeywordDoc] =
-    &[("shards", "a sharded store of Raft groups with online shard migration")];
+    &[KeywordDoc::new("shards", "a sharded store of Raft groups with online shard migration")];
 
-pub const EXAMPLES: &[KeywordDoc] =
-    &[("shards", "shards   5 machines, 3 groups, 10 shards, 3 replicas")];
+pub const EXAMPLES: &[KeywordExample] =
+    &[KeywordExample::new("shards", "shards   5 machines, 3 groups, 10 shards, 3 replicas")];
 
 pub const OPTIONS: &[KeywordDoc] = &[
-    ("machines", "number of storage nodes: 5 machines"),
-    ("groups", "initial number of Raft groups: 3 groups"),
-    ("shards", "number of hash shards: 10 shards"),
-    (
+    KeywordDoc::new("machines", "number of storage nodes: 5 machines"),
+    KeywordDoc::new("groups", "initial number of Raft groups: 3 groups"),
+    KeywordDoc::new("shards", "number of hash shards: 10 shards"),
+    KeywordDoc::new(
         "regions",
         "initial number of key ranges, for range sharding instead of hash sharding: 3 regions",
     ),
-    ("split-size", "size above which a region splits: split-size 64kB"),
-    ("split-load", "request rate at which a region splits: split-load 100/s"),
-    (
+    KeywordDoc::new("split-size", "size above which a region splits: split-size 64kB"),
+    KeywordDoc::new("split-load", "request rate at which a region splits: split-load 100/s"),
+    KeywordDoc::new(
         "balance",
         "automatic balancing policy: balance load, balance count, balance size, balance off; \
          balance group-per-shard gives each shard its own group and moves leaders and replicas by load",
     ),
-    ("replicas", "replicas per group: 3 replicas"),
-    ("controllers", "number of additional nodes that form the shard controller: 3 controllers"),
-    (
+    KeywordDoc::new("replicas", "replicas per group: 3 replicas"),
+    KeywordDoc::new("controllers", "number of additional nodes that form the shard controller: 3 controllers"),
+    KeywordDoc::new(
         "election",
         "election timeout, by default 5 to 10 round trips and at least 150ms: election 1s..2s",
     ),
-    (
+    KeywordDoc::new(
         "heartbeat",
         "heartbeat interval, by default one round trip and at least 30ms: heartbeat 100ms",
     ),
-    ("poll", "interval at which nodes poll for new configurations: poll 100ms"),
+    KeywordDoc::new("poll", "interval at which nodes poll for new configurations: poll 100ms"),
     // `stop-copy` stops serving the shard while it is copied. `catch-up` copies it live, then sends
     // the writes made meanwhile. Under `on-demand`, the target serves at once and fetches missing
     // keys. `dual-write` sends writes to both groups. `atomic-slot` streams writes after a snapshot
     // and pauses them while the stream drains.
-    (
+    KeywordDoc::new(
         "moves",
         "shard migration strategy: moves stop-copy, moves catch-up, moves on-demand, moves \
          dual-write, moves atomic-slot",
     ),
-    (
+    KeywordDoc::new(
         "verify",
         "verify each migration by checksum before the source deletes the shard, and copy it \
          again on a mismatch",
     ),
-    (
+    KeywordDoc::new(
         "forward",
         "instead of rejecting requests for a migrating shard, the source forwards them and the \
          target holds them",
     ),
-    ("versions", "retention time of old MVCC versions: versions 5s"),
-    ("reads", "clients read a snapshot, timestamped by their own clock: reads snapshot 2s ago"),
-    ("snapshot", "Raft log size that triggers a snapshot: snapshot every 64kB"),
-    (
+    KeywordDoc::new("versions", "retention time of old MVCC versions: versions 5s"),
+    KeywordDoc::new("reads", "clients read a snapshot, timestamped by their own clock: reads snapshot 2s ago"),
+    KeywordDoc::new("snapshot", "Raft log size that triggers a snapshot: snapshot every 64kB"),
+    KeywordDoc::new(
         "breaker",
         "consecutive timeouts that open a client's circuit breaker for a group for two seconds: \
          breaker 3",
     ),
-    ("timeout", "client timeout per attempt: timeout 500ms"),
-    ("deadline", "client time limit per operation, including retries: deadline 5s"),
+    KeywordDoc::new("timeout", "client timeout per attempt: timeout 500ms"),
+    KeywordDoc::new("deadline", "client time limit per operation, including retries: deadline 5s"),
 ];
 
-pub const READ_MODES: &[KeywordDoc] = &[("snapshot", "read an MVCC snapshot: snapshot 2s ago")];
+pub const READ_MODES: &[KeywordDoc] = &[KeywordDoc::new("snapshot", "read an MVCC snapshot: snapshot 2s ago")];
 
 /// Events on which a scenario's `when` statement can trigger an action.
 pub const EVENTS: &[KeywordDoc] = concat_keywords!(sharding::EVENTS, STORE_EVENTS);
 
 const STORE_EVENTS: &[KeywordDoc] =
-    &[("region-split", "a region splits"), ("region-merged", "two regions merge")];
+    &[KeywordDoc::new("region-split", "a region splits"), KeywordDoc::new("region-merged", "two regions merge")];
 
 pub const METRICS: &[MetricDoc] = &[
     MetricDoc::count(

@@ -260,7 +260,7 @@ pub fn describe_outcome(outcome: &StatementOutcome) -> String {
 
 /// Whether a scenario's `when` can wait for a part's event of this kind.
 fn is_trigger(kind: &str) -> bool {
-    crate::keywords::EVENTS.iter().any(|(keyword, _)| *keyword == kind)
+    crate::keywords::EVENTS.iter().any(|doc| doc.keyword == kind)
 }
 
 fn join_names(clients: &[Rc<str>]) -> String {

@@ -10,7 +10,7 @@ use crate::parts::{KINDS, collect_keywords};
 use alloc::format;
 use alloc::vec::Vec;
 use shardlab_base::command_doc;
-use shardlab_base::text::{
+use shardlab_base::text::{KeywordExample, 
     CommandDoc, InvariantDoc, KeywordDoc, MetricDoc, ReferenceEntry, ReferenceSection,
 };
 use shardlab_runtime::concat_keywords;
@@ -20,57 +20,57 @@ use shardlab_workload::keywords as workload;
 
 /// Keywords that declare a cluster.
 pub const STATEMENTS: &[KeywordDoc] =
-    &[("sql", "a distributed SQL database: gateways, transactions and shards replicated by Raft")];
+    &[KeywordDoc::new("sql", "a distributed SQL database: gateways, transactions and shards replicated by Raft")];
 
 /// A sample declaration for each keyword in `STATEMENTS`.
-pub const EXAMPLES: &[KeywordDoc] = &[("sql", "sql      a: 4 shards, row 1us")];
+pub const EXAMPLES: &[KeywordExample] = &[KeywordExample::new("sql", "sql      a: 4 shards, row 1us")];
 
 /// The options of the `sql` statement, which `spec` parses.
 pub const OPTIONS: &[KeywordDoc] = &[
-    ("shards", "initial number of logical shards: 4 shards"),
-    ("replicas", "replicas per Raft group: 3 replicas"),
-    ("groups", "number of Raft groups that hold the shards, by default one per shard: 2 groups"),
-    ("machines", "number of storage nodes, by default one per replica: 4 machines"),
-    ("gateways", "number of stateless nodes that plan and coordinate statements: 2 gateways"),
-    ("controllers", "replicas of the catalog, shard map and timestamp oracle: 3 controllers"),
-    ("caches", "number of cache nodes, named `cache1` and so on: 2 caches"),
-    ("workers", "number of nodes that run consumers, sagas and other background parts: 2 workers"),
-    (
+    KeywordDoc::new("shards", "initial number of logical shards: 4 shards"),
+    KeywordDoc::new("replicas", "replicas per Raft group: 3 replicas"),
+    KeywordDoc::new("groups", "number of Raft groups that hold the shards, by default one per shard: 2 groups"),
+    KeywordDoc::new("machines", "number of storage nodes, by default one per replica: 4 machines"),
+    KeywordDoc::new("gateways", "number of stateless nodes that plan and coordinate statements: 2 gateways"),
+    KeywordDoc::new("controllers", "replicas of the catalog, shard map and timestamp oracle: 3 controllers"),
+    KeywordDoc::new("caches", "number of cache nodes, named `cache1` and so on: 2 caches"),
+    KeywordDoc::new("workers", "number of nodes that run consumers, sagas and other background parts: 2 workers"),
+    KeywordDoc::new(
         "placement",
         "groups are `spread` over regions, `regional`, or regional with `pinned` shards: placement spread",
     ),
-    (
+    KeywordDoc::new(
         "timestamps",
         "single-shard autocommit statements ask the `oracle`, or stay `local` to the shard: timestamps local",
     ),
-    (
+    KeywordDoc::new(
         "follow-the-sun",
         "move leaders, or else shards, to the region that sent most requests in this window: follow-the-sun 1s",
     ),
-    ("election", "range of the Raft election timeout: election 1s..2s"),
-    ("heartbeat", "interval between Raft heartbeats: heartbeat 100ms"),
-    ("snapshot", "Raft log size that triggers a snapshot: snapshot every 64kB"),
-    (
+    KeywordDoc::new("election", "range of the Raft election timeout: election 1s..2s"),
+    KeywordDoc::new("heartbeat", "interval between Raft heartbeats: heartbeat 100ms"),
+    KeywordDoc::new("snapshot", "Raft log size that triggers a snapshot: snapshot every 64kB"),
+    KeywordDoc::new(
         "follower-reads",
         "autocommit queries read the nearest replica, at most this stale: follower-reads 1s",
     ),
-    (
+    KeywordDoc::new(
         "index-refresh",
         "interval at which asynchronous indexes apply their change feeds: index-refresh 2s",
     ),
-    (
+    KeywordDoc::new(
         "hedge",
         "delay or latency percentile after which a follower read is also sent to another replica: hedge \
          10ms, hedge p95",
     ),
-    ("cold-read", "latency of a read from partitions in the cold tier: cold-read 100ms"),
-    ("partial", "return results without the rows of unresponsive shards, marked as partial"),
-    (
+    KeywordDoc::new("cold-read", "latency of a read from partitions in the cold tier: cold-read 100ms"),
+    KeywordDoc::new("partial", "return results without the rows of unresponsive shards, marked as partial"),
+    KeywordDoc::new(
         "memory",
         "memory per storage node for rows and their 8-byte IDs, beyond which reads use the disk: memory 100kB",
     ),
-    ("row", "processing time per row: row 1us"),
-    ("timeout", "statement timeout: timeout 1s"),
+    KeywordDoc::new("row", "processing time per row: row 1us"),
+    KeywordDoc::new("timeout", "statement timeout: timeout 1s"),
 ];
 
 pub const COMMANDS: &[CommandDoc] =
@@ -97,13 +97,13 @@ const MAX_PART_OPTIONS: usize = 16;
 
 /// For each kind of part, its options as `KeywordDoc`s, followed by padding.
 const PADDED_PART_OPTIONS: &[[KeywordDoc; MAX_PART_OPTIONS]] = &{
-    let mut docs = [[("", ""); MAX_PART_OPTIONS]; KINDS.len()];
+    let mut docs = [[KeywordDoc::new("", ""); MAX_PART_OPTIONS]; KINDS.len()];
     let mut kind = 0;
     while kind < KINDS.len() {
         let mut position = 0;
         while position < KINDS[kind].options.len() {
             let option = KINDS[kind].options[position];
-            docs[kind][position] = (option.keyword, option.full_text);
+            docs[kind][position] = KeywordDoc::new(option.keyword, option.full_text);
             position += 1;
         }
         kind += 1;
@@ -128,7 +128,7 @@ const WORKLOAD_OPTIONS: &[(&str, &[KeywordDoc])] = &[("workload", workload::ARGU
 pub(crate) fn reference_sections() -> Vec<ReferenceSection> {
     let options = ReferenceSection::new("SQL cluster", OPTIONS, |entry| {
         let prerequisite =
-            if matches!(entry.0, "hedge" | "follower-reads") { "3 replicas, " } else { "" };
+            if matches!(entry.keyword, "hedge" | "follower-reads") { "3 replicas, " } else { "" };
         format!("sql      {prerequisite}{}", ReferenceSection::example(entry))
     });
     let parts = KINDS.iter().map(|kind| {
@@ -156,11 +156,11 @@ pub const EVENTS: &[KeywordDoc] = collect_keywords!(DATABASE_EVENTS, |kind| kind
 const DATABASE_EVENTS: &[KeywordDoc] = concat_keywords!(sharding::EVENTS, SQL_EVENTS);
 
 const SQL_EVENTS: &[KeywordDoc] = &[
-    ("statement-completed", "a SQL statement returns a result"),
-    ("statement-timed-out", "a SQL statement times out"),
-    ("shard-prepared", "a SQL shard prepares a transaction"),
-    ("commit-recorded", "a two-phase commit reaches its commit point at the primary shard"),
-    ("cut-over", "resharding has verified its copy and begins to cut over"),
+    KeywordDoc::new("statement-completed", "a SQL statement returns a result"),
+    KeywordDoc::new("statement-timed-out", "a SQL statement times out"),
+    KeywordDoc::new("shard-prepared", "a SQL shard prepares a transaction"),
+    KeywordDoc::new("commit-recorded", "a two-phase commit reaches its commit point at the primary shard"),
+    KeywordDoc::new("cut-over", "resharding has verified its copy and begins to cut over"),
 ];
 
 pub const METRICS: &[MetricDoc] = collect_keywords!(DATABASE_METRICS, |kind| kind.metrics);

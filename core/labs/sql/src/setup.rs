@@ -4,7 +4,7 @@
 //! 0 s and runs its first query at 2 s, the page starts playing at 2 s.
 
 use alloc::vec::Vec;
-use shardlab_base::text::{Token, TokenKind, tokenize};
+use shardlab_base::text::{Span, Token, TokenKind, tokenize};
 use shardlab_runtime::scenario::{Statement, When};
 use shardlab_runtime::session::{Session, Time};
 use shardlab_sql::parse::scanner::{Syntax, starts_with_keyword};
@@ -14,7 +14,7 @@ use shardlab_sql::parse::scanner::{Syntax, starts_with_keyword};
 pub fn end(session: &Session) -> Time {
     // When the statement first acts; `None` for set-up, declarations and reactions to events.
     let start = |statement: &Statement| {
-        let (from, to) = statement.span;
+        let Span { start: from, end: to } = statement.span;
         let source = session.text().get(from as usize..to as usize)?;
         match statement.when {
             When::Start => source.contains("workload").then_some(Time::ZERO),

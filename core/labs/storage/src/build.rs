@@ -114,10 +114,10 @@ impl ClusterSyntax for Spec {
 
     fn reference_sections() -> Vec<ReferenceSection> {
         Vec::from([
-            ReferenceSection::new("Storage engine types", spec::KINDS, |(keyword, _)| {
+            ReferenceSection::new("Storage engine types", spec::KINDS, |KeywordDoc { keyword, .. }| {
                 format!("engine a: {keyword}, 10000 keys, reads 50%")
             }),
-            ReferenceSection::new("LSM compaction styles", spec::COMPACTIONS, |(keyword, _)| {
+            ReferenceSection::new("LSM compaction styles", spec::COMPACTIONS, |KeywordDoc { keyword, .. }| {
                 format!("engine a: lsm {keyword}, 10000 keys, reads 50%")
             }),
         ])

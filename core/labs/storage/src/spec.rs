@@ -11,14 +11,14 @@ use shardlab_storage::disk::lsm::{self, CompactionStyle};
 
 /// The keywords that select an engine, with their help texts.
 pub const KINDS: &[KeywordDoc] = &[
-    ("lsm", "a log-structured merge tree with background compaction"),
-    ("btree", "an update-in-place B+ tree with a buffer pool"),
+    KeywordDoc::new("lsm", "a log-structured merge tree with background compaction"),
+    KeywordDoc::new("btree", "an update-in-place B+ tree with a buffer pool"),
 ];
 
 /// The keywords that may follow `lsm`, with their help texts.
 pub const COMPACTIONS: &[KeywordDoc] = &[
-    ("levelled", "one sorted run per level; lower read amplification, higher write amplification"),
-    (
+    KeywordDoc::new("levelled", "one sorted run per level; lower read amplification, higher write amplification"),
+    KeywordDoc::new(
         "tiered",
         "several sorted runs per level; lower write amplification, higher read amplification",
     ),

@@ -225,7 +225,7 @@ impl EngineWorkload {
         let time = |bound: Quantity| {
             u64::try_from(bound.millionths).ok().filter(|_| bound.unit == Unit::Time).map(Time)
         };
-        let interval = parse_range(text).and_then(|(from, until)| time(from).zip(time(until)));
+        let interval = parse_range(text).and_then(|range| time(range.low).zip(time(range.high)));
         let Some((from, until)) = interval.filter(|(from, until)| from < until) else {
             return reader.expected("a time interval such as `1s..3s`");
         };

@@ -186,7 +186,7 @@ impl ClusterSyntax for Spec {
     }
 
     fn reference_sections() -> Vec<ReferenceSection> {
-        let example = |(keyword, _)| {
+        let example = |KeywordDoc { keyword, .. }| {
             let mut products = level::PRODUCTS.iter().map(|(product, _)| *product);
             let product = products.find(|product| product.level(keyword).is_some());
             let product = product.map_or("", DatabaseProduct::keyword);
@@ -195,10 +195,10 @@ impl ClusterSyntax for Spec {
         let products: Vec<KeywordDoc> = level::PRODUCTS.iter().map(|(_, entry)| *entry).collect();
         Vec::from([
             ReferenceSection::new("Isolation levels", level::LEVEL_KEYWORDS, example),
-            ReferenceSection::new("Database workloads", workload::WORKLOADS, |(keyword, _)| {
+            ReferenceSection::new("Database workloads", workload::WORKLOADS, |KeywordDoc { keyword, .. }| {
                 format!("database a: like locking, 100 rows = 10, 32 clients {keyword}")
             }),
-            ReferenceSection::new("Emulated database products", &products, |(keyword, _)| {
+            ReferenceSection::new("Emulated database products", &products, |KeywordDoc { keyword, .. }| {
                 format!("database a: like {keyword}, x = 10, y = 20")
             }),
         ])

@@ -3,29 +3,29 @@
 //! root defines the terms.
 
 use shardlab_base::command_doc;
-use shardlab_base::text::{CommandDoc, InvariantDoc, KeywordDoc, MetricDoc};
+use shardlab_base::text::{KeywordExample, CommandDoc, InvariantDoc, KeywordDoc, MetricDoc};
 use shardlab_runtime::lab::shared_keywords;
 
 /// Keywords that declare a cluster.
 pub const STATEMENTS: &[KeywordDoc] =
-    &[("database", "a teaching model of real products' isolation levels, separate from sql")];
+    &[KeywordDoc::new("database", "a teaching model of real products' isolation levels, separate from sql")];
 
 /// The options of the `database` statement. Each text ends with a usage example after the colon.
 pub const OPTIONS: &[KeywordDoc] = &[
-    ("rows", "the number of generated rows and their initial value: 100 rows = 10"),
-    ("replicas", "the number of Raft replicas; commits require a majority: 3 replicas"),
-    (
+    KeywordDoc::new("rows", "the number of generated rows and their initial value: 100 rows = 10"),
+    KeywordDoc::new("replicas", "the number of Raft replicas; commits require a majority: 3 replicas"),
+    KeywordDoc::new(
         "election",
         "the Raft election timeout range, which must exceed the round-trip time: election 1s..2s",
     ),
-    ("clients", "closed-loop clients and their workload: 32 clients increment"),
-    ("deadlocks", "the deadlock policy (detect, wound-wait or wait-die): deadlocks wound-wait"),
-    ("timestamps", "the timestamp source (an oracle or a hybrid logical clock): timestamps hybrid"),
-    ("zipf", "the Zipf exponent that skews access toward the first rows: zipf 0.99"),
-    ("backoff", "the initial and maximum retry backoff after an abort: backoff 1ms..50ms"),
+    KeywordDoc::new("clients", "closed-loop clients and their workload: 32 clients increment"),
+    KeywordDoc::new("deadlocks", "the deadlock policy (detect, wound-wait or wait-die): deadlocks wound-wait"),
+    KeywordDoc::new("timestamps", "the timestamp source (an oracle or a hybrid logical clock): timestamps hybrid"),
+    KeywordDoc::new("zipf", "the Zipf exponent that skews access toward the first rows: zipf 0.99"),
+    KeywordDoc::new("backoff", "the initial and maximum retry backoff after an abort: backoff 1ms..50ms"),
 ];
 
-pub const EXAMPLES: &[KeywordDoc] = &[("database", "database a: repeatable-read, x = 10, y = 20")];
+pub const EXAMPLES: &[KeywordExample] = &[KeywordExample::new("database", "database a: repeatable-read, x = 10, y = 20")];
 
 /// The kinds of step. In each example, `t1:` names the session that runs it.
 pub const COMMANDS: &[CommandDoc] = &[
@@ -52,9 +52,9 @@ pub const COMMANDS: &[CommandDoc] = &[
 
 /// Events that `when` can wait for.
 pub const EVENTS: &[KeywordDoc] = &[
-    ("blocked", "a statement blocked on another transaction"),
-    ("committed", "a transaction was committed"),
-    ("aborted", "a transaction was aborted"),
+    KeywordDoc::new("blocked", "a statement blocked on another transaction"),
+    KeywordDoc::new("committed", "a transaction was committed"),
+    KeywordDoc::new("aborted", "a transaction was aborted"),
 ];
 
 /// Each metric's keyword, its help text and the sentence that reports it in a verdict. In that

@@ -40,41 +40,41 @@ pub enum DatabaseProduct {
 
 /// The product names that a scenario can give in its `like` option, as in `like mysql`.
 pub const PRODUCTS: &[(DatabaseProduct, KeywordDoc)] = &[
-    (DatabaseProduct::Postgres, ("postgres", "PostgreSQL (the default)")),
-    (DatabaseProduct::Locking, ("locking", "textbook two-phase locking")),
-    (DatabaseProduct::MySql, ("mysql", "MySQL with InnoDB")),
-    (DatabaseProduct::SqlServer, ("sqlserver", "Microsoft SQL Server")),
-    (DatabaseProduct::Oracle, ("oracle", "Oracle Database")),
-    (DatabaseProduct::TiDb, ("tidb", "TiDB, with pessimistic transactions by default")),
+    (DatabaseProduct::Postgres, KeywordDoc::new("postgres", "PostgreSQL (the default)")),
+    (DatabaseProduct::Locking, KeywordDoc::new("locking", "textbook two-phase locking")),
+    (DatabaseProduct::MySql, KeywordDoc::new("mysql", "MySQL with InnoDB")),
+    (DatabaseProduct::SqlServer, KeywordDoc::new("sqlserver", "Microsoft SQL Server")),
+    (DatabaseProduct::Oracle, KeywordDoc::new("oracle", "Oracle Database")),
+    (DatabaseProduct::TiDb, KeywordDoc::new("tidb", "TiDB, with pessimistic transactions by default")),
     (
         DatabaseProduct::FoundationDb,
-        ("foundationdb", "FoundationDB, which takes no locks and validates reads at commit"),
+        KeywordDoc::new("foundationdb", "FoundationDB, which takes no locks and validates reads at commit"),
     ),
     (
         DatabaseProduct::CockroachDb,
-        ("cockroachdb", "CockroachDB, which uses multi-version timestamp ordering"),
+        KeywordDoc::new("cockroachdb", "CockroachDB, which uses multi-version timestamp ordering"),
     ),
     (
         DatabaseProduct::YugabyteDb,
-        ("yugabytedb", "YugabyteDB, which aborts the later of two conflicting transactions"),
+        KeywordDoc::new("yugabytedb", "YugabyteDB, which aborts the later of two conflicting transactions"),
     ),
     (
         DatabaseProduct::Memgraph,
-        ("memgraph", "Memgraph, which aborts on a write conflict instead of waiting"),
+        KeywordDoc::new("memgraph", "Memgraph, which aborts on a write conflict instead of waiting"),
     ),
 ];
 
-const READ_UNCOMMITTED: KeywordDoc = ("read-uncommitted", "reads may see uncommitted writes");
-const READ_COMMITTED: KeywordDoc = ("read-committed", "each statement sees only committed writes");
-const REPEATABLE_READ: KeywordDoc = ("repeatable-read", "rereading a row returns the same value");
+const READ_UNCOMMITTED: KeywordDoc = KeywordDoc::new("read-uncommitted", "reads may see uncommitted writes");
+const READ_COMMITTED: KeywordDoc = KeywordDoc::new("read-committed", "each statement sees only committed writes");
+const REPEATABLE_READ: KeywordDoc = KeywordDoc::new("repeatable-read", "rereading a row returns the same value");
 const SERIALIZABLE: KeywordDoc =
-    ("serializable", "equivalent to running transactions one at a time");
+    KeywordDoc::new("serializable", "equivalent to running transactions one at a time");
 const SNAPSHOT: KeywordDoc =
-    ("snapshot", "one snapshot per transaction; the first updater of a row wins");
+    KeywordDoc::new("snapshot", "one snapshot per transaction; the first updater of a row wins");
 const OPTIMISTIC: KeywordDoc =
-    ("optimistic", "snapshot isolation without locks; the first committer wins");
+    KeywordDoc::new("optimistic", "snapshot isolation without locks; the first committer wins");
 const READ_COMMITTED_SNAPSHOT: KeywordDoc =
-    ("read-committed-snapshot", "read committed with statement snapshots instead of read locks");
+    KeywordDoc::new("read-committed-snapshot", "read committed with statement snapshots instead of read locks");
 
 /// Each product's levels, weakest first.
 pub const LEVELS: &[(DatabaseProduct, IsolationLevel, KeywordDoc)] = &[
@@ -133,7 +133,7 @@ impl DatabaseProduct {
         PRODUCTS
             .iter()
             .find(|(product, _)| *product == self)
-            .map_or("", |(_, (keyword, _))| keyword)
+            .map_or("", |(_, doc)| doc.keyword)
     }
 
     #[must_use]
@@ -155,8 +155,8 @@ impl DatabaseProduct {
     /// The level that `keyword` means in this product; `None` if the product has no such level.
     #[must_use]
     pub fn level(self, keyword: &str) -> Option<IsolationLevel> {
-        let is_match = |(product, _, (level_keyword, _)): &&(Self, IsolationLevel, KeywordDoc)| {
-            *product == self && *level_keyword == keyword
+        let is_match = |(product, _, doc): &&(Self, IsolationLevel, KeywordDoc)| {
+            *product == self && doc.keyword == keyword
         };
         LEVELS.iter().find(is_match).map(|(_, level, _)| *level)
     }
@@ -173,7 +173,7 @@ pub struct LevelName {
 #[must_use]
 pub fn name_of(level: IsolationLevel) -> LevelName {
     match LEVELS.iter().find(|(_, candidate, _)| *candidate == level) {
-        Some(&(product, _, (keyword, _))) => LevelName { product, keyword },
+        Some(&(product, _, KeywordDoc { keyword, .. })) => LevelName { product, keyword },
         None => LevelName::default(),
     }
 }
@@ -188,7 +188,7 @@ pub fn parse(reader: &mut Reader<'_, '_>) -> ParseResult<&'static str> {
         keyword.split('-').eq(next_words.iter().copied().take(keyword.split('-').count()))
     };
     let is_match = |keyword: &&str| next_words.first() == Some(keyword) || matches_spaced(keyword);
-    let candidates = LEVEL_KEYWORDS.iter().map(|(keyword, _)| *keyword).filter(is_match);
+    let candidates = LEVEL_KEYWORDS.iter().map(|doc| doc.keyword).filter(is_match);
     // `read committed snapshot` also begins like `read committed`, so the longest match wins.
     if let Some(keyword) = candidates.max_by_key(|keyword| keyword.len()) {
         let token_count = if next_words[0] == keyword { 1 } else { keyword.split('-').count() };

@@ -70,7 +70,7 @@ impl Spec {
                 return reader.expected_next("a database product such as `mysql`");
             };
             let name = if token.raw == "postgresql" { "postgres" } else { token.raw };
-            let Some((product, _)) = PRODUCTS.iter().find(|(_, (keyword, _))| *keyword == name)
+            let Some((product, _)) = PRODUCTS.iter().find(|(_, doc)| doc.keyword == name)
             else {
                 let keywords: Vec<KeywordDoc> = PRODUCTS.iter().map(|(_, entry)| *entry).collect();
                 return reader.fail_unknown_keyword("database product", token, &keywords);
@@ -161,7 +161,7 @@ impl Spec {
             is_valid.then_some(Duration(amount.millionths as u64))
         };
         let bounds =
-            parse_range(text).and_then(|(low, high)| Some((to_duration(low)?, to_duration(high)?)));
+            parse_range(text).and_then(|range| to_duration(range.low).zip(to_duration(range.high)));
         let Some(bounds) = bounds.filter(|(low, high)| low <= high) else {
             return reader.expected("a duration range within `10ms..60s`");
         };

@@ -52,21 +52,21 @@ impl TxnKind {
     }
 }
 
-const INCREMENT: KeywordDoc = ("increment", "read a row, then write back its value plus one");
-const ADD: KeywordDoc = ("add", "increment a row in a single update statement");
-const TRANSFER: KeywordDoc = ("transfer", "read two rows and move an amount between them");
+const INCREMENT: KeywordDoc = KeywordDoc::new("increment", "read a row, then write back its value plus one");
+const ADD: KeywordDoc = KeywordDoc::new("add", "increment a row in a single update statement");
+const TRANSFER: KeywordDoc = KeywordDoc::new("transfer", "read two rows and move an amount between them");
 
 /// The keywords that can follow `N clients`, with their help texts.
 pub const WORKLOADS: &[KeywordDoc] = &[
     INCREMENT,
     ADD,
     TRANSFER,
-    (
+    KeywordDoc::new(
         "sibench",
         "SIBENCH, where half of the transactions scan for the minimum value and half \
      update one row",
     ),
-    ("ycsb", "a YCSB workload from a to f (default a), with one transaction per operation"),
+    KeywordDoc::new("ycsb", "a YCSB workload from a to f (default a), with one transaction per operation"),
 ];
 
 /// A second kind of transaction that a workload mixes in.
@@ -169,7 +169,7 @@ impl TxnWorkload {
             is_valid.then_some(Duration(amount.millionths as u64))
         };
         let bounds =
-            parse_range(text).and_then(|(low, high)| Some((to_duration(low)?, to_duration(high)?)));
+            parse_range(text).and_then(|range| to_duration(range.low).zip(to_duration(range.high)));
         let Some((initial, max)) = bounds else {
             return reader.expected("a duration range within `0s..60s`");
         };

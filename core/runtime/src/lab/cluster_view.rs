@@ -68,14 +68,14 @@ impl<'w, L: Lab> ClusterView<'w, L> {
     /// The messages that are on their way from `from` to `to`.
     pub fn in_flight(&self, from: NodeId, to: NodeId) -> impl Iterator<Item = &'w Message> {
         let flights = self.world.in_flight();
-        let on_link = flights.filter(move |(flight, _)| (flight.from, flight.to) == (from, to));
-        on_link.map(|(_, message)| message)
+        let on_link = flights.filter(move |flight| (flight.from, flight.to) == (from, to));
+        on_link.map(|flight| flight.message)
     }
 
     /// The messages that are on their way to `to`, from any sender.
     pub fn in_flight_to(&self, to: NodeId) -> impl Iterator<Item = &'w Message> + use<'w, L> {
         let world = self.world;
-        world.in_flight().filter(move |(flight, _)| flight.to == to).map(|(_, message)| message)
+        world.in_flight().filter(move |flight| flight.to == to).map(|flight| flight.message)
     }
 
     /// All nodes of the run.

@@ -13,7 +13,7 @@ use core::any::Any;
 use core::fmt::Debug;
 use dyn_clone::DynClone;
 use shardlab_base::number::Number;
-use shardlab_base::text::{KeywordDoc, MetricDoc, ParseResult, Reader, contains_keyword};
+use shardlab_base::text::{KeywordExample, KeywordDoc, MetricDoc, ParseResult, Reader, contains_keyword};
 
 /// The keywords of a lab's declarations.
 #[derive(Debug)]
@@ -23,7 +23,7 @@ pub struct DeclarationInfo {
     /// The keywords that begin a declaration.
     pub keywords: &'static [KeywordDoc],
     /// An example line for each of [`Self::keywords`].
-    pub examples: &'static [KeywordDoc],
+    pub examples: &'static [KeywordExample],
     /// The metrics of declared objects.
     pub metrics: &'static [MetricDoc],
     /// Creates the state of a scenario that has declared nothing yet.

@@ -20,7 +20,7 @@ use core::fmt::Debug;
 use core::hash::Hash;
 use shardlab_base::description::{EventDescription, TimelineMarker};
 use shardlab_base::machine::Machine;
-use shardlab_base::text::{CommandDoc, InvariantDoc, KeywordDoc, MetricDoc};
+use shardlab_base::text::{KeywordExample, CommandDoc, InvariantDoc, KeywordDoc, MetricDoc};
 use shardlab_base::{MessageClass, NodeId, NodeTable, Time};
 use shardlab_sim::Fault;
 
@@ -163,7 +163,7 @@ pub struct LabInfo {
     /// Keywords that declare a cluster.
     pub cluster_keywords: &'static [KeywordDoc],
     /// An example line for each of [`Self::cluster_keywords`].
-    pub examples: &'static [KeywordDoc],
+    pub examples: &'static [KeywordExample],
     /// Options of the cluster statement.
     pub options: &'static [KeywordDoc],
     /// Options that may follow `no`.
@@ -237,7 +237,7 @@ impl LabInfo {
     /// The keyword by which diagnostics refer to the lab.
     #[must_use]
     pub fn keyword(&self) -> &'static str {
-        self.cluster_keywords.first().map_or("", |(name, _)| name)
+        self.cluster_keywords.first().map_or("", |doc| doc.keyword)
     }
 
     /// The lab's properties as a key-value store; all false or empty if it is not one.

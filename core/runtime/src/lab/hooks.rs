@@ -44,7 +44,7 @@ impl<'c> ReferencedNodes<'c> {
 pub trait ClusterSyntax: Setup {
     /// Whether a statement that starts with `keyword` declares a cluster of this lab.
     fn declares_cluster(keyword: &str) -> bool {
-        Self::Process::INFO.cluster_keywords.iter().any(|(known, _)| *known == keyword)
+        Self::Process::INFO.cluster_keywords.iter().any(|doc| doc.keyword == keyword)
     }
 
     /// Parses the cluster statement after its keyword and name, into the lab's own options and

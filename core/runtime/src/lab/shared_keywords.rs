@@ -26,7 +26,7 @@ pub const DEADLOCKS: MetricDoc = MetricDoc::count(
 pub const ELECTIONS: MetricDoc =
     MetricDoc::count("elections", "elections won", "{count} [election was|elections were] won")
         .with_example("< 3");
-pub const LEADER: KeywordDoc = ("leader", "a node becomes leader");
+pub const LEADER: KeywordDoc = KeywordDoc::new("leader", "a node becomes leader");
 
 /// Concatenates constant keyword tables of the same type into one static slice.
 #[macro_export]

@@ -39,24 +39,24 @@ const PPM_PER_PERCENT: u32 = 10_000;
 
 /// The keyword and description of each strategy.
 pub const STRATEGIES: &[KeywordDoc] = &[
-    ("ring", "consistent hashing; a key belongs to the next node clockwise on the ring"),
-    ("modulo", "the key's hash modulo the node count"),
-    ("rendezvous", "rendezvous hashing; a key belongs to the node with the highest score"),
-    ("skeleton", "hierarchical rendezvous hashing over a tree of nodes"),
-    ("jump", "jump consistent hashing"),
-    ("maglev", "Maglev hashing, with a lookup table that nodes fill round-robin"),
-    ("multiprobe", "multi-probe consistent hashing; the token closest to any probe wins"),
-    ("bounded", "consistent hashing with bounded loads; placement analyses only"),
-    ("anchor", "AnchorHash, over a fixed-capacity set of buckets"),
-    ("slots", "16,384 CRC16 hash slots with {tags}, as in Redis Cluster"),
-    ("logical", "a fixed number of logical shards, mapped to nodes"),
-    ("range", "range partitioning at split points"),
-    ("list", "list partitioning on the first component of the key"),
-    ("layered", "multi-level partitioning by list, range or hash"),
-    ("directory", "a lookup table with one entry per tenant"),
-    ("ketama", "the Ketama ring used by memcached clients"),
-    ("cassandra", "evenly spaced Murmur3 tokens"),
-    ("md5ring", "a 32-bit MD5 ring with tokens hashed from node:0, node:1 …"),
+    KeywordDoc::new("ring", "consistent hashing; a key belongs to the next node clockwise on the ring"),
+    KeywordDoc::new("modulo", "the key's hash modulo the node count"),
+    KeywordDoc::new("rendezvous", "rendezvous hashing; a key belongs to the node with the highest score"),
+    KeywordDoc::new("skeleton", "hierarchical rendezvous hashing over a tree of nodes"),
+    KeywordDoc::new("jump", "jump consistent hashing"),
+    KeywordDoc::new("maglev", "Maglev hashing, with a lookup table that nodes fill round-robin"),
+    KeywordDoc::new("multiprobe", "multi-probe consistent hashing; the token closest to any probe wins"),
+    KeywordDoc::new("bounded", "consistent hashing with bounded loads; placement analyses only"),
+    KeywordDoc::new("anchor", "AnchorHash, over a fixed-capacity set of buckets"),
+    KeywordDoc::new("slots", "16,384 CRC16 hash slots with {tags}, as in Redis Cluster"),
+    KeywordDoc::new("logical", "a fixed number of logical shards, mapped to nodes"),
+    KeywordDoc::new("range", "range partitioning at split points"),
+    KeywordDoc::new("list", "list partitioning on the first component of the key"),
+    KeywordDoc::new("layered", "multi-level partitioning by list, range or hash"),
+    KeywordDoc::new("directory", "a lookup table with one entry per tenant"),
+    KeywordDoc::new("ketama", "the Ketama ring used by memcached clients"),
+    KeywordDoc::new("cassandra", "evenly spaced Murmur3 tokens"),
+    KeywordDoc::new("md5ring", "a 32-bit MD5 ring with tokens hashed from node:0, node:1 …"),
 ];
 
 /// Parses node and strategy options. `parse_lab_option` is tried first and returns whether it
@@ -220,8 +220,8 @@ fn parse_hash_function(reader: &mut Reader<'_, '_>) -> ParseResult<HashFunction>
         return Ok(hash_function);
     }
     // The error message takes keywords with descriptions, but these have none.
-    let known: Vec<(&str, &str)> =
-        HashFunction::ALL.iter().map(|hash_function| (hash_function.name(), "")).collect();
+    let known: Vec<KeywordDoc> =
+        HashFunction::ALL.iter().map(|hash_function| KeywordDoc::new(hash_function.name(), "")).collect();
     reader.fail_unknown_keyword("hash function", token, &known)
 }
 
@@ -438,7 +438,7 @@ mod tests {
 
     #[test]
     fn only_known_keywords_name_strategies() {
-        for (keyword, _) in STRATEGIES {
+        for KeywordDoc { keyword, .. } in STRATEGIES {
             let strategy = from_keyword(keyword);
             assert!(strategy.is_some(), "{keyword}");
             assert_eq!(strategy == Some(Strategy::ring(128)), *keyword == "ring", "{keyword}");

@@ -21,8 +21,8 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::any::Any;
 use shardlab_base::number::Number;
-use shardlab_base::text::contains_keyword;
-use shardlab_base::{DelayDistribution, Duration, Time};
+use shardlab_base::text::{contains_keyword, Span};
+use shardlab_base::{NodeSet, DelayDistribution, Duration, Time};
 use shardlab_sim::{LinkChange, MessageFault, NodeCostChange};
 
 /// The statements of a scenario that parsed successfully.
@@ -44,8 +44,8 @@ pub struct Scenario {
     /// The parameter sweep.
     pub vary: Option<VarySpec>,
     pub scale: Option<super::scale::Scale>,
-    /// Named node sets, as (group name, member names).
-    pub groups: Vec<(String, Vec<String>)>,
+    /// The sets that `group` statements define.
+pub groups: Vec<NodeSet>,
     /// Deliberate protocol bugs that the scenario enables, for the checkers to catch.
     pub bugs: Vec<Bug>,
     pub loads: Vec<LoadSpec>,
@@ -170,8 +170,7 @@ impl Scenario {
     /// Expands a node set, rack or geographic region to its nodes. Other names stay as they are.
     #[must_use]
     pub fn resolve_nodes<'s>(&'s self, name: &'s str) -> Vec<&'s str> {
-        if let Some((_, members)) = self.groups.iter().find(|(group, _)| group == name) {
-            return members.iter().map(String::as_str).collect();
+        if let Some(group) = self.groups.iter().find(|group| group.name == name) { return group.members.iter().map(String::as_str).collect();
         }
         let locations = self.locations.iter().filter(|location| location.name == name);
         let mut nodes: Vec<&str> = Vec::new();
@@ -186,7 +185,7 @@ impl Scenario {
     /// True if a name is that of a group, a rack or a region.
     #[must_use]
     pub fn is_node_set(&self, name: &str) -> bool {
-        self.groups.iter().any(|(group, _)| group == name)
+        self.groups.iter().any(|group| group.name == name)
             || self.locations.iter().any(|location| location.name == name)
     }
 
@@ -329,7 +328,7 @@ pub enum When {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Statement {
     /// Byte range in the source.
-    pub span: (u32, u32),
+    pub span: Span,
     /// One-based.
     pub line: u32,
     pub when: When,
@@ -517,7 +516,7 @@ pub struct DiskChange {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Expectation {
     /// Byte range in the source.
-    pub span: (u32, u32),
+    pub span: Span,
     /// The expectation as written, without the keyword `expect`.
     pub text: String,
     pub negated: bool,

@@ -51,8 +51,8 @@ pub(super) fn parse_cluster(
 
 /// The options in the lab's example for `keyword`: `3 nodes` if the example is `raft a: 3 nodes`.
 fn example_options(lab: &LabInfo, keyword: &str) -> &'static str {
-    let Some(&(_, example)) = lab.examples.iter().find(|(other, _)| *other == keyword) else {
+    let Some(example) = lab.examples.iter().find(|example| example.keyword == keyword) else {
         return "";
     };
-    example.trim_start_matches(keyword).trim_start().trim_start_matches("a: ")
+    example.line.trim_start_matches(keyword).trim_start().trim_start_matches("a: ")
 }

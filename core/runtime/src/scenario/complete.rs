@@ -54,7 +54,7 @@ pub fn highlight(labs: Registry, text: &str) -> Vec<Highlight> {
         for (index, token) in line.tokens.iter().enumerate() {
             let canonical = aliases::resolve(aliases::STATEMENTS, token.raw);
             let is_one_of =
-                |entries: &[KeywordDoc]| entries.iter().any(|(word, _)| *word == canonical);
+                |entries: &[KeywordDoc]| entries.iter().any(|doc| doc.keyword == canonical);
             let class = match token.kind {
                 TokenKind::Quoted => "token-string",
                 TokenKind::Punct => "token-punctuation",
@@ -170,8 +170,7 @@ impl Candidates<'_> {
     }
 
     fn add(&mut self, keywords: &[KeywordDoc]) {
-        for (word, description) in keywords {
-            self.add_word(word, description);
+        for doc in keywords { self.add_word(doc.keyword, doc.description);
         }
     }
 
@@ -190,7 +189,7 @@ fn is_command_start(labs: Registry, preceding: &[&str]) -> bool {
         ["every", _, rest @ ..] => rest.len() % 2 == 0,
         // A `when` clause ends with an event, or with `again` if it repeats.
         ["when", .., last] => {
-            events(labs).any(|(event, _)| event == aliases::resolve(aliases::TRIGGERS, last))
+            events(labs).any(|doc| doc.keyword == aliases::resolve(aliases::TRIGGERS, last))
                 || *last == "again"
         }
         _ => false,

@@ -7,7 +7,7 @@ use super::ast::{Expectation, Statement};
 use super::parse::MAX_DIAGNOSTICS;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::text::{Diagnostic, Line, Reader, Token};
+use shardlab_base::text::{Span, Diagnostic, Line, Reader, Token};
 
 /// The part of a scenario's text that a diagnostic points at.
 #[derive(Clone, Copy, Debug)]
@@ -25,19 +25,19 @@ impl SourceLocation {
     pub(super) const SCENARIO_START: Self = Self { line: 1, start: 0, end: 0 };
 
     pub(super) fn of_statement(statement: &Statement) -> Self {
-        let (start, end) = statement.span;
+        let Span { start, end } = statement.span;
         Self { line: statement.line, start, end }
     }
 
     pub(super) fn of_expectation(lines: &[Line<'_>], expectation: &Expectation) -> Self {
-        let (start, end) = expectation.span;
+        let Span { start, end } = expectation.span;
         let line = lines.iter().rfind(|line| line.start <= start).map_or(1, |line| line.number);
         Self { line, start, end }
     }
 
     /// The whole of a line, without its comment.
     pub(super) fn of_line(line: &Line<'_>) -> Self {
-        let (start, end) = Reader::new(line, &mut Vec::new()).statement_span();
+        let Span { start, end } = Reader::new(line, &mut Vec::new()).statement_span();
         Self { line: line.number, start, end }
     }
 

@@ -20,7 +20,7 @@ use crate::lab::Registry;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::text::KeywordEntry;
+use shardlab_base::text::{Span, KeywordEntry, QuantityRange};
 use shardlab_base::text::quantity::{Quantity, Unit};
 use shardlab_base::text::reader::{ErrorReported, ParseResult, Reader, parse_range};
 use shardlab_base::text::token::Token;
@@ -134,8 +134,7 @@ fn unknown_operator<T>(
         }
     };
     let message = format!("unknown operator `{spelling}`; did you mean `{suggestion}`?");
-    let (_, end) = reader.span();
-    reader.error_at((operator.start, end), message, Some(suggestion));
+    let span = Span { start: operator.start, end: reader.span().end }; reader.error_at(span, message, Some(suggestion));
     Err(ErrorReported)
 }
 
@@ -149,7 +148,7 @@ fn parse_expected(
     if comparison == Comparison::InRange {
         let word = reader.word("a range, such as `18%..22%`")?;
         return match parse_range(word) {
-            Some((low, high)) => {
+            Some(QuantityRange { low, high }) => {
                 check_bound(labs, reader, metric, low)?;
                 check_bound(labs, reader, metric, high)?;
                 Ok(Expected::Range(low.millionths, high.millionths))

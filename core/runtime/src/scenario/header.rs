@@ -14,7 +14,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::text::quantity::{Unit, parse_quantity};
 use shardlab_base::text::reader::{ParseResult, Reader};
-use shardlab_base::{Duration, Time};
+use shardlab_base::{NodeSet, Duration, Time};
 
 /// Limit on the number of keys across all `load` statements.
 pub const MAX_KEYS: u64 = 1_000_000;
@@ -72,7 +72,7 @@ pub(super) fn parse_declaration(
                     .fail(String::from("expected `:` after the name, as in `group left: n1 n2`"));
             }
             let members = reader.names("node names")?;
-            scenario.groups.push((name, members));
+            scenario.groups.push(NodeSet { name, members });
         }
         "bug" => parse_bug(reader, scenario)?,
         "rack" | "region" => parse_location(reader, scenario)?,
@@ -104,7 +104,7 @@ fn parse_bug(reader: &mut Reader<'_, '_>, scenario: &mut Scenario) -> ParseResul
     reader.next_token();
     let bugs: Vec<_> = scenario.labs.bugs().collect();
     let Some(token) = reader.next_token() else {
-        let keywords: Vec<&str> = bugs.iter().map(|(word, _)| *word).collect();
+        let keywords: Vec<&str> = bugs.iter().map(|doc| doc.keyword).collect();
         let available = keywords.join(", ");
         return reader
             .fail(format!("expected a planted bug, found end of line; available: {available}"));

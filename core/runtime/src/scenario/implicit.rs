@@ -3,6 +3,7 @@
 //! A scenario about latency should not pass while its cluster loses data unnoticed. Each lab
 //! therefore lists `implicit_invariants`, and the scenario is judged as if it expected those too.
 
+use shardlab_base::text::Span;
 use super::{Assertion, Expectation, Scenario, TemporalQuantifier};
 use alloc::format;
 use alloc::string::String;
@@ -51,7 +52,7 @@ impl Scenario {
 /// The equivalent of `expect keyword(subject)`. Its span is empty, because it has no source text.
 fn expectation(keyword: &str, subject: Option<&str>) -> Expectation {
     Expectation {
-        span: (0, 0),
+        span: Span::default(),
         text: subject.map_or_else(|| keyword.into(), |name| format!("{keyword}({name})")),
         negated: false,
         quantifier: TemporalQuantifier::AtEnd,

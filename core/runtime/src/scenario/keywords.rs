@@ -1,9 +1,8 @@
 //! Keywords and their descriptions, shared by the parser, completion and the reference.
 //!
 //! The tables hold the keywords that belong to no lab, and the functions merge them with those of
-//! the labs in a `Registry`. A `KeywordDoc` is a `(keyword, description)` pair. A description may
-//! end with a colon and either an example or the statement's options, which tables such as
-//! `DISK_OPTIONS` explain.
+//! the labs in a `Registry`. A description may end with a colon and either an example or the
+//! statement's options, which tables such as `DISK_OPTIONS` explain.
 //!
 //! The *controller* is the node that assigns data to the others. The other terms are defined in
 //! [`super`] and in the crate root.
@@ -17,82 +16,82 @@ use shardlab_base::number::DisplayUnit;
 use shardlab_base::text::{InvariantDoc, KeywordEntry, Listing, MetricDoc};
 
 const SETUP_KEYWORDS: &[KeywordDoc] = &[
-    ("title", "the scenario's title"),
-    ("summary", "a one-line description"),
-    ("tags", "search tags"),
-    ("seed", "the seed for all randomness in the run"),
-    ("end", "the time at which the run ends"),
-    ("scale", "the larger system that the run stands for, and the metrics to extrapolate"),
-    ("vary", "run the scenario once per value of a parameter and plot the results"),
-    ("network", "configure all links: latency, bandwidth, loss"),
-    ("link", "configure the links between specific nodes"),
-    (
+    KeywordDoc::new("title", "the scenario's title"),
+    KeywordDoc::new("summary", "a one-line description"),
+    KeywordDoc::new("tags", "search tags"),
+    KeywordDoc::new("seed", "the seed for all randomness in the run"),
+    KeywordDoc::new("end", "the time at which the run ends"),
+    KeywordDoc::new("scale", "the larger system that the run stands for, and the metrics to extrapolate"),
+    KeywordDoc::new("vary", "run the scenario once per value of a parameter and plot the results"),
+    KeywordDoc::new("network", "configure all links: latency, bandwidth, loss"),
+    KeywordDoc::new("link", "configure the links between specific nodes"),
+    KeywordDoc::new(
         "disk",
         "configure the disks of the named nodes, or of all nodes including the controller: \
          write, sync, depth, group-commit, bandwidth, size, fails, lie",
     ),
-    (
+    KeywordDoc::new(
         "node",
         "configure a node's processing costs, NIC bandwidth and slowdown: message, entry, nic, \
          slow",
     ),
-    ("clock", "configure a node's clocks: drift, skew"),
-    ("group", "name a set of nodes"),
-    ("rack", "assign nodes to a rack"),
-    ("region", "assign nodes to a region"),
+    KeywordDoc::new("clock", "configure a node's clocks: drift, skew"),
+    KeywordDoc::new("group", "name a set of nodes"),
+    KeywordDoc::new("rack", "assign nodes to a rack"),
+    KeywordDoc::new("region", "assign nodes to a region"),
 ];
 
 const WORKLOAD_AND_COMMAND_KEYWORDS: &[KeywordDoc] = &[
-    ("load", "preload keys before the run starts"),
-    ("traffic", "start a generated client workload"),
-    ("stop-traffic", "stop the named traffic"),
-    ("bug", "enable a planted bug"),
-    ("at", "run a command at a given time"),
-    ("every", "repeat a command at a fixed interval"),
-    ("after", "run a command at an offset from the previous statement"),
-    (
+    KeywordDoc::new("load", "preload keys before the run starts"),
+    KeywordDoc::new("traffic", "start a generated client workload"),
+    KeywordDoc::new("stop-traffic", "stop the named traffic"),
+    KeywordDoc::new("bug", "enable a planted bug"),
+    KeywordDoc::new("at", "run a command at a given time"),
+    KeywordDoc::new("every", "repeat a command at a fixed interval"),
+    KeywordDoc::new("after", "run a command at an offset from the previous statement"),
+    KeywordDoc::new(
         "when",
         "run a command when an event first occurs; `from 2s` after the event ignores earlier ones",
     ),
-    (
+    KeywordDoc::new(
         "crash",
         "crash nodes; `leader` names the current leader, and `g1.leader` the leader of a replica \
          group",
     ),
-    ("restart", "restart nodes"),
-    ("pause", "suspend nodes without losing their state"),
-    ("resume", "resume paused nodes"),
-    ("wipe", "crash nodes and erase their disks"),
-    ("corrupt", "corrupt a record on disk"),
-    ("tear", "make the next crash randomly lose, complete or tear each in-flight write"),
-    ("skew", "shift a wall clock; timeouts and leases use the monotonic clock and are unaffected"),
-    ("drift", "make a node's clocks run fast or slow"),
-    ("partition", "partition the network between two sets of nodes"),
-    ("heal", "heal all network partitions"),
-    ("slow", "multiply link latency; to slow down the node itself, use `node n2 slow 10x`"),
-    ("lose", "drop a percentage of messages"),
-    ("duplicate", "duplicate a percentage of messages, or one in-flight message"),
-    ("reorder", "reorder a percentage of messages"),
-    ("drop", "drop one in-flight message"),
-    ("delay", "delay one in-flight message"),
-    ("join", "add nodes to the cluster"),
-    ("leave", "decommission nodes gracefully"),
-    ("weight", "set a node's placement weight"),
-    ("split", "split a range at a key"),
-    ("merge", "merge a range into its predecessor"),
-    (
+    KeywordDoc::new("restart", "restart nodes"),
+    KeywordDoc::new("pause", "suspend nodes without losing their state"),
+    KeywordDoc::new("resume", "resume paused nodes"),
+    KeywordDoc::new("wipe", "crash nodes and erase their disks"),
+    KeywordDoc::new("corrupt", "corrupt a record on disk"),
+    KeywordDoc::new("tear", "make the next crash randomly lose, complete or tear each in-flight write"),
+    KeywordDoc::new("skew", "shift a wall clock; timeouts and leases use the monotonic clock and are unaffected"),
+    KeywordDoc::new("drift", "make a node's clocks run fast or slow"),
+    KeywordDoc::new("partition", "partition the network between two sets of nodes"),
+    KeywordDoc::new("heal", "heal all network partitions"),
+    KeywordDoc::new("slow", "multiply link latency; to slow down the node itself, use `node n2 slow 10x`"),
+    KeywordDoc::new("lose", "drop a percentage of messages"),
+    KeywordDoc::new("duplicate", "duplicate a percentage of messages, or one in-flight message"),
+    KeywordDoc::new("reorder", "reorder a percentage of messages"),
+    KeywordDoc::new("drop", "drop one in-flight message"),
+    KeywordDoc::new("delay", "delay one in-flight message"),
+    KeywordDoc::new("join", "add nodes to the cluster"),
+    KeywordDoc::new("leave", "decommission nodes gracefully"),
+    KeywordDoc::new("weight", "set a node's placement weight"),
+    KeywordDoc::new("split", "split a range at a key"),
+    KeywordDoc::new("merge", "merge a range into its predecessor"),
+    KeywordDoc::new(
         "move",
         "reassign a slot, range, list value or tenant to a node, or a shard to a replica group: \
          move s3 to g2",
     ),
-    (
+    KeywordDoc::new(
         "nemesis",
         "inject seeded random faults; with `target leader`, about half of the crashes, pauses and \
          partitions target the leader",
     ),
-    ("caption", "show a caption"),
-    ("stop", "end the run"),
-    ("expect", "assert an invariant or a condition on a metric"),
+    KeywordDoc::new("caption", "show a caption"),
+    KeywordDoc::new("stop", "end the run"),
+    KeywordDoc::new("expect", "assert an invariant or a condition on a metric"),
 ];
 
 /// Every keyword that can begin a statement.
@@ -109,90 +108,90 @@ pub fn statement_keywords(labs: Registry) -> impl Iterator<Item = KeywordDoc> + 
 
 /// The operations that can follow the name of a client, as in `c1: get x`.
 pub const OPERATIONS: &[KeywordDoc] = &[
-    ("get", "read a key"),
-    ("put", "write a key"),
-    ("delete", "delete a key"),
-    (
+    KeywordDoc::new("get", "read a key"),
+    KeywordDoc::new("put", "write a key"),
+    KeywordDoc::new("delete", "delete a key"),
+    KeywordDoc::new(
         "scan",
         "read a number of keys in order from a start key; not a consistent snapshot across nodes",
     ),
-    ("cas", "write a key if it has the expected value (compare-and-swap)"),
-    ("append", "append to a key's value"),
+    KeywordDoc::new("cas", "write a key if it has the expected value (compare-and-swap)"),
+    KeywordDoc::new("append", "append to a key's value"),
 ];
 
 /// The faults that a `nemesis` can inject. Their order affects the random choices of `mix`.
 pub const NEMESIS_FAULTS: &[KeywordDoc] = &[
-    ("crash", "crash a node and restart it later"),
-    ("blackout", "crash all nodes and restart them later"),
-    ("pause", "pause a node and resume it later"),
-    ("wipe", "crash a node and restart it with an empty disk"),
-    ("partition", "partition the network temporarily"),
-    ("one-way", "partition the network temporarily in one direction"),
-    ("lose", "drop a percentage of messages temporarily"),
-    ("duplicate", "duplicate a percentage of messages temporarily"),
-    ("reorder", "reorder a percentage of messages temporarily"),
-    ("slow", "increase a node's link latency temporarily"),
-    ("skew", "shift a wall clock by up to 200ms"),
-    ("jump", "shift a wall clock by up to a minute"),
-    ("corrupt", "corrupt a record on disk; detected on restart"),
-    ("tear", "crash a node so that each in-flight write is lost, completed or torn"),
-    ("full", "fill a disk temporarily; a failed write halts the node until space is freed"),
-    ("lie", "make a disk acknowledge writes before they are durable, without crashing its node"),
-    ("replay", "deliver a delayed duplicate of one message"),
-    ("campaign", "force a node to start an election"),
-    ("join", "add a new node"),
-    ("leave", "remove a node that the nemesis added"),
-    ("mix", "a random subset of the supported faults, chosen by the seed"),
-    ("transfer", "transfer leadership to a random node"),
-    ("members", "change the membership of a consensus group"),
-    ("snapshot", "make a node compact its log into a snapshot"),
+    KeywordDoc::new("crash", "crash a node and restart it later"),
+    KeywordDoc::new("blackout", "crash all nodes and restart them later"),
+    KeywordDoc::new("pause", "pause a node and resume it later"),
+    KeywordDoc::new("wipe", "crash a node and restart it with an empty disk"),
+    KeywordDoc::new("partition", "partition the network temporarily"),
+    KeywordDoc::new("one-way", "partition the network temporarily in one direction"),
+    KeywordDoc::new("lose", "drop a percentage of messages temporarily"),
+    KeywordDoc::new("duplicate", "duplicate a percentage of messages temporarily"),
+    KeywordDoc::new("reorder", "reorder a percentage of messages temporarily"),
+    KeywordDoc::new("slow", "increase a node's link latency temporarily"),
+    KeywordDoc::new("skew", "shift a wall clock by up to 200ms"),
+    KeywordDoc::new("jump", "shift a wall clock by up to a minute"),
+    KeywordDoc::new("corrupt", "corrupt a record on disk; detected on restart"),
+    KeywordDoc::new("tear", "crash a node so that each in-flight write is lost, completed or torn"),
+    KeywordDoc::new("full", "fill a disk temporarily; a failed write halts the node until space is freed"),
+    KeywordDoc::new("lie", "make a disk acknowledge writes before they are durable, without crashing its node"),
+    KeywordDoc::new("replay", "deliver a delayed duplicate of one message"),
+    KeywordDoc::new("campaign", "force a node to start an election"),
+    KeywordDoc::new("join", "add a new node"),
+    KeywordDoc::new("leave", "remove a node that the nemesis added"),
+    KeywordDoc::new("mix", "a random subset of the supported faults, chosen by the seed"),
+    KeywordDoc::new("transfer", "transfer leadership to a random node"),
+    KeywordDoc::new("members", "change the membership of a consensus group"),
+    KeywordDoc::new("snapshot", "make a node compact its log into a snapshot"),
 ];
 
 pub const TRAFFIC_OPTIONS: &[KeywordDoc] = &[
-    ("clients", "number of clients: 20 clients"),
-    (
+    KeywordDoc::new("clients", "number of clients: 20 clients"),
+    KeywordDoc::new(
         "keys",
         "key distribution and key count: keys zipf 1.1 of 1000, uniform, latest, sequential, hot \
          1% 90%",
     ),
-    ("values", "size of written values: values 1kB"),
-    ("on", "restrict the traffic to one cluster: on a"),
-    (
+    KeywordDoc::new("values", "size of written values: values 1kB"),
+    KeywordDoc::new("on", "restrict the traffic to one cluster: on a"),
+    KeywordDoc::new(
         "closed",
         "closed loop, in which each client waits for its response plus a think time: closed \
          think 10ms",
     ),
-    ("ycsb", "operation mix and key distribution of a YCSB core workload, a to f: ycsb b"),
+    KeywordDoc::new("ycsb", "operation mix and key distribution of a YCSB core workload, a to f: ycsb b"),
 ];
 
 pub const DISK_OPTIONS: &[KeywordDoc] = &[
-    ("write", "write latency, excluding transfer time: write 50us, or none"),
-    ("sync", "fsync latency: sync 1ms..3ms, or none"),
-    ("depth", "maximum number of concurrent fsyncs (default 1): depth 4"),
-    ("group-commit", "one fsync covers all writes issued before it started"),
-    ("single", "one fsync per write, without group commit"),
-    ("bandwidth", "transfer rate: bandwidth 100MB/s, or none for no limit"),
-    ("size", "capacity, beyond which writes fail: size 10kB, or none for no limit"),
-    ("full", "leave no free space until `size` is set again"),
-    ("fails", "percentage of writes that fail with an I/O error: fails 1%"),
-    ("lie", "acknowledge writes immediately but make them durable only after a delay: lie 200ms"),
-    ("honest", "acknowledge writes only once they are durable"),
+    KeywordDoc::new("write", "write latency, excluding transfer time: write 50us, or none"),
+    KeywordDoc::new("sync", "fsync latency: sync 1ms..3ms, or none"),
+    KeywordDoc::new("depth", "maximum number of concurrent fsyncs (default 1): depth 4"),
+    KeywordDoc::new("group-commit", "one fsync covers all writes issued before it started"),
+    KeywordDoc::new("single", "one fsync per write, without group commit"),
+    KeywordDoc::new("bandwidth", "transfer rate: bandwidth 100MB/s, or none for no limit"),
+    KeywordDoc::new("size", "capacity, beyond which writes fail: size 10kB, or none for no limit"),
+    KeywordDoc::new("full", "leave no free space until `size` is set again"),
+    KeywordDoc::new("fails", "percentage of writes that fail with an I/O error: fails 1%"),
+    KeywordDoc::new("lie", "acknowledge writes immediately but make them durable only after a delay: lie 200ms"),
+    KeywordDoc::new("honest", "acknowledge writes only once they are durable"),
 ];
 
 pub const NODE_OPTIONS: &[KeywordDoc] = &[
-    (
+    KeywordDoc::new(
         "message",
         "processing time per message, during which other messages queue: message 50us, or none",
     ),
-    ("entry", "additional processing time per entry in a message: entry 5us, or none"),
-    ("nic", "outbound NIC bandwidth, shared by all of the node's links: nic 10MB/s, or none"),
-    ("slow", "slowdown factor for processing and disk I/O, but not for links: slow 10x"),
+    KeywordDoc::new("entry", "additional processing time per entry in a message: entry 5us, or none"),
+    KeywordDoc::new("nic", "outbound NIC bandwidth, shared by all of the node's links: nic 10MB/s, or none"),
+    KeywordDoc::new("slow", "slowdown factor for processing and disk I/O, but not for links: slow 10x"),
 ];
 
 const NODE_EVENTS: &[KeywordDoc] = &[
-    ("crashed", "a node crashed"),
-    ("halted", "a node halted after a failed disk write"),
-    ("started", "a node started"),
+    KeywordDoc::new("crashed", "a node crashed"),
+    KeywordDoc::new("halted", "a node halted after a failed disk write"),
+    KeywordDoc::new("started", "a node started"),
 ];
 
 /// Events that `when` can wait for.
@@ -290,10 +289,10 @@ pub fn find_invariant(labs: Registry, keyword: &str) -> Option<InvariantDoc> {
 
 /// Modifiers that may follow `expect`.
 pub const QUANTIFIERS: &[KeywordDoc] = &[
-    ("not", "negate the expectation"),
-    ("always", "must hold throughout the run"),
-    ("sometimes", "must hold at least once"),
-    ("eventually", "must hold from some point until the end of the run"),
+    KeywordDoc::new("not", "negate the expectation"),
+    KeywordDoc::new("always", "must hold throughout the run"),
+    KeywordDoc::new("sometimes", "must hold at least once"),
+    KeywordDoc::new("eventually", "must hold from some point until the end of the run"),
 ];
 
 /// Whether a metric is a duration.
@@ -305,7 +304,7 @@ pub fn is_duration(labs: Registry, keyword: &str) -> bool {
 /// Suffixes that extend a metric name: `staleness p99` means `staleness-p99`.
 pub fn metric_suffixes(labs: Registry, prefix: &str) -> impl Iterator<Item = KeywordDoc> + '_ {
     let suffix_of = move |metric: MetricDoc| -> Option<KeywordDoc> {
-        Some((metric.keyword.strip_prefix(prefix)?.strip_prefix('-')?, metric.help))
+        Some(KeywordDoc::new(metric.keyword.strip_prefix(prefix)?.strip_prefix('-')?, metric.help))
     };
     metrics(labs).filter_map(suffix_of)
 }
@@ -317,7 +316,7 @@ mod tests {
 
     #[test]
     fn suggests_keyword_for_typo() {
-        let statement_keywords = || statement_keywords(Registry::default()).map(|(word, _)| word);
+        let statement_keywords = || statement_keywords(Registry::default()).map(|doc| doc.keyword);
         assert_eq!(nearest("crush", statement_keywords()), Some("crash"));
         assert_eq!(nearest("ejoin", statement_keywords()), Some("join"));
         assert_eq!(nearest("netwrok", statement_keywords()), Some("network"));

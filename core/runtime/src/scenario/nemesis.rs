@@ -28,6 +28,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use schedule::generate_schedule;
+use shardlab_base::text::QuantityRange;
 use shardlab_base::text::quantity::Unit;
 use shardlab_base::text::reader::{ParseResult, Reader, parse_range};
 use shardlab_base::{Duration, Time};
@@ -107,8 +108,8 @@ pub(super) fn parse_nemesis(reader: &mut Reader<'_, '_>) -> ParseResult<Command>
             raw => {
                 reader.next_token();
                 let canonical = aliases::resolve(aliases::FAULTS, raw);
-                match NEMESIS_FAULTS.iter().find(|(word, _)| *word == canonical) {
-                    Some((word, _)) => spec.faults.push(word),
+                match NEMESIS_FAULTS.iter().find(|doc| doc.keyword == canonical) {
+                    Some(doc) => spec.faults.push(doc.keyword),
                     None => return reader.fail_unknown_keyword("fault", token, NEMESIS_FAULTS),
                 }
             }
@@ -129,7 +130,7 @@ pub(super) fn parse_nemesis(reader: &mut Reader<'_, '_>) -> ParseResult<Command>
 /// Parses a range such as `500ms..2s`, or a single duration that serves as both bounds.
 fn parse_duration_range(reader: &mut Reader<'_, '_>) -> ParseResult<DurationRange> {
     let next_text = reader.peek_text();
-    if let Some((low, high)) = parse_range(next_text) {
+    if let Some(QuantityRange { low, high }) = parse_range(next_text) {
         reader.next_token();
         if low.unit != Unit::Time || high.unit != Unit::Time || low.millionths < 0 {
             return reader.expected("a duration range, such as `500ms..2s`");

@@ -280,11 +280,11 @@ fn parse_when(labs: Registry, reader: &mut Reader<'_, '_>, last: &When) -> Parse
 fn parse_trigger(labs: Registry, reader: &mut Reader<'_, '_>) -> ParseResult<When> {
     let is_event = |word: &str| {
         let canonical = aliases::resolve(aliases::TRIGGERS, word);
-        events(labs).any(|(event, _)| event == canonical)
+        events(labs).any(|doc| doc.keyword == canonical)
     };
     let is_command = |word: &str| {
         let canonical = aliases::resolve(aliases::STATEMENTS, word);
-        !is_event(word) && statement_keywords(labs).any(|(keyword, _)| keyword == canonical)
+        !is_event(word) && statement_keywords(labs).any(|doc| doc.keyword == canonical)
     };
     let Some(first) = reader.next_token() else {
         return reader.expected_next("an event, such as `n1 crashed`");

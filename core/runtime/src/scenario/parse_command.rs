@@ -54,7 +54,7 @@ pub(super) fn parse(
     has_timing_clause: bool,
 ) -> ParseResult<Command> {
     if let Some(subject) = subject
-        && OPERATIONS.iter().any(|(word, _)| *word == reader.peek_text())
+        && OPERATIONS.iter().any(|doc| doc.keyword == reader.peek_text())
     {
         return parse_operation(labs, reader, String::from(subject));
     }

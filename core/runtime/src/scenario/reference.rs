@@ -5,7 +5,7 @@
 //! example line. The descriptions come from [`super::keywords`] and from the labs in the
 //! `Registry`.
 //!
-//! A `KeywordDoc` is a (keyword, description) pair, and a `ReferenceSection` is a chapter.
+//! A `ReferenceSection` is a chapter.
 
 use super::keywords::{
     DISK_OPTIONS, KeywordDoc, NEMESIS_FAULTS, NODE_OPTIONS, OPERATIONS, TRAFFIC_OPTIONS, events,
@@ -16,36 +16,35 @@ use alloc::borrow::ToOwned;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::text::{CommandDoc, KeywordEntry, MetricDoc, ReferenceEntry, ReferenceSection};
+use shardlab_base::text::{KeywordExample, CommandDoc, KeywordEntry, MetricDoc, ReferenceEntry, ReferenceSection};
 
-/// A statement keyword and a scenario line that uses it.
-type KeywordExample = (&'static str, &'static str);
+
 
 /// Titles and entries of the chapters that precede "Clusters", whose entries the labs supply.
 const CHAPTERS_BEFORE_CLUSTERS: &[(&str, &[KeywordExample])] = &[
     (
         "Scenario settings",
         &[
-            ("title", "title    Node crash"),
-            ("summary", "summary  One of four nodes on a ring crashes."),
-            ("tags", "tags     ring, crash"),
-            ("seed", "seed     7"),
-            ("end", "end      20s"),
-            ("scale", "scale    1000x \"a million users\", throughput"),
-            ("vary", "vary     nodes 2 4 8"),
+            KeywordExample::new("title", "title    Node crash"),
+            KeywordExample::new("summary", "summary  One of four nodes on a ring crashes."),
+            KeywordExample::new("tags", "tags     ring, crash"),
+            KeywordExample::new("seed", "seed     7"),
+            KeywordExample::new("end", "end      20s"),
+            KeywordExample::new("scale", "scale    1000x \"a million users\", throughput"),
+            KeywordExample::new("vary", "vary     nodes 2 4 8"),
         ],
     ),
     (
         "Hardware and topology",
         &[
-            ("network", "network  latency 1ms..3ms, bandwidth 5MB/s, loss 1%"),
-            ("link", "link     n1 -> n2 latency 40ms"),
-            ("disk", "disk     write 200us, sync 2ms, size 10MB"),
-            ("node", "node     message 50us, entry 5us, nic 10MB/s"),
-            ("clock", "clock    n1 drift 2%"),
-            ("group", "group    left: n1 n2"),
-            ("rack", "rack     r1: n1 n2"),
-            ("region", "region   eu: n1 n2"),
+            KeywordExample::new("network", "network  latency 1ms..3ms, bandwidth 5MB/s, loss 1%"),
+            KeywordExample::new("link", "link     n1 -> n2 latency 40ms"),
+            KeywordExample::new("disk", "disk     write 200us, sync 2ms, size 10MB"),
+            KeywordExample::new("node", "node     message 50us, entry 5us, nic 10MB/s"),
+            KeywordExample::new("clock", "clock    n1 drift 2%"),
+            KeywordExample::new("group", "group    left: n1 n2"),
+            KeywordExample::new("rack", "rack     r1: n1 n2"),
+            KeywordExample::new("region", "region   eu: n1 n2"),
         ],
     ),
 ];
@@ -54,64 +53,64 @@ const CHAPTERS_AFTER_CLUSTERS: &[(&str, &[KeywordExample])] = &[
     (
         "Keys and clients",
         &[
-            ("load", "load     10000 keys \"user:{n}\", values 500B"),
-            ("traffic", "traffic  c: 100/s, 80% get 20% put, keys zipf 1.0"),
-            ("stop-traffic", "at 10s   stop-traffic c"),
+            KeywordExample::new("load", "load     10000 keys \"user:{n}\", values 500B"),
+            KeywordExample::new("traffic", "traffic  c: 100/s, 80% get 20% put, keys zipf 1.0"),
+            KeywordExample::new("stop-traffic", "at 10s   stop-traffic c"),
         ],
     ),
     (
         "Timing",
         &[
-            ("at", "at 2s    crash n2"),
-            ("every", "every 500ms from 1s until 5s  c1: put x 1"),
-            ("after", "after 1s restart n2"),
-            ("when", "when n2 crashed  caption \"n2 is down.\""),
+            KeywordExample::new("at", "at 2s    crash n2"),
+            KeywordExample::new("every", "every 500ms from 1s until 5s  c1: put x 1"),
+            KeywordExample::new("after", "after 1s restart n2"),
+            KeywordExample::new("when", "when n2 crashed  caption \"n2 is down.\""),
         ],
     ),
     (
         "Faults",
         &[
-            ("crash", "at 2s    crash n2"),
-            ("restart", "at 4s    restart n2"),
-            ("pause", "at 2s    pause n2"),
-            ("resume", "at 3s    resume n2"),
-            ("wipe", "at 2s    wipe n2"),
-            ("corrupt", "at 2s    corrupt n2"),
-            ("tear", "at 2s    tear n2"),
-            ("skew", "at 2s    skew n2 40ms"),
-            ("drift", "at 2s    drift n2 5%"),
-            ("partition", "at 2s    partition n1 n2 | n3 n4"),
-            ("heal", "at 4s    heal"),
-            ("slow", "at 2s    slow n2 10x"),
-            ("lose", "at 2s    lose 5%"),
-            ("duplicate", "at 2s    duplicate 5%"),
-            ("reorder", "at 2s    reorder 5%"),
-            ("drop", "at 2s    drop n1 -> n2"),
-            ("delay", "at 2s    delay n1 -> n2 by 50ms"),
-            (
+            KeywordExample::new("crash", "at 2s    crash n2"),
+            KeywordExample::new("restart", "at 4s    restart n2"),
+            KeywordExample::new("pause", "at 2s    pause n2"),
+            KeywordExample::new("resume", "at 3s    resume n2"),
+            KeywordExample::new("wipe", "at 2s    wipe n2"),
+            KeywordExample::new("corrupt", "at 2s    corrupt n2"),
+            KeywordExample::new("tear", "at 2s    tear n2"),
+            KeywordExample::new("skew", "at 2s    skew n2 40ms"),
+            KeywordExample::new("drift", "at 2s    drift n2 5%"),
+            KeywordExample::new("partition", "at 2s    partition n1 n2 | n3 n4"),
+            KeywordExample::new("heal", "at 4s    heal"),
+            KeywordExample::new("slow", "at 2s    slow n2 10x"),
+            KeywordExample::new("lose", "at 2s    lose 5%"),
+            KeywordExample::new("duplicate", "at 2s    duplicate 5%"),
+            KeywordExample::new("reorder", "at 2s    reorder 5%"),
+            KeywordExample::new("drop", "at 2s    drop n1 -> n2"),
+            KeywordExample::new("delay", "at 2s    delay n1 -> n2 by 50ms"),
+            KeywordExample::new(
                 "nemesis",
                 "nemesis  crash partition slow, every 1s..3s, lasting 500ms..2s, until 15s",
             ),
-            ("bug", "bug      early-ack"),
+            KeywordExample::new("bug", "bug      early-ack"),
         ],
     ),
     (
         "Membership and partitioning",
         &[
-            ("join", "at 1s    join n5"),
-            ("leave", "at 1s    leave n2"),
-            ("weight", "at 1s    weight n1 2"),
-            ("split", "at 1s    split \"m\""),
-            ("merge", "at 2s    merge \"m\""),
-            ("move", "at 1s    move \"user:7\" to n2"),
+            KeywordExample::new("join", "at 1s    join n5"),
+            KeywordExample::new("leave", "at 1s    leave n2"),
+            KeywordExample::new("weight", "at 1s    weight n1 2"),
+            KeywordExample::new("split", "at 1s    split \"m\""),
+            KeywordExample::new("merge", "at 2s    merge \"m\""),
+            KeywordExample::new("move", "at 1s    move \"user:7\" to n2"),
         ],
     ),
     (
         "Captions, stopping and expectations",
         &[
-            ("caption", "at 1s    caption \"Now look at n2.\""),
-            ("stop", "at 9s    stop"),
-            ("expect", "expect   lost = 0"),
+            KeywordExample::new("caption", "at 1s    caption \"Now look at n2.\""),
+            KeywordExample::new("stop", "at 9s    stop"),
+            KeywordExample::new("expect", "expect   lost = 0"),
         ],
     ),
 ];
@@ -130,7 +129,7 @@ pub fn reference(labs: Registry) -> Vec<ReferenceSection> {
     sections.extend_from_slice(CHAPTERS_AFTER_CLUSTERS);
     let mut chapters: Vec<ReferenceSection> =
         sections.iter().map(|(title, lines)| statement_chapter(labs, title, lines)).collect();
-    chapters.push(ReferenceSection::new("Client operations", OPERATIONS, |(keyword, _)| {
+    chapters.push(ReferenceSection::new("Client operations", OPERATIONS, |KeywordDoc { keyword, .. }| {
         let arguments = match keyword {
             "put" => " 1",
             "cas" => " 1 2",
@@ -149,27 +148,27 @@ pub fn reference(labs: Registry) -> Vec<ReferenceSection> {
         |title, keywords: &[KeywordDoc], example: &dyn Fn(KeywordDoc) -> String| {
             chapters.push(ReferenceSection::new(title, keywords, example));
         };
-    add_chapter("Traffic options", TRAFFIC_OPTIONS, &|(keyword, description)| {
+    add_chapter("Traffic options", TRAFFIC_OPTIONS, &|KeywordDoc { keyword, description }| {
         let line =
             if keyword == "clients" { "20 clients" } else { option_example(keyword, description) };
         format!("traffic  c: {line}")
     });
-    add_chapter("Disk options", DISK_OPTIONS, &|(keyword, description)| {
+    add_chapter("Disk options", DISK_OPTIONS, &|KeywordDoc { keyword, description }| {
         format!("disk     {}", option_example(keyword, description))
     });
-    add_chapter("Node options", NODE_OPTIONS, &|(keyword, description)| {
+    add_chapter("Node options", NODE_OPTIONS, &|KeywordDoc { keyword, description }| {
         format!("node     {}", option_example(keyword, description))
     });
-    add_chapter("Nemesis faults", NEMESIS_FAULTS, &|(keyword, _)| {
+    add_chapter("Nemesis faults", NEMESIS_FAULTS, &|KeywordDoc { keyword, .. }| {
         format!("nemesis  {keyword}, every 1s..3s, lasting 500ms..2s, until 15s")
     });
     let bugs: Vec<_> = labs.bugs().collect();
-    add_chapter("Planted bugs", &bugs, &|(keyword, _)| format!("bug      {keyword}"));
-    add_chapter("Trigger events", &Vec::from_iter(events(labs)), &|(keyword, _)| {
+    add_chapter("Planted bugs", &bugs, &|KeywordDoc { keyword, .. }| format!("bug      {keyword}"));
+    add_chapter("Trigger events", &Vec::from_iter(events(labs)), &|KeywordDoc { keyword, .. }| {
         format!("when {keyword}  caption \"{keyword}\"")
     });
     let invariants = Vec::from_iter(invariants(labs).map(KeywordEntry::keyword_doc));
-    add_chapter("Invariants", &invariants, &|(keyword, _)| format!("expect   {keyword}"));
+    add_chapter("Invariants", &invariants, &|KeywordDoc { keyword, .. }| format!("expect   {keyword}"));
     let entries = metrics(labs).map(metric_entry).collect();
     chapters.push(ReferenceSection { title: "Metrics", entries });
     chapters
@@ -200,18 +199,15 @@ fn statement_chapter(
     title: &'static str,
     lines: &[KeywordExample],
 ) -> ReferenceSection {
-    let to_entry = |(keyword, line): &KeywordExample| {
-        let (_, description) = statement_keywords(labs)
-            .find(|(candidate, _)| candidate == keyword)
-            .unwrap_or_default();
-        ReferenceEntry { keyword, description: description.into(), example: (*line).to_owned() }
+    let to_entry = |&KeywordExample { keyword, line }| { let doc = statement_keywords(labs).find(|doc| doc.keyword == keyword); let description = doc.map_or("", |doc| doc.description);
+        ReferenceEntry { keyword, description: description.into(), example: line.to_owned() }
     };
     ReferenceSection { title, entries: lines.iter().map(to_entry).collect() }
 }
 
 /// The example in an option's description, or else the bare keyword.
 fn option_example(keyword: &'static str, description: &'static str) -> &'static str {
-    let example = ReferenceSection::example((keyword, description));
+    let example = ReferenceSection::example(KeywordDoc { keyword, description });
     if example.starts_with(keyword) { example } else { keyword }
 }
 

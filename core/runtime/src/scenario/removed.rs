@@ -60,6 +60,6 @@ pub fn reject(reader: &mut Reader<'_, '_>, token: Token<'_>) -> ParseResult<()> 
     let feature = REMOVED_FEATURES.iter().find(|feature| feature.keywords.contains(&keyword));
     let Some(RemovedFeature { name, advice, .. }) = feature else { return Ok(()) };
     let message = format!("`{keyword}` was removed along with {name}; {advice}");
-    reader.error_at((token.start, token.end()), message, /* suggestion */ None);
+    reader.error_at(token.span(), message, /* suggestion */ None);
     Err(ErrorReported)
 }

@@ -102,9 +102,9 @@ impl Session {
         let Scenario { statements, expectations, .. } = self.scenario();
         let Some(first_expectation) = expectations.first() else { return text.len() };
         // `span.0` is the byte offset at which a statement or expectation starts.
-        let offset = first_expectation.span.0;
-        let expectations_are_last = statements.iter().all(|statement| statement.span.0 < offset)
-            && expectations.iter().all(|expectation| expectation.span.0 >= offset);
+        let offset = first_expectation.span.start;
+        let expectations_are_last = statements.iter().all(|statement| statement.span.start < offset)
+            && expectations.iter().all(|expectation| expectation.span.start >= offset);
         let offset = offset as usize;
         if expectations_are_last && text.is_char_boundary(offset) { offset } else { text.len() }
     }
@@ -124,7 +124,7 @@ impl Session {
         // Indented continuation lines must go too, or they would join the statement above.
         let lines: Vec<u32> = future_statements
             .flat_map(|(_, statement)| {
-                let (_start, end) = statement.span;
+                let end = statement.span.end;
                 statement.line..=self.line_at(end)
             })
             .collect();

@@ -180,8 +180,8 @@ impl Session {
         let (scenario, _diagnostics) = scenario::parse(self.labs(), statement);
         let command = scenario.statements.first().map(|statement| &statement.command);
         let Some(Command::Lab(targeted)) = command else { return false };
-        let flight = self.view.world.in_flight().find(|(flight, _)| flight.send_seq == send_seq);
-        flight.is_some_and(|(_, message)| targeted.command.edit_message(message).is_some())
+        let flight = self.view.world.in_flight().find(|flight| flight.send_seq == send_seq);
+        flight.is_some_and(|flight| targeted.command.edit_message(flight.message).is_some())
     }
 
     /// The latest timeline marker up to the playback position, for screen readers. A marker shows a

@@ -98,7 +98,7 @@ impl FaultTracker {
     /// Starts tracking a link that the rule matches, and applies the rule to all tracked links.
     fn apply_link_rule(&mut self, world: &World<Process>, rule_index: u32) {
         let network = world.network();
-        let Some((rule, _)) = network.rule(rule_index) else { return };
+        let Some(rule) = network.rule(rule_index) else { return };
         let nodes = || (0..world.len() as u32).map(NodeId);
         let sample = nodes().filter(|from| rule.from.contains(*from)).find_map(|from| {
             let to = nodes().find(|to| *to != from && rule.to.contains(*to))?;

@@ -220,12 +220,12 @@ fn in_flight_views(run: &Run) -> Vec<InFlightMessageView> {
     let in_flight: Vec<_> = run.world.in_flight().collect();
     let indexed = in_flight.iter().enumerate();
     let mut arrival_order: Vec<(Time, u32, usize)> =
-        indexed.map(|(index, (envelope, _))| (envelope.due, envelope.send_seq, index)).collect();
+        indexed.map(|(index, envelope)| (envelope.due, envelope.send_seq, index)).collect();
     arrival_order.sort();
     let mut counts_by_link: BTreeMap<(NodeId, NodeId), u32> = BTreeMap::new();
     let mut views = Vec::new();
     for (.., index) in arrival_order.into_iter().take(MAX_LISTED_MESSAGES) {
-        let (envelope, message) = in_flight[index];
+        let envelope = &in_flight[index]; let message = envelope.message;
         let position_on_link = counts_by_link.entry((envelope.from, envelope.to)).or_default();
         *position_on_link += 1;
         views.push(InFlightMessageView {
@@ -248,12 +248,11 @@ fn in_flight_views(run: &Run) -> Vec<InFlightMessageView> {
 #[must_use]
 pub fn message_paths(run: &Run) -> Vec<MessagePathView> {
     let path =
-        |(envelope, message): (InFlightMessage, &<Process as Machine>::Message)| MessagePathView {
+        |envelope: InFlightMessage<'_, <Process as Machine>::Message>| MessagePathView {
             from: envelope.from,
             to: envelope.to,
             sent_at: envelope.sent_at,
-            due: envelope.due,
-            class: message.class(),
+            due: envelope.due, class: envelope.message.class(),
         };
     run.world.in_flight().take(MAX_LISTED_MESSAGES).map(path).collect()
 }

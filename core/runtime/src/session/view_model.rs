@@ -10,6 +10,7 @@ use alloc::vec::Vec;
 use serde::Serialize;
 pub use shardlab_base::Role;
 pub use shardlab_base::description::TimelineLane;
+use shardlab_base::text::Span;
 use shardlab_base::{Duration, MessageClass, NodeId, Time};
 
 /// The state of a run at one point in time.
@@ -270,7 +271,7 @@ pub struct Verdict {
     /// The expectation's source text.
     pub text: String,
     /// Half-open byte range of the expectation in the scenario's text.
-    pub span: (u32, u32),
+    pub span: Span,
     /// `None` while undecided.
     pub holds: Option<bool>,
     /// The formatted measurement, such as `18.9 %`.

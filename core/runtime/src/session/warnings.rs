@@ -16,6 +16,7 @@
 mod commands;
 mod units;
 
+use shardlab_base::text::Span;
 use super::run::ExecutionCounts;
 use super::{MarkerView, Session};
 use crate::scenario::check::{leader_qualifier, referenced_names};
@@ -147,7 +148,7 @@ impl Session {
 
 /// Adds a warning on `statement`, unless it is a duplicate.
 fn warn(warnings: &mut Vec<Diagnostic>, statement: &Statement, message: String) {
-    let (start, end) = statement.span;
+    let Span { start, end } = statement.span;
     push_warning(warnings, statement.line, start..end, message);
 }
 

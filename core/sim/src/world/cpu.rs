@@ -48,8 +48,15 @@ pub struct CpuLoad {
     pub per_entry: Duration,
 }
 
+/// A message that a CPU has finished processing.
 #[derive(Clone, Debug)]
-struct QueuedMessage<M: Machine> {
+pub struct ProcessedMessage<Message> {
+pub message: Message,
+/// The CPU time that it took, which excludes its wait in the queue and any pause.
+pub service_time: Duration,
+}
+
+#[derive(Clone, Debug)] struct QueuedMessage<M: Machine> {
     from: NodeId,
     /// Sequence number of the send event.
     send_seq: u32,
@@ -78,8 +85,7 @@ pub(super) struct CpuQueue<M: Machine> {
     generation: u32,
     busy_time: Duration,
     peak_queue_len: u32,
-    /// The last processed message and its service time.
-    last_processed: Option<(M::Message, Duration)>,
+    last_processed: Option<ProcessedMessage<M::Message>>,
     /// `busy_time` when the front message entered service.
     busy_at_start: Duration,
 }
@@ -133,12 +139,10 @@ impl<M: Machine> World<M> {
         })
     }
 
-    /// The last processed message and its service time.
+    /// The message that the node's CPU finished most recently.
     #[must_use]
-    pub fn last_processed_message(&self, node: NodeId) -> Option<(&M::Message, Duration)> {
-        let (message, service_time) =
-            self.nodes.get(node.index())?.cpu.as_deref()?.last_processed.as_ref()?;
-        Some((message, *service_time))
+    pub fn last_processed_message(&self, node: NodeId) -> Option<&ProcessedMessage<M::Message>> {
+            self.nodes.get(node.index())?.cpu.as_deref()?.last_processed.as_ref()
     }
 
     /// CPU and disk time multiplier in percent.
@@ -229,7 +233,7 @@ impl<M: Machine> World<M> {
         cpu.stop(now);
         let Some(QueuedMessage { from, send_seq, message }) = cpu.queue.pop_front() else { return };
         let service_time = Duration(cpu.busy_time.0 - cpu.busy_at_start.0);
-        cpu.last_processed = Some((message.clone(), service_time));
+        cpu.last_processed = Some(ProcessedMessage { message: message.clone(), service_time });
         let cause = self.trace.write(out, now, node, send_seq, SimEventKind::Delivered { from });
         self.dispatch(node, cause, Input::Message { from, message }, out);
         // The step may have halted the node.

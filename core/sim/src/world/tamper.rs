@@ -7,10 +7,11 @@
 
 use super::slot::ScheduledEvent;
 use super::{MessageFault, World};
+use crate::queue::Timed;
 use crate::trace::{Event, Fault, LossReason, SimEventKind};
 use alloc::vec::Vec;
 use shardlab_base::machine::Machine;
-use shardlab_base::{NodeId, Time};
+use shardlab_base::NodeId;
 
 impl<M: Machine> World<M> {
     /// Replaces a message by the result of `mutate`. Returns false if the message does not exist or
@@ -23,7 +24,7 @@ impl<M: Machine> World<M> {
         mutate: impl Fn(&M::Message) -> Option<M::Message>,
         out: &mut Vec<Event<M>>,
     ) -> bool {
-        let Some((due, mut scheduled)) = self.remove_in_flight(from, to, index) else {
+        let Some(Timed { due, item: mut scheduled }) = self.remove_in_flight(from, to, index) else {
             return false;
         };
         let mut mutated_seq = None;
@@ -47,7 +48,7 @@ impl<M: Machine> World<M> {
         from: NodeId,
         to: NodeId,
         index: usize,
-    ) -> Option<(Time, ScheduledEvent<M>)> {
+    ) -> Option<Timed<ScheduledEvent<M>>> {
         let mut seen = 0;
         self.queue.remove_first(|_, scheduled| match scheduled {
             ScheduledEvent::Arrival { from: sender, to: receiver, .. }
@@ -70,7 +71,7 @@ impl<M: Machine> World<M> {
         out: &mut Vec<Event<M>>,
     ) -> bool {
         let found = self.remove_in_flight(from, to, index);
-        let Some((due, scheduled)) = found else { return false };
+        let Some(Timed { due, item: scheduled }) = found else { return false };
         let ScheduledEvent::Arrival { send_seq, .. } = &scheduled else { return false };
         let send_seq = *send_seq;
         match fault {

@@ -341,8 +341,7 @@ impl ShardStore {
         table: &str,
         row_id: i64,
     ) -> Option<ConcurrentChange> {
-        let (_, latest) =
-            self.history.get(table)?.versions_after(&row_id, context.conflict_snapshot).last()?;
+        let changes = self.history.get(table)?.versions_after(&row_id, context.conflict_snapshot); let latest = &changes.last()?.version;
         let is_overwritten = self
             .state
             .active

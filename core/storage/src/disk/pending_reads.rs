@@ -11,6 +11,10 @@ use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 
+/// A data block of an SSTable that was read for a task.
+#[derive(Clone, Debug)]
+pub struct PinnedBlock { pub addr: BlockAddr, pub entries: Rc<[Entry]> }
+
 /// The state of an in-progress operation, kept across block reads.
 #[derive(Clone, Debug)]
 pub struct Task {
@@ -21,22 +25,20 @@ pub struct Task {
     pub scan_results: Vec<Entry>,
     /// Resume key of a scan.
     pub resume_key: Key,
-    /// The LSM blocks that were read for this task, by address. Keeping them guarantees progress
-    /// even if the cache evicts them before the task has all that it needs.
-    pub pinned_blocks: Vec<(BlockAddr, Rc<[Entry]>)>,
+    /// The LSM blocks that were read for this task. Keeping them guarantees progress even if the
+/// cache evicts them before the task has all that it needs.
+    pub pinned_blocks: Vec<PinnedBlock>,
 }
 
 impl Task {
     #[must_use]
     pub fn new(op_id: u32, op: StorageOp) -> Self {
-        let (scan_results, pinned_blocks) = (Vec::new(), Vec::new());
+        
         Self {
             op_id,
             op,
             cost: IoCost::default(),
-            scan_results,
-            resume_key: op.key(),
-            pinned_blocks,
+            scan_results: Vec::new(), resume_key: op.key(), pinned_blocks: Vec::new(),
         }
     }
 }

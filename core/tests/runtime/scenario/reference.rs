@@ -70,7 +70,7 @@ fn every_command_is_listed_once() {
     let mut listed = Vec::from_iter(
         statements.chain(commands).flat_map(|section| &section.entries).map(|entry| entry.keyword),
     );
-    let mut expected = Vec::from_iter(statement_keywords(LABS).map(|(keyword, _)| keyword));
+    let mut expected = Vec::from_iter(statement_keywords(LABS).map(|doc| doc.keyword));
     listed.sort_unstable();
     expected.sort_unstable();
     expected.dedup();
@@ -89,7 +89,7 @@ fn every_example_parses() {
                 diagnostics.into_iter().next().map(|item| item.message)
             };
             let lab_preambles =
-                LABS.keywords(|lab| lab.examples).map(|(_, line)| format!("{line}\n"));
+                LABS.keywords(|lab| lab.examples).map(|example| format!("{}\n", example.line));
             let mut diagnostics: Vec<_> = PREAMBLES.iter().map(first_diagnostic).collect();
             diagnostics.extend(lab_preambles.map(|preamble| first_diagnostic(&preamble.as_str())));
             if diagnostics.iter().all(Option::is_some) {

@@ -60,7 +60,7 @@ impl TrafficSpec {
             return self.parse_template(reader, /* share */ None);
         }
         let second = reader.peek_second().map_or("", |token| token.raw);
-        let is_option = OPTIONS.iter().any(|(keyword, _)| *keyword == reader.peek_text());
+        let is_option = OPTIONS.iter().any(|doc| doc.keyword == reader.peek_text());
         let unit = parse_quantity(reader.peek_text()).map(|quantity| quantity.unit);
         match (unit, second) {
             (Some(Unit::Fraction), _) | (Some(_), "%") => {
@@ -77,7 +77,7 @@ impl TrafficSpec {
             (None, _) if second.starts_with('"') && !is_option => {
                 self.parse_template(reader, /* share */ None)
             }
-            (None, _) if DISTRIBUTIONS.iter().any(|(word, _)| *word == second) => {
+            (None, _) if DISTRIBUTIONS.iter().any(|doc| doc.keyword == second) => {
                 self.parse_parameter(reader)
             }
             (None, _) => self.parse_keyword_option(reader),

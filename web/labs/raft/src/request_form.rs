@@ -124,7 +124,7 @@ fn clients(session: &Session) -> Vec<String> {
 
 /// The drop-down's options, starting with the empty one for the cluster's default.
 fn read_modes() -> Vec<String> {
-    let keywords = raft::keywords::READ_MODES.iter().map(|(keyword, _)| match *keyword {
+    let keywords = raft::keywords::READ_MODES.iter().map(|doc| match doc.keyword {
         // A bounded-staleness read needs a bound.
         "within" => "within 500ms".to_owned(),
         keyword => keyword.to_owned(),

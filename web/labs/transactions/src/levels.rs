@@ -159,11 +159,11 @@ fn legend() -> impl IntoView {
 fn table(table: &Table) -> impl IntoView + use<> {
     let columns: &[&str] = if table.pasted_sessions.is_some() { &["Outcome"] } else { &ANOMALIES };
     let columns = columns.iter().map(|name| view! { <th scope="col">{*name}</th> });
-    let rows = table.rows.iter().zip(LEVELS).map(|(cells, (product, _, (level_keyword, _)))| {
+    let rows = table.rows.iter().zip(LEVELS).map(|(cells, (product, _, level))| {
         let cells = cells.iter().cloned().map(|Cell { class, label, note, href }| {
             view! { <td class=class><a class="link" href=href target="_blank">{label}</a>" "<small>{note}</small></td> }
         });
-        view! { <tr><th scope="row">{format!("{} {level_keyword}", product.keyword())}</th>{cells.collect_view()}</tr> }
+        view! { <tr><th scope="row">{format!("{} {}", product.keyword(), level.keyword)}</th>{cells.collect_view()}</tr> }
     });
     view! {
         <thead><tr><th scope="col">"Level"</th>{columns.collect_view()}</tr></thead>

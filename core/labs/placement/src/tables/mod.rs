@@ -24,7 +24,7 @@ use alloc::vec::Vec;
 use core::any::Any;
 use shardlab_base::number::{MAX_MILLIONTHS, Number, fraction_millionths};
 use shardlab_base::text::reader::{ParseResult, Reader};
-use shardlab_base::text::{KeywordDoc, MetricDoc};
+use shardlab_base::text::{KeywordExample, KeywordDoc, MetricDoc};
 use shardlab_placement::column::{Query, Table};
 use shardlab_runtime::lab::{DeclarationInfo, Declarations};
 
@@ -37,17 +37,17 @@ pub(crate) const INFO: DeclarationInfo = DeclarationInfo {
 };
 
 const KEYWORDS: &[KeywordDoc] = &[
-    ("table", "declare a table's columns and their sizes; the first column is the key"),
-    ("groups", "partition a table vertically into column groups"),
-    ("query", "declare a single-row query and its percentage of the workload"),
-    ("scan", "declare a full table scan and its percentage of the workload"),
+    KeywordDoc::new("table", "declare a table's columns and their sizes; the first column is the key"),
+    KeywordDoc::new("groups", "partition a table vertically into column groups"),
+    KeywordDoc::new("query", "declare a single-row query and its percentage of the workload"),
+    KeywordDoc::new("scan", "declare a full table scan and its percentage of the workload"),
 ];
 
-const EXAMPLES: &[KeywordDoc] = &[
-    ("table", "table    users: id 8B, name 40B, avatar 30kB"),
-    ("groups", "groups   users: name | avatar"),
-    ("query", "query    users: 100% id name"),
-    ("scan", "scan     users: 100% name"),
+const EXAMPLES: &[KeywordExample] = &[
+    KeywordExample::new("table", "table    users: id 8B, name 40B, avatar 30kB"),
+    KeywordExample::new("groups", "groups   users: name | avatar"),
+    KeywordExample::new("query", "query    users: 100% id name"),
+    KeywordExample::new("scan", "scan     users: 100% name"),
 ];
 
 const METRICS: &[MetricDoc] = &[

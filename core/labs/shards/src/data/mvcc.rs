@@ -24,7 +24,7 @@ use cow_chains::CowChains;
 use serde::{Deserialize, Serialize};
 use shardlab_base::hash::StableHasher;
 use shardlab_base::{Duration, Time};
-use shardlab_mvcc::VersionHistory;
+use shardlab_mvcc::{VersionHistory, OldVersion};
 use shardlab_runtime::client::Outcome;
 use shardlab_storage::{Item, Key, Value, Version};
 
@@ -113,9 +113,9 @@ impl MvccState {
             // `item` directly precedes the key's newest version.
             None => self.record(item, newest),
             // `item` is older than all recorded versions.
-            Some((_, newer)) if newer.version > item.version => self.record(item, newer.version),
+            Some(OldVersion { version: newer, .. }) if newer.version > item.version => self.record(item, newer.version),
             // `item` lies between a recorded version and its successor.
-            Some((successor, older)) if older.version < item.version => {
+            Some(OldVersion { superseded_at: successor, version: older }) if older.version < item.version => {
                 self.record(older, item.version);
                 self.record(item, successor);
             }
@@ -131,7 +131,7 @@ impl ShardData {
         key: &Key,
     ) -> impl Iterator<Item = &'d Item> + Clone + use<'d> {
         let chain = self.mvcc.as_ref().map_or(&[][..], |mvcc| mvcc.superseded.versions(key));
-        chain.iter().map(|(_, item)| &**item)
+        chain.iter().map(|old| &*old.version)
     }
 
     /// All versions of the key whose newest item is given, oldest first.

@@ -7,6 +7,7 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
+use shardlab_base::text::Span;
 use shardlab_base::text::reader::{ErrorReported, ParseResult, Reader};
 use shardlab_base::text::token::TokenKind;
 use shardlab_sql::Dialect;
@@ -53,13 +54,13 @@ pub fn parse_quoted_sql(reader: &mut Reader<'_, '_>) -> ParseResult<Rc<str>> {
     let span = match error.span {
         Some(span) if span.end > span.start => {
             // The end is mapped through the last byte, so that it stays within the same literal.
-            (scenario_offset(&literals, span.start), scenario_offset(&literals, span.end - 1) + 1)
+            Span { start: scenario_offset(&literals, span.start), end: scenario_offset(&literals, span.end - 1) + 1 }
         }
         // The input ended too early, so its last character is marked.
         _ => {
             let last_char_len = text.chars().next_back().map_or(0, char::len_utf8);
             let end = scenario_offset(&literals, text.len() as u32);
-            (end - last_char_len as u32, end)
+            Span { start: end - last_char_len as u32, end }
         }
     };
     let hint = error.hint.as_ref().map(|hint| format!("; {hint}")).unwrap_or_default();

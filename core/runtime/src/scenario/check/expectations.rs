@@ -13,7 +13,7 @@ use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::text::{Diagnostic, Line, contains_keyword, nearest};
+use shardlab_base::text::{Span, Diagnostic, Line, contains_keyword, nearest};
 
 /// Checks the subjects, metrics and invariants of expectations.
 pub(super) fn check_expectations(
@@ -71,7 +71,7 @@ fn subject_location(
     expectation: &Expectation,
     subject: &str,
 ) -> Option<SourceLocation> {
-    let (start, end) = expectation.span;
+    let Span { start, end } = expectation.span;
     let suffix = format!("({subject})");
     lines.iter().find_map(|line| {
         let mut tokens = line.tokens.iter().filter(|token| (start..end).contains(&token.start));

@@ -41,7 +41,7 @@ pub fn known_names(scenario: &Scenario) -> BTreeSet<String> {
             names.insert(format!("{}.{LEADER}", cluster.name));
         }
     }
-    names.extend(scenario.groups.iter().map(|(name, _)| name.clone()));
+    names.extend(scenario.groups.iter().map(|group| group.name.clone()));
     names.extend(scenario.locations.iter().map(|location| location.name.clone()));
     names
 }

@@ -231,7 +231,7 @@ fn select_faults(spec: &NemesisSpec, targets: &NemesisTargets, rng: &mut Rng) ->
     if !spec.faults.contains(&MIX) {
         return faults;
     }
-    let all_faults = NEMESIS_FAULTS.iter().map(|(keyword, _)| *keyword);
+    let all_faults = NEMESIS_FAULTS.iter().map(|doc| doc.keyword);
     let candidates: Vec<&'static str> = all_faults
         .filter(|keyword| *keyword != MIX && targets.supports(keyword) && !faults.contains(keyword))
         .collect();

@@ -61,7 +61,7 @@ pub(super) fn parse_disk(
 ) -> ParseResult<Command> {
     reader.next_token();
     let (mut change, mut seen) = (DiskChange::default(), Vec::new());
-    let options: Vec<&str> = DISK_OPTIONS.iter().map(|(word, _)| *word).collect();
+    let options: Vec<&str> = DISK_OPTIONS.iter().map(|doc| doc.keyword).collect();
     let has_node_names = !options.contains(&peek_option(reader));
     let names = if has_node_names {
         reader.names_until("node names", &["group-commit"])?
@@ -110,7 +110,7 @@ pub(super) fn parse_node_costs(
 ) -> ParseResult<Command> {
     reader.next_token();
     let (mut change, mut seen) = (NodeCostChange::default(), Vec::new());
-    let options: Vec<&str> = NODE_OPTIONS.iter().map(|(word, _)| *word).collect();
+    let options: Vec<&str> = NODE_OPTIONS.iter().map(|doc| doc.keyword).collect();
     let has_node_names = !options.contains(&peek_option(reader));
     let names =
         if has_node_names { reader.names_until("node names", &["nic"])? } else { Vec::new() };

@@ -72,8 +72,8 @@ impl Run {
                 if let Some(load) = self.world.cpu_load(node) {
                     self.metrics.queue_peaks.record(node, now, load.queue_len + 1);
                 }
-                if let Some((message, elapsed)) = self.world.last_processed_message(node) {
-                    self.metrics.record_processing(cluster, message, elapsed, now);
+                if let Some(processed) = self.world.last_processed_message(node) {
+                    self.metrics.record_processing(cluster, &processed.message, processed.service_time, now);
                 }
             }
             self.metrics.consume_event(cluster, event);

@@ -164,11 +164,11 @@ fn describe_network_change(event: &Event<Process>, run: &Run) -> Option<String> 
     let network = run.world.network();
     match &event.kind {
         SimEventKind::Fault(Fault::Partitioned { partition_index }) => {
-            let (partition, names) = network.partition(*partition_index)?;
+            let partition = network.partition(*partition_index)?; let names = network.partition_side_names(*partition_index);
             Some(format_partition(partition, names, &run.nodes))
         }
         SimEventKind::Fault(Fault::LinkRuleAdded { rule_index }) => {
-            let (rule, names) = network.rule(rule_index.0)?;
+            let rule = network.rule(rule_index.0)?; let names = network.rule_side_names(rule_index.0);
             Some(format_link_rule(rule, names, &run.nodes))
         }
         _ => None,
@@ -187,7 +187,7 @@ fn is_recovery(event: &Event<Process>, run: &Run) -> bool {
             let end_of_slowdown =
                 LinkChange { slowdown_percent: Some(NORMAL_SPEED_PERCENT), ..Default::default() };
             let rule = run.world.network().rule(rule_index.0);
-            rule.is_some_and(|(rule, _)| rule.change == end_of_slowdown)
+            rule.is_some_and(|rule| rule.change == end_of_slowdown)
         }
         _ => false,
     }

@@ -14,6 +14,7 @@ use crate::session::name::resolve_prefix;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use shardlab_base::text::Span;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_sim::SimEventKind;
 
@@ -77,7 +78,7 @@ impl Session {
 
     /// Counts the node and group names in the source of `statement` that also occur in `text`.
     fn count_shared_names(&self, statement: &Statement, text: &str) -> usize {
-        let (start, end) = statement.span;
+        let Span { start, end } = statement.span;
         let source = self.text.get(start as usize..end as usize).unwrap_or_default();
         // Node and group names end in a digit, as in `n3`.
         let is_name = |word: &&str| word.ends_with(|last: char| last.is_ascii_digit());

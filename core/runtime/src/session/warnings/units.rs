@@ -3,6 +3,7 @@
 //! Bounds are parsed into plain numbers, so such a comparison is valid but does not mean what it
 //! says. A metric's unit comes with its value, which is why this check needs a run.
 
+use shardlab_base::text::Span;
 use super::push_warning;
 use crate::scenario::{Assertion, Diagnostic, Expectation, Expected};
 use crate::session::Session;
@@ -19,7 +20,7 @@ impl Session {
         let source = self.metric_source(self.timeline.frontier());
         for expectation in &self.script.scenario.expectations {
             if let Some(message) = unit_mismatch(&source, expectation) {
-                let (start, end) = expectation.span;
+                let Span { start, end } = expectation.span;
                 push_warning(warnings, self.line_at(start), start..end, message);
             }
         }

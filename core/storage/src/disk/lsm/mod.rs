@@ -33,7 +33,7 @@ use super::entry::{self, Entry, Key};
 use super::files::{
     Block, BlockAddr, FIRST_DYNAMIC_FILE, FileChange, Files, ROOT_FILE, ROOT_SLOTS,
 };
-use super::pending_reads::{PendingRead, PendingReads, Task};
+use super::pending_reads::{PendingRead, PendingReads, PinnedBlock, Task};
 use super::wal::{RecoveredWal, Wal};
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::rc::Rc;
@@ -255,7 +255,7 @@ impl Lsm {
             };
             // Resume the waiting reads. Each keeps the block, in case the cache evicts it.
             for mut task in tasks {
-                task.pinned_blocks.push((addr, block.clone()));
+                task.pinned_blocks.push(PinnedBlock { addr, entries: block.clone() });
                 self.read(task, out);
             }
         }

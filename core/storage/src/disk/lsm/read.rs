@@ -15,16 +15,13 @@
 use super::super::engine::{EngineOutput, StorageOp, StorageResponse};
 use super::super::entry::{Entry, Key, sort_and_keep_newest};
 use super::super::files::BlockAddr;
-use super::super::pending_reads::Task;
+use super::super::pending_reads::{PinnedBlock, Task};
 use super::{Lsm, Memtable};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 /// Entries taken from each memtable per scan round.
 const SCAN_BATCH: usize = 64;
-
-/// Blocks that a task has already read from disk, kept in case the cache evicts them.
-type PinnedBlocks = [(BlockAddr, Rc<[Entry]>)];
 
 impl Lsm {
     /// Runs a read until it completes or misses the cache.
@@ -76,10 +73,9 @@ impl Lsm {
     fn block_in_memory(
         &mut self,
         addr: BlockAddr,
-        pinned: &PinnedBlocks,
+        pinned: &[PinnedBlock],
     ) -> Result<Rc<[Entry]>, BlockAddr> {
-        if let Some((_, block)) = pinned.iter().find(|(candidate, _)| *candidate == addr) {
-            return Ok(block.clone());
+        if let Some(block) = pinned.iter().find(|block| block.addr == addr) { return Ok(block.entries.clone());
         }
         self.cache.get(addr).cloned().ok_or(addr)
     }
@@ -88,7 +84,7 @@ impl Lsm {
     fn find(
         &mut self,
         key: Key,
-        pinned: &PinnedBlocks,
+        pinned: &[PinnedBlock],
         blocks_accessed: &mut u32,
     ) -> Result<Option<Entry>, BlockAddr> {
         let tables = [Some(&self.memtable), self.frozen.as_deref()];

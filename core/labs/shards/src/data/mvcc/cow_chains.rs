@@ -44,7 +44,7 @@ impl<V: Clone> ChainMap<Key, Version, V> for CowChains<V> {
         // A chain is ordered by the version that superseded each entry, so its first entry expires
         // first.
         let has_garbage = |entry: &&Entry<V>| {
-            entry.chain.first().is_some_and(|(superseded_at, _)| *superseded_at <= horizon)
+            entry.chain.first().is_some_and(|old| old.superseded_at <= horizon)
         };
         // Collect the keys first, so that only the parts of the map that hold garbage are copied.
         let keys: Vec<Key> =

@@ -281,16 +281,16 @@ impl SwarmRun {
     /// such chunk is in flight from `leader` to `node`.
     fn duplicate_first_chunk(&mut self, leader: NodeId, node: NodeId) -> bool {
         let is_on_link =
-            |envelope: &InFlightMessage| envelope.from == leader && envelope.to == node;
+            |flight: &InFlightMessage<'_, _>| flight.from == leader && flight.to == node;
         let mut in_flight: Vec<_> =
-            self.world.in_flight().filter(|(envelope, _)| is_on_link(envelope)).collect();
-        in_flight.sort_by_key(|(envelope, _)| envelope.due);
+            self.world.in_flight().filter(is_on_link).collect();
+        in_flight.sort_by_key(|flight| flight.due);
         // Earlier chunks only simulate their size; the final one carries the actual `snapshot`.
         // Requiring `None` thus skips single-chunk transfers.
         let is_first_chunk = |message: &Message<TestPayload>| {
             matches!(message.body, Body::InstallSnapshot { offset: 0, snapshot: None, .. })
         };
-        let Some(position) = in_flight.iter().position(|(_, message)| is_first_chunk(message))
+        let Some(position) = in_flight.iter().position(|flight| is_first_chunk(flight.message))
         else {
             return false;
         };
