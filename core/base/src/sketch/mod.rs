@@ -7,6 +7,7 @@
 //! about one in forty million.
 
 mod count_min;
+mod counter_index;
 mod hyperloglog;
 mod space_saving;
 

@@ -11,6 +11,7 @@
 //!
 //! A hash table finds the counter of a key, and a min-heap finds the smallest counter.
 
+use super::counter_index::CounterIndex;
 use alloc::string::String;
 use alloc::vec::Vec;
 
@@ -46,64 +47,6 @@ pub struct SpaceSaving {
 struct HeapEntry {
     count: u64,
     counter_id: u32,
-}
-
-/// A linear-probing hash table from a key's hash to its counter. A slot holds the counter's ID plus
-/// one, or 0 if it is empty. Methods take `SpaceSaving::hashes` to learn the hash of an occupant.
-#[derive(Clone, Debug)]
-struct CounterIndex(Vec<u32>);
-
-impl CounterIndex {
-    /// Keeps the load factor at or below 1/4.
-    fn new(counters: usize) -> Self {
-        Self(alloc::vec![0; (counters * 4).next_power_of_two()])
-    }
-
-    fn ideal_slot(&self, hash: u64) -> usize {
-        hash as usize & (self.0.len() - 1)
-    }
-
-    fn next_slot(&self, slot: usize) -> usize {
-        (slot + 1) & (self.0.len() - 1)
-    }
-
-    /// The slot holding `hash`, or the empty slot where it belongs.
-    fn slot(&self, hash: u64, hashes: &[u64]) -> usize {
-        let (slots, mask) = (&self.0[..], self.0.len() - 1);
-        let mut slot = hash as usize & mask;
-        while slots[slot] > 0 && hashes[slots[slot] as usize - 1] != hash {
-            slot = (slot + 1) & mask;
-        }
-        slot
-    }
-
-    /// The ID of the counter that tracks `hash`.
-    fn get(&self, hash: u64, hashes: &[u64]) -> Option<u32> {
-        self.0[self.slot(hash, hashes)].checked_sub(1)
-    }
-
-    fn insert(&mut self, hash: u64, counter_id: u32, hashes: &[u64]) {
-        let slot = self.slot(hash, hashes);
-        self.0[slot] = counter_id + 1;
-    }
-
-    /// Removes `hash`, and shifts later entries back into the hole so that no tombstone is needed.
-    fn remove(&mut self, hash: u64, hashes: &[u64]) {
-        let mut hole = self.slot(hash, hashes);
-        let mut slot = self.next_slot(hole);
-        self.0[hole] = 0;
-        while self.0[slot] > 0 {
-            let ideal_slot = self.ideal_slot(hashes[self.0[slot] as usize - 1]);
-            let distance = |from: usize| slot.wrapping_sub(from) & (self.0.len() - 1);
-            // Move the entry only if the hole lies on its probe path, so that lookups still find
-            // it.
-            if distance(ideal_slot) >= distance(hole) {
-                self.0.swap(hole, slot);
-                hole = slot;
-            }
-            slot = self.next_slot(slot);
-        }
-    }
 }
 
 const COUNTERS_MAX: usize = 65_536;

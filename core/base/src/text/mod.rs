@@ -12,13 +12,15 @@ pub mod metric;
 pub mod quantity;
 pub mod reader;
 mod reference;
+mod spelling;
 pub mod token;
 
-pub use keyword::{CommandDoc, InvariantDoc, KeywordDoc, KeywordEntry, KeywordExample, contains_keyword, nearest};
+pub use keyword::{CommandDoc, InvariantDoc, KeywordDoc, KeywordEntry, KeywordExample, contains_keyword};
 pub use metric::{Listing, MetricDoc};
 pub use quantity::{Quantity, QuantityRange, Unit, parse_quantity};
 pub use reader::{ErrorReported, ParseResult, Reader, parse_range};
 pub use reference::{ReferenceEntry, ReferenceSection};
+pub use spelling::nearest;
 pub use token::{Line, Span, Token, TokenKind, quote_if_needed, quoted, tokenize};
 
 use alloc::string::String;

@@ -9,7 +9,8 @@
 //! latency such as `150ms`, found `soon`".
 
 use super::Diagnostic;
-use super::keyword::{KeywordDoc, nearest};
+use super::keyword::KeywordDoc;
+use super::spelling::nearest;
 use super::quantity::{Quantity, QuantityRange, Unit, is_unit, parse_quantity, unknown_unit_hint};
 use super::token::{Line, Span, Token, TokenKind};
 use crate::{DelayDistribution, Duration};
