@@ -70,7 +70,8 @@ impl ExecutionBudget {
     /// Accounts for processed rows; returns false if the computation must stop.
     #[must_use]
     pub fn charge(&self, new_rows: u32) -> bool {
-        let (previous_rows, now) = (self.charged_rows.load(Relaxed), (self.clock)(new_rows));
+        let previous_rows = self.charged_rows.load(Relaxed);
+        let now = (self.clock)(new_rows);
         if previous_rows == 0 {
             self.started_ms.store(now, Relaxed);
         }

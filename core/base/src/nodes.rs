@@ -177,7 +177,8 @@ impl NodeTable {
     }
 
     fn group_members(&self, name: &str) -> Option<&[String]> {
-        let group = self.groups.iter().find(|group| group.name == name)?; Some(&group.members)
+        let group = self.groups.iter().find(|group| group.name == name)?;
+        Some(&group.members)
     }
 
     /// The members of every location called `name`. A member may appear more than once.

@@ -88,7 +88,9 @@ pub struct Measurement {
 impl LoadTest {
     /// The error explains why the plan cannot be simulated.
     pub fn new(plan: &Plan) -> Result<Self, &'static str> {
-        let (design, inputs, demand) = (plan.sizing.design, &plan.inputs, plan.last_month);
+        let design = plan.sizing.design;
+        let inputs = &plan.inputs;
+        let demand = plan.last_month;
         // The cache is not simulated, so only its misses count.
         let peak = demand.peak_writes + demand.peak_reads * design.miss_rate(inputs);
         let shards = design.shards.min(MAX_SHARDS);
@@ -181,7 +183,8 @@ impl LoadTest {
     /// Reads a finished run of [`Self::scenario`]. Returns `None` if the run is incomplete.
     #[must_use]
     pub fn measure(&self, session: &Session) -> Option<Measurement> {
-        let (metrics, run) = (session.final_metrics(), session.timeline().frontier());
+        let metrics = session.final_metrics();
+        let run = session.timeline().frontier();
         // Metrics are stored in millionths.
         let metric = |name: &str| {
             let found = metrics.iter().find(|metric| metric.name == name);

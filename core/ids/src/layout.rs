@@ -96,7 +96,10 @@ pub fn pack(fields: &[BitField], mut components: IdComponents) -> u128 {
 
 /// A field of a layout, and the bits that one ID has in it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct FieldValue { pub field: BitField, pub value: u128 }
+pub struct FieldValue {
+    pub field: BitField,
+    pub value: u128,
+}
 
 /// Each field with its value, most significant first.
 pub fn field_values(fields: &[BitField], id: u128) -> impl Iterator<Item = FieldValue> {

@@ -65,8 +65,7 @@ impl<K, T: Ord + Copy, V, M: ChainMap<K, T, V>> VersionHistory<K, T, V, M> {
     /// The version of `key` superseded exactly at `timestamp`.
     fn get(&self, key: &K, timestamp: T) -> Option<&V> {
         let chain = self.versions(key);
-        let position =
-            chain.binary_search_by_key(&timestamp, |old| old.superseded_at).ok()?;
+        let position = chain.binary_search_by_key(&timestamp, |old| old.superseded_at).ok()?;
         Some(&chain[position].version)
     }
 

@@ -52,14 +52,21 @@ struct Claim<O> {
     seq: u32,
 }
 
+/// A request for a lock that could not be granted yet.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct Waiter<K, O> {
+    key: K,
+    claim: Claim<O>,
+}
+
 /// Locks on keys `K`, held by transactions `O`, which are called their owners.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LockTable<K: Ord, O> {
     /// An owner that upgrades its lock keeps its weaker claim too, so that rolling back to a
     /// savepoint restores it.
     granted: BTreeMap<K, SmallVec<[Claim<O>; 1]>>,
-    /// The awaited keys with their claims, in arrival order. An owner has at most one entry.
-    queue: Vec<(K, Claim<O>)>,
+    /// In arrival order. An owner has at most one entry.
+    queue: Vec<Waiter<K, O>>,
 }
 
 impl<K: Ord, O> Default for LockTable<K, O> {
@@ -83,7 +90,7 @@ impl<K: Ord + Clone, O: Copy + Eq> LockTable<K, O> {
             return Err(blockers);
         }
         // The owner stops waiting if this lock satisfies its queued request.
-        self.queue.retain(|(awaited, claim)| {
+        self.queue.retain(|Waiter { key: awaited, claim }| {
             let is_satisfied = claim.owner == owner && awaited == key && claim.mode <= mode;
             !is_satisfied
         });
@@ -97,18 +104,18 @@ impl<K: Ord + Clone, O: Copy + Eq> LockTable<K, O> {
     /// Queues `owner` for a lock. It keeps its position if it is already waiting for that key.
     pub fn enqueue(&mut self, owner: O, key: &K, mode: LockMode, seq: u32) {
         // An owner waits for one key at a time, so it gives up its wait for any other.
-        self.queue.retain(|(awaited, claim)| claim.owner != owner || awaited == key);
+        self.queue.retain(|Waiter { key: awaited, claim }| claim.owner != owner || awaited == key);
         let claim = Claim { owner, mode, seq };
-        match self.queue.iter_mut().find(|(_, queued)| queued.owner == owner) {
-            Some((_, queued)) => *queued = claim,
-            None => self.queue.push((key.clone(), claim)),
+        match self.queue.iter_mut().find(|waiter| waiter.claim.owner == owner) {
+            Some(waiter) => waiter.claim = claim,
+            None => self.queue.push(Waiter { key: key.clone(), claim }),
         }
     }
 
     /// The transactions that `owner` is queued behind. Empty if it should retry.
     pub fn waits_for(&self, owner: O) -> Vec<O> {
-        let queued = self.queue.iter().find(|(_, claim)| claim.owner == owner);
-        queued.map_or_else(Vec::new, |(key, claim)| self.blockers(owner, key, claim.mode))
+        let queued = self.queue.iter().find(|waiter| waiter.claim.owner == owner);
+        queued.map_or_else(Vec::new, |Waiter { key, claim }| self.blockers(owner, key, claim.mode))
     }
 
     /// The owners of the locks on `key`. One that has upgraded its lock appears more than once.
@@ -126,7 +133,7 @@ impl<K: Ord + Clone, O: Copy + Eq> LockTable<K, O> {
     /// later ones.
     pub fn release(&mut self, owner: O, is_released: impl Fn(u32) -> bool) {
         let is_kept = |claim: &Claim<O>| claim.owner != owner || !is_released(claim.seq);
-        self.queue.retain(|(_, claim)| is_kept(claim));
+        self.queue.retain(|waiter| is_kept(&waiter.claim));
         self.granted.retain(|_, claims| {
             claims.retain(|claim| is_kept(claim));
             !claims.is_empty()
@@ -148,7 +155,7 @@ impl<K: Ord + Clone, O: Copy + Eq> LockTable<K, O> {
             return blockers;
         }
         let waiters =
-            self.queue.iter().filter(|(awaited, _)| awaited == key).map(|(_, claim)| claim);
+            self.queue.iter().filter(|waiter| waiter.key == *key).map(|waiter| &waiter.claim);
         let conflicting_ahead = waiters
             .take_while(|waiter| waiter.owner != owner)
             .filter(|waiter| waiter.mode.conflicts_with(mode));

@@ -6,8 +6,8 @@
 
 use super::config::Config;
 use alloc::format;
-use shardlab_base::text::QuantityRange;
 use shardlab_base::Duration;
+use shardlab_base::text::QuantityRange;
 use shardlab_base::text::quantity::Unit;
 use shardlab_base::text::reader::{ParseResult, Reader, parse_range};
 

@@ -65,7 +65,9 @@ pub use disk::DiskProfile;
 pub use network::{LinkChange, LinkProfile};
 pub use network::{LinkRule, Network, NetworkPartition, NodeSelector, SideNames};
 pub use trace::{Event, Fault, LossReason, NO_CAUSE, SimEventKind, Trace, Unhashed};
-pub use world::{CpuLoad, InFlightMessage, MessageFault, NodeCostChange, PowerState, ProcessedMessage, World};
+pub use world::{
+    CpuLoad, InFlightMessage, MessageFault, NodeCostChange, PowerState, ProcessedMessage, World,
+};
 
 /// The slowdown that changes nothing, in percent.
 const NO_SLOWDOWN: u32 = 100;

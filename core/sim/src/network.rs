@@ -315,20 +315,28 @@ impl Network {
     }
 
     /// An active partition, by the index that `add_partition` returned.
-#[must_use]
-pub fn partition(&self, index: u32) -> Option<&NetworkPartition> { self.partitions.get(index as usize) }
+    #[must_use]
+    pub fn partition(&self, index: u32) -> Option<&NetworkPartition> {
+        self.partitions.get(index as usize)
+    }
 
-/// A rule, by the index that `add_rule` returned.
-#[must_use]
-pub fn rule(&self, index: u32) -> Option<&LinkRule> { self.rules.get(index as usize) }
+    /// A rule, by the index that `add_rule` returned.
+    #[must_use]
+    pub fn rule(&self, index: u32) -> Option<&LinkRule> {
+        self.rules.get(index as usize)
+    }
 
-/// Empty if no names were recorded for the partition.
-#[must_use]
-pub fn partition_side_names(&self, index: u32) -> SideNames<'_> { self.names_of(&FaultIndex::Partition(index as usize)) }
+    /// Empty if no names were recorded for the partition.
+    #[must_use]
+    pub fn partition_side_names(&self, index: u32) -> SideNames<'_> {
+        self.names_of(&FaultIndex::Partition(index as usize))
+    }
 
-/// Empty if no names were recorded for the rule.
-#[must_use]
-pub fn rule_side_names(&self, index: u32) -> SideNames<'_> { self.names_of(&FaultIndex::Rule(index as usize)) }
+    /// Empty if no names were recorded for the rule.
+    #[must_use]
+    pub fn rule_side_names(&self, index: u32) -> SideNames<'_> {
+        self.names_of(&FaultIndex::Rule(index as usize))
+    }
 
     fn names_of(&self, target: &FaultIndex) -> SideNames<'_> {
         let named = self.side_names.iter().find(|named| named.target == *target);

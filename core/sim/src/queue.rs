@@ -48,7 +48,10 @@ impl HeapNode {
 
 /// An item of the queue, and the time at which it is due.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Timed<T> { pub due: Time, pub item: T }
+pub struct Timed<T> {
+    pub due: Time,
+    pub item: T,
+}
 
 /// A priority queue by due time; ties are FIFO.
 #[derive(Clone, Debug)]
@@ -125,18 +128,25 @@ impl<T> EventQueue<T> {
     /// Removes the earliest item, and returns it with its due time.
     #[inline]
     pub fn pop(&mut self) -> Option<Timed<T>> {
-        let is_heap_earlier = self.heap.first().is_some_and(|heap_min| self.near.last().is_none_or(|near_min| heap_min < near_min));
-let key = if is_heap_earlier { self.pop_heap()? } else { self.near.pop()? };
-self.horizon = due_of(key) + NEAR_WINDOW; self.take_item(key) }
+        let is_heap_earlier = self
+            .heap
+            .first()
+            .is_some_and(|heap_min| self.near.last().is_none_or(|near_min| heap_min < near_min));
+        let key = if is_heap_earlier { self.pop_heap()? } else { self.near.pop()? };
+        self.horizon = due_of(key) + NEAR_WINDOW;
+        self.take_item(key)
+    }
 
-/// Removes the root of the heap.
-#[inline(always)]
-fn pop_heap(&mut self) -> Option<Key> {
-let root = *self.heap.first()?;
-let last = self.heap.pop()?;
-if !self.heap.is_empty() { self.sift_down(last); }
-Some(root)
-}
+    /// Removes the root of the heap.
+    #[inline(always)]
+    fn pop_heap(&mut self) -> Option<Key> {
+        let root = *self.heap.first()?;
+        let last = self.heap.pop()?;
+        if !self.heap.is_empty() {
+            self.sift_down(last);
+        }
+        Some(root)
+    }
 
     /// Frees the slot of a key that has been removed, and returns its item with the due time.
     #[inline(always)]
@@ -165,7 +175,7 @@ Some(root)
         self.near.iter().chain(&self.heap).filter_map(|key| self.item(*key))
     }
 
-    /// Removes the earliest item that matches `predicate`.
+    /// Removes the earliest item that matches `predicate`, which sees the items in order of time.
     pub fn remove_first(
         &mut self,
         mut predicate: impl FnMut(Time, &T) -> bool,
@@ -173,7 +183,8 @@ Some(root)
         self.heap.append(&mut self.near);
         // A sorted list is a valid heap, and remains one when any element is removed.
         self.heap.sort_unstable();
-        let is_match = |key: &Key| self.item(*key).is_some_and(|Timed { due, item }| predicate(due, item));
+        let is_match =
+            |key: &Key| self.item(*key).is_some_and(|Timed { due, item }| predicate(due, item));
         let index = self.heap.iter().position(is_match)?;
         let key = self.heap.remove(index);
         self.take_item(key)
@@ -277,7 +288,10 @@ mod tests {
             if rng.bernoulli(if number % 400 < 200 { 80 * PERCENT } else { 20 * PERCENT }) {
                 let due = now + Duration::millis(rng.below(16));
                 queue.push(due, number);
-                list.insert(list.partition_point(|entry| entry.due <= due), Timed { due, item: number });
+                list.insert(
+                    list.partition_point(|entry| entry.due <= due),
+                    Timed { due, item: number },
+                );
             } else if number % 97 == 0 {
                 // Occasionally remove an arbitrary item instead of the earliest.
                 let index = list.iter().position(|entry| entry.item % 3 == 0);
@@ -302,7 +316,10 @@ mod tests {
         for number in [5_u64, 3, 8, 4, 9, 1] {
             queue.push(Time(number), number);
         }
-        assert_eq!(queue.remove_first(|_, number| number % 4 == 0), Some(Timed { due: Time(4), item: 4 }));
+        assert_eq!(
+            queue.remove_first(|_, number| number % 4 == 0),
+            Some(Timed { due: Time(4), item: 4 })
+        );
         let rest: Vec<u64> = core::iter::from_fn(|| queue.pop()).map(|entry| entry.item).collect();
         assert_eq!(rest, [1, 3, 5, 8, 9]);
     }

@@ -44,7 +44,8 @@ pub enum PowerState {
 }
 
 /// A message that has been sent and has not yet arrived.
-#[derive(Debug)] pub struct InFlightMessage<'w, Message> {
+#[derive(Debug)]
+pub struct InFlightMessage<'w, Message> {
     /// Sequence number of the send event.
     pub send_seq: u32,
     pub from: NodeId,
@@ -52,7 +53,9 @@ pub enum PowerState {
     pub sent_at: Time,
     /// The time at which the message will arrive.
     pub due: Time,
-    pub bytes: u32, pub message: &'w Message, }
+    pub bytes: u32,
+    pub message: &'w Message,
+}
 
 /// What a scenario can do to one message in flight.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -381,8 +384,7 @@ impl<M: Machine> World<M> {
         let is_request = |scheduled: &ScheduledEvent<M>| {
             matches!(scheduled, ScheduledEvent::Request { .. }) && scheduled.node() == node
         };
-        self.next_due() == Some(self.now)
-            && self.queue.iter().any(|queued| is_request(queued.item))
+        self.next_due() == Some(self.now) && self.queue.iter().any(|queued| is_request(queued.item))
     }
 
     /// Records a trace event that no machine emitted.
@@ -522,7 +524,9 @@ fn as_in_flight_message<M: Machine>(
                 to: *to,
                 sent_at: *sent_at,
                 due,
-                bytes: *bytes, message })
+                bytes: *bytes,
+                message,
+            })
         }
         _ => None,
     }

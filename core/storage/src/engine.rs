@@ -17,10 +17,10 @@ pub trait OrderedStore: Clone + Default {
     fn put(&mut self, entry: Self::Entry) -> Option<Self::Entry>;
     fn delete(&mut self, key: &Self::Key) -> Option<Self::Entry>;
     /// The entries within `bounds`, in key order. Reversed bounds give no entries.
-    fn scan<'a>(
-        &'a self,
+    fn scan(
+        &self,
         bounds: impl RangeBounds<Self::Key>,
-    ) -> impl DoubleEndedIterator<Item = &'a Self::Entry>;
+    ) -> impl DoubleEndedIterator<Item = &Self::Entry>;
     fn len(&self) -> u64;
 
     fn is_empty(&self) -> bool {
@@ -103,8 +103,7 @@ mod tests {
                 let (low, high) = (alloc::boxed::Box::new(low), alloc::boxed::Box::new(high));
                 let (low, high): (&'static E::Key, &'static E::Key) =
                     (alloc::boxed::Box::leak(low), alloc::boxed::Box::leak(high));
-                let bounds =
-                    (random_bound(&mut rng, low), random_bound(&mut rng, high));
+                let bounds = (random_bound(&mut rng, low), random_bound(&mut rng, high));
                 // `BTreeMap::range` panics on equal excluded bounds.
                 let excludes_same_key_twice =
                     low == high && matches!(bounds, (Bound::Excluded(_), Bound::Excluded(_)));

@@ -315,7 +315,7 @@ impl<T: Keyed> OrderedStore for CowMap<T> {
         self.remove(key)
     }
 
-    fn scan<'a>(&'a self, bounds: impl RangeBounds<Key>) -> impl DoubleEndedIterator<Item = &'a T> {
+    fn scan(&self, bounds: impl RangeBounds<Key>) -> impl DoubleEndedIterator<Item = &T> {
         let start = match bounds.start_bound() {
             Bound::Included(key) => self.cursor_before(key),
             Bound::Excluded(key) => self.cursor_after(key),

@@ -284,7 +284,10 @@ impl<K: Ord + Clone, V: Clone> OrderedStore for CowTree<K, V> {
         old.map(|value| (key, value))
     }
 
-    fn scan<'a>(&'a self, bounds: impl RangeBounds<K>) -> impl DoubleEndedIterator<Item = &'a (K, V)> {
+    fn scan(
+        &self,
+        bounds: impl RangeBounds<K>,
+    ) -> impl DoubleEndedIterator<Item = &(K, V)> {
         Scan::new(&self.root, self.ranks(bounds))
     }
 
@@ -315,23 +318,19 @@ impl<'a, K: Ord + Clone, V: Clone> LeafCursor<'a, K, V> {
     }
 }
 
-/// The leaf that contains the entry with this rank.
+/// The leaf that contains the entry with this rank, or the last leaf if there is no such entry.
 fn leaf_at<K, V>(root: &Node<K, V>, rank: u64) -> LeafCursor<'_, K, V> {
     let (mut node, mut first_rank) = (root, 0);
     loop {
         match node {
             Node::Leaf(entries) => return LeafCursor { leaf: entries, first_rank },
             Node::Inner(children) => {
-                let mut next = None;
-                for child in children {
-                    next = Some(child);
-                    if rank < first_rank + child.count {
-                        break;
-                    }
-                    first_rank += child.count;
+                let mut index = 0;
+                while index + 1 < children.len() && rank >= first_rank + children[index].count {
+                    first_rank += children[index].count;
+                    index += 1;
                 }
-                let Some(child) = next else { return LeafCursor { leaf: &[], first_rank } };
-                node = &child.node;
+                node = &children[index].node;
             }
         }
     }

@@ -16,7 +16,10 @@ pub const COMMAND: CommandDoc = command_doc!(
 );
 
 pub const WORKLOADS: &[KeywordDoc] = &[
-    KeywordDoc::new("tpcc", "TPC-C's five transactions on scaled-down tables, sharded by warehouse"),
+    KeywordDoc::new(
+        "tpcc",
+        "TPC-C's five transactions on scaled-down tables, sharded by warehouse",
+    ),
     KeywordDoc::new("smallbank", "SmallBank's six transactions; serializable by default"),
     KeywordDoc::new("bank", "90% transfers between accounts, 10% reads of the total"),
     KeywordDoc::new("append", "Elle's list-append transactions; serializable by default"),
@@ -29,36 +32,73 @@ pub const WORKLOADS: &[KeywordDoc] = &[
 ];
 
 pub const OPTIONS: &[KeywordDoc] = &[
-    KeywordDoc::new("clients", "connections; without a rate such as `200/s`, each is always busy: 16 clients"),
-    KeywordDoc::new("isolation", "`read committed`, `repeatable read` or `serializable`: isolation serializable"),
-    KeywordDoc::new("check", "checks the history against another level than it ran at: check serializable"),
-    KeywordDoc::new("from", "starts at this time, with the same arrivals in every cluster: from 500ms"),
+    KeywordDoc::new(
+        "clients",
+        "connections; without a rate such as `200/s`, each is always busy: 16 clients",
+    ),
+    KeywordDoc::new(
+        "isolation",
+        "`read committed`, `repeatable read` or `serializable`: isolation serializable",
+    ),
+    KeywordDoc::new(
+        "check",
+        "checks the history against another level than it ran at: check serializable",
+    ),
+    KeywordDoc::new(
+        "from",
+        "starts at this time, with the same arrivals in every cluster: from 500ms",
+    ),
     KeywordDoc::new("for", "stops this long after the traffic has started: for 5s"),
     KeywordDoc::new("transactions", "stops after this many requests: 3000 transactions"),
     KeywordDoc::new("warehouses", "size of `tpcc`: 8 warehouses"),
     KeywordDoc::new("accounts", "size of `bank` and `smallbank`: 100 accounts"),
     KeywordDoc::new("records", "size of a YCSB workload: 1000 records"),
     KeywordDoc::new("lists", "lists that `append` uses at a time: 8 lists"),
-    KeywordDoc::new("remote-lines", "TPC-C order lines supplied by another warehouse: remote-lines 1%"),
-    KeywordDoc::new("remote-payments", "TPC-C payments by another warehouse's customer: remote-payments 15%"),
-    KeywordDoc::new("setup", "idempotent SQL to run before templates: setup \"create table t (id int)\""),
-    KeywordDoc::new("audit", "a periodic query that must return no rows: audit \"select * from t where id < 0\""),
-    KeywordDoc::new("final-audit", "an audit that runs only after the traffic: final-audit \"select * from t\""),
+    KeywordDoc::new(
+        "remote-lines",
+        "TPC-C order lines supplied by another warehouse: remote-lines 1%",
+    ),
+    KeywordDoc::new(
+        "remote-payments",
+        "TPC-C payments by another warehouse's customer: remote-payments 15%",
+    ),
+    KeywordDoc::new(
+        "setup",
+        "idempotent SQL to run before templates: setup \"create table t (id int)\"",
+    ),
+    KeywordDoc::new(
+        "audit",
+        "a periodic query that must return no rows: audit \"select * from t where id < 0\"",
+    ),
+    KeywordDoc::new(
+        "final-audit",
+        "an audit that runs only after the traffic: final-audit \"select * from t\"",
+    ),
 ];
 
 /// Distributions of a template parameter such as `:k`, which has one value per transaction.
 pub const DISTRIBUTIONS: &[KeywordDoc] = &[
     KeywordDoc::new("uniform", "equally likely integers from 1: k uniform of 1000"),
-    KeywordDoc::new("zipf", "skewed integers from 1; the default exponent is 0.99: k zipf 1.2 of 1000"),
+    KeywordDoc::new(
+        "zipf",
+        "skewed integers from 1; the default exponent is 0.99: k zipf 1.2 of 1000",
+    ),
     KeywordDoc::new("hot", "key 1 gets this share, and the others are uniform: k hot 60% of 1000"),
     KeywordDoc::new("time", "the request's arrival time in simulated milliseconds: k time"),
-    KeywordDoc::new("unique", "a new integer for each request, by default from 1: k unique from 1001"),
+    KeywordDoc::new(
+        "unique",
+        "a new integer for each request, by default from 1: k unique from 1001",
+    ),
     KeywordDoc::new("client", "the number of the client, from 1: k client"),
 ];
 
 /// Every keyword that may follow `workload`.
-pub const ARGUMENTS: &[KeywordDoc] =
-    concat_keywords!(WORKLOADS, OPTIONS, DISTRIBUTIONS, &[KeywordDoc::new("off", "stops the workload")]);
+pub const ARGUMENTS: &[KeywordDoc] = concat_keywords!(
+    WORKLOADS,
+    OPTIONS,
+    DISTRIBUTIONS,
+    &[KeywordDoc::new("off", "stops the workload")]
+);
 
 /// The workloads' section of the language reference. Each example is prefixed with a workload that
 /// accepts the option, so that it can be run.

@@ -1,12 +1,13 @@
 //! Scenario keywords of the toy lab, with their help texts.
 
 use shardlab_base::command_doc;
-use shardlab_base::text::{KeywordExample, CommandDoc, InvariantDoc, KeywordDoc, MetricDoc};
+use shardlab_base::text::{CommandDoc, InvariantDoc, KeywordDoc, KeywordExample, MetricDoc};
 
 /// Statements that declare a cluster.
 pub const STATEMENTS: &[KeywordDoc] = &[KeywordDoc::new("toy", "a token ring")];
 
-pub const EXAMPLES: &[KeywordExample] = &[KeywordExample::new("toy", "toy      a: 3 nodes, every 100ms")];
+pub const EXAMPLES: &[KeywordExample] =
+    &[KeywordExample::new("toy", "toy      a: 3 nodes, every 100ms")];
 
 pub const OPTIONS: &[KeywordDoc] = &[
     KeywordDoc::new("nodes", "number of nodes: 3 nodes"),
@@ -18,7 +19,8 @@ pub const COMMANDS: &[CommandDoc] =
     &[command_doc!("hold", "delay a node's pending token pass", "hold n2 500ms")];
 
 /// Events that can trigger a `when` statement.
-pub const EVENTS: &[KeywordDoc] = &[KeywordDoc::new("passed", "a node passes the token to its successor")];
+pub const EVENTS: &[KeywordDoc] =
+    &[KeywordDoc::new("passed", "a node passes the token to its successor")];
 
 pub const METRICS: &[MetricDoc] =
     &[MetricDoc::count("passes", "number of token passes", "the token was passed {value} time[s]")];

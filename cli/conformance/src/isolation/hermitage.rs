@@ -82,7 +82,8 @@ struct Difference {
 fn print_matrix(readme: &str, differences: &mut Vec<Difference>) -> Result<(), IsolationError> {
     let header = ["", "level"].into_iter().chain(ANOMALIES).map(str::to_owned).collect();
     let (mut lines, mut compared): (Vec<Vec<String>>, _) = (vec![header], 0);
-    for (dbms, level, doc) in LEVELS { let level_keyword = doc.keyword;
+    for (dbms, level, doc) in LEVELS {
+        let level_keyword = doc.keyword;
         let expected = published_row(readme, dbms.keyword(), level_keyword).unwrap_or_default();
         let mut line = vec![dbms.keyword().to_owned(), level_keyword.to_owned()];
         for (column, anomaly) in ANOMALIES.into_iter().enumerate() {

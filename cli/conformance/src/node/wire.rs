@@ -121,7 +121,8 @@ mod tests {
         // is the simulation state after that event.
         while !timeline.extend(&script, 1) {
             let world = &timeline.frontier().world;
-            for flight in world.in_flight().filter(|flight| flight.send_seq >= next_unchecked_seq) { let message = flight.message;
+            for flight in world.in_flight().filter(|flight| flight.send_seq >= next_unchecked_seq) {
+                let message = flight.message;
                 // `get` downcasts the message to the message type of that kind of process.
                 if let Some(message) = message.get::<raft::Process>() {
                     assert_round_trip(message);

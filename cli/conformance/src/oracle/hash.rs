@@ -5,8 +5,8 @@
 
 use serde_json::{Value, json};
 use shardlab::base::hash::{
-    Murmur3Hash, TailMode, cassandra_token, crc16, fnv1a_32, fnv1a_64, md5, merkle, murmur3 as murmur,
-    random_partitioner_token, sip13, sip24, xxh3, xxh3_128, xxh64,
+    Murmur3Hash, TailMode, cassandra_token, crc16, fnv1a_32, fnv1a_64, md5, merkle,
+    murmur3 as murmur, random_partitioner_token, sip13, sip24, xxh3, xxh3_128, xxh64,
 };
 
 use super::vector::{TestVector, VectorError, decode_hex, encode_hex};

@@ -50,7 +50,10 @@ fn read_le(bytes: &[u8]) -> u64 {
 
 /// The two halves of a 128-bit hash. Systems that need only 64 bits take `h1`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Murmur3Hash { pub h1: u64, pub h2: u64 }
+pub struct Murmur3Hash {
+    pub h1: u64,
+    pub h2: u64,
+}
 
 #[must_use]
 pub fn murmur3(bytes: &[u8], seed: u64, tail: TailMode) -> Murmur3Hash {
@@ -87,7 +90,8 @@ pub fn murmur3(bytes: &[u8], seed: u64, tail: TailMode) -> Murmur3Hash {
     h2 = fmix64(h2);
     h1 = h1.wrapping_add(h2);
     h2 = h2.wrapping_add(h1);
-    Murmur3Hash { h1, h2 } }
+    Murmur3Hash { h1, h2 }
+}
 
 /// Token of Cassandra's `Murmur3Partitioner`. `i64::MIN` is reserved for the empty key; other keys
 /// with that hash map to `i64::MAX`.
@@ -96,7 +100,8 @@ pub fn cassandra_token(key: &[u8]) -> i64 {
     if key.is_empty() {
         return i64::MIN;
     }
-    let hash = murmur3(key, /* seed */ 0, TailMode::Signed); match hash.h1 as i64 {
+    let hash = murmur3(key, /* seed */ 0, TailMode::Signed);
+    match hash.h1 as i64 {
         i64::MIN => i64::MAX,
         token => token,
     }
@@ -109,7 +114,10 @@ mod tests {
 
     #[test]
     fn matches_reference_vectors() {
-        let hash = |text: &str, seed| { let Murmur3Hash { h1, h2 } = murmur3(text.as_bytes(), seed, TailMode::Unsigned); (h1, h2) };
+        let hash = |text: &str, seed| {
+            let Murmur3Hash { h1, h2 } = murmur3(text.as_bytes(), seed, TailMode::Unsigned);
+            (h1, h2)
+        };
         assert_eq!(hash("", 0), (0, 0));
         assert_eq!(hash("hell", 0), (0x6299_4269_3e10_f867, 0x92db_0b82_baeb_5347));
         assert_eq!(hash("hello ", 2), (0x8a48_6b23_f422_e826, 0xf962_a2c5_8947_765f));

@@ -67,7 +67,8 @@ impl WordSink for Accumulator {
     fn push_words(&mut self, mut words: &[[u8; 8]]) {
         let mut state = self.0;
         while let [word, rest @ ..] = words {
-            (state, words) = (mix_word(state, u64::from_le_bytes(*word)), rest);
+            state = mix_word(state, u64::from_le_bytes(*word));
+            words = rest;
         }
         self.0 = state;
     }

@@ -24,7 +24,8 @@ const INITIAL_CAPACITY: usize = 256;
 /// The most frequent delimiter outside quotes in the first row. A tie goes to the last of
 /// `DELIMITERS`.
 fn detect_delimiter(prefix: &[u8]) -> u8 {
-    let (mut counts, mut quoted) = ([0_u32; DELIMITERS.len()], false);
+    let mut counts = [0_u32; DELIMITERS.len()];
+    let mut quoted = false;
     for byte in prefix {
         quoted ^= *byte == b'"';
         if quoted {
@@ -78,7 +79,9 @@ impl CellReader {
     /// Reads a cell, which `cell` then returns; `None` if the chunk is exhausted.
     fn next(&mut self, chunk: &mut &[u8], is_last_chunk: bool) -> Option<CellEnd> {
         if self.is_cell_complete {
-            (self.length, self.quoted, self.is_cell_complete) = (0, None, false);
+            self.length = 0;
+            self.quoted = None;
+            self.is_cell_complete = false;
         }
         // `csv_core` treats empty input as end of file, so pass it only for the last chunk.
         while is_last_chunk || !chunk.is_empty() {

@@ -15,7 +15,9 @@ mod reference;
 mod spelling;
 pub mod token;
 
-pub use keyword::{CommandDoc, InvariantDoc, KeywordDoc, KeywordEntry, KeywordExample, contains_keyword};
+pub use keyword::{
+    CommandDoc, InvariantDoc, KeywordDoc, KeywordEntry, KeywordExample, contains_keyword,
+};
 pub use metric::{Listing, MetricDoc};
 pub use quantity::{Quantity, QuantityRange, Unit, parse_quantity};
 pub use reader::{ErrorReported, ParseResult, Reader, parse_range};

@@ -10,8 +10,8 @@
 
 use super::Diagnostic;
 use super::keyword::KeywordDoc;
-use super::spelling::nearest;
 use super::quantity::{Quantity, QuantityRange, Unit, is_unit, parse_quantity, unknown_unit_hint};
+use super::spelling::nearest;
 use super::token::{Line, Span, Token, TokenKind};
 use crate::{DelayDistribution, Duration};
 use alloc::format;
@@ -127,7 +127,9 @@ impl<'l, 't> Reader<'l, 't> {
 
     /// Reports a warning at the last token read.
     pub fn warn(&mut self, message: String) {
-        let Span { start, end } = self.span(); self.diagnostics.push(Diagnostic { line: self.line.number,
+        let Span { start, end } = self.span();
+        self.diagnostics.push(Diagnostic {
+            line: self.line.number,
             start,
             end,
             message,
@@ -184,13 +186,19 @@ impl<'l, 't> Reader<'l, 't> {
     /// The keyword that `word` most likely misspells.
     pub fn suggest(&self, word: &str, keywords: &[KeywordDoc]) -> Option<&'static str> {
         self.suggest_among(word, keywords.iter().map(|doc| doc.keyword))
-}
+    }
 
-/// Gives up after many diagnostics, to bound the time spent on text that is not a scenario.
-fn suggest_among<'w>(&self, word: &str, candidates: impl Iterator<Item = &'w str>) -> Option<&'w str> {
-if self.diagnostics.len() >= MAX_DIAGNOSTICS_WITH_SUGGESTIONS { return None; }
-nearest(word, candidates)
-}
+    /// Gives up after many diagnostics, to bound the time spent on text that is not a scenario.
+    fn suggest_among<'w>(
+        &self,
+        word: &str,
+        candidates: impl Iterator<Item = &'w str>,
+    ) -> Option<&'w str> {
+        if self.diagnostics.len() >= MAX_DIAGNOSTICS_WITH_SUGGESTIONS {
+            return None;
+        }
+        nearest(word, candidates)
+    }
 
     /// Rejects the last token, listing the alternatives and suggesting the closest.
     pub fn fail_not_one_of<T>(&mut self, word: &str, keywords: &[&str]) -> ParseResult<T> {
@@ -255,7 +263,8 @@ nearest(word, candidates)
     fn fail_at_end_of_line<T>(&mut self, expected: &str) -> ParseResult<T> {
         let end = self.statement_span().end;
         let start = self.line.tokens.last().map_or(self.line.start, |token| token.start);
-        self.error_at(Span { start, end },
+        self.error_at(
+            Span { start, end },
             format!("expected {expected}, found end of line"),
             /* suggestion */ None,
         );
@@ -379,7 +388,9 @@ nearest(word, candidates)
             text if text.contains("..") => {
                 let word = self.word(expected)?;
                 match parse_range(word) {
-                    Some(QuantityRange { low, high }) if low.unit == Unit::Time && low.millionths >= 0 => {
+                    Some(QuantityRange { low, high })
+                        if low.unit == Unit::Time && low.millionths >= 0 =>
+                    {
                         Ok(DelayDistribution::Uniform {
                             low: Duration(low.millionths as u64),
                             high: Duration(high.millionths as u64),

@@ -28,7 +28,7 @@ impl ReferenceSection {
     pub fn example(KeywordDoc { keyword, description }: KeywordDoc) -> &'static str {
         let examples = description.rsplit_once(": ").map_or(keyword, |(_, examples)| examples);
         let first = examples.split_once(',').map_or(examples, |(first, _)| first);
-if first.contains(keyword) { first } else { keyword }
+        if first.contains(keyword) { first } else { keyword }
     }
 
     /// `build_example` builds the example statement for each keyword.
@@ -38,7 +38,10 @@ if first.contains(keyword) { first } else { keyword }
         keywords: &[KeywordDoc],
         build_example: impl Fn(KeywordDoc) -> String,
     ) -> Self {
-        let to_entry = |doc: &KeywordDoc| ReferenceEntry { keyword: doc.keyword, description: doc.description.into(), example: build_example(*doc),
+        let to_entry = |doc: &KeywordDoc| ReferenceEntry {
+            keyword: doc.keyword,
+            description: doc.description.into(),
+            example: build_example(*doc),
         };
         Self { title, entries: keywords.iter().map(to_entry).collect() }
     }

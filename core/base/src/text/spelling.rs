@@ -21,7 +21,8 @@ pub fn nearest<'w>(word: &str, candidates: impl Iterator<Item = &'w str>) -> Opt
         }
         let distance = edit_distance(word, candidate);
         if distance < limit {
-            (limit, best) = (distance, Some(candidate));
+            limit = distance;
+            best = Some(candidate);
         }
     }
     best

@@ -52,9 +52,11 @@ impl<'t> Token<'t> {
     }
 
     #[must_use]
-pub fn span(&self) -> Span { Span { start: self.start, end: self.end() } }
+    pub fn span(&self) -> Span {
+        Span { start: self.start, end: self.end() }
+    }
 
-/// The text without its quotes, if it has any.
+    /// The text without its quotes, if it has any.
     #[must_use]
     pub fn unquoted(&self) -> &'t str {
         match self.kind {

@@ -250,9 +250,13 @@ impl ClusterSyntax for Spec {
         let mut options = keywords::OPTIONS.to_vec();
         options.retain(|option| entries.iter().all(|protocol| protocol.keyword != option.keyword));
         Vec::from([
-            ReferenceSection::new("Commit protocols", &entries, |KeywordDoc { keyword, .. }| {
-                format!("transfers a: 3 shards, 12 accounts, 4 clients, {keyword}")
-            }),
+            ReferenceSection::new(
+                "Commit protocols",
+                &entries,
+                |KeywordDoc { keyword, .. }| {
+                    format!("transfers a: 3 shards, 12 accounts, 4 clients, {keyword}")
+                },
+            ),
             ReferenceSection::new("Transfer options", &options, |entry| {
                 format!("transfers {}", ReferenceSection::example(entry))
             }),

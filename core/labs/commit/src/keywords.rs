@@ -3,15 +3,19 @@
 //! root defines the terms.
 
 use shardlab_base::command_doc;
-use shardlab_base::text::{KeywordExample, CommandDoc, InvariantDoc, KeywordDoc, MetricDoc};
+use shardlab_base::text::{CommandDoc, InvariantDoc, KeywordDoc, KeywordExample, MetricDoc};
 use shardlab_runtime::lab::shared_keywords;
 
 /// The keyword that declares a bank.
-pub const STATEMENTS: &[KeywordDoc] =
-    &[KeywordDoc::new("transfers", "a teaching model of commit protocols on a sharded bank, separate from sql")];
+pub const STATEMENTS: &[KeywordDoc] = &[KeywordDoc::new(
+    "transfers",
+    "a teaching model of commit protocols on a sharded bank, separate from sql",
+)];
 
-pub const EXAMPLES: &[KeywordExample] =
-    &[KeywordExample::new("transfers", "transfers a: 3 shards, 12 accounts = 100, 4 clients, two-phase")];
+pub const EXAMPLES: &[KeywordExample] = &[KeywordExample::new(
+    "transfers",
+    "transfers a: 3 shards, 12 accounts = 100, 4 clients, two-phase",
+)];
 
 /// The options of that statement. Each text ends with a usage example after the colon.
 pub const OPTIONS: &[KeywordDoc] = &[
@@ -26,10 +30,19 @@ pub const OPTIONS: &[KeywordDoc] = &[
         "percolator",
         "the primary shard's record is the commit point; an oracle issues timestamps: percolator",
     ),
-    KeywordDoc::new("parallel", "parallel commits; committed once all shards have prepared: parallel"),
+    KeywordDoc::new(
+        "parallel",
+        "parallel commits; committed once all shards have prepared: parallel",
+    ),
     KeywordDoc::new("saga", "sequential local commits without locks, compensated on failure: saga"),
-    KeywordDoc::new("queued", "a saga that responds after its debits; credits are asynchronous: queued"),
-    KeywordDoc::new("calvin", "a sequencer orders all transfers first, and shards run them in that order: calvin"),
+    KeywordDoc::new(
+        "queued",
+        "a saga that responds after its debits; credits are asynchronous: queued",
+    ),
+    KeywordDoc::new(
+        "calvin",
+        "a sequencer orders all transfers first, and shards run them in that order: calvin",
+    ),
     KeywordDoc::new("escrow", "each shard pays from its own share of account 1: escrow"),
     KeywordDoc::new(
         "counters",
@@ -39,19 +52,34 @@ pub const OPTIONS: &[KeywordDoc] = &[
         "stock",
         "initial balance of account 1, which every background transfer then debits: stock 1000",
     ),
-    KeywordDoc::new("replicas", "Raft group size for each shard, the coordinator and the oracle: 3 replicas"),
+    KeywordDoc::new(
+        "replicas",
+        "Raft group size for each shard, the coordinator and the oracle: 3 replicas",
+    ),
     KeywordDoc::new("auditors", "number of background clients that sum all accounts: 2 auditors"),
     KeywordDoc::new("snapshot-reads", "an audit reads all shards at one timestamp: snapshot-reads"),
-    KeywordDoc::new("hybrid", "snapshot reads using hybrid logical clocks with this maximum error: hybrid 5ms"),
+    KeywordDoc::new(
+        "hybrid",
+        "snapshot reads using hybrid logical clocks with this maximum error: hybrid 5ms",
+    ),
     KeywordDoc::new(
         "commit-wait",
         "snapshot reads using commit wait with this maximum clock error: commit-wait 5ms",
     ),
     KeywordDoc::new("lock-wait", "wait for locks and break deadlocks by timeout: lock-wait"),
     KeywordDoc::new("lock-order", "wait for locks and acquire them in shard order: lock-order"),
-    KeywordDoc::new("across", "number of shards per transfer; with 1, its accounts are co-located: across 3"),
-    KeywordDoc::new("shard-coordinated", "coordinate each transfer on its first shard: shard-coordinated"),
-    KeywordDoc::new("client-coordinated", "coordinate transfers on the client node: client-coordinated"),
+    KeywordDoc::new(
+        "across",
+        "number of shards per transfer; with 1, its accounts are co-located: across 3",
+    ),
+    KeywordDoc::new(
+        "shard-coordinated",
+        "coordinate each transfer on its first shard: shard-coordinated",
+    ),
+    KeywordDoc::new(
+        "client-coordinated",
+        "coordinate transfers on the client node: client-coordinated",
+    ),
     KeywordDoc::new("until", "time at which the background workload stops: until 5s"),
     KeywordDoc::new("timeout", "timeout for requests between nodes: timeout 250ms"),
 ];

@@ -48,7 +48,10 @@ pub enum Protocol {
 pub const PROTOCOLS: &[(Protocol, KeywordDoc)] = &[
     (
         Protocol::TwoPhase,
-        KeywordDoc::new("two-phase", "two-phase commit; all shards vote and the coordinator logs the decision"),
+        KeywordDoc::new(
+            "two-phase",
+            "two-phase commit; all shards vote and the coordinator logs the decision",
+        ),
     ),
     (
         Protocol::Percolator,
@@ -73,16 +76,28 @@ pub const PROTOCOLS: &[(Protocol, KeywordDoc)] = &[
     ),
     (
         Protocol::Queued,
-        KeywordDoc::new("queued", "a saga that responds after its debits; credits are asynchronous"),
+        KeywordDoc::new(
+            "queued",
+            "a saga that responds after its debits; credits are asynchronous",
+        ),
     ),
     (
         Protocol::Calvin,
-        KeywordDoc::new("calvin", "a sequencer orders all transfers first, and shards run them in that order"),
+        KeywordDoc::new(
+            "calvin",
+            "a sequencer orders all transfers first, and shards run them in that order",
+        ),
     ),
-    (Protocol::Escrow, KeywordDoc::new("escrow", "each shard pays from its own share of account 1")),
+    (
+        Protocol::Escrow,
+        KeywordDoc::new("escrow", "each shard pays from its own share of account 1"),
+    ),
     (
         Protocol::Counters,
-        KeywordDoc::new("counters", "each shard counts its withdrawals from account 1 and reconciles by gossip"),
+        KeywordDoc::new(
+            "counters",
+            "each shard counts its withdrawals from account 1 and reconciles by gossip",
+        ),
     ),
 ];
 
@@ -256,8 +271,7 @@ impl Spec {
     /// Parses the next option if it names a protocol. Returns whether it did.
     fn parse_protocol(&mut self, reader: &mut Reader<'_, '_>) -> bool {
         let next_word = reader.peek_text();
-        let Some((protocol, _)) = PROTOCOLS.iter().find(|(_, doc)| doc.keyword == next_word)
-        else {
+        let Some((protocol, _)) = PROTOCOLS.iter().find(|(_, doc)| doc.keyword == next_word) else {
             return false;
         };
         reader.next_token();

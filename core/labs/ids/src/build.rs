@@ -95,8 +95,9 @@ impl ClusterSyntax for Spec {
     }
 
     fn reference_sections() -> Vec<ReferenceSection> {
-        let example =
-            |KeywordDoc { keyword: scheme, .. }| format!("ids      a: {scheme}, 3 nodes, 1000/s each, 10000 ids");
+        let example = |KeywordDoc { keyword: scheme, .. }| {
+            format!("ids      a: {scheme}, 3 nodes, 1000/s each, 10000 ids")
+        };
         Vec::from([ReferenceSection::new("ID schemes", &spec::schemes(), example)])
     }
 }

@@ -1,16 +1,20 @@
 //! Scenario keywords of the ID generator lab, with their help texts. The index metrics describe a
 //! B-tree index into which the generated IDs are inserted.
 
-use shardlab_base::text::{KeywordExample, InvariantDoc, KeywordDoc, MetricDoc};
+use shardlab_base::text::{InvariantDoc, KeywordDoc, KeywordExample, MetricDoc};
 
-pub const STATEMENTS: &[KeywordDoc] = &[KeywordDoc::new("ids", "a cluster of unique ID generators")];
+pub const STATEMENTS: &[KeywordDoc] =
+    &[KeywordDoc::new("ids", "a cluster of unique ID generators")];
 
 pub const EXAMPLES: &[KeywordExample] =
     &[KeywordExample::new("ids", "ids      a: snowflake, 3 nodes, 1000/s each, 10000 ids")];
 
 /// Events that a scenario can react to with a `when` statement.
 pub const EVENTS: &[KeywordDoc] = &[
-    KeywordDoc::new("exhausted", "a node exhausts its sequence numbers for the current millisecond"),
+    KeywordDoc::new(
+        "exhausted",
+        "a node exhausts its sequence numbers for the current millisecond",
+    ),
     KeywordDoc::new(
         "id-rejected",
         "a node rejects requests because its clock moved backwards or an ID field overflowed",

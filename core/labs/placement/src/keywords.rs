@@ -1,14 +1,15 @@
 //! Scenario keywords of the placement lab, with their help texts.
 
 use shardlab_base::command_doc;
-use shardlab_base::text::{KeywordExample, CommandDoc, InvariantDoc, KeywordDoc, MetricDoc};
+use shardlab_base::text::{CommandDoc, InvariantDoc, KeywordDoc, KeywordExample, MetricDoc};
 
 pub const STATEMENTS: &[KeywordDoc] = &[KeywordDoc::new(
     "place",
     "placement analysis: where a strategy puts up to a million keys, without simulating nodes",
 )];
 
-pub const EXAMPLES: &[KeywordExample] = &[KeywordExample::new("place", "place    a: jump, 10 nodes")];
+pub const EXAMPLES: &[KeywordExample] =
+    &[KeywordExample::new("place", "place    a: jump, 10 nodes")];
 
 pub const COMMANDS: &[CommandDoc] = &[command_doc!(
     "explain",

@@ -142,7 +142,8 @@ impl ClusterSyntax for Spec {
 
     /// This lab's sections of the scenario language reference.
     fn reference_sections() -> Vec<ReferenceSection> {
-        let option_example = |doc @ KeywordDoc { keyword, .. }| { let example = ReferenceSection::example(doc);
+        let option_example = |doc @ KeywordDoc { keyword, .. }| {
+            let example = ReferenceSection::example(doc);
             match keyword {
                 "suspect-rounds" => format!("quorum   5 nodes, gossip 100ms, {example}"),
                 "nodes" => format!("quorum   {example}"),

@@ -5,11 +5,13 @@
 //! placeholders, and `[s]` or `[one|many]` follows the number.
 
 use shardlab_base::command_doc;
-use shardlab_base::text::{KeywordExample, CommandDoc, InvariantDoc, KeywordDoc, MetricDoc};
+use shardlab_base::text::{CommandDoc, InvariantDoc, KeywordDoc, KeywordExample, MetricDoc};
 
 /// Statements that declare a cluster.
-pub const STATEMENTS: &[KeywordDoc] =
-    &[KeywordDoc::new("quorum", "a leaderless store with N replicas per key, write quorum W and read quorum R")];
+pub const STATEMENTS: &[KeywordDoc] = &[KeywordDoc::new(
+    "quorum",
+    "a leaderless store with N replicas per key, write quorum W and read quorum R",
+)];
 
 pub const EXAMPLES: &[KeywordExample] =
     &[KeywordExample::new("quorum", "quorum   5 nodes, 3 replicas, read 2, write 2, sloppy")];
@@ -22,14 +24,23 @@ pub const OPTIONS: &[KeywordDoc] = &[
     KeywordDoc::new("siblings", "keep concurrent writes as sibling values"),
     KeywordDoc::new("lww", "last write wins, by client wall-clock timestamps"),
     KeywordDoc::new("sloppy", "sloppy quorum, in which hints on fallback nodes count toward W"),
-    KeywordDoc::new("anti-entropy", "interval between Merkle tree comparisons: anti-entropy every 1s"),
+    KeywordDoc::new(
+        "anti-entropy",
+        "interval between Merkle tree comparisons: anti-entropy every 1s",
+    ),
     KeywordDoc::new(
         "tombstones",
         "minimum tombstone lifetime, extended while a node is down: tombstones keep 10s",
     ),
     KeywordDoc::new("hints", "lifetime of undelivered hints: hints keep 8s"),
-    KeywordDoc::new("gossip", "interval at which a node swaps heartbeats with a random peer: gossip 100ms"),
-    KeywordDoc::new("suspect-rounds", "silent gossip rounds before a peer is marked down: suspect-rounds 10"),
+    KeywordDoc::new(
+        "gossip",
+        "interval at which a node swaps heartbeats with a random peer: gossip 100ms",
+    ),
+    KeywordDoc::new(
+        "suspect-rounds",
+        "silent gossip rounds before a peer is marked down: suspect-rounds 10",
+    ),
     KeywordDoc::new("wait", "coordinator timeout for replica responses: wait 50ms"),
     KeywordDoc::new("timeout", "client timeout per attempt: timeout 250ms"),
     KeywordDoc::new("deadline", "client deadline across all attempts: deadline 1s"),

@@ -6,14 +6,16 @@
 //! `[one|many]` follows the number.
 
 use shardlab_base::command_doc;
-use shardlab_base::text::{KeywordExample, CommandDoc, InvariantDoc, KeywordDoc, MetricDoc};
+use shardlab_base::text::{CommandDoc, InvariantDoc, KeywordDoc, KeywordExample, MetricDoc};
 use shardlab_runtime::lab::shared_keywords;
 
 /// Statements that declare a cluster.
-pub const STATEMENTS: &[KeywordDoc] = &[KeywordDoc::new("raft", "a key-value store replicated with Raft")];
+pub const STATEMENTS: &[KeywordDoc] =
+    &[KeywordDoc::new("raft", "a key-value store replicated with Raft")];
 
 /// A sample declaration for each statement. `reads index` selects a mode from `READ_MODES`.
-pub const EXAMPLES: &[KeywordExample] = &[KeywordExample::new("raft", "raft     5 nodes, reads index")];
+pub const EXAMPLES: &[KeywordExample] =
+    &[KeywordExample::new("raft", "raft     5 nodes, reads index")];
 
 pub const OPTIONS: &[KeywordDoc] = &[
     KeywordDoc::new("nodes", "number of voters: 5 nodes"),
@@ -45,14 +47,23 @@ pub const COMMANDS: &[CommandDoc] = &[
 
 pub const READ_MODES: &[KeywordDoc] = &[
     KeywordDoc::new("log", "committed through the log, like a write"),
-    KeywordDoc::new("index", "ReadIndex; served by the leader after a quorum confirms its leadership"),
+    KeywordDoc::new(
+        "index",
+        "ReadIndex; served by the leader after a quorum confirms its leadership",
+    ),
     KeywordDoc::new("lease", "served locally by the leader while its lease is valid"),
-    KeywordDoc::new("follower", "served by any replica after obtaining a read index from the leader"),
+    KeywordDoc::new(
+        "follower",
+        "served by any replica after obtaining a read index from the leader",
+    ),
     KeywordDoc::new(
         "within",
         "bounded staleness; served by any replica that was up to date within the given time",
     ),
-    KeywordDoc::new("session", "read-your-writes; served by any replica that has applied the client's last write"),
+    KeywordDoc::new(
+        "session",
+        "read-your-writes; served by any replica that has applied the client's last write",
+    ),
     KeywordDoc::new(
         "monotonic",
         "monotonic reads; served by any replica that has applied everything the client has seen",
@@ -76,7 +87,10 @@ pub const EVENTS: &[KeywordDoc] = &[
 /// Options that can follow `no`.
 pub const NEGATABLE_OPTIONS: &[KeywordDoc] = &[
     KeywordDoc::new("pre-vote", "nodes start elections without a pre-vote round"),
-    KeywordDoc::new("check-quorum", "a leader does not step down when it loses contact with a quorum"),
+    KeywordDoc::new(
+        "check-quorum",
+        "a leader does not step down when it loses contact with a quorum",
+    ),
     KeywordDoc::new("snapshots", "logs are never compacted"),
 ];
 

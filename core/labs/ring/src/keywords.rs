@@ -4,13 +4,16 @@
 //! for the sentences of verdicts. In a metric's sentence, `{count}`, `{value}` and `{subject}` are
 //! placeholders, and `[s]` or `[one|many]` follows the number.
 
-use shardlab_base::text::{KeywordExample, InvariantDoc, KeywordDoc, MetricDoc};
+use shardlab_base::text::{InvariantDoc, KeywordDoc, KeywordExample, MetricDoc};
 
 /// Statements that declare a cluster.
 pub const STATEMENTS: &[KeywordDoc] = &[
     KeywordDoc::new("ring", "a cluster on a consistent-hash ring"),
     KeywordDoc::new("modulo", "a cluster sharded by hash modulo the node count"),
-    KeywordDoc::new("rendezvous", "a cluster sharded by rendezvous (highest random weight) hashing"),
+    KeywordDoc::new(
+        "rendezvous",
+        "a cluster sharded by rendezvous (highest random weight) hashing",
+    ),
     KeywordDoc::new("skeleton", "a cluster sharded by hierarchical rendezvous hashing"),
     KeywordDoc::new("jump", "a cluster sharded by jump consistent hashing"),
     KeywordDoc::new("maglev", "a cluster sharded by a Maglev lookup table"),
@@ -22,7 +25,10 @@ pub const STATEMENTS: &[KeywordDoc] = &[
     KeywordDoc::new("list", "a cluster sharded by a list of values, such as regions"),
     KeywordDoc::new("layered", "a cluster with composite (multi-level) partitioning"),
     KeywordDoc::new("directory", "a cluster sharded by a lookup table with one entry per tenant"),
-    KeywordDoc::new("ketama", "a hash ring compatible with libketama, as used by memcached clients"),
+    KeywordDoc::new(
+        "ketama",
+        "a hash ring compatible with libketama, as used by memcached clients",
+    ),
     KeywordDoc::new("cassandra", "a hash ring with Cassandra's Murmur3 tokens"),
     KeywordDoc::new("md5ring", "a ring of md5(key) % 2^32"),
 ];

@@ -5,7 +5,7 @@
 //! text and the sentence that reports its value in a verdict. The [crate documentation](crate)
 //! defines the terms.
 
-use shardlab_base::text::{KeywordExample, InvariantDoc, KeywordDoc, MetricDoc};
+use shardlab_base::text::{InvariantDoc, KeywordDoc, KeywordExample, MetricDoc};
 use shardlab_runtime::concat_keywords;
 use shardlab_sharding::keywords as sharding;
 
@@ -31,7 +31,10 @@ pub const OPTIONS: &[KeywordDoc] = &[
          balance group-per-shard gives each shard its own group and moves leaders and replicas by load",
     ),
     KeywordDoc::new("replicas", "replicas per group: 3 replicas"),
-    KeywordDoc::new("controllers", "number of additional nodes that form the shard controller: 3 controllers"),
+    KeywordDoc::new(
+        "controllers",
+        "number of additional nodes that form the shard controller: 3 controllers",
+    ),
     KeywordDoc::new(
         "election",
         "election timeout, by default 5 to 10 round trips and at least 150ms: election 1s..2s",
@@ -61,7 +64,10 @@ pub const OPTIONS: &[KeywordDoc] = &[
          target holds them",
     ),
     KeywordDoc::new("versions", "retention time of old MVCC versions: versions 5s"),
-    KeywordDoc::new("reads", "clients read a snapshot, timestamped by their own clock: reads snapshot 2s ago"),
+    KeywordDoc::new(
+        "reads",
+        "clients read a snapshot, timestamped by their own clock: reads snapshot 2s ago",
+    ),
     KeywordDoc::new("snapshot", "Raft log size that triggers a snapshot: snapshot every 64kB"),
     KeywordDoc::new(
         "breaker",
@@ -72,13 +78,16 @@ pub const OPTIONS: &[KeywordDoc] = &[
     KeywordDoc::new("deadline", "client time limit per operation, including retries: deadline 5s"),
 ];
 
-pub const READ_MODES: &[KeywordDoc] = &[KeywordDoc::new("snapshot", "read an MVCC snapshot: snapshot 2s ago")];
+pub const READ_MODES: &[KeywordDoc] =
+    &[KeywordDoc::new("snapshot", "read an MVCC snapshot: snapshot 2s ago")];
 
 /// Events on which a scenario's `when` statement can trigger an action.
 pub const EVENTS: &[KeywordDoc] = concat_keywords!(sharding::EVENTS, STORE_EVENTS);
 
-const STORE_EVENTS: &[KeywordDoc] =
-    &[KeywordDoc::new("region-split", "a region splits"), KeywordDoc::new("region-merged", "two regions merge")];
+const STORE_EVENTS: &[KeywordDoc] = &[
+    KeywordDoc::new("region-split", "a region splits"),
+    KeywordDoc::new("region-merged", "two regions merge"),
+];
 
 pub const METRICS: &[MetricDoc] = &[
     MetricDoc::count(

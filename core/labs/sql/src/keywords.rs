@@ -10,8 +10,9 @@ use crate::parts::{KINDS, collect_keywords};
 use alloc::format;
 use alloc::vec::Vec;
 use shardlab_base::command_doc;
-use shardlab_base::text::{KeywordExample, 
-    CommandDoc, InvariantDoc, KeywordDoc, MetricDoc, ReferenceEntry, ReferenceSection,
+use shardlab_base::text::{
+    CommandDoc, InvariantDoc, KeywordDoc, KeywordExample, MetricDoc, ReferenceEntry,
+    ReferenceSection,
 };
 use shardlab_runtime::concat_keywords;
 use shardlab_runtime::lab::shared_keywords;
@@ -19,22 +20,37 @@ use shardlab_sharding::keywords as sharding;
 use shardlab_workload::keywords as workload;
 
 /// Keywords that declare a cluster.
-pub const STATEMENTS: &[KeywordDoc] =
-    &[KeywordDoc::new("sql", "a distributed SQL database: gateways, transactions and shards replicated by Raft")];
+pub const STATEMENTS: &[KeywordDoc] = &[KeywordDoc::new(
+    "sql",
+    "a distributed SQL database: gateways, transactions and shards replicated by Raft",
+)];
 
 /// A sample declaration for each keyword in `STATEMENTS`.
-pub const EXAMPLES: &[KeywordExample] = &[KeywordExample::new("sql", "sql      a: 4 shards, row 1us")];
+pub const EXAMPLES: &[KeywordExample] =
+    &[KeywordExample::new("sql", "sql      a: 4 shards, row 1us")];
 
 /// The options of the `sql` statement, which `spec` parses.
 pub const OPTIONS: &[KeywordDoc] = &[
     KeywordDoc::new("shards", "initial number of logical shards: 4 shards"),
     KeywordDoc::new("replicas", "replicas per Raft group: 3 replicas"),
-    KeywordDoc::new("groups", "number of Raft groups that hold the shards, by default one per shard: 2 groups"),
+    KeywordDoc::new(
+        "groups",
+        "number of Raft groups that hold the shards, by default one per shard: 2 groups",
+    ),
     KeywordDoc::new("machines", "number of storage nodes, by default one per replica: 4 machines"),
-    KeywordDoc::new("gateways", "number of stateless nodes that plan and coordinate statements: 2 gateways"),
-    KeywordDoc::new("controllers", "replicas of the catalog, shard map and timestamp oracle: 3 controllers"),
+    KeywordDoc::new(
+        "gateways",
+        "number of stateless nodes that plan and coordinate statements: 2 gateways",
+    ),
+    KeywordDoc::new(
+        "controllers",
+        "replicas of the catalog, shard map and timestamp oracle: 3 controllers",
+    ),
     KeywordDoc::new("caches", "number of cache nodes, named `cache1` and so on: 2 caches"),
-    KeywordDoc::new("workers", "number of nodes that run consumers, sagas and other background parts: 2 workers"),
+    KeywordDoc::new(
+        "workers",
+        "number of nodes that run consumers, sagas and other background parts: 2 workers",
+    ),
     KeywordDoc::new(
         "placement",
         "groups are `spread` over regions, `regional`, or regional with `pinned` shards: placement spread",
@@ -63,8 +79,14 @@ pub const OPTIONS: &[KeywordDoc] = &[
         "delay or latency percentile after which a follower read is also sent to another replica: hedge \
          10ms, hedge p95",
     ),
-    KeywordDoc::new("cold-read", "latency of a read from partitions in the cold tier: cold-read 100ms"),
-    KeywordDoc::new("partial", "return results without the rows of unresponsive shards, marked as partial"),
+    KeywordDoc::new(
+        "cold-read",
+        "latency of a read from partitions in the cold tier: cold-read 100ms",
+    ),
+    KeywordDoc::new(
+        "partial",
+        "return results without the rows of unresponsive shards, marked as partial",
+    ),
     KeywordDoc::new(
         "memory",
         "memory per storage node for rows and their 8-byte IDs, beyond which reads use the disk: memory 100kB",
@@ -159,7 +181,10 @@ const SQL_EVENTS: &[KeywordDoc] = &[
     KeywordDoc::new("statement-completed", "a SQL statement returns a result"),
     KeywordDoc::new("statement-timed-out", "a SQL statement times out"),
     KeywordDoc::new("shard-prepared", "a SQL shard prepares a transaction"),
-    KeywordDoc::new("commit-recorded", "a two-phase commit reaches its commit point at the primary shard"),
+    KeywordDoc::new(
+        "commit-recorded",
+        "a two-phase commit reaches its commit point at the primary shard",
+    ),
     KeywordDoc::new("cut-over", "resharding has verified its copy and begins to cut over"),
 ];
 

@@ -114,12 +114,18 @@ impl ClusterSyntax for Spec {
 
     fn reference_sections() -> Vec<ReferenceSection> {
         Vec::from([
-            ReferenceSection::new("Storage engine types", spec::KINDS, |KeywordDoc { keyword, .. }| {
-                format!("engine a: {keyword}, 10000 keys, reads 50%")
-            }),
-            ReferenceSection::new("LSM compaction styles", spec::COMPACTIONS, |KeywordDoc { keyword, .. }| {
-                format!("engine a: lsm {keyword}, 10000 keys, reads 50%")
-            }),
+            ReferenceSection::new(
+                "Storage engine types",
+                spec::KINDS,
+                |KeywordDoc { keyword, .. }| format!("engine a: {keyword}, 10000 keys, reads 50%"),
+            ),
+            ReferenceSection::new(
+                "LSM compaction styles",
+                spec::COMPACTIONS,
+                |KeywordDoc { keyword, .. }| {
+                    format!("engine a: lsm {keyword}, 10000 keys, reads 50%")
+                },
+            ),
         ])
     }
 }

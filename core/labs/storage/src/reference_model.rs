@@ -180,7 +180,7 @@ impl ReferenceModel {
         let before = core::mem::take(self);
         recovered.iter().for_each(|entry| self.record_write(*entry));
         let mut newly_lost = 0;
-        for (key, history) in before.keys.scan((Bound::Unbounded, Bound::Unbounded)) {
+        for (key, history) in before.keys.scan(..) {
             let survivor = self.keys.get(key).map(|(_, found)| found.last.entry);
             if !history.survives_in(survivor) {
                 // An earlier recovery may already have counted this loss. The number 0 puts the

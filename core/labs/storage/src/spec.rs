@@ -17,7 +17,10 @@ pub const KINDS: &[KeywordDoc] = &[
 
 /// The keywords that may follow `lsm`, with their help texts.
 pub const COMPACTIONS: &[KeywordDoc] = &[
-    KeywordDoc::new("levelled", "one sorted run per level; lower read amplification, higher write amplification"),
+    KeywordDoc::new(
+        "levelled",
+        "one sorted run per level; lower read amplification, higher write amplification",
+    ),
     KeywordDoc::new(
         "tiered",
         "several sorted runs per level; lower write amplification, higher read amplification",

@@ -173,7 +173,7 @@ impl ClusterSyntax for Spec {
     fn completions(preceding: &[&str]) -> Vec<KeywordDoc> {
         let levels = || level::LEVEL_KEYWORDS.to_vec();
         let products = || level::PRODUCTS.iter().map(|(_, entry)| *entry).collect();
-        let like = ("like", "the database product to emulate: like mysql repeatable-read");
+        let like = KeywordDoc::new("like", "the database product to emulate: like mysql repeatable-read");
         match preceding {
             [] => levels().into_iter().chain([like]).collect(),
             // Only the cluster's name has been typed, as in `database a:`.
@@ -195,12 +195,18 @@ impl ClusterSyntax for Spec {
         let products: Vec<KeywordDoc> = level::PRODUCTS.iter().map(|(_, entry)| *entry).collect();
         Vec::from([
             ReferenceSection::new("Isolation levels", level::LEVEL_KEYWORDS, example),
-            ReferenceSection::new("Database workloads", workload::WORKLOADS, |KeywordDoc { keyword, .. }| {
-                format!("database a: like locking, 100 rows = 10, 32 clients {keyword}")
-            }),
-            ReferenceSection::new("Emulated database products", &products, |KeywordDoc { keyword, .. }| {
-                format!("database a: like {keyword}, x = 10, y = 20")
-            }),
+            ReferenceSection::new(
+                "Database workloads",
+                workload::WORKLOADS,
+                |KeywordDoc { keyword, .. }| {
+                    format!("database a: like locking, 100 rows = 10, 32 clients {keyword}")
+                },
+            ),
+            ReferenceSection::new(
+                "Emulated database products",
+                &products,
+                |KeywordDoc { keyword, .. }| format!("database a: like {keyword}, x = 10, y = 20"),
+            ),
         ])
     }
 }

@@ -3,29 +3,44 @@
 //! root defines the terms.
 
 use shardlab_base::command_doc;
-use shardlab_base::text::{KeywordExample, CommandDoc, InvariantDoc, KeywordDoc, MetricDoc};
+use shardlab_base::text::{CommandDoc, InvariantDoc, KeywordDoc, KeywordExample, MetricDoc};
 use shardlab_runtime::lab::shared_keywords;
 
 /// Keywords that declare a cluster.
-pub const STATEMENTS: &[KeywordDoc] =
-    &[KeywordDoc::new("database", "a teaching model of real products' isolation levels, separate from sql")];
+pub const STATEMENTS: &[KeywordDoc] = &[KeywordDoc::new(
+    "database",
+    "a teaching model of real products' isolation levels, separate from sql",
+)];
 
 /// The options of the `database` statement. Each text ends with a usage example after the colon.
 pub const OPTIONS: &[KeywordDoc] = &[
     KeywordDoc::new("rows", "the number of generated rows and their initial value: 100 rows = 10"),
-    KeywordDoc::new("replicas", "the number of Raft replicas; commits require a majority: 3 replicas"),
+    KeywordDoc::new(
+        "replicas",
+        "the number of Raft replicas; commits require a majority: 3 replicas",
+    ),
     KeywordDoc::new(
         "election",
         "the Raft election timeout range, which must exceed the round-trip time: election 1s..2s",
     ),
     KeywordDoc::new("clients", "closed-loop clients and their workload: 32 clients increment"),
-    KeywordDoc::new("deadlocks", "the deadlock policy (detect, wound-wait or wait-die): deadlocks wound-wait"),
-    KeywordDoc::new("timestamps", "the timestamp source (an oracle or a hybrid logical clock): timestamps hybrid"),
+    KeywordDoc::new(
+        "deadlocks",
+        "the deadlock policy (detect, wound-wait or wait-die): deadlocks wound-wait",
+    ),
+    KeywordDoc::new(
+        "timestamps",
+        "the timestamp source (an oracle or a hybrid logical clock): timestamps hybrid",
+    ),
     KeywordDoc::new("zipf", "the Zipf exponent that skews access toward the first rows: zipf 0.99"),
-    KeywordDoc::new("backoff", "the initial and maximum retry backoff after an abort: backoff 1ms..50ms"),
+    KeywordDoc::new(
+        "backoff",
+        "the initial and maximum retry backoff after an abort: backoff 1ms..50ms",
+    ),
 ];
 
-pub const EXAMPLES: &[KeywordExample] = &[KeywordExample::new("database", "database a: repeatable-read, x = 10, y = 20")];
+pub const EXAMPLES: &[KeywordExample] =
+    &[KeywordExample::new("database", "database a: repeatable-read, x = 10, y = 20")];
 
 /// The kinds of step. In each example, `t1:` names the session that runs it.
 pub const COMMANDS: &[CommandDoc] = &[

@@ -45,10 +45,16 @@ pub const PRODUCTS: &[(DatabaseProduct, KeywordDoc)] = &[
     (DatabaseProduct::MySql, KeywordDoc::new("mysql", "MySQL with InnoDB")),
     (DatabaseProduct::SqlServer, KeywordDoc::new("sqlserver", "Microsoft SQL Server")),
     (DatabaseProduct::Oracle, KeywordDoc::new("oracle", "Oracle Database")),
-    (DatabaseProduct::TiDb, KeywordDoc::new("tidb", "TiDB, with pessimistic transactions by default")),
+    (
+        DatabaseProduct::TiDb,
+        KeywordDoc::new("tidb", "TiDB, with pessimistic transactions by default"),
+    ),
     (
         DatabaseProduct::FoundationDb,
-        KeywordDoc::new("foundationdb", "FoundationDB, which takes no locks and validates reads at commit"),
+        KeywordDoc::new(
+            "foundationdb",
+            "FoundationDB, which takes no locks and validates reads at commit",
+        ),
     ),
     (
         DatabaseProduct::CockroachDb,
@@ -56,25 +62,36 @@ pub const PRODUCTS: &[(DatabaseProduct, KeywordDoc)] = &[
     ),
     (
         DatabaseProduct::YugabyteDb,
-        KeywordDoc::new("yugabytedb", "YugabyteDB, which aborts the later of two conflicting transactions"),
+        KeywordDoc::new(
+            "yugabytedb",
+            "YugabyteDB, which aborts the later of two conflicting transactions",
+        ),
     ),
     (
         DatabaseProduct::Memgraph,
-        KeywordDoc::new("memgraph", "Memgraph, which aborts on a write conflict instead of waiting"),
+        KeywordDoc::new(
+            "memgraph",
+            "Memgraph, which aborts on a write conflict instead of waiting",
+        ),
     ),
 ];
 
-const READ_UNCOMMITTED: KeywordDoc = KeywordDoc::new("read-uncommitted", "reads may see uncommitted writes");
-const READ_COMMITTED: KeywordDoc = KeywordDoc::new("read-committed", "each statement sees only committed writes");
-const REPEATABLE_READ: KeywordDoc = KeywordDoc::new("repeatable-read", "rereading a row returns the same value");
+const READ_UNCOMMITTED: KeywordDoc =
+    KeywordDoc::new("read-uncommitted", "reads may see uncommitted writes");
+const READ_COMMITTED: KeywordDoc =
+    KeywordDoc::new("read-committed", "each statement sees only committed writes");
+const REPEATABLE_READ: KeywordDoc =
+    KeywordDoc::new("repeatable-read", "rereading a row returns the same value");
 const SERIALIZABLE: KeywordDoc =
     KeywordDoc::new("serializable", "equivalent to running transactions one at a time");
 const SNAPSHOT: KeywordDoc =
     KeywordDoc::new("snapshot", "one snapshot per transaction; the first updater of a row wins");
 const OPTIMISTIC: KeywordDoc =
     KeywordDoc::new("optimistic", "snapshot isolation without locks; the first committer wins");
-const READ_COMMITTED_SNAPSHOT: KeywordDoc =
-    KeywordDoc::new("read-committed-snapshot", "read committed with statement snapshots instead of read locks");
+const READ_COMMITTED_SNAPSHOT: KeywordDoc = KeywordDoc::new(
+    "read-committed-snapshot",
+    "read committed with statement snapshots instead of read locks",
+);
 
 /// Each product's levels, weakest first.
 pub const LEVELS: &[(DatabaseProduct, IsolationLevel, KeywordDoc)] = &[
@@ -130,10 +147,7 @@ pub const LEVEL_KEYWORDS: &[KeywordDoc] = &[
 impl DatabaseProduct {
     #[must_use]
     pub fn keyword(self) -> &'static str {
-        PRODUCTS
-            .iter()
-            .find(|(product, _)| *product == self)
-            .map_or("", |(_, doc)| doc.keyword)
+        PRODUCTS.iter().find(|(product, _)| *product == self).map_or("", |(_, doc)| doc.keyword)
     }
 
     #[must_use]

@@ -70,8 +70,7 @@ impl Spec {
                 return reader.expected_next("a database product such as `mysql`");
             };
             let name = if token.raw == "postgresql" { "postgres" } else { token.raw };
-            let Some((product, _)) = PRODUCTS.iter().find(|(_, doc)| doc.keyword == name)
-            else {
+            let Some((product, _)) = PRODUCTS.iter().find(|(_, doc)| doc.keyword == name) else {
                 let keywords: Vec<KeywordDoc> = PRODUCTS.iter().map(|(_, entry)| *entry).collect();
                 return reader.fail_unknown_keyword("database product", token, &keywords);
             };

@@ -52,9 +52,11 @@ impl TxnKind {
     }
 }
 
-const INCREMENT: KeywordDoc = KeywordDoc::new("increment", "read a row, then write back its value plus one");
+const INCREMENT: KeywordDoc =
+    KeywordDoc::new("increment", "read a row, then write back its value plus one");
 const ADD: KeywordDoc = KeywordDoc::new("add", "increment a row in a single update statement");
-const TRANSFER: KeywordDoc = KeywordDoc::new("transfer", "read two rows and move an amount between them");
+const TRANSFER: KeywordDoc =
+    KeywordDoc::new("transfer", "read two rows and move an amount between them");
 
 /// The keywords that can follow `N clients`, with their help texts.
 pub const WORKLOADS: &[KeywordDoc] = &[
@@ -66,7 +68,10 @@ pub const WORKLOADS: &[KeywordDoc] = &[
         "SIBENCH, where half of the transactions scan for the minimum value and half \
      update one row",
     ),
-    KeywordDoc::new("ycsb", "a YCSB workload from a to f (default a), with one transaction per operation"),
+    KeywordDoc::new(
+        "ycsb",
+        "a YCSB workload from a to f (default a), with one transaction per operation",
+    ),
 ];
 
 /// A second kind of transaction that a workload mixes in.

@@ -28,12 +28,11 @@ fn assert_same_reads(history: &History, model: &Model, snapshot: u64) {
     assert_eq!(sorted(history.after(snapshot).copied()), sorted(newer.copied()));
     for key in 0..KEYS {
         let newer = model.range((key, snapshot + 1)..(key + 1, 0));
-        let expected: Vec<_> = newer.map(|((_, at), version)| OldVersion { superseded_at: *at, version: *version }).collect();
+        let expected: Vec<_> = newer
+            .map(|((_, at), version)| OldVersion { superseded_at: *at, version: *version })
+            .collect();
         assert_eq!(history.versions_after(&key, snapshot), expected);
-        assert_eq!(
-            history.visible_at(&key, snapshot),
-            expected.first().map(|old| &old.version)
-        );
+        assert_eq!(history.visible_at(&key, snapshot), expected.first().map(|old| &old.version));
     }
 }
 

@@ -7,7 +7,8 @@
 use shardlab_base::text::{InvariantDoc, KeywordDoc, Listing, MetricDoc};
 
 /// The client events that a `when` clause can wait for.
-pub const EVENTS: &[KeywordDoc] = &[KeywordDoc::new("failed", "an operation timed out or was rolled back")];
+pub const EVENTS: &[KeywordDoc] =
+    &[KeywordDoc::new("failed", "an operation timed out or was rolled back")];
 
 /// The metrics that `expect` can compare. Each has a keyword, a help text, and a template for the
 /// sentence that reports its verdict; see [`MetricDoc`] for the placeholders.

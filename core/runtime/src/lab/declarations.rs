@@ -13,7 +13,9 @@ use core::any::Any;
 use core::fmt::Debug;
 use dyn_clone::DynClone;
 use shardlab_base::number::Number;
-use shardlab_base::text::{KeywordExample, KeywordDoc, MetricDoc, ParseResult, Reader, contains_keyword};
+use shardlab_base::text::{
+    KeywordDoc, KeywordExample, MetricDoc, ParseResult, Reader, contains_keyword,
+};
 
 /// The keywords of a lab's declarations.
 #[derive(Debug)]

@@ -20,7 +20,7 @@ use core::fmt::Debug;
 use core::hash::Hash;
 use shardlab_base::description::{EventDescription, TimelineMarker};
 use shardlab_base::machine::Machine;
-use shardlab_base::text::{KeywordExample, CommandDoc, InvariantDoc, KeywordDoc, MetricDoc};
+use shardlab_base::text::{CommandDoc, InvariantDoc, KeywordDoc, KeywordExample, MetricDoc};
 use shardlab_base::{MessageClass, NodeId, NodeTable, Time};
 use shardlab_sim::Fault;
 

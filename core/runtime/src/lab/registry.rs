@@ -92,7 +92,10 @@ impl Registration {
             parse_mode: |reader| L::Spec::parse_mode(reader).map(OperationMode::new::<L>),
             reference_sections: L::Spec::reference_sections,
             bugs: || {
-                L::BUGS.iter().map(|(_, keyword, description)| KeywordDoc::new(keyword, description)).collect()
+                L::BUGS
+                    .iter()
+                    .map(|(_, keyword, description)| KeywordDoc::new(keyword, description))
+                    .collect()
             },
             find_invariant: |keyword| {
                 L::Invariant::from_keyword(keyword).map(InvariantRef::new::<L>)
@@ -169,7 +172,8 @@ impl Registry {
     #[must_use]
     pub fn bug(self, keyword: &str) -> Option<Bug> {
         let canonical = aliases::resolve(aliases::BUGS, keyword);
-        let doc = self.bugs().find(|doc| doc.keyword == canonical)?; Some(Bug(doc.keyword))
+        let doc = self.bugs().find(|doc| doc.keyword == canonical)?;
+        Some(Bug(doc.keyword))
     }
 
     /// Looks an invariant up by keyword, first among the client invariants that no lab owns.

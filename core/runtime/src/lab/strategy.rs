@@ -39,13 +39,22 @@ const PPM_PER_PERCENT: u32 = 10_000;
 
 /// The keyword and description of each strategy.
 pub const STRATEGIES: &[KeywordDoc] = &[
-    KeywordDoc::new("ring", "consistent hashing; a key belongs to the next node clockwise on the ring"),
+    KeywordDoc::new(
+        "ring",
+        "consistent hashing; a key belongs to the next node clockwise on the ring",
+    ),
     KeywordDoc::new("modulo", "the key's hash modulo the node count"),
-    KeywordDoc::new("rendezvous", "rendezvous hashing; a key belongs to the node with the highest score"),
+    KeywordDoc::new(
+        "rendezvous",
+        "rendezvous hashing; a key belongs to the node with the highest score",
+    ),
     KeywordDoc::new("skeleton", "hierarchical rendezvous hashing over a tree of nodes"),
     KeywordDoc::new("jump", "jump consistent hashing"),
     KeywordDoc::new("maglev", "Maglev hashing, with a lookup table that nodes fill round-robin"),
-    KeywordDoc::new("multiprobe", "multi-probe consistent hashing; the token closest to any probe wins"),
+    KeywordDoc::new(
+        "multiprobe",
+        "multi-probe consistent hashing; the token closest to any probe wins",
+    ),
     KeywordDoc::new("bounded", "consistent hashing with bounded loads; placement analyses only"),
     KeywordDoc::new("anchor", "AnchorHash, over a fixed-capacity set of buckets"),
     KeywordDoc::new("slots", "16,384 CRC16 hash slots with {tags}, as in Redis Cluster"),
@@ -220,8 +229,10 @@ fn parse_hash_function(reader: &mut Reader<'_, '_>) -> ParseResult<HashFunction>
         return Ok(hash_function);
     }
     // The error message takes keywords with descriptions, but these have none.
-    let known: Vec<KeywordDoc> =
-        HashFunction::ALL.iter().map(|hash_function| KeywordDoc::new(hash_function.name(), "")).collect();
+    let known: Vec<KeywordDoc> = HashFunction::ALL
+        .iter()
+        .map(|hash_function| KeywordDoc::new(hash_function.name(), ""))
+        .collect();
     reader.fail_unknown_keyword("hash function", token, &known)
 }
 

@@ -21,8 +21,8 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::any::Any;
 use shardlab_base::number::Number;
-use shardlab_base::text::{contains_keyword, Span};
-use shardlab_base::{NodeSet, DelayDistribution, Duration, Time};
+use shardlab_base::text::{Span, contains_keyword};
+use shardlab_base::{DelayDistribution, Duration, NodeSet, Time};
 use shardlab_sim::{LinkChange, MessageFault, NodeCostChange};
 
 /// The statements of a scenario that parsed successfully.
@@ -45,7 +45,7 @@ pub struct Scenario {
     pub vary: Option<VarySpec>,
     pub scale: Option<super::scale::Scale>,
     /// The sets that `group` statements define.
-pub groups: Vec<NodeSet>,
+    pub groups: Vec<NodeSet>,
     /// Deliberate protocol bugs that the scenario enables, for the checkers to catch.
     pub bugs: Vec<Bug>,
     pub loads: Vec<LoadSpec>,
@@ -170,7 +170,8 @@ impl Scenario {
     /// Expands a node set, rack or geographic region to its nodes. Other names stay as they are.
     #[must_use]
     pub fn resolve_nodes<'s>(&'s self, name: &'s str) -> Vec<&'s str> {
-        if let Some(group) = self.groups.iter().find(|group| group.name == name) { return group.members.iter().map(String::as_str).collect();
+        if let Some(group) = self.groups.iter().find(|group| group.name == name) {
+            return group.members.iter().map(String::as_str).collect();
         }
         let locations = self.locations.iter().filter(|location| location.name == name);
         let mut nodes: Vec<&str> = Vec::new();

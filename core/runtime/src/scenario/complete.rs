@@ -170,7 +170,8 @@ impl Candidates<'_> {
     }
 
     fn add(&mut self, keywords: &[KeywordDoc]) {
-        for doc in keywords { self.add_word(doc.keyword, doc.description);
+        for doc in keywords {
+            self.add_word(doc.keyword, doc.description);
         }
     }
 

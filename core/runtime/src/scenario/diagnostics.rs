@@ -7,7 +7,7 @@ use super::ast::{Expectation, Statement};
 use super::parse::MAX_DIAGNOSTICS;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::text::{Span, Diagnostic, Line, Reader, Token};
+use shardlab_base::text::{Diagnostic, Line, Reader, Span, Token};
 
 /// The part of a scenario's text that a diagnostic points at.
 #[derive(Clone, Copy, Debug)]

@@ -20,10 +20,10 @@ use crate::lab::Registry;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::text::{Span, KeywordEntry, QuantityRange};
 use shardlab_base::text::quantity::{Quantity, Unit};
 use shardlab_base::text::reader::{ErrorReported, ParseResult, Reader, parse_range};
 use shardlab_base::text::token::Token;
+use shardlab_base::text::{KeywordEntry, QuantityRange, Span};
 
 pub(super) fn parse_expectation(
     reader: &mut Reader<'_, '_>,
@@ -134,7 +134,8 @@ fn unknown_operator<T>(
         }
     };
     let message = format!("unknown operator `{spelling}`; did you mean `{suggestion}`?");
-    let span = Span { start: operator.start, end: reader.span().end }; reader.error_at(span, message, Some(suggestion));
+    let span = Span { start: operator.start, end: reader.span().end };
+    reader.error_at(span, message, Some(suggestion));
     Err(ErrorReported)
 }
 

@@ -14,7 +14,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::text::quantity::{Unit, parse_quantity};
 use shardlab_base::text::reader::{ParseResult, Reader};
-use shardlab_base::{NodeSet, Duration, Time};
+use shardlab_base::{Duration, NodeSet, Time};
 
 /// Limit on the number of keys across all `load` statements.
 pub const MAX_KEYS: u64 = 1_000_000;

@@ -3,11 +3,11 @@
 //! A scenario about latency should not pass while its cluster loses data unnoticed. Each lab
 //! therefore lists `implicit_invariants`, and the scenario is judged as if it expected those too.
 
-use shardlab_base::text::Span;
 use super::{Assertion, Expectation, Scenario, TemporalQuantifier};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use shardlab_base::text::Span;
 
 impl Scenario {
     /// One expectation for each cluster and implicit invariant that the scenario does not mention.

@@ -21,7 +21,10 @@ const SETUP_KEYWORDS: &[KeywordDoc] = &[
     KeywordDoc::new("tags", "search tags"),
     KeywordDoc::new("seed", "the seed for all randomness in the run"),
     KeywordDoc::new("end", "the time at which the run ends"),
-    KeywordDoc::new("scale", "the larger system that the run stands for, and the metrics to extrapolate"),
+    KeywordDoc::new(
+        "scale",
+        "the larger system that the run stands for, and the metrics to extrapolate",
+    ),
     KeywordDoc::new("vary", "run the scenario once per value of a parameter and plot the results"),
     KeywordDoc::new("network", "configure all links: latency, bandwidth, loss"),
     KeywordDoc::new("link", "configure the links between specific nodes"),
@@ -63,12 +66,21 @@ const WORKLOAD_AND_COMMAND_KEYWORDS: &[KeywordDoc] = &[
     KeywordDoc::new("resume", "resume paused nodes"),
     KeywordDoc::new("wipe", "crash nodes and erase their disks"),
     KeywordDoc::new("corrupt", "corrupt a record on disk"),
-    KeywordDoc::new("tear", "make the next crash randomly lose, complete or tear each in-flight write"),
-    KeywordDoc::new("skew", "shift a wall clock; timeouts and leases use the monotonic clock and are unaffected"),
+    KeywordDoc::new(
+        "tear",
+        "make the next crash randomly lose, complete or tear each in-flight write",
+    ),
+    KeywordDoc::new(
+        "skew",
+        "shift a wall clock; timeouts and leases use the monotonic clock and are unaffected",
+    ),
     KeywordDoc::new("drift", "make a node's clocks run fast or slow"),
     KeywordDoc::new("partition", "partition the network between two sets of nodes"),
     KeywordDoc::new("heal", "heal all network partitions"),
-    KeywordDoc::new("slow", "multiply link latency; to slow down the node itself, use `node n2 slow 10x`"),
+    KeywordDoc::new(
+        "slow",
+        "multiply link latency; to slow down the node itself, use `node n2 slow 10x`",
+    ),
     KeywordDoc::new("lose", "drop a percentage of messages"),
     KeywordDoc::new("duplicate", "duplicate a percentage of messages, or one in-flight message"),
     KeywordDoc::new("reorder", "reorder a percentage of messages"),
@@ -135,8 +147,14 @@ pub const NEMESIS_FAULTS: &[KeywordDoc] = &[
     KeywordDoc::new("jump", "shift a wall clock by up to a minute"),
     KeywordDoc::new("corrupt", "corrupt a record on disk; detected on restart"),
     KeywordDoc::new("tear", "crash a node so that each in-flight write is lost, completed or torn"),
-    KeywordDoc::new("full", "fill a disk temporarily; a failed write halts the node until space is freed"),
-    KeywordDoc::new("lie", "make a disk acknowledge writes before they are durable, without crashing its node"),
+    KeywordDoc::new(
+        "full",
+        "fill a disk temporarily; a failed write halts the node until space is freed",
+    ),
+    KeywordDoc::new(
+        "lie",
+        "make a disk acknowledge writes before they are durable, without crashing its node",
+    ),
     KeywordDoc::new("replay", "deliver a delayed duplicate of one message"),
     KeywordDoc::new("campaign", "force a node to start an election"),
     KeywordDoc::new("join", "add a new node"),
@@ -161,7 +179,10 @@ pub const TRAFFIC_OPTIONS: &[KeywordDoc] = &[
         "closed loop, in which each client waits for its response plus a think time: closed \
          think 10ms",
     ),
-    KeywordDoc::new("ycsb", "operation mix and key distribution of a YCSB core workload, a to f: ycsb b"),
+    KeywordDoc::new(
+        "ycsb",
+        "operation mix and key distribution of a YCSB core workload, a to f: ycsb b",
+    ),
 ];
 
 pub const DISK_OPTIONS: &[KeywordDoc] = &[
@@ -174,7 +195,10 @@ pub const DISK_OPTIONS: &[KeywordDoc] = &[
     KeywordDoc::new("size", "capacity, beyond which writes fail: size 10kB, or none for no limit"),
     KeywordDoc::new("full", "leave no free space until `size` is set again"),
     KeywordDoc::new("fails", "percentage of writes that fail with an I/O error: fails 1%"),
-    KeywordDoc::new("lie", "acknowledge writes immediately but make them durable only after a delay: lie 200ms"),
+    KeywordDoc::new(
+        "lie",
+        "acknowledge writes immediately but make them durable only after a delay: lie 200ms",
+    ),
     KeywordDoc::new("honest", "acknowledge writes only once they are durable"),
 ];
 
@@ -183,9 +207,18 @@ pub const NODE_OPTIONS: &[KeywordDoc] = &[
         "message",
         "processing time per message, during which other messages queue: message 50us, or none",
     ),
-    KeywordDoc::new("entry", "additional processing time per entry in a message: entry 5us, or none"),
-    KeywordDoc::new("nic", "outbound NIC bandwidth, shared by all of the node's links: nic 10MB/s, or none"),
-    KeywordDoc::new("slow", "slowdown factor for processing and disk I/O, but not for links: slow 10x"),
+    KeywordDoc::new(
+        "entry",
+        "additional processing time per entry in a message: entry 5us, or none",
+    ),
+    KeywordDoc::new(
+        "nic",
+        "outbound NIC bandwidth, shared by all of the node's links: nic 10MB/s, or none",
+    ),
+    KeywordDoc::new(
+        "slow",
+        "slowdown factor for processing and disk I/O, but not for links: slow 10x",
+    ),
 ];
 
 const NODE_EVENTS: &[KeywordDoc] = &[

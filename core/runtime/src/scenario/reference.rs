@@ -16,9 +16,9 @@ use alloc::borrow::ToOwned;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::text::{KeywordExample, CommandDoc, KeywordEntry, MetricDoc, ReferenceEntry, ReferenceSection};
-
-
+use shardlab_base::text::{
+    CommandDoc, KeywordEntry, KeywordExample, MetricDoc, ReferenceEntry, ReferenceSection,
+};
 
 /// Titles and entries of the chapters that precede "Clusters", whose entries the labs supply.
 const CHAPTERS_BEFORE_CLUSTERS: &[(&str, &[KeywordExample])] = &[
@@ -129,16 +129,20 @@ pub fn reference(labs: Registry) -> Vec<ReferenceSection> {
     sections.extend_from_slice(CHAPTERS_AFTER_CLUSTERS);
     let mut chapters: Vec<ReferenceSection> =
         sections.iter().map(|(title, lines)| statement_chapter(labs, title, lines)).collect();
-    chapters.push(ReferenceSection::new("Client operations", OPERATIONS, |KeywordDoc { keyword, .. }| {
-        let arguments = match keyword {
-            "put" => " 1",
-            "cas" => " 1 2",
-            "scan" => " 10",
-            "append" => " a",
-            _ => "",
-        };
-        format!("at 1s    c1: {keyword} x{arguments}")
-    }));
+    chapters.push(ReferenceSection::new(
+        "Client operations",
+        OPERATIONS,
+        |KeywordDoc { keyword, .. }| {
+            let arguments = match keyword {
+                "put" => " 1",
+                "cas" => " 1 2",
+                "scan" => " 10",
+                "append" => " a",
+                _ => "",
+            };
+            format!("at 1s    c1: {keyword} x{arguments}")
+        },
+    ));
     let commands = labs.distinct_keywords(|lab| lab.commands).map(command_entry);
     chapters.push(ReferenceSection { title: "Lab-specific commands", entries: commands.collect() });
     chapters.retain(|chapter: &ReferenceSection| !chapter.entries.is_empty());
@@ -164,11 +168,15 @@ pub fn reference(labs: Registry) -> Vec<ReferenceSection> {
     });
     let bugs: Vec<_> = labs.bugs().collect();
     add_chapter("Planted bugs", &bugs, &|KeywordDoc { keyword, .. }| format!("bug      {keyword}"));
-    add_chapter("Trigger events", &Vec::from_iter(events(labs)), &|KeywordDoc { keyword, .. }| {
-        format!("when {keyword}  caption \"{keyword}\"")
-    });
+    add_chapter(
+        "Trigger events",
+        &Vec::from_iter(events(labs)),
+        &|KeywordDoc { keyword, .. }| format!("when {keyword}  caption \"{keyword}\""),
+    );
     let invariants = Vec::from_iter(invariants(labs).map(KeywordEntry::keyword_doc));
-    add_chapter("Invariants", &invariants, &|KeywordDoc { keyword, .. }| format!("expect   {keyword}"));
+    add_chapter("Invariants", &invariants, &|KeywordDoc { keyword, .. }| {
+        format!("expect   {keyword}")
+    });
     let entries = metrics(labs).map(metric_entry).collect();
     chapters.push(ReferenceSection { title: "Metrics", entries });
     chapters
@@ -199,7 +207,9 @@ fn statement_chapter(
     title: &'static str,
     lines: &[KeywordExample],
 ) -> ReferenceSection {
-    let to_entry = |&KeywordExample { keyword, line }| { let doc = statement_keywords(labs).find(|doc| doc.keyword == keyword); let description = doc.map_or("", |doc| doc.description);
+    let to_entry = |&KeywordExample { keyword, line }| {
+        let doc = statement_keywords(labs).find(|doc| doc.keyword == keyword);
+        let description = doc.map_or("", |doc| doc.description);
         ReferenceEntry { keyword, description: description.into(), example: line.to_owned() }
     };
     ReferenceSection { title, entries: lines.iter().map(to_entry).collect() }

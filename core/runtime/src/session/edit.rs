@@ -103,8 +103,9 @@ impl Session {
         let Some(first_expectation) = expectations.first() else { return text.len() };
         // `span.0` is the byte offset at which a statement or expectation starts.
         let offset = first_expectation.span.start;
-        let expectations_are_last = statements.iter().all(|statement| statement.span.start < offset)
-            && expectations.iter().all(|expectation| expectation.span.start >= offset);
+        let expectations_are_last =
+            statements.iter().all(|statement| statement.span.start < offset)
+                && expectations.iter().all(|expectation| expectation.span.start >= offset);
         let offset = offset as usize;
         if expectations_are_last && text.is_char_boundary(offset) { offset } else { text.len() }
     }

@@ -33,7 +33,7 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::NodeTable;
-use shardlab_base::{NodeSet, Duration, NodeId, Time};
+use shardlab_base::{Duration, NodeId, NodeSet, Time};
 use shardlab_sim::trace::EVENTS_MAX;
 use shardlab_sim::{Event, PowerState, World};
 use shardlab_storage::Key;
@@ -197,10 +197,10 @@ impl Run {
     #[must_use]
     pub fn new(script: &Script, out: &mut Vec<Event<Process>>) -> Self {
         let scenario = &script.scenario;
-        let locations = scenario
-            .locations
-            .iter()
-            .map(|location| NodeSet { name: location.name.clone(), members: location.nodes.clone() });
+        let locations = scenario.locations.iter().map(|location| NodeSet {
+            name: location.name.clone(),
+            members: location.nodes.clone(),
+        });
         let mut run = Self {
             world: World::new(scenario.seed, build::default_link_profile(scenario)),
             nodes: NodeTable::new(scenario.cluster_names(), &scenario.groups, locations.collect()),

@@ -225,7 +225,8 @@ fn in_flight_views(run: &Run) -> Vec<InFlightMessageView> {
     let mut counts_by_link: BTreeMap<(NodeId, NodeId), u32> = BTreeMap::new();
     let mut views = Vec::new();
     for (.., index) in arrival_order.into_iter().take(MAX_LISTED_MESSAGES) {
-        let envelope = &in_flight[index]; let message = envelope.message;
+        let envelope = &in_flight[index];
+        let message = envelope.message;
         let position_on_link = counts_by_link.entry((envelope.from, envelope.to)).or_default();
         *position_on_link += 1;
         views.push(InFlightMessageView {
@@ -247,13 +248,13 @@ fn in_flight_views(run: &Run) -> Vec<InFlightMessageView> {
 /// Up to `MAX_LISTED_MESSAGES` in-flight messages, unordered and without payloads.
 #[must_use]
 pub fn message_paths(run: &Run) -> Vec<MessagePathView> {
-    let path =
-        |envelope: InFlightMessage<'_, <Process as Machine>::Message>| MessagePathView {
-            from: envelope.from,
-            to: envelope.to,
-            sent_at: envelope.sent_at,
-            due: envelope.due, class: envelope.message.class(),
-        };
+    let path = |envelope: InFlightMessage<'_, <Process as Machine>::Message>| MessagePathView {
+        from: envelope.from,
+        to: envelope.to,
+        sent_at: envelope.sent_at,
+        due: envelope.due,
+        class: envelope.message.class(),
+    };
     run.world.in_flight().take(MAX_LISTED_MESSAGES).map(path).collect()
 }
 

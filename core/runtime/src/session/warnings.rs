@@ -16,7 +16,6 @@
 mod commands;
 mod units;
 
-use shardlab_base::text::Span;
 use super::run::ExecutionCounts;
 use super::{MarkerView, Session};
 use crate::scenario::check::{leader_qualifier, referenced_names};
@@ -26,6 +25,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::ops::Range;
+use shardlab_base::text::Span;
 use shardlab_sim::MessageFault;
 
 const MAX_WARNINGS: usize = 100;

@@ -51,12 +51,13 @@ pub struct CpuLoad {
 /// A message that a CPU has finished processing.
 #[derive(Clone, Debug)]
 pub struct ProcessedMessage<Message> {
-pub message: Message,
-/// The CPU time that it took, which excludes its wait in the queue and any pause.
-pub service_time: Duration,
+    pub message: Message,
+    /// The CPU time that it took, which excludes its wait in the queue and any pause.
+    pub service_time: Duration,
 }
 
-#[derive(Clone, Debug)] struct QueuedMessage<M: Machine> {
+#[derive(Clone, Debug)]
+struct QueuedMessage<M: Machine> {
     from: NodeId,
     /// Sequence number of the send event.
     send_seq: u32,
@@ -142,7 +143,7 @@ impl<M: Machine> World<M> {
     /// The message that the node's CPU finished most recently.
     #[must_use]
     pub fn last_processed_message(&self, node: NodeId) -> Option<&ProcessedMessage<M::Message>> {
-            self.nodes.get(node.index())?.cpu.as_deref()?.last_processed.as_ref()
+        self.nodes.get(node.index())?.cpu.as_deref()?.last_processed.as_ref()
     }
 
     /// CPU and disk time multiplier in percent.

@@ -10,8 +10,8 @@ use super::{MessageFault, World};
 use crate::queue::Timed;
 use crate::trace::{Event, Fault, LossReason, SimEventKind};
 use alloc::vec::Vec;
-use shardlab_base::machine::Machine;
 use shardlab_base::NodeId;
+use shardlab_base::machine::Machine;
 
 impl<M: Machine> World<M> {
     /// Replaces a message by the result of `mutate`. Returns false if the message does not exist or
@@ -24,7 +24,8 @@ impl<M: Machine> World<M> {
         mutate: impl Fn(&M::Message) -> Option<M::Message>,
         out: &mut Vec<Event<M>>,
     ) -> bool {
-        let Some(Timed { due, item: mut scheduled }) = self.remove_in_flight(from, to, index) else {
+        let Some(Timed { due, item: mut scheduled }) = self.remove_in_flight(from, to, index)
+        else {
             return false;
         };
         let mut mutated_seq = None;
@@ -50,14 +51,16 @@ impl<M: Machine> World<M> {
         index: usize,
     ) -> Option<Timed<ScheduledEvent<M>>> {
         let mut seen = 0;
-        self.queue.remove_first(|_, scheduled| match scheduled {
-            ScheduledEvent::Arrival { from: sender, to: receiver, .. }
-                if (*sender, *receiver) == (from, to) =>
-            {
-                seen += 1;
-                seen == index + 1
+        // `remove_first` offers the events in the order in which they are due.
+        self.queue.remove_first(|_, scheduled| {
+            let ScheduledEvent::Arrival { from: sender, to: receiver, .. } = scheduled else {
+                return false;
+            };
+            if *sender != from || *receiver != to {
+                return false;
             }
-            _ => false,
+            seen += 1;
+            seen == index + 1
         })
     }
 

@@ -341,7 +341,8 @@ impl ShardStore {
         table: &str,
         row_id: i64,
     ) -> Option<ConcurrentChange> {
-        let changes = self.history.get(table)?.versions_after(&row_id, context.conflict_snapshot); let latest = &changes.last()?.version;
+        let changes = self.history.get(table)?.versions_after(&row_id, context.conflict_snapshot);
+        let latest = &changes.last()?.version;
         let is_overwritten = self
             .state
             .active

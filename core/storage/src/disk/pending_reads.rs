@@ -13,7 +13,10 @@ use alloc::vec::Vec;
 
 /// A data block of an SSTable that was read for a task.
 #[derive(Clone, Debug)]
-pub struct PinnedBlock { pub addr: BlockAddr, pub entries: Rc<[Entry]> }
+pub struct PinnedBlock {
+    pub addr: BlockAddr,
+    pub entries: Rc<[Entry]>,
+}
 
 /// The state of an in-progress operation, kept across block reads.
 #[derive(Clone, Debug)]
@@ -26,19 +29,20 @@ pub struct Task {
     /// Resume key of a scan.
     pub resume_key: Key,
     /// The LSM blocks that were read for this task. Keeping them guarantees progress even if the
-/// cache evicts them before the task has all that it needs.
+    /// cache evicts them before the task has all that it needs.
     pub pinned_blocks: Vec<PinnedBlock>,
 }
 
 impl Task {
     #[must_use]
     pub fn new(op_id: u32, op: StorageOp) -> Self {
-        
         Self {
             op_id,
             op,
             cost: IoCost::default(),
-            scan_results: Vec::new(), resume_key: op.key(), pinned_blocks: Vec::new(),
+            scan_results: Vec::new(),
+            resume_key: op.key(),
+            pinned_blocks: Vec::new(),
         }
     }
 }

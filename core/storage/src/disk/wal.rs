@@ -59,15 +59,15 @@ impl Wal {
     #[must_use]
     pub fn new(mut files: Vec<u32>, active_segment: u32, last_seq: u32, early_ack: bool) -> Self {
         files.push(active_segment);
-        let (unsynced, deferred_responses) = (BTreeMap::new(), VecDeque::new());
+
         Self {
             files,
             next_block: 0,
             last_seq,
             active_segment_bytes: 0,
             batch: Vec::new(),
-            unsynced,
-            deferred_responses,
+            unsynced: BTreeMap::new(),
+            deferred_responses: VecDeque::new(),
             early_ack,
         }
     }
@@ -154,7 +154,8 @@ impl Wal {
     /// Starts a new segment. Call `flush` first.
     pub fn rotate(&mut self, file: u32) {
         self.files.push(file);
-        (self.next_block, self.active_segment_bytes) = (0, 0);
+        self.next_block = 0;
+        self.active_segment_bytes = 0;
     }
 
     /// Releases the responses that waited for writes up to `seq`.

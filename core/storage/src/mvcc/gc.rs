@@ -27,17 +27,17 @@ impl Mvcc {
             Task::Write(_) | Task::GcScan(_) | Task::GcDelete(_) => None,
         });
         // `ignores_snapshots` is a planted bug.
-        let snapshots = self.snapshots.iter().copied().filter(|_| !self.ignores_snapshots);
-        reads.chain(snapshots).fold(self.last_acked_ts, Timestamp::min)
+        let snapshots: &[Timestamp] = if self.ignores_snapshots { &[] } else { &self.snapshots };
+        reads.chain(snapshots.iter().copied()).fold(self.last_acked_ts, Timestamp::min)
     }
 
     /// Starts sweeps for keys that were written at or below the watermark.
     pub(super) fn collect_garbage(&mut self) {
         self.gc_watermark = self.gc_watermark.max(self.watermark());
-        while let Some((_, key)) =
-            self.acked_writes.pop_front_if(|(write_ts, _)| *write_ts <= self.gc_watermark)
+        while let Some(write) =
+            self.acked_writes.pop_front_if(|write| write.timestamp <= self.gc_watermark)
         {
-            self.gc_pending.insert(key);
+            self.gc_pending.insert(write.key);
         }
         while self.gc_ops_outstanding.len() < MAX_CONCURRENT_SWEEPS {
             // Round-robin, so that hot keys cannot starve the others.

@@ -62,6 +62,20 @@ struct UnackedWrite {
     cost: Option<IoCost>,
 }
 
+/// An acknowledged write, which may have made older versions of its key obsolete.
+#[derive(Clone, Copy, Debug)]
+struct AckedWrite {
+    key: Key,
+    timestamp: Timestamp,
+}
+
+/// An operation that has not been submitted to the engine yet.
+#[derive(Clone, Copy, Debug)]
+struct QueuedOp {
+    engine_op_id: u32,
+    op: StorageOp,
+}
+
 /// The result of `Mvcc::open`.
 #[derive(Clone, Debug)]
 pub struct RecoveredMvcc {
@@ -83,7 +97,7 @@ pub struct Mvcc {
     /// Oldest first.
     unacked_writes: VecDeque<UnackedWrite>,
     /// Acknowledged writes above `gc_watermark`. Once it passes a write, that key is due for GC.
-    acked_writes: VecDeque<(Timestamp, Key)>,
+    acked_writes: VecDeque<AckedWrite>,
     /// The set of keys that may have obsolete versions.
     gc_pending: BTreeSet<Key>,
     /// The key at which the round-robin over `gc_pending` resumes.
@@ -93,8 +107,7 @@ pub struct Mvcc {
     /// Queued and running engine operations, by engine operation ID.
     tasks: BTreeMap<u32, Task>,
     last_engine_op_id: u32,
-    /// Operations that have not been submitted to the engine yet, with their engine operation IDs.
-    queued_ops: VecDeque<(u32, StorageOp)>,
+    queued_ops: VecDeque<QueuedOp>,
     /// Each engine step may emit a batch of disk writes (`changes`) and expects one completion for
     /// it. `run` merges the batches of several steps into one write for the caller. This holds the
     /// number of engine batches in each such write that is in flight, oldest first.
@@ -120,7 +133,9 @@ impl Mvcc {
             if !is_newest || version.is_tombstone() {
                 mvcc.gc_pending.insert(version.key);
             }
-            newest.extend(is_newest.then_some(version));
+            if is_newest {
+                newest.push(version);
+            }
         }
         mvcc.gc_watermark = mvcc.last_acked_ts;
         RecoveredMvcc { mvcc, newest_versions: newest }
@@ -238,7 +253,7 @@ impl Mvcc {
     fn enqueue(&mut self, op: StorageOp, task: Task) {
         self.last_engine_op_id = self.last_engine_op_id.wrapping_add(1);
         self.tasks.insert(self.last_engine_op_id, task);
-        self.queued_ops.push_back((self.last_engine_op_id, op));
+        self.queued_ops.push_back(QueuedOp { engine_op_id: self.last_engine_op_id, op });
     }
 
     /// Tells the engine that `completed_batches` of its disk write batches have finished, then
@@ -249,7 +264,8 @@ impl Mvcc {
         mut completed_batches: u32,
         mut engine_out: EngineOutput,
     ) -> EngineOutput {
-        let (mut out, mut batches) = (EngineOutput::default(), 0);
+        let mut out = EngineOutput::default();
+        let mut batches = 0;
         loop {
             // `engine_out` holds the output of exactly one engine call, and so at most one batch.
             // Its I/O goes to the caller, whereas its responses are ours and may queue operations.
@@ -270,7 +286,7 @@ impl Mvcc {
             if self.queued_ops.is_empty() {
                 self.collect_garbage();
             }
-            let Some((engine_op_id, op)) = self.queued_ops.pop_front() else { break };
+            let Some(QueuedOp { engine_op_id, op }) = self.queued_ops.pop_front() else { break };
             engine.submit(engine_op_id, op, &mut engine_out);
         }
         if batches > 0 {
@@ -287,7 +303,7 @@ impl Mvcc {
             self.unacked_writes.pop_front();
             self.last_acked_ts = version.seq;
             self.version_count += 1;
-            self.acked_writes.push_back((version.seq, version.key));
+            self.acked_writes.push_back(AckedWrite { key: version.key, timestamp: version.seq });
             out.responses.push(Completion {
                 op_id,
                 response: StorageResponse::Written(version),

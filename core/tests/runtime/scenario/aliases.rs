@@ -1,9 +1,9 @@
 //! Legacy keyword spellings parse to the same scenario as their canonical names.
 
-use shardlab::text::KeywordDoc;
 use shardlab::LABS;
 use shardlab::scenario::aliases::{self, AliasTable};
 use shardlab::scenario::{Command, keywords, parse, vary};
+use shardlab::text::KeywordDoc;
 
 /// A dump of the parsed scenario without source text or positions.
 fn parsed(text: &str) -> String {
@@ -82,7 +82,8 @@ fn legacy_option_can_be_varied() {
 
 #[test]
 fn aliases_do_not_shadow_keywords() {
-    let assert_disjoint = |table: AliasTable, documented: Vec<KeywordDoc>| { for KeywordDoc { keyword, .. } in documented {
+    let assert_disjoint = |table: AliasTable, documented: Vec<KeywordDoc>| {
+        for KeywordDoc { keyword, .. } in documented {
             assert_eq!(aliases::resolve(table, keyword), keyword);
         }
     };
@@ -90,7 +91,8 @@ fn aliases_do_not_shadow_keywords() {
     assert_disjoint(aliases::FAULTS, keywords::NEMESIS_FAULTS.to_vec());
     assert_disjoint(aliases::BUGS, LABS.bugs().collect());
     assert_disjoint(aliases::TRIGGERS, keywords::events(LABS).collect());
-    let invariants = keywords::invariants(LABS).map(|entry| KeywordDoc::new(entry.keyword, entry.help));
+    let invariants =
+        keywords::invariants(LABS).map(|entry| KeywordDoc::new(entry.keyword, entry.help));
     assert_disjoint(aliases::INVARIANTS, invariants.collect());
     let metrics = keywords::metrics(LABS).map(|entry| KeywordDoc::new(entry.keyword, entry.help));
     assert_disjoint(aliases::METRICS, metrics.collect());

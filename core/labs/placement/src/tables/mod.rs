@@ -24,7 +24,7 @@ use alloc::vec::Vec;
 use core::any::Any;
 use shardlab_base::number::{MAX_MILLIONTHS, Number, fraction_millionths};
 use shardlab_base::text::reader::{ParseResult, Reader};
-use shardlab_base::text::{KeywordExample, KeywordDoc, MetricDoc};
+use shardlab_base::text::{KeywordDoc, KeywordExample, MetricDoc};
 use shardlab_placement::column::{Query, Table};
 use shardlab_runtime::lab::{DeclarationInfo, Declarations};
 
@@ -37,7 +37,10 @@ pub(crate) const INFO: DeclarationInfo = DeclarationInfo {
 };
 
 const KEYWORDS: &[KeywordDoc] = &[
-    KeywordDoc::new("table", "declare a table's columns and their sizes; the first column is the key"),
+    KeywordDoc::new(
+        "table",
+        "declare a table's columns and their sizes; the first column is the key",
+    ),
     KeywordDoc::new("groups", "partition a table vertically into column groups"),
     KeywordDoc::new("query", "declare a single-row query and its percentage of the workload"),
     KeywordDoc::new("scan", "declare a full table scan and its percentage of the workload"),

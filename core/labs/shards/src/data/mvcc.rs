@@ -24,7 +24,7 @@ use cow_chains::CowChains;
 use serde::{Deserialize, Serialize};
 use shardlab_base::hash::StableHasher;
 use shardlab_base::{Duration, Time};
-use shardlab_mvcc::{VersionHistory, OldVersion};
+use shardlab_mvcc::{OldVersion, VersionHistory};
 use shardlab_runtime::client::Outcome;
 use shardlab_storage::{Item, Key, Value, Version};
 
@@ -113,9 +113,12 @@ impl MvccState {
             // `item` directly precedes the key's newest version.
             None => self.record(item, newest),
             // `item` is older than all recorded versions.
-            Some(OldVersion { version: newer, .. }) if newer.version > item.version => self.record(item, newer.version),
+            Some(OldVersion { version: newer, .. }) if newer.version > item.version => {
+                self.record(item, newer.version); }
             // `item` lies between a recorded version and its successor.
-            Some(OldVersion { superseded_at: successor, version: older }) if older.version < item.version => {
+            Some(OldVersion { superseded_at: successor, version: older })
+                if older.version < item.version =>
+            {
                 self.record(older, item.version);
                 self.record(item, successor);
             }

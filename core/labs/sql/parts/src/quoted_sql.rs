@@ -54,7 +54,10 @@ pub fn parse_quoted_sql(reader: &mut Reader<'_, '_>) -> ParseResult<Rc<str>> {
     let span = match error.span {
         Some(span) if span.end > span.start => {
             // The end is mapped through the last byte, so that it stays within the same literal.
-            Span { start: scenario_offset(&literals, span.start), end: scenario_offset(&literals, span.end - 1) + 1 }
+            Span {
+                start: scenario_offset(&literals, span.start),
+                end: scenario_offset(&literals, span.end - 1) + 1,
+            }
         }
         // The input ended too early, so its last character is marked.
         _ => {

@@ -13,7 +13,7 @@ use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::text::{Span, Diagnostic, Line, contains_keyword, nearest};
+use shardlab_base::text::{Diagnostic, Line, Span, contains_keyword, nearest};
 
 /// Checks the subjects, metrics and invariants of expectations.
 pub(super) fn check_expectations(

@@ -73,7 +73,12 @@ impl Run {
                     self.metrics.queue_peaks.record(node, now, load.queue_len + 1);
                 }
                 if let Some(processed) = self.world.last_processed_message(node) {
-                    self.metrics.record_processing(cluster, &processed.message, processed.service_time, now);
+                    self.metrics.record_processing(
+                        cluster,
+                        &processed.message,
+                        processed.service_time,
+                        now,
+                    );
                 }
             }
             self.metrics.consume_event(cluster, event);

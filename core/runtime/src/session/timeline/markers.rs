@@ -164,11 +164,13 @@ fn describe_network_change(event: &Event<Process>, run: &Run) -> Option<String> 
     let network = run.world.network();
     match &event.kind {
         SimEventKind::Fault(Fault::Partitioned { partition_index }) => {
-            let partition = network.partition(*partition_index)?; let names = network.partition_side_names(*partition_index);
+            let partition = network.partition(*partition_index)?;
+            let names = network.partition_side_names(*partition_index);
             Some(format_partition(partition, names, &run.nodes))
         }
         SimEventKind::Fault(Fault::LinkRuleAdded { rule_index }) => {
-            let rule = network.rule(rule_index.0)?; let names = network.rule_side_names(rule_index.0);
+            let rule = network.rule(rule_index.0)?;
+            let names = network.rule_side_names(rule_index.0);
             Some(format_link_rule(rule, names, &run.nodes))
         }
         _ => None,

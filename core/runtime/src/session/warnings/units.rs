@@ -3,7 +3,6 @@
 //! Bounds are parsed into plain numbers, so such a comparison is valid but does not mean what it
 //! says. A metric's unit comes with its value, which is why this check needs a run.
 
-use shardlab_base::text::Span;
 use super::push_warning;
 use crate::scenario::{Assertion, Diagnostic, Expectation, Expected};
 use crate::session::Session;
@@ -11,6 +10,7 @@ use crate::session::metric_source::{DisplayUnit, MetricSource};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use shardlab_base::text::Span;
 
 /// A metric value of 1, or 100 %. Bounds are in millionths.
 const ONE: i64 = 1_000_000;

@@ -178,7 +178,8 @@ impl Btree {
     /// passed to `load_page` before retrying.
     fn find_leaf(&mut self, key: Key) -> Result<FoundLeaf, PageId> {
         let mut current = PageRef { id: self.root_page, keys: KeyRange::ALL };
-        let (mut parent_height, mut pages_accessed) = (ABOVE_ROOT, 0);
+        let mut parent_height = ABOVE_ROOT;
+        let mut pages_accessed = 0;
         loop {
             let Some(page) = self.pool.get(current.id) else {
                 if !self.expected_pages.iter().any(|expected| expected.page.id == current.id) {
@@ -265,7 +266,8 @@ impl Btree {
             self.pool.put_dirty(Rc::new(upper));
             let Some(parent) = ancestors.pop() else {
                 // The root has split, so the tree grows by a new root above the two halves.
-                let (root_page, size) = (self.next_page, self.config.page_bytes);
+                let root_page = self.next_page;
+                let size = self.config.page_bytes;
                 self.next_page += 1;
                 let kind = PageKind::Inner(Vec::from([(low, id), (upper_low, upper_id)]));
                 let page =

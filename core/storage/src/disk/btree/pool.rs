@@ -26,6 +26,7 @@ struct Frame {
     writing: bool,
     referenced: bool,
 }
+
 impl Frame {
     fn differs_from_disk(&self) -> bool {
         self.dirty || self.writing
@@ -146,11 +147,13 @@ impl BufferPool {
     pub fn begin_checkpoint(&mut self) -> Vec<FileChange> {
         let mut changes = Vec::new();
         for frame in self.frames.values_mut().filter(|frame| frame.dirty) {
-            (frame.dirty, frame.writing) = (false, true);
+            frame.dirty = false;
+            frame.writing = true;
             let addr = BlockAddr { file: PAGE_FILE, block: frame.page.id };
             changes.push(FileChange::Write(addr, Block::Page(frame.page.clone())));
         }
-        (self.dirty_pages, self.checkpoint_pages) = (0, changes.len());
+        self.dirty_pages = 0;
+        self.checkpoint_pages = changes.len();
         changes
     }
 

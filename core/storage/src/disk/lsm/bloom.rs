@@ -48,7 +48,8 @@ impl BloomFilter {
     /// The key's bits. The two halves of one hash give a start and a step, which is as good as
     /// independent hashes (double hashing; Kirsch and Mitzenmacher, 2006).
     fn bit_positions(&self, key: Key) -> impl Iterator<Item = u64> + use<> {
-        let (hash, bit_count) = (hash_key(key), self.words.len() as u64 * WORD_BITS);
+        let hash = hash_key(key);
+        let bit_count = self.words.len() as u64 * WORD_BITS;
         // The step is made odd so that it is never zero.
         let (first, step) = (hash & 0xffff_ffff, (hash >> 32) | 1);
         (0..u64::from(self.hash_count)).map(move |probe| (first + probe * step) % bit_count.max(1))

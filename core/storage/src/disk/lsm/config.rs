@@ -3,6 +3,7 @@
 //! The parent module defines the terms.
 
 use super::levels;
+
 /// Writes stall when level 0 has this many times the runs that trigger its compaction.
 const L0_STALL_FACTOR: usize = 3;
 

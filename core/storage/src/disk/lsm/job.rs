@@ -60,19 +60,17 @@ pub struct Job {
 
 impl Job {
     fn new(compaction_plan: Option<CompactionPlan>, first_wal_segment: Option<u32>) -> Self {
-        let (output, input_entries) = (SortedRun::new(), Vec::new());
-        let (reads, write_batches) = (VecDeque::new(), VecDeque::new());
         Self {
             compaction_plan,
-            output,
+            output: SortedRun::new(),
             first_wal_segment,
             io_in_flight: false,
             installed: false,
             total_bytes: 0,
             done_bytes: 0,
-            reads,
-            input_entries,
-            write_batches,
+            reads: VecDeque::new(),
+            input_entries: Vec::new(),
+            write_batches: VecDeque::new(),
         }
     }
 

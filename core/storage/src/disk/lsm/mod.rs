@@ -54,7 +54,8 @@ pub struct Memtable {
 impl Memtable {
     fn put(&mut self, entry: Entry) {
         self.bytes += entry.bytes();
-        self.bytes -= self.entries.insert(entry.key, entry).map_or(0, |old| old.bytes());
+        let replaced = self.entries.insert(entry.key, entry);
+        self.bytes -= replaced.map_or(0, |old| old.bytes());
     }
 }
 
@@ -101,6 +102,13 @@ impl BatchInfo {
     }
 }
 
+/// A put or delete that waits for a write stall to end.
+#[derive(Clone, Copy, Debug)]
+struct StalledWrite {
+    op_id: u32,
+    op: StorageOp,
+}
+
 /// The in-memory state of an LSM tree, all of which a crash loses.
 #[derive(Clone, Debug)]
 pub struct Lsm {
@@ -126,8 +134,8 @@ pub struct Lsm {
     in_flight_batches: VecDeque<BatchInfo>,
     /// The batch being assembled.
     batch: BatchInfo,
-    /// Writes blocked by a write stall, with their operation IDs.
-    stalled_writes: VecDeque<(u32, StorageOp)>,
+    /// In order of submission.
+    stalled_writes: VecDeque<StalledWrite>,
     /// Removals of obsolete files, to be issued with the next batch.
     pending_deletes: Vec<FileChange>,
 }
@@ -193,7 +201,7 @@ impl Lsm {
             if self.stalled_writes.is_empty() {
                 out.events.push(BackgroundEvent::WritesStalled);
             }
-            self.stalled_writes.push_back((op_id, op));
+            self.stalled_writes.push_back(StalledWrite { op_id, op });
         }
         self.advance(out);
     }
@@ -320,7 +328,7 @@ impl Lsm {
         self.step_job(JobKind::Compaction, out);
         let stalled_before = self.stalled_writes.len();
         while !self.stalled_writes.is_empty() && self.make_room_for_write(out) {
-            if let Some((op_id, op)) = self.stalled_writes.pop_front() {
+            if let Some(StalledWrite { op_id, op }) = self.stalled_writes.pop_front() {
                 self.write(op_id, op, out);
             }
         }

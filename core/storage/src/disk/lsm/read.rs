@@ -75,7 +75,8 @@ impl Lsm {
         addr: BlockAddr,
         pinned: &[PinnedBlock],
     ) -> Result<Rc<[Entry]>, BlockAddr> {
-        if let Some(block) = pinned.iter().find(|block| block.addr == addr) { return Ok(block.entries.clone());
+        if let Some(block) = pinned.iter().find(|block| block.addr == addr) {
+            return Ok(block.entries.clone());
         }
         self.cache.get(addr).cloned().ok_or(addr)
     }

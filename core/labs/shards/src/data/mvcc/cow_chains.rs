@@ -43,9 +43,8 @@ impl<V: Clone> ChainMap<Key, Version, V> for CowChains<V> {
     fn prune(&mut self, horizon: Version, mut trim: impl FnMut(&mut Chain<Version, V>)) {
         // A chain is ordered by the version that superseded each entry, so its first entry expires
         // first.
-        let has_garbage = |entry: &&Entry<V>| {
-            entry.chain.first().is_some_and(|old| old.superseded_at <= horizon)
-        };
+        let has_garbage =
+            |entry: &&Entry<V>| entry.chain.first().is_some_and(|old| old.superseded_at <= horizon);
         // Collect the keys first, so that only the parts of the map that hold garbage are copied.
         let keys: Vec<Key> =
             self.0.iter().filter(has_garbage).map(|entry| entry.key.clone()).collect();

@@ -27,7 +27,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
 use shardlab_base::number::pluralize;
-use shardlab_base::text::{InvariantDoc, MetricDoc, ParseResult, Reader};
+use shardlab_base::text::{KeywordDoc, InvariantDoc, MetricDoc, ParseResult, Reader};
 use shardlab_base::{BudgetRef, Duration, command_doc};
 use shardlab_sql::Dialect;
 use shardlab_sql::catalog::Catalog;
@@ -83,7 +83,7 @@ pub(super) const KIND: PartKind = PartKind {
         held: "the backup restored one moment's state",
         violated: "the backup restored a state that never existed",
     }],
-    events: &[("backup-completed", "a backup has read its last shard")],
+    events: &[KeywordDoc::new("backup-completed", "a backup has read its last shard")],
     parse,
 };
 

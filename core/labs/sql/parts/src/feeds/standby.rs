@@ -24,7 +24,7 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
-use shardlab_base::text::{InvariantDoc, MetricDoc, ParseResult, Reader};
+use shardlab_base::text::{KeywordDoc, InvariantDoc, MetricDoc, ParseResult, Reader};
 use shardlab_base::{Duration, command_doc};
 use shardlab_runtime::concat_keywords;
 
@@ -81,7 +81,7 @@ pub(crate) const KIND: PartKind = PartKind {
         held: "the standby was an exact copy of an earlier state",
         violated: "the standby diverged from its source",
     }],
-    events: &[("standby-promoted", "a standby replaces its source table")],
+    events: &[KeywordDoc::new("standby-promoted", "a standby replaces its source table")],
     parse: parse_standby,
 };
 

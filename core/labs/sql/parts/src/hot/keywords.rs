@@ -7,7 +7,7 @@ use super::{HotSpec, Mode};
 use crate::PartKind;
 use crate::kind::{BackgroundWork, OptionHelp, option_help};
 use shardlab_base::command_doc;
-use shardlab_base::text::{InvariantDoc, MetricDoc};
+use shardlab_base::text::{KeywordDoc, InvariantDoc, MetricDoc};
 
 const THRESHOLD: OptionHelp = option_help!(
     "threshold",
@@ -41,7 +41,7 @@ pub(crate) const DETECT: PartKind = PartKind {
         held: "the detector agreed with exact counts",
         violated: "the detector misjudged a key ({value})",
     }],
-    events: &[("hot-key-detected", "a key has crossed the detection threshold")],
+    events: &[KeywordDoc::new("hot-key-detected", "a key has crossed the detection threshold")],
     parse: |table, reader| HotSpec::parse(Mode::Detect, table, reader),
 };
 
@@ -90,7 +90,7 @@ pub(crate) const SALT: PartKind = PartKind {
         held: "salting lost no increment",
         violated: "a salted counter was wrong ({value})",
     }],
-    events: &[("hot-key-switched", "a hot key has begun to use its sub-keys or copies")],
+    events: &[KeywordDoc::new("hot-key-switched", "a hot key has begun to use its sub-keys or copies")],
     parse: |table, reader| HotSpec::parse(Mode::Salt, table, reader),
 };
 

@@ -27,7 +27,7 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::text::{InvariantDoc, MetricDoc, ParseResult, Reader};
+use shardlab_base::text::{KeywordDoc, InvariantDoc, MetricDoc, ParseResult, Reader};
 use shardlab_base::{Duration, command_doc};
 use shardlab_sql::catalog::Table;
 use shardlab_sql::parse::statement::Statement;
@@ -99,8 +99,8 @@ pub(super) const KIND: PartKind = PartKind {
         violated: "a saga lost track of its steps ({value})",
     }],
     events: &[
-        ("saga-advanced", "a saga commits a step or a compensation"),
-        ("saga-rejected", "a constraint rejects a saga's step"),
+        KeywordDoc::new("saga-advanced", "a saga commits a step or a compensation"),
+        KeywordDoc::new("saga-rejected", "a constraint rejects a saga's step"),
     ],
     parse,
 };

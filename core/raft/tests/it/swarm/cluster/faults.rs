@@ -282,8 +282,7 @@ impl SwarmRun {
     fn duplicate_first_chunk(&mut self, leader: NodeId, node: NodeId) -> bool {
         let is_on_link =
             |flight: &InFlightMessage<'_, _>| flight.from == leader && flight.to == node;
-        let mut in_flight: Vec<_> =
-            self.world.in_flight().filter(is_on_link).collect();
+        let mut in_flight: Vec<_> = self.world.in_flight().filter(is_on_link).collect();
         in_flight.sort_by_key(|flight| flight.due);
         // Earlier chunks only simulate their size; the final one carries the actual `snapshot`.
         // Requiring `None` thus skips single-chunk transfers.
