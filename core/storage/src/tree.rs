@@ -284,10 +284,7 @@ impl<K: Ord + Clone, V: Clone> OrderedStore for CowTree<K, V> {
         old.map(|value| (key, value))
     }
 
-    fn scan(
-        &self,
-        bounds: impl RangeBounds<K>,
-    ) -> impl DoubleEndedIterator<Item = &(K, V)> {
+    fn scan(&self, bounds: impl RangeBounds<K>) -> impl DoubleEndedIterator<Item = &(K, V)> {
         Scan::new(&self.root, self.ranks(bounds))
     }
 

@@ -379,6 +379,9 @@ impl<'l, 't> Reader<'l, 't> {
                 let median = self.duration("a median")?;
                 self.accept("p99");
                 let p99 = self.duration("a 99th percentile")?;
+                if p99 < median {
+                    return self.expected("a 99th percentile of at least the median");
+                }
                 Ok(DelayDistribution::LogNormal { median, p99 })
             }
             "uniform" => {
@@ -493,4 +496,19 @@ pub fn parse_range(word: &str) -> Option<QuantityRange> {
     let is_valid = low_quantity.unit == high_quantity.unit
         && low_quantity.millionths <= high_quantity.millionths;
     is_valid.then_some(QuantityRange { low: low_quantity, high: high_quantity })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::text::tokenize;
+
+    #[test]
+    fn longtail_rejects_a_99th_percentile_below_the_median() {
+        let is_accepted = |text: &str| {
+            Reader::new(&tokenize(text)[0], &mut Vec::new()).distribution("a latency").is_ok()
+        };
+        assert!(is_accepted("longtail 10ms p99 10ms"));
+        assert!(!is_accepted("longtail 10ms p99 1ms"));
+    }
 }

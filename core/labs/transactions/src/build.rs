@@ -173,7 +173,8 @@ impl ClusterSyntax for Spec {
     fn completions(preceding: &[&str]) -> Vec<KeywordDoc> {
         let levels = || level::LEVEL_KEYWORDS.to_vec();
         let products = || level::PRODUCTS.iter().map(|(_, entry)| *entry).collect();
-        let like = KeywordDoc::new("like", "the database product to emulate: like mysql repeatable-read");
+        let like =
+            KeywordDoc::new("like", "the database product to emulate: like mysql repeatable-read");
         match preceding {
             [] => levels().into_iter().chain([like]).collect(),
             // Only the cluster's name has been typed, as in `database a:`.

@@ -114,7 +114,8 @@ impl MvccState {
             None => self.record(item, newest),
             // `item` is older than all recorded versions.
             Some(OldVersion { version: newer, .. }) if newer.version > item.version => {
-                self.record(item, newer.version); }
+                self.record(item, newer.version);
+            }
             // `item` lies between a recorded version and its successor.
             Some(OldVersion { superseded_at: successor, version: older })
                 if older.version < item.version =>

@@ -27,7 +27,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
 use shardlab_base::number::pluralize;
-use shardlab_base::text::{KeywordDoc, InvariantDoc, MetricDoc, ParseResult, Reader};
+use shardlab_base::text::{InvariantDoc, KeywordDoc, MetricDoc, ParseResult, Reader};
 use shardlab_base::{BudgetRef, Duration, command_doc};
 use shardlab_sql::Dialect;
 use shardlab_sql::catalog::Catalog;

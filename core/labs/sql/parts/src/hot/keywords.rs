@@ -7,7 +7,7 @@ use super::{HotSpec, Mode};
 use crate::PartKind;
 use crate::kind::{BackgroundWork, OptionHelp, option_help};
 use shardlab_base::command_doc;
-use shardlab_base::text::{KeywordDoc, InvariantDoc, MetricDoc};
+use shardlab_base::text::{InvariantDoc, KeywordDoc, MetricDoc};
 
 const THRESHOLD: OptionHelp = option_help!(
     "threshold",
@@ -90,7 +90,10 @@ pub(crate) const SALT: PartKind = PartKind {
         held: "salting lost no increment",
         violated: "a salted counter was wrong ({value})",
     }],
-    events: &[KeywordDoc::new("hot-key-switched", "a hot key has begun to use its sub-keys or copies")],
+    events: &[KeywordDoc::new(
+        "hot-key-switched",
+        "a hot key has begun to use its sub-keys or copies",
+    )],
     parse: |table, reader| HotSpec::parse(Mode::Salt, table, reader),
 };
 

@@ -34,7 +34,7 @@ use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
 use shardlab_base::command_doc;
-use shardlab_base::text::{KeywordDoc, InvariantDoc, MetricDoc, ParseResult, Reader};
+use shardlab_base::text::{InvariantDoc, KeywordDoc, MetricDoc, ParseResult, Reader};
 use shardlab_sql::Dialect;
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::parse::{find_identifier, parse as parse_sql};
@@ -102,8 +102,14 @@ pub(super) const KIND: PartKind = PartKind {
     }],
     events: &[
         KeywordDoc::new("expand-started", "a migration begins to add its new column to the shards"),
-        KeywordDoc::new("backfill-started", "a migration begins to copy the old column to the new one"),
-        KeywordDoc::new("contract-started", "a migration begins to drop its old column from the shards"),
+        KeywordDoc::new(
+            "backfill-started",
+            "a migration begins to copy the old column to the new one",
+        ),
+        KeywordDoc::new(
+            "contract-started",
+            "a migration begins to drop its old column from the shards",
+        ),
         KeywordDoc::new("column-migrated", "a migration has completed its last step"),
     ],
     parse,

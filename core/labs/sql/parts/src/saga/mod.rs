@@ -27,7 +27,7 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::text::{KeywordDoc, InvariantDoc, MetricDoc, ParseResult, Reader};
+use shardlab_base::text::{InvariantDoc, KeywordDoc, MetricDoc, ParseResult, Reader};
 use shardlab_base::{Duration, command_doc};
 use shardlab_sql::catalog::Table;
 use shardlab_sql::parse::statement::Statement;
