@@ -123,7 +123,8 @@ pub fn run(checkout: &Path) -> Result<bool, IsolationError> {
     let mut differences = Vec::new();
     print_matrix(&fs::read(&checkout.join("README.md"))?, &mut differences)?;
     for (dbms, doc) in PRODUCTS {
-        let file = checkout.join(doc.keyword).with_extension("md");
+        let dbms_keyword = doc.keyword;
+        let file = checkout.join(dbms_keyword).with_extension("md");
         if !file.exists() {
             continue;
         }

@@ -22,7 +22,7 @@ pub(super) fn header_checksums() -> ComputedFields {
         digests.extend_from_slice(&h1.to_le_bytes());
         digests.extend_from_slice(&h2.to_le_bytes());
     }
-    let code = murmur(&digests, 0, TailMode::Unsigned).0 as u32;
+    let code = murmur(&digests, 0, TailMode::Unsigned).h1 as u32;
     let check = format!("CRC16/XMODEM('123456789') = 0x{:04X}", crc16(b"123456789"));
     vec![
         computed_field("smhasher_verification", format!("{code:08X}")),
@@ -52,8 +52,8 @@ pub(super) fn token(
     }
     // Cassandra sign-extends the bytes after the last whole block, unlike standard Murmur3.
     let seed = 0;
-    let cassandra_h1 = murmur(&key, seed, TailMode::Signed).0 as i64;
-    let standard_h1 = murmur(&key, seed, TailMode::Unsigned).0 as i64;
+    let cassandra_h1 = murmur(&key, seed, TailMode::Signed).h1 as i64;
+    let standard_h1 = murmur(&key, seed, TailMode::Unsigned).h1 as i64;
     Ok(vec![
         computed_field("token", cassandra_token(&key).to_string()),
         computed_field("raw_h1_signed", cassandra_h1.to_string()),
