@@ -5,8 +5,8 @@
 
 use serde_json::{Value, json};
 use shardlab::base::hash::{
-    TailMode, cassandra_token, crc16, fnv1a_32, fnv1a_64, md5, merkle, murmur3 as murmur,
-    random_partitioner_token, sip13, sip24, xxh3, xxh3_128, xxh64,
+    Murmur3Hash, TailMode, cassandra_token, crc16, fnv1a_32, fnv1a_64, md5, merkle,
+    murmur3 as murmur, random_partitioner_token, sip13, sip24, xxh3, xxh3_128, xxh64,
 };
 
 use super::vector::{TestVector, VectorError, decode_hex, encode_hex};
@@ -18,11 +18,11 @@ pub(super) fn header_checksums() -> ComputedFields {
     let mut digests = Vec::new();
     for len in 0..256_u64 {
         let key: Vec<u8> = (0..len).map(|byte| byte as u8).collect();
-        let (h1, h2) = murmur(&key, 256 - len, TailMode::Unsigned);
+        let Murmur3Hash { h1, h2 } = murmur(&key, 256 - len, TailMode::Unsigned);
         digests.extend_from_slice(&h1.to_le_bytes());
         digests.extend_from_slice(&h2.to_le_bytes());
     }
-    let code = murmur(&digests, 0, TailMode::Unsigned).0 as u32;
+    let code = murmur(&digests, 0, TailMode::Unsigned).h1 as u32;
     let check = format!("CRC16/XMODEM('123456789') = 0x{:04X}", crc16(b"123456789"));
     vec![
         computed_field("smhasher_verification", format!("{code:08X}")),
@@ -33,7 +33,7 @@ pub(super) fn header_checksums() -> ComputedFields {
 /// The two 64-bit halves of MurmurHash3 x64 128, which its author calls `h1` and `h2`.
 pub(super) fn murmur3(vector: &TestVector<'_>) -> Result<ComputedFields, VectorError> {
     let seed = if vector.has("seed") { vector.number("seed")? } else { 0 };
-    let (h1, h2) = murmur(&vector.input()?, seed, TailMode::Unsigned);
+    let Murmur3Hash { h1, h2 } = murmur(&vector.input()?, seed, TailMode::Unsigned);
     Ok(vec![computed_field("h1", format!("{h1:016x}")), computed_field("h2", format!("{h2:016x}"))])
 }
 
@@ -52,8 +52,8 @@ pub(super) fn token(
     }
     // Cassandra sign-extends the bytes after the last whole block, unlike standard Murmur3.
     let seed = 0;
-    let cassandra_h1 = murmur(&key, seed, TailMode::Signed).0 as i64;
-    let standard_h1 = murmur(&key, seed, TailMode::Unsigned).0 as i64;
+    let cassandra_h1 = murmur(&key, seed, TailMode::Signed).h1 as i64;
+    let standard_h1 = murmur(&key, seed, TailMode::Unsigned).h1 as i64;
     Ok(vec![
         computed_field("token", cassandra_token(&key).to_string()),
         computed_field("raw_h1_signed", cassandra_h1.to_string()),

@@ -228,7 +228,7 @@ impl EngineWorkload {
             }
             u64::try_from(bound.millionths).ok().map(Time)
         };
-        let interval = parse_range(text).and_then(|(from, until)| time(from).zip(time(until)));
+        let interval = parse_range(text).and_then(|range| time(range.low).zip(time(range.high)));
         let Some((from, until)) = interval.filter(|(from, until)| from < until) else {
             return reader.expected("a time interval such as `1s..3s`");
         };

@@ -7,6 +7,7 @@ use super::{Assertion, Expectation, Scenario, TemporalQuantifier};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use shardlab_base::text::Span;
 
 impl Scenario {
     /// One expectation for each cluster and implicit invariant that the scenario does not mention.
@@ -51,7 +52,7 @@ impl Scenario {
 /// The equivalent of `expect keyword(subject)`. Its span is empty, because it has no source text.
 fn expectation(keyword: &str, subject: Option<&str>) -> Expectation {
     Expectation {
-        span: (0, 0),
+        span: Span::default(),
         text: subject.map_or_else(|| keyword.into(), |name| format!("{keyword}({name})")),
         negated: false,
         quantifier: TemporalQuantifier::AtEnd,

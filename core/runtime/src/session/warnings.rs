@@ -25,6 +25,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::ops::Range;
+use shardlab_base::text::Span;
 use shardlab_sim::MessageFault;
 
 const MAX_WARNINGS: usize = 100;
@@ -147,7 +148,7 @@ impl Session {
 
 /// Adds a warning on `statement`, unless it is a duplicate.
 fn warn(warnings: &mut Vec<Diagnostic>, statement: &Statement, message: String) {
-    let (start, end) = statement.span;
+    let Span { start, end } = statement.span;
     push_warning(warnings, statement.line, start..end, message);
 }
 

@@ -10,6 +10,7 @@ use crate::session::metric_source::{DisplayUnit, MetricSource};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use shardlab_base::text::Span;
 
 /// A metric value of 1, or 100 %. Bounds are in millionths.
 const ONE: i64 = 1_000_000;
@@ -19,7 +20,7 @@ impl Session {
         let source = self.metric_source(self.timeline.frontier());
         for expectation in &self.script.scenario.expectations {
             if let Some(message) = unit_mismatch(&source, expectation) {
-                let (start, end) = expectation.span;
+                let Span { start, end } = expectation.span;
                 push_warning(warnings, self.line_at(start), start..end, message);
             }
         }
