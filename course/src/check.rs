@@ -107,7 +107,7 @@ impl Report {
     /// and the listed wrong answers.
     fn check_task(&mut self, labs: Registry, task: &Task) -> Result<(), String> {
         for answer in task.answers() {
-            let (_, diagnostics) = parse(labs, &task.scenario(&answer, /* seed */ 1));
+            let diagnostics = parse(labs, &task.scenario(&answer, /* seed */ 1)).diagnostics;
             if let Some(error) = diagnostics.iter().find(|diagnostic| !diagnostic.is_warning) {
                 return Err(format!(
                     "{answer:?} is invalid in line {}: {}",

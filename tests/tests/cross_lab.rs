@@ -36,7 +36,7 @@ fn explain_reaches_the_clusters_of_both_labs() {
 #[test]
 fn transaction_step_on_a_ring_is_rejected() {
     let text = "ring 3 nodes\nt1: commit";
-    let (_, diagnostics) = parse(LABS, text);
+    let diagnostics = parse(LABS, text).diagnostics;
     let [diagnostic] = &diagnostics[..] else { panic!("{diagnostics:?}") };
     assert_eq!(text[diagnostic.start as usize..diagnostic.end as usize].trim_end(), "t1: commit");
     assert!(diagnostic.message.contains("requires a `database`"), "{diagnostic:?}");

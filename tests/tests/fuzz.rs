@@ -41,7 +41,7 @@ fn parser_never_panics_and_printing_round_trips() {
     let valid_count = AtomicU64::new(0);
     fuzz_in_parallel(input_count() * 6 / 10, |fuzzer| {
         let text = fuzzer.text();
-        let (scenario, diagnostics) = scenario::parse(LABS, &text);
+        let scenario::ParsedScenario { scenario, diagnostics } = scenario::parse(LABS, &text);
         for diagnostic in &diagnostics {
             let (start, end) = (diagnostic.start as usize, diagnostic.end as usize);
             let in_bounds = start <= end && text.get(start..end).is_some();
@@ -50,7 +50,8 @@ fn parser_never_panics_and_printing_round_trips() {
         let printed = scenario::print(&scenario);
         if diagnostics.is_empty() {
             valid_count.fetch_add(1, Ordering::Relaxed);
-            let (reparsed, new_diagnostics) = scenario::parse(LABS, &printed);
+            let scenario::ParsedScenario { scenario: reparsed, diagnostics: new_diagnostics } =
+                scenario::parse(LABS, &printed);
             assert!(
                 new_diagnostics.is_empty(),
                 "{new_diagnostics:?} after printing and reparsing {text:?}"

@@ -174,7 +174,7 @@ fn every_scenario_is_tested_and_has_a_unique_title() {
     let on_disk = harness::paths::files(&files::root().join("static/scenarios"));
     assert_eq!(gallery.len(), on_disk.len(), "add the new directory to `lab_tests!`");
     for (name, text) in gallery {
-        let (parsed, _diagnostics) = scenario::parse(LABS, &text);
+        let parsed = scenario::parse(LABS, &text).scenario;
         assert!(titles.insert(parsed.title), "{name} repeats a title");
     }
 }
@@ -203,7 +203,7 @@ fn hash_with_seeks(text: &str) -> u64 {
 }
 
 fn parse_and_print(text: &str) -> String {
-    let (scenario, diagnostics) = scenario::parse(LABS, text);
+    let scenario::ParsedScenario { scenario, diagnostics } = scenario::parse(LABS, text);
     assert!(diagnostics.is_empty(), "{diagnostics:?}");
     scenario::print(&scenario)
 }

@@ -3,7 +3,7 @@
 use shardlab::LABS;
 use shardlab::lab::{AdminCommand, Lab, Process, Registry};
 use shardlab::labs::{ids, placement, raft, ring};
-use shardlab::scenario::{keywords, parse};
+use shardlab::scenario::{ParsedScenario, keywords, parse};
 use std::collections::BTreeSet;
 
 /// A trace holds up to a million events, so each byte of an event can cost a megabyte.
@@ -30,7 +30,8 @@ fn admin_commands_reach_only_labs_that_support_them() {
 #[test]
 fn an_unregistered_lab_is_a_parse_error() {
     static RING_ONLY: Registry = Registry::new(&[&ring::LAB]);
-    let (scenario, diagnostics) = parse(RING_ONLY, "ring a: 3 nodes\nraft b: 3 nodes");
+    let ParsedScenario { scenario, diagnostics } =
+        parse(RING_ONLY, "ring a: 3 nodes\nraft b: 3 nodes");
     assert_eq!(scenario.clusters.len(), 1);
     assert!(diagnostics.iter().any(|diagnostic| diagnostic.line == 2 && !diagnostic.is_warning));
 }
@@ -45,7 +46,7 @@ fn a_shared_command_goes_to_the_lab_of_its_cluster() {
         ("b: pause-move s0", both, 0),
         ("pause-move s0", both, 1),
     ] {
-        let (_, diagnostics) = parse(LABS, &format!("at 1s {command}\n{clusters}"));
+        let diagnostics = parse(LABS, &format!("at 1s {command}\n{clusters}")).diagnostics;
         assert!(diagnostics.iter().all(|diagnostic| diagnostic.is_warning), "{diagnostics:?}");
         assert_eq!(diagnostics.len(), warnings, "{command}: {diagnostics:?}");
     }

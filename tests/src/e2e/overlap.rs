@@ -64,7 +64,7 @@ pub(super) fn text_does_not_overlap(ctx: &mut TestContext<'_>) -> Result<(), Str
     ensure(is_exhaustive || files.len() == samples.len(), "a sampled scenario no longer exists")?;
     for (index, file) in files.iter().enumerate() {
         let name = name(file);
-        let (scenario, _diagnostics) = parse(LABS, &paths::read(file)?);
+        let scenario = parse(LABS, &paths::read(file)?).scenario;
         let midpoint_micros = scenario.end.unwrap_or(DEFAULT_END).0 / 2;
         let widths: Vec<u32> = WIDTHS
             .into_iter()

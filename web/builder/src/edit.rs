@@ -57,8 +57,8 @@ pub fn apply(
 
 /// Accepts an edited scenario unless it has an error that `before` lacks.
 pub fn validate(labs: Registry, before: &str, text: String) -> Result<Edited, String> {
-    let (_, old) = parse(labs, before);
-    let (_, new) = parse(labs, &text);
+    let old = parse(labs, before).diagnostics;
+    let new = parse(labs, &text).diagnostics;
     // Positions shift with the edit, so diagnostics are compared by their messages.
     let is_added =
         |diagnostic: &&Diagnostic| old.iter().all(|known| known.message != diagnostic.message);

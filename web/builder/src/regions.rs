@@ -78,7 +78,7 @@ pub(crate) fn follow_resize(labs: Registry, before: &str, after: String) -> Resu
 /// Generates the `region` statements for `count` regions, covering the nodes of the largest
 /// cluster.
 fn region_lines(labs: Registry, text: &str, count: usize) -> Result<String, String> {
-    let (scenario, _) = parse(labs, text);
+    let scenario = parse(labs, text).scenario;
     // If no cluster parses, the caller reports the parser's error instead.
     let nodes = scenario
         .clusters

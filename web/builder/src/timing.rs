@@ -22,7 +22,7 @@ pub(crate) fn delete(
     text: &str,
     is_chosen: impl Fn(&Statement<'_>) -> bool,
 ) -> Result<Vec<Splice>, String> {
-    let (scenario, _) = parse(labs, text);
+    let scenario = parse(labs, text).scenario;
     let mut splices = Vec::new();
     // The timing of the previous command, in the original text and in the edited text.
     let (mut old_anchor, mut new_anchor) = (When::Start, When::Start);

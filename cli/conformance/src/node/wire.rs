@@ -105,13 +105,13 @@ mod tests {
 
     /// Round-trips every message of a simulation and returns the kinds seen.
     fn round_trip_messages(cluster_declaration: &str, commands: &str) -> BTreeSet<&'static str> {
-        let (scenario, _) = parse(
+        let scenario = parse(
             LABS,
             &format!(
                 "{cluster_declaration}, snapshot every 1kB\nload 40 keys\ntraffic c: 60/s, 40% get 40% put 20% cas\n\
              at 1s crash n2\nat 3s restart n2\n{commands}\nend 5s"
             ),
-        );
+        ).scenario;
         let (files, precomputed) = (Default::default(), Default::default());
         let script = Script::new(scenario, files, precomputed);
         let mut timeline = Timeline::new(&script);

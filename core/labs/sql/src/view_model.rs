@@ -111,7 +111,7 @@ pub fn workload_error(session: &Session, command: &str) -> Option<String> {
     }
     // The parser reads whole scenarios, so the command gets a cluster to address.
     let text = alloc::format!("sql 1 shard\n{command}");
-    let (_, diagnostics) = shardlab_runtime::scenario::parse(session.labs(), &text);
+    let diagnostics = shardlab_runtime::scenario::parse(session.labs(), &text).diagnostics;
     let first_error = diagnostics.into_iter().find(|diagnostic| !diagnostic.is_warning)?;
     Some(first_error.message)
 }

@@ -47,7 +47,7 @@ pub fn highlight(labs: Registry, text: &str) -> Vec<Highlight> {
     if text.len() > MAX_SOURCE_BYTES {
         return highlights;
     }
-    let (scenario, _diagnostics) = parse(labs, text);
+    let scenario = parse(labs, text).scenario;
     let names = known_names(&scenario);
     let keywords = Vec::from_iter(statement_keywords(labs));
     for line in tokenize(text) {
@@ -137,7 +137,7 @@ pub fn complete(labs: Registry, text: &str, cursor: u32) -> Vec<Completion> {
     let word_start = cursor - last_word.map_or(0, str::len);
     let typed_prefix = &text[word_start..cursor];
     let preceding: Vec<&str> = text[line_start..word_start].split_whitespace().collect();
-    let (scenario, _diagnostics) = parse(labs, text);
+    let scenario = parse(labs, text).scenario;
     let mut candidates = Candidates {
         typed_prefix,
         start: word_start as u32,

@@ -16,7 +16,7 @@
 //! Invariant: the same rank or seed yields the same scenario, and no input causes a panic.
 
 use super::ast::Command;
-use super::parse::parse;
+use super::parse::{ParsedScenario, parse};
 use super::rewrite::source_statements;
 use crate::lab::Registry;
 use alloc::string::String;
@@ -96,7 +96,7 @@ impl Interleavings {
     /// Returns `None` if there are diagnostics, or fewer than two sessions with untimed steps.
     #[must_use]
     pub fn from_source(labs: Registry, text: &str) -> Option<Self> {
-        let (scenario, diagnostics) = parse(labs, text);
+        let ParsedScenario { scenario, diagnostics } = parse(labs, text);
         if !diagnostics.is_empty() {
             return None;
         }

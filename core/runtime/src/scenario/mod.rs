@@ -73,7 +73,7 @@ pub use complete::{Completion, Highlight, complete, highlight};
 pub use cost::MAX_PLACEMENT_COST;
 pub use interleave::Interleavings;
 pub use link::{LinkError, decode_link, encode_link};
-pub use parse::parse;
+pub use parse::{ParsedScenario, parse};
 pub use print::print;
 pub use rewrite::{Edit, apply_edit};
 pub use shardlab_base::text::Diagnostic;

@@ -154,7 +154,7 @@ pub(super) fn expand(scenario: &mut Scenario) {
         let Command::Nemesis(spec) = &statement.command else { continue };
         // `statement_index` selects the RNG stream, so that each nemesis gets its own schedule.
         let text = generate_schedule(spec, scenario.seed, statement_index, &targets).join("\n");
-        let (parsed, _diagnostics) = parse(scenario.labs, &text);
+        let parsed = parse(scenario.labs, &text).scenario;
         // The generated statements take the nemesis's source location, for diagnostics.
         expanded.extend(parsed.statements.into_iter().map(|expanded| Statement {
             span: statement.span,
@@ -168,7 +168,7 @@ pub(super) fn expand(scenario: &mut Scenario) {
 /// The source with each nemesis replaced by its statements; `None` if there is no nemesis.
 #[must_use]
 pub fn expand_source(labs: Registry, text: &str) -> Option<String> {
-    let (scenario, _diagnostics) = parse(labs, text);
+    let scenario = parse(labs, text).scenario;
     let targets = NemesisTargets::from_scenario(&scenario);
     let mut out = String::with_capacity(text.len() * 2);
     let mut has_nemesis = false;

@@ -35,9 +35,18 @@ pub const MAX_STATEMENTS: usize = 5_000;
 /// Once there are this many diagnostics, the remaining lines are only formatted.
 pub(super) const MAX_DIAGNOSTICS: usize = 200;
 
+/// The result of [`parse`].
+#[derive(Clone, Debug)]
+pub struct ParsedScenario {
+    /// The valid statements, which can run even if others have errors.
+    pub scenario: Scenario,
+    /// Errors and warnings.
+    pub diagnostics: Vec<Diagnostic>,
+}
+
 /// Parses and checks a scenario. Statements that fail to parse are reported and skipped.
 #[must_use]
-pub fn parse(labs: Registry, text: &str) -> (Scenario, Vec<Diagnostic>) {
+pub fn parse(labs: Registry, text: &str) -> ParsedScenario {
     let declarations = labs.declarations().map(|info| (info.empty)()).collect();
     let mut scenario = Scenario { labs, declarations, seed: 1, ..Scenario::default() };
     let mut diagnostics = Vec::new();
@@ -45,7 +54,7 @@ pub fn parse(labs: Registry, text: &str) -> (Scenario, Vec<Diagnostic>) {
         let (kilobytes, limit) = (text.len() / 1024, MAX_SOURCE_BYTES / 1024);
         let message = format!("scenario is too large to run: {kilobytes} kB (at most {limit} kB)");
         diagnostics.push(SourceLocation::SCENARIO_START.error(message));
-        return (scenario, diagnostics);
+        return ParsedScenario { scenario, diagnostics };
     }
     let lines = tokenize(text);
     parse_lines(&mut scenario, &lines, &mut diagnostics);
@@ -53,7 +62,7 @@ pub fn parse(labs: Registry, text: &str) -> (Scenario, Vec<Diagnostic>) {
     expand_and_limit(&mut scenario, &lines, &mut diagnostics);
     check_scenario(&scenario, &lines, all_clusters_parsed, &mut diagnostics);
     diagnostics.truncate(MAX_DIAGNOSTICS);
-    (scenario, diagnostics)
+    ParsedScenario { scenario, diagnostics }
 }
 
 /// Adds the declaration or statement of each line to `scenario`.
@@ -356,7 +365,7 @@ mod tests {
     #[test]
     fn a_missing_command_is_reported() {
         for text in ["at 1s", "c1:", "at 1s c1:"] {
-            let (_, diagnostics) = parse(Registry::default(), text);
+            let diagnostics = parse(Registry::default(), text).diagnostics;
             let is_reported =
                 diagnostics.iter().any(|diagnostic| diagnostic.message.contains("a command"));
             assert!(is_reported, "{text}");

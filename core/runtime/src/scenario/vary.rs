@@ -160,7 +160,7 @@ pub(super) fn check(scenario: &Scenario, lines: &[Line<'_>], diagnostics: &mut V
 /// One scenario for each value of the `vary` statement; empty if there is no such statement.
 #[must_use]
 pub fn variants(labs: Registry, text: &str) -> Vec<Variant> {
-    let (scenario, _) = super::parse(labs, text);
+    let scenario = super::parse(labs, text).scenario;
     let Some(vary) = scenario.vary else { return Vec::new() };
     let lines = tokenize(text);
     let spans = value_spans(&lines, &vary.parameter);

@@ -177,7 +177,7 @@ impl Session {
     /// that event `send_seq` sent. The link that the statement names is not checked.
     #[must_use]
     pub fn can_edit_message(&self, send_seq: u32, statement: &str) -> bool {
-        let (scenario, _diagnostics) = scenario::parse(self.labs(), statement);
+        let scenario = scenario::parse(self.labs(), statement).scenario;
         let command = scenario.statements.first().map(|statement| &statement.command);
         let Some(Command::Lab(targeted)) = command else { return false };
         let flight = self.view.world.in_flight().find(|(flight, _)| flight.send_seq == send_seq);

@@ -98,7 +98,7 @@ impl Session {
         pacing: Pacing,
     ) -> Self {
         let Pacing { incremental, event_time_budget } = pacing;
-        let (scenario, diagnostics) = scenario::parse(labs, text);
+        let scenario::ParsedScenario { scenario, diagnostics } = scenario::parse(labs, text);
         let mut precomputed = Precomputed::plan(&scenario, &files, previous);
         let pending_precomputation = precomputed.finish_or_defer(&scenario, incremental);
         let script = Script { event_time_budget, ..Script::new(scenario, files, precomputed) };
@@ -202,7 +202,8 @@ impl Session {
     }
 
     fn reload(&mut self, text: String, files: Rc<Files>) {
-        let (scenario, diagnostics) = scenario::parse(self.labs(), &text);
+        let scenario::ParsedScenario { scenario, diagnostics } =
+            scenario::parse(self.labs(), &text);
         let previous = self.pending_precomputation.as_ref().unwrap_or(&self.script.precomputed);
         let mut precomputed = Precomputed::plan(&scenario, &files, previous);
         self.pending_precomputation = precomputed.finish_or_defer(&scenario, self.incremental);

@@ -237,7 +237,7 @@ impl Shrinker {
     fn shrink_end(&mut self, eighths: u64) {
         self.stage = Stage::ReduceCounts { line: 0, word: 0 };
         let Some(FailureTimes { failed_at, ended_at }) = self.failure_times else { return };
-        let (scenario, _) = parse(self.labs, &join_lines(&self.best));
+        let scenario = parse(self.labs, &join_lines(&self.best)).scenario;
         let statement_times =
             scenario.statements.iter().filter_map(|statement| match statement.when {
                 When::At(at) => Some(at),
@@ -371,7 +371,7 @@ fn join_lines(lines: &[String]) -> String {
 /// The scenario without `bug` statements, which enable deliberate bugs, and without timed faults.
 /// Every timed command that is not listed below counts as a fault, even a membership change.
 fn without_faults(labs: Registry, lines: &[String]) -> String {
-    let (scenario, _) = parse(labs, &join_lines(lines));
+    let scenario = parse(labs, &join_lines(lines)).scenario;
     let is_non_fault = |command: &Command| {
         command.is_report()
             || matches!(
@@ -398,7 +398,7 @@ fn without_faults(labs: Registry, lines: &[String]) -> String {
 
 /// Maps each recovery line's index to the indexes of the faults it undoes.
 fn recovery_lines(labs: Registry, lines: &[String]) -> BTreeMap<usize, Vec<usize>> {
-    let (scenario, _) = parse(labs, &join_lines(lines));
+    let scenario = parse(labs, &join_lines(lines)).scenario;
     let to_index = |line: u32| (line as usize).saturating_sub(1);
     let mut faults_by_recovery = BTreeMap::new();
     for Recovery { line, fault_lines } in recovery::recoveries(&scenario) {

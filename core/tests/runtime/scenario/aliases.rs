@@ -2,11 +2,11 @@
 
 use shardlab::LABS;
 use shardlab::scenario::aliases::{self, AliasTable};
-use shardlab::scenario::{Command, keywords, parse, vary};
+use shardlab::scenario::{Command, ParsedScenario, keywords, parse, vary};
 
 /// A dump of the parsed scenario without source text or positions.
 fn parsed(text: &str) -> String {
-    let (scenario, diagnostics) = parse(LABS, text);
+    let ParsedScenario { scenario, diagnostics } = parse(LABS, text);
     assert!(diagnostics.iter().all(|diagnostic| diagnostic.is_warning), "{text}: {diagnostics:?}");
     let statements = Vec::from_iter(
         scenario.statements.iter().map(|statement| (&statement.when, &statement.command)),
@@ -68,7 +68,7 @@ fn statement_and_option_aliases_parse_like_canonical_names() {
 #[test]
 fn user_defined_names_are_not_treated_as_aliases() {
     // `quiet` is an alias of `stop-traffic`. `cut` is an alias too, but here it names the traffic.
-    let (scenario, _) = parse(LABS, "raft 3 nodes\ntraffic cut: 10/s\nat 1s quiet cut");
+    let scenario = parse(LABS, "raft 3 nodes\ntraffic cut: 10/s\nat 1s quiet cut").scenario;
     assert_eq!(scenario.statements[1].command, Command::StopTraffic("cut".into()));
 }
 

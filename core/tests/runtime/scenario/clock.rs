@@ -26,7 +26,7 @@ fn warns_when_drift_makes_lease_unsafe() {
         ("raft 3 nodes, reads lease\ndrift n1 -50%\nexpect linearizable", Some(2)),
         ("ring 3 nodes\nat 1s drift n1 -50%", None),
     ] {
-        let (_, diagnostics) = parse(LABS, &format!("{text}\n"));
+        let diagnostics = parse(LABS, &format!("{text}\n")).diagnostics;
         // The warning reads "… lease can last …ms, but a new leader can be elected after …ms".
         let warning = diagnostics.iter().find(|diagnostic| diagnostic.message.contains("can last"));
         assert_eq!(

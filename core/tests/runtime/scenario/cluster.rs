@@ -6,13 +6,13 @@
 //! available only there.
 
 use shardlab::LABS;
-use shardlab::scenario::parse;
+use shardlab::scenario::{ParsedScenario, parse};
 
 #[test]
 fn parses_id_generators() {
     let text = "ids a: snowflake, 3 nodes, 500/s each, 9000 ids, pages of 64, backwards wait\n\
                 ids b: uuidv7";
-    let (scenario, diagnostics) = parse(LABS, text);
+    let ParsedScenario { scenario, diagnostics } = parse(LABS, text);
     assert!(diagnostics.is_empty(), "{diagnostics:?}");
     assert_eq!(scenario.cluster_names().collect::<Vec<_>>(), ["a", "b"]);
     // `b` has one node by default.
@@ -29,7 +29,7 @@ fn parses_id_generators() {
 #[test]
 fn key_holding_clusters_are_numbered_first() {
     let text = "ids a: ulid\nring b: 3 nodes\nids c: ulid\nplace d: ring, 3 nodes";
-    let (scenario, diagnostics) = parse(LABS, text);
+    let ParsedScenario { scenario, diagnostics } = parse(LABS, text);
     assert!(diagnostics.is_empty(), "{diagnostics:?}");
     assert_eq!(scenario.cluster_names().collect::<Vec<_>>(), ["b", "d", "a", "c"]);
     assert_eq!(scenario.key_holding_clusters().count(), 2);
@@ -39,7 +39,7 @@ fn key_holding_clusters_are_numbered_first() {
 #[test]
 fn count_after_keyword_suggests_correct_order() {
     for text in ["ring replicas 3", "ring 4 nodes, replicas 3"] {
-        let (_, diagnostics) = parse(LABS, text);
+        let diagnostics = parse(LABS, text).diagnostics;
         assert_eq!(
             diagnostics[0].message,
             "expected a number of nodes, vnodes or replicas, found `replicas`; did you mean `3 replicas`?",
@@ -70,7 +70,7 @@ fn invalid_clusters_are_diagnosed() {
         ("bounded 3 nodes", "only available as a placement analysis"),
         ("place a: raft, 3 nodes", "strategy"),
     ] {
-        let (_, diagnostics) = parse(LABS, text);
+        let diagnostics = parse(LABS, text).diagnostics;
         assert!(
             diagnostics.iter().any(|diagnostic| diagnostic.message.contains(expected)),
             "{text}: {diagnostics:?}"

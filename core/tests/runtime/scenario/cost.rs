@@ -5,7 +5,7 @@
 //! `join` or `restart` statement adds to the estimate.
 
 use shardlab::LABS;
-use shardlab::scenario::parse;
+use shardlab::scenario::{ParsedScenario, parse};
 
 #[test]
 fn excessive_cost_is_rejected_at_parse_time() {
@@ -26,7 +26,7 @@ fn excessive_cost_is_rejected_at_parse_time() {
             "every 1s from 1s until 9s restart n1",
         ),
     ] {
-        let (scenario, diagnostics) = parse(LABS, text);
+        let ParsedScenario { scenario, diagnostics } = parse(LABS, text);
         assert_eq!(diagnostics.len(), 1, "{diagnostics:?}");
         let diagnostic = &diagnostics[0];
         assert_eq!(&text[diagnostic.start as usize..diagnostic.end as usize], expected_span_text);
@@ -38,7 +38,7 @@ fn excessive_cost_is_rejected_at_parse_time() {
     }
     let text = "place a: multiprobe, 9 nodes, 1000 probes\nplace b: multiprobe, 9 nodes, 1000 probes\n\
                 load 1000000 keys \"u{n}\"";
-    let (scenario, diagnostics) = parse(LABS, text);
+    let ParsedScenario { scenario, diagnostics } = parse(LABS, text);
     assert!(scenario.loads.is_empty() && diagnostics.len() == 1, "{diagnostics:?}");
 }
 
@@ -50,15 +50,15 @@ fn high_cost_within_limit_is_accepted() {
         "ring 8 nodes, 64 vnodes, 4 copies\nload 1000000 keys \"u{n}\"",
         "ring 8 nodes, 64 vnodes, 3 replicas\nload 1000000 keys \"u{n}\"\nat 2s restart n1\nat 3s leave n2",
     ] {
-        let (_, diagnostics) = parse(LABS, text);
+        let diagnostics = parse(LABS, text).diagnostics;
         assert_eq!(diagnostics, [], "{text}");
     }
 }
 
 #[test]
 fn warns_about_excessive_repetition() {
-    let (_, diagnostics) =
-        parse(LABS, "ring 3 nodes\nend 60s\nevery 1ms from 1s until 60s caption \"x\"");
+    let diagnostics =
+        parse(LABS, "ring 3 nodes\nend 60s\nevery 1ms from 1s until 60s caption \"x\"").diagnostics;
     assert!(diagnostics.len() == 1 && diagnostics[0].is_warning, "{diagnostics:?}");
     assert!(diagnostics[0].message.contains("59001 times"), "{diagnostics:?}");
 }

@@ -2,7 +2,7 @@
 
 use shardlab::LABS;
 use shardlab::scenario::Assertion;
-use shardlab::scenario::{complete, parse, print};
+use shardlab::scenario::{ParsedScenario, complete, parse, print};
 
 /// The result of parsing one `expect` line.
 struct Parsed {
@@ -13,9 +13,9 @@ struct Parsed {
 /// Parses an assertion, and checks that printing and reparsing preserves it.
 fn parse_assertion(assertion: &str) -> Parsed {
     let text = format!("raft a: 3 nodes\nexpect {assertion}\n");
-    let (scenario, diagnostics) = parse(LABS, &text);
+    let ParsedScenario { scenario, diagnostics } = parse(LABS, &text);
     let assertion = scenario.expectations.first().map(|expectation| expectation.assertion.clone());
-    let (reparsed, _) = parse(LABS, &print(&scenario));
+    let reparsed = parse(LABS, &print(&scenario)).scenario;
     assert_eq!(
         reparsed.expectations.first().map(|expectation| expectation.assertion.clone()),
         assertion,

@@ -27,7 +27,7 @@ fn enumerates_each_interleaving_once() {
                 && position("t1: write") < position("t1: commit")
         );
         assert!(position("t2: read x") < position("t2: commit") && !text.contains("caption"));
-        let (_, diagnostics) = parse(LABS, text);
+        let diagnostics = parse(LABS, text).diagnostics;
         assert_eq!(diagnostics, []);
     }
 }

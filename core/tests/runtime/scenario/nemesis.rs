@@ -4,7 +4,7 @@
 use shardlab::LABS;
 use shardlab::scenario::When;
 use shardlab::scenario::nemesis::*;
-use shardlab::scenario::{Command, Scenario, parse};
+use shardlab::scenario::{Command, ParsedScenario, Scenario, parse};
 
 /// The words after `nemesis` are fault kinds. `lose` drops messages, `transfer` moves leadership,
 /// `members` changes the membership, and `mix` adds a subset of all kinds chosen by the seed.
@@ -12,7 +12,7 @@ const SCENARIO: &str = "seed 3\nraft 5 nodes\nnemesis crash pause partition one-
 
 #[test]
 fn expansion_parses_to_same_statements() {
-    let (original, diagnostics) = parse(LABS, SCENARIO);
+    let ParsedScenario { scenario: original, diagnostics } = parse(LABS, SCENARIO);
     // The parser flags `skew` as ineffective, because Raft replicas never read the wall clock.
     let span_texts: Vec<&str> = diagnostics
         .iter()
@@ -20,7 +20,7 @@ fn expansion_parses_to_same_statements() {
         .collect();
     assert_eq!(span_texts, ["skew"], "{diagnostics:?}");
     let expanded_source = expand_source(LABS, SCENARIO).expect("scenario should have a nemesis");
-    let (expanded, diagnostics) = parse(LABS, &expanded_source);
+    let ParsedScenario { scenario: expanded, diagnostics } = parse(LABS, &expanded_source);
     assert!(diagnostics.is_empty(), "{diagnostics:?}\n{expanded_source}");
     let timed_commands = |scenario: &Scenario| -> Vec<(When, Command)> {
         let statements =
@@ -50,7 +50,7 @@ fn full_disk_regains_original_capacity() {
     // A full disk is healed by restoring its size. `n1` declares no limit, hence `size none`.
     assert_eq!(count("disk n1 full"), count("disk n1 size none"));
     assert_eq!(count("disk n2 full"), count("disk n2 size 64000B"));
-    let (_, diagnostics) = parse(LABS, &expanded_source);
+    let diagnostics = parse(LABS, &expanded_source).diagnostics;
     assert!(diagnostics.is_empty(), "{diagnostics:?}");
 }
 

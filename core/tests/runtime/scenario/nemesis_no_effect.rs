@@ -45,7 +45,7 @@ fn warns_about_ineffective_faults() {
         ("quorum 3 nodes, 3 replicas, write 2\nat 1s c1: delete x", "jump wipe", &[]),
     ] {
         let text = format!("{setup}\nnemesis {faults}, until 9s\nend 20s\n");
-        let (_, diagnostics) = parse(LABS, &text);
+        let diagnostics = parse(LABS, &text).diagnostics;
         let span_texts: Vec<&str> = diagnostics
             .iter()
             .map(|diagnostic| &text[diagnostic.start as usize..diagnostic.end as usize])
@@ -54,8 +54,9 @@ fn warns_about_ineffective_faults() {
         assert!(diagnostics.iter().all(|diagnostic| diagnostic.is_warning));
     }
     // `ids` declares ID generators, which a nemesis does not affect at all.
-    let (_, diagnostics) =
-        parse(LABS, "ids a: ulid, 2 nodes, 10/s each, 9 ids\nnemesis jump, until 9s\nend 20s\n");
+    let diagnostics =
+        parse(LABS, "ids a: ulid, 2 nodes, 10/s each, 9 ids\nnemesis jump, until 9s\nend 20s\n")
+            .diagnostics;
     assert!(diagnostics.len() == 1 && diagnostics[0].is_warning, "{diagnostics:?}");
     assert!(diagnostics[0].message.starts_with("nemesis has no effect"), "{diagnostics:?}");
 }

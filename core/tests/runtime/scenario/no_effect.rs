@@ -45,7 +45,7 @@ fn ineffective_statements_and_undeclared_names_are_diagnosed() {
         ("place directory, 3 nodes\nload 9 keys \"user:{n}\"", "\"user:{n}\"", true),
         ("database a: serializable, x = 10\ntraffic 5/s", "traffic 5/s", true),
     ] {
-        let (_, diagnostics) = parse(LABS, text);
+        let diagnostics = parse(LABS, text).diagnostics;
         let actual: Vec<_> = diagnostics
             .iter()
             .map(|diagnostic| {
@@ -77,7 +77,7 @@ fn ineffective_statements_and_undeclared_names_are_diagnosed() {
         "ids i: ulid\nraft b: 3 nodes\nload 9 keys\ntraffic 5/s\nat 1s c1: get x",
         "place jump, 3 nodes\nload 9 keys",
     ] {
-        let (_, diagnostics) = parse(LABS, text);
+        let diagnostics = parse(LABS, text).diagnostics;
         assert!(diagnostics.is_empty(), "{text}: {diagnostics:?}");
     }
 }

@@ -55,7 +55,7 @@ fn diagnostics_have_spans_and_suggestions() {
         // A statement scheduled after the end of the run.
         ("ring a: 2 nodes\nend 3s\nat 5s crash n1", "at 5s crash n1", "", true),
     ] {
-        let (_, diagnostics) = parse(LABS, text);
+        let diagnostics = parse(LABS, text).diagnostics;
         let actual: Vec<_> = diagnostics
             .iter()
             .map(|diagnostic| {
@@ -87,7 +87,8 @@ fn none_parses_like_the_neutral_value() {
         ("drift n1 none", "drift n1 0%"),
     ] {
         let command = |text: &str| {
-            let (scenario, diagnostics) = parse(LABS, &format!("ring 3 nodes\n{text}"));
+            let ParsedScenario { scenario, diagnostics } =
+                parse(LABS, &format!("ring 3 nodes\n{text}"));
             assert!(diagnostics.is_empty(), "{text}: {diagnostics:?}");
             scenario.statements[0].command.clone()
         };
@@ -102,7 +103,7 @@ fn repeated_diagnostics_are_deduplicated() {
         ("raft 3 nodes\nend 2s\nnemesis crash, every 10ms", "will not execute"),
         ("ring 3 nodes\ncrash n9 n9", "unknown name"),
     ] {
-        let (scenario, diagnostics) = parse(LABS, text);
+        let ParsedScenario { scenario, diagnostics } = parse(LABS, text);
         // A `nemesis` line expands to many fault statements, each with the same problem. The last
         // case instead repeats the unknown name `n9` within one statement.
         assert!(scenario.statements.len() > 5 || text.contains("n9"), "{text}");
@@ -114,7 +115,7 @@ fn repeated_diagnostics_are_deduplicated() {
 #[test]
 fn statement_with_bidi_override_is_rejected() {
     let text = "title  שלום\nseed 7\nat 1s caption \"a \u{202e}b\"\nat 2s caption \"مرحبا\"\n";
-    let (scenario, diagnostics) = parse(LABS, text);
+    let ParsedScenario { scenario, diagnostics } = parse(LABS, text);
     assert_eq!((scenario.title.as_str(), scenario.statements.len()), ("שלום", 1));
     assert_eq!(diagnostics.iter().map(|diagnostic| diagnostic.line).collect::<Vec<_>>(), [3]);
     assert!(diagnostics[0].message.contains("U+202E"));

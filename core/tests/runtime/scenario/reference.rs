@@ -85,7 +85,8 @@ fn every_example_parses() {
             assert!(!entry.description.is_empty(), "{}", entry.keyword);
             assert!(entry.example.contains(entry.keyword), "{}: {}", entry.keyword, entry.example);
             let first_diagnostic = |preamble: &&str| {
-                let (_, diagnostics) = parse(LABS, &format!("{preamble}{}\n", entry.example));
+                let diagnostics =
+                    parse(LABS, &format!("{preamble}{}\n", entry.example)).diagnostics;
                 diagnostics.into_iter().next().map(|item| item.message)
             };
             let lab_preambles =

@@ -5,7 +5,7 @@ use shardlab::scenario::parse;
 
 /// Asserts that `text` has an error which points at `keyword` and contains `advice`.
 fn assert_advises(text: &str, keyword: &str, advice: &str) {
-    let (_, diagnostics) = parse(LABS, text);
+    let diagnostics = parse(LABS, text).diagnostics;
     let start = format!("`{keyword}` was removed");
     let error = diagnostics.iter().find(|error| error.message.starts_with(&start));
     let error = error.unwrap_or_else(|| panic!("{text}: {diagnostics:?}"));
@@ -27,7 +27,7 @@ fn two_key_transactions_point_to_the_sql_lab() {
     ] {
         assert_advises(text, keyword, "`sql` cluster");
     }
-    let (_, diagnostics) = parse(LABS, "shards 3 machines\nc1: put a 1 and put x 1");
+    let diagnostics = parse(LABS, "shards 3 machines\nc1: put a 1 and put x 1").diagnostics;
     assert!(diagnostics.iter().any(|error| error.message.contains("`sql` cluster")));
 }
 

@@ -2,13 +2,13 @@
 
 use shardlab::LABS;
 use shardlab::labs::placement::tables::Tables;
-use shardlab::scenario::parse;
+use shardlab::scenario::{ParsedScenario, parse};
 
 #[test]
 fn parses_table_definition() {
     let text = "table users: id 8B, name 40B, bio 4kB, avatar 30kB, 5000 rows, pages of 16kB\n\
                 groups users: id name | bio\nquery users: 80% id name\nscan users: 20% bio";
-    let (scenario, diagnostics) = parse(LABS, text);
+    let ParsedScenario { scenario, diagnostics } = parse(LABS, text);
     assert!(diagnostics.is_empty(), "{diagnostics:?}");
     let users = &scenario.declared::<Tables>().expect("the placement lab is registered").specs[0];
     assert_eq!(users.table.column_bytes, [8, 40, 4_000, 30_000]);
@@ -40,12 +40,12 @@ fn invalid_tables_are_diagnosed() {
         ("table t: id 8B, a 4B\nquery t: 80% a", "80.00%"),
         ("table t: id 8B\ntable t: id 8B", "already"),
     ] {
-        let (_, diagnostics) = parse(LABS, text);
+        let diagnostics = parse(LABS, text).diagnostics;
         assert!(
             diagnostics.iter().any(|diagnostic| diagnostic.message.contains(expected)),
             "{text}: {diagnostics:?}"
         );
     }
-    let (_, diagnostics) = parse(LABS, valid_table);
+    let diagnostics = parse(LABS, valid_table).diagnostics;
     assert!(diagnostics.is_empty());
 }

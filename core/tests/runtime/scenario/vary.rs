@@ -51,7 +51,7 @@ fn invalid_vary_is_diagnosed() {
         ("ring 3 nodes\nvary nodes 1 2\nvary nodes 1 2", "only one `vary`"),
         ("ring 3 nodes\nvary", "expected a parameter"),
     ] {
-        let (_, diagnostics) = shardlab::scenario::parse(LABS, text);
+        let diagnostics = shardlab::scenario::parse(LABS, text).diagnostics;
         assert!(
             diagnostics.iter().any(|diagnostic| diagnostic.message.contains(expected)),
             "{text}: {diagnostics:?}"

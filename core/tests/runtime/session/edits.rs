@@ -155,7 +155,7 @@ fn random_edits_match_fresh_runs() {
             let (old, new) = (lines.join("\n"), edited_lines.join("\n"));
             // A `Script` is a parsed scenario with its inputs. This one serves only to find the
             // checkpoint from which the edit will resume, for the coverage counters.
-            let (scenario, _) = scenario::parse(LABS, &new);
+            let scenario = scenario::parse(LABS, &new).scenario;
             let script = Script::new(
                 scenario,
                 session.script().files.clone(),

@@ -387,15 +387,15 @@ fn expectations_are_untested_without_keys() {
 
 #[test]
 fn large_load_is_sampled_with_warning() {
-    let (scenario, diagnostics) =
+    let shardlab::scenario::ParsedScenario { scenario, diagnostics } =
         shardlab::scenario::parse(LABS, "place jump, 8 nodes\nload 40000000 keys\n");
     assert!(matches!(&diagnostics[..], [diagnostic] if diagnostic.is_warning), "{diagnostics:?}");
     let message = scenario.sampling_notice().expect("load should be sampled");
     assert!(
         message.contains("first 1,000,000 of 40,000,000 keys") && message == diagnostics[0].message
     );
-    let (unsampled, _) =
-        shardlab::scenario::parse(LABS, "place jump, 8 nodes\nload 1000000 keys\n");
+    let unsampled =
+        shardlab::scenario::parse(LABS, "place jump, 8 nodes\nload 1000000 keys\n").scenario;
     assert_eq!(unsampled.sampling_notice(), None);
 }
 

@@ -40,7 +40,7 @@ fn recoveries_are_paired_with_faults() {
         ("every 2s pause n1\nat 3s resume n1\n", &[(5, &[4])]),
     ];
     for (text, recovery_lines) in cases {
-        let (scenario, _) = parse(LABS, &format!("{header}{text}"));
+        let scenario = parse(LABS, &format!("{header}{text}")).scenario;
         let mut actual = recoveries(&scenario);
         actual.sort();
         let expected: Vec<_> = recovery_lines

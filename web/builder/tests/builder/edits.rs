@@ -117,7 +117,7 @@ fn edits_gallery_scenarios() {
         let clusters = |text: &str| {
             sections(text).iter().filter(|section| section.id.kind.is_cluster()).count()
         };
-        let count = shardlab_runtime::scenario::parse(LABS, &text).0.clusters.len();
+        let count = shardlab_runtime::scenario::parse(LABS, &text).scenario.clusters.len();
         assert_eq!(clusters(&text), count, "{path:?}");
         let Some(first) = sections(&text).into_iter().next() else { continue };
         match apply(LABS, &text, first.id, Change::Duplicate) {

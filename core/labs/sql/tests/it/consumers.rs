@@ -126,8 +126,8 @@ fn impossible_settings_are_explained() {
         ("standby s, from t, into u, worker 2", "2 workers"),
         ("standby s, from t, into u, cursor-shard 2", "last shard is 1"),
     ] {
-        let (_, errors) =
-            scenario::parse(LABS, &format!("sql 2 shards, 1 worker\n{part}\nend 1s\n"));
+        let errors =
+            scenario::parse(LABS, &format!("sql 2 shards, 1 worker\n{part}\nend 1s\n")).diagnostics;
         assert!(errors.iter().any(|error| error.message.contains(expected)), "{part}: {errors:?}");
     }
 }

@@ -69,7 +69,7 @@ fn in_prose(Duration(micros): Duration) -> String {
 
 /// The ways in which a scenario could mislead its reader.
 fn flaws(text: &str) -> Vec<String> {
-    let (scenario, _) = scenario::parse(LABS, text);
+    let scenario = scenario::parse(LABS, text).scenario;
     let by_cluster: Vec<_> = scenario.cluster_names().map(|name| loads(&scenario, name)).collect();
     let mut flaws = Vec::new();
     if by_cluster.iter().all(Vec::is_empty) {

@@ -80,7 +80,7 @@ fn impossible_settings_are_explained() {
         ("expire t, ttl 1s", "1 worker"),
         ("retention t, cold-after 2 days, drop-after 1 day", "shorter"),
     ] {
-        let (_, diagnostics) = scenario::parse(LABS, &format!("sql 2 shards\n{command}"));
+        let diagnostics = scenario::parse(LABS, &format!("sql 2 shards\n{command}")).diagnostics;
         assert!(
             diagnostics.iter().any(|diagnostic| diagnostic.message.contains(advice)),
             "{diagnostics:?}"

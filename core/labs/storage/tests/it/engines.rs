@@ -139,7 +139,7 @@ fn diagnostics_point_at_invalid_token() {
         ("engine a: lsm, reads 60%, deletes 50%", "50%", "more than 100%"),
         ("engine a: lsm, 7 threads", "threads", "expected `keys` or `workers`"),
     ] {
-        let (_, diagnostics) = parse(LABS, scenario);
+        let diagnostics = parse(LABS, scenario).diagnostics;
         assert_eq!(diagnostics.len(), 1, "{scenario}: {diagnostics:?}");
         let diagnostic = &diagnostics[0];
         let found = scenario[diagnostic.start as usize..diagnostic.end as usize].trim_end();
@@ -164,7 +164,7 @@ fn ycsb_workloads_have_standard_mixes() {
         let scenario =
             format!("end 100ms\nengine lsm, 100 keys, ycsb {letter}\nexpect correct-reads\n");
         assert_eq!(violations(&scenario), Vec::<String>::new());
-        let workload = parse(LABS, &scenario).0.clusters[0]
+        let workload = parse(LABS, &scenario).scenario.clusters[0]
             .lab_spec
             .get::<Process>()
             .expect("an engine")
@@ -208,7 +208,8 @@ fn mvcc_survives_crashes_and_gc_respects_snapshots() {
         );
     }
     for invalid_interval in ["", "1s", "2s..1s", "1..2"] {
-        let (_, diagnostics) = parse(LABS, &format!("engine lsm, snapshot {invalid_interval}"));
+        let diagnostics =
+            parse(LABS, &format!("engine lsm, snapshot {invalid_interval}")).diagnostics;
         assert_ne!(diagnostics, [], "{invalid_interval}");
     }
 }

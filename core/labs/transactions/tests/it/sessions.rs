@@ -22,7 +22,7 @@ use shardlab_lab_transactions::message::StepResult;
 use shardlab_lab_transactions::view_model::zipf_thousandths;
 use shardlab_lab_transactions::{columns, explain, hermitage, level};
 use shardlab_runtime::scenario::rewrite::Edit;
-use shardlab_runtime::scenario::{Command, When, parse};
+use shardlab_runtime::scenario::{Command, ParsedScenario, When, parse};
 use shardlab_runtime::session::{Session, Verdict};
 use shardlab_testkit::{run_strict, scale};
 
@@ -72,7 +72,8 @@ fn step_syntax_round_trips() {
         "rollback to a",
         "release a",
     ] {
-        let (scenario, diagnostics) = parse(LABS, &format!("database x = 1\nt1: {step}\n"));
+        let ParsedScenario { scenario, diagnostics } =
+            parse(LABS, &format!("database x = 1\nt1: {step}\n"));
         assert_eq!(diagnostics, [], "{step}");
         let Some(Command::Lab(lab_command)) =
             scenario.statements.first().map(|statement| &statement.command)
@@ -88,7 +89,7 @@ fn step_syntax_round_trips() {
 fn untimed_steps_run_one_second_apart() {
     let text = "database x = 1\nt1: read x\nafter 0ms caption \"Now.\"\nt1: write x = 2\nat 5s t2: read x\n\
                 t1: commit\nwhen committed t2: commit\n";
-    let (scenario, diagnostics) = parse(LABS, text);
+    let ParsedScenario { scenario, diagnostics } = parse(LABS, text);
     assert_eq!(diagnostics, []);
     let times_ms: Vec<u64> = scenario
         .statements
@@ -123,7 +124,7 @@ fn syntax_errors_have_spans() {
         ("database x = 1\nz.t1: commit", "z.t1: commit", "unknown cluster `z`"),
         ("database x = 1\nexpect value(z) = 1", "z", "unknown name `z`"),
     ] {
-        let (_, diagnostics) = parse(LABS, text);
+        let diagnostics = parse(LABS, text).diagnostics;
         assert_eq!(diagnostics.len(), 1, "{text}: {diagnostics:?}");
         let diagnostic = &diagnostics[0];
         let found = text[diagnostic.start as usize..diagnostic.end as usize].trim_end();
@@ -317,7 +318,7 @@ fn early_commit_bug_loses_writes() {
 
 #[test]
 fn parses_workload_options() {
-    let (scenario, diagnostics) = parse(
+    let ParsedScenario { scenario, diagnostics } = parse(
         LABS,
         "database a: like mysql, x = 1, 9 rows = 10, 3 clients transfer for update, zipf 0.99, backoff 1ms..50ms\n",
     );
@@ -336,7 +337,7 @@ fn parses_workload_options() {
         ("r1 = 5, 3 rows", "duplicate row `r1`"),
         ("900 clients add", "500"),
     ] {
-        let (_, diagnostics) = parse(LABS, &format!("database a: {text}\n"));
+        let diagnostics = parse(LABS, &format!("database a: {text}\n")).diagnostics;
         assert!(
             diagnostics.iter().any(|diagnostic| diagnostic.message.contains(expected)),
             "{text}: {diagnostics:?}"
@@ -669,6 +670,6 @@ fn lost_update_has_rw_and_ww_edges() {
 
 #[test]
 fn row_value_of_i64_min_is_rejected() {
-    let (_, diagnostics) = parse(LABS, "database x = -9223372036854775808");
+    let diagnostics = parse(LABS, "database x = -9223372036854775808").diagnostics;
     assert_eq!(diagnostics.len(), 1, "{diagnostics:?}");
 }

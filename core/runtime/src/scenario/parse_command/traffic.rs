@@ -207,7 +207,7 @@ mod tests {
     #[test]
     fn a_long_operation_mix_is_rejected_without_overflow() {
         let text = format!("traffic {}", "100% get ".repeat(5_000));
-        let (_, diagnostics) = parse(Registry::default(), &text);
+        let diagnostics = parse(Registry::default(), &text).diagnostics;
         assert_eq!(diagnostics[0].message, "operation percentages must sum to 100%");
     }
 }
