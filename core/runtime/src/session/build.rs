@@ -25,7 +25,7 @@ use shardlab_base::hash::ring_position;
 use shardlab_base::{BudgetRef, Duration, NodeId, Role};
 use shardlab_placement::failure_domain;
 use shardlab_placement::keys::KeySet;
-use shardlab_sim::{DiskProfile, Event, LinkProfile, World};
+use shardlab_sim::{DiskProfile, Event, World};
 use shardlab_storage::{Item, Value};
 
 /// The list to which the simulator appends the events that a call causes.
@@ -37,12 +37,6 @@ pub(super) const DEFAULT_WEIGHT: u32 = 100;
 /// Clients reuse the strings of up to this many preloaded keys instead of allocating their own.
 /// Building a larger table would stall the UI.
 const MAX_INTERNED_KEYS: usize = 10_000;
-
-/// The settings of a link that no statement has changed. They are the same for every scenario.
-#[must_use]
-pub fn default_link_profile(_: &Scenario) -> LinkProfile {
-    LinkProfile::default()
-}
 
 /// Builds the world with empty disks and all nodes powered off, and applies the untimed settings of
 /// links, disks and clocks. The `startup` module takes over from there.
@@ -62,8 +56,8 @@ pub(super) fn build(run: &mut Run, script: &Script, out: EventBuffer<'_>) {
 
 /// Executes the untimed statements. Call once all nodes are running.
 pub(super) fn execute_initial_statements(run: &mut Run, script: &Script, out: EventBuffer<'_>) {
-    for (index, (_, statement)) in (0..).zip(script.initial_statements()) {
-        run.execute_statement(script, &statement.command, ExecutionId::Start(index), out);
+    for (index, statement) in (0..).zip(script.initial_statements()) {
+        run.execute_statement(script, statement.command, ExecutionId::Start(index), out);
     }
 }
 

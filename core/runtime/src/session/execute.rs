@@ -15,7 +15,7 @@ mod network;
 
 use super::build::{ClusterBuilder, EventBuffer};
 use super::key_source::sample_file_keys;
-use super::name::resolve_prefix;
+use super::name::{ScopedName, resolve_prefix};
 use super::run::{GroupLeader, Run};
 use super::script::Script;
 use crate::client::workload::{ClientSlot, DEFAULT_VALUE_BYTES, KeyGenerator, Workload};
@@ -205,7 +205,8 @@ fn execute_placement_command(
             // The destination may name a set of nodes; static checks guarantee that it has only
             // one.
             let nodes = scenario.resolve_nodes(node);
-            let (_, short_name) = resolve_prefix(scenario, nodes.first().copied().unwrap_or(node));
+            let destination = nodes.first().copied().unwrap_or(node);
+            let short_name = resolve_prefix(scenario, destination).short_name;
             TopologyChange::Move { key: key.as_str().into(), to: short_name.into() }
         }
         _ => return,
@@ -246,7 +247,7 @@ fn current_leaders(run: &Run) -> Vec<NodeId> {
 
 /// Binds `name` to the leader of `group` in each cluster that the group's prefix selects.
 fn resolve_group_leaders(run: &mut Run, scenario: &Scenario, name: &str, group: &str) {
-    let (clusters, group) = resolve_prefix(scenario, group);
+    let ScopedName { clusters, short_name: group } = resolve_prefix(scenario, group);
     run.resolved_group_leaders.retain(|leader| leader.name != name);
     for cluster in clusters {
         let nodes = (0..).map(NodeId).zip(run.nodes.all());
@@ -280,7 +281,7 @@ fn change_topology(
     let scenario = &script.scenario;
     let mut changes_by_cluster: BTreeMap<usize, Vec<TopologyChange>> = BTreeMap::new();
     for name in names.iter().flat_map(|name| scenario.resolve_nodes(name)) {
-        let (clusters, short_name) = resolve_prefix(scenario, name);
+        let ScopedName { clusters, short_name } = resolve_prefix(scenario, name);
         for cluster in clusters {
             changes_by_cluster.entry(cluster).or_default().push(change(short_name.into(), name));
         }
@@ -359,7 +360,7 @@ pub(super) fn submit_operation(
     operation: &ClientOperation,
     out: EventBuffer<'_>,
 ) {
-    let (clusters, short_name) = resolve_prefix(&script.scenario, name);
+    let ScopedName { clusters, short_name } = resolve_prefix(&script.scenario, name);
     for cluster in clusters {
         let spec = script.scenario.cluster(cluster);
         let request = spec.and_then(|spec| spec.lab_spec.client_request(operation));

@@ -19,6 +19,7 @@ mod unanswered;
 mod unmeasured;
 mod vacuous;
 
+use super::name::{ScopedName, resolve_prefix};
 use super::view_model::Role;
 use crate::client;
 use crate::lab::LabInfo;
@@ -230,7 +231,7 @@ impl MetricSource<'_> {
 
     /// A metric of a named object other than a node, such as a row or a database session.
     fn object_metric(&self, keyword: &str, name: &str) -> Option<Number> {
-        let (clusters, short_name) = super::name::resolve_prefix(self.scenario, name);
+        let ScopedName { clusters, short_name } = resolve_prefix(self.scenario, name);
         let metric_in_cluster = |index: usize| {
             self.metrics.clusters().get(index)?.lab.object_metric(keyword, short_name, self.now)
         };

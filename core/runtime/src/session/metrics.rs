@@ -8,7 +8,7 @@
 //! byte. The [`session`](crate::session) module defines *frontier*.
 
 use super::run::Run;
-use super::{MetricView, Number, SeriesView, Session};
+use super::{ExpectedRange, MetricView, Number, SeriesView, Session};
 use crate::metric::series::SERIES_BUCKETS;
 use crate::scenario::{self, Assertion, Command, Comparison, Expected, MetricName};
 use alloc::format;
@@ -206,14 +206,14 @@ impl Session {
         &self,
         keyword: &str,
         subject: Option<&str>,
-    ) -> Option<(f64, f64)> {
-        self.expected_range(keyword, subject)
-            .map(|(low, high)| (low * MILLIONTHS_PER_UNIT, high * MILLIONTHS_PER_UNIT))
+    ) -> Option<ExpectedRange> {
+        let ExpectedRange { low, high } = self.expected_range(keyword, subject)?;
+        Some(ExpectedRange { low: low * MILLIONTHS_PER_UNIT, high: high * MILLIONTHS_PER_UNIT })
     }
 
-    /// The `(low, high)` range that an `expect` line allows for a metric: in MB for `moved-bytes`,
+    /// The range that an `expect` line allows for a metric: in MB for `moved-bytes`,
     /// in ms for `latency`, and otherwise in the base unit, such as seconds.
-    fn expected_range(&self, keyword: &str, subject: Option<&str>) -> Option<(f64, f64)> {
+    fn expected_range(&self, keyword: &str, subject: Option<&str>) -> Option<ExpectedRange> {
         // Bounds are in millionths of the base unit; these two series are in MB and ms.
         let scale = match keyword {
             "moved-bytes" => MILLIONTHS_PER_UNIT * BYTES_PER_MB,
@@ -230,13 +230,13 @@ impl Session {
             }
             match (comparison, expected) {
                 (Comparison::InRange, Expected::Range(low, high)) => {
-                    Some((*low as f64 / scale, *high as f64 / scale))
+                    Some(ExpectedRange { low: *low as f64 / scale, high: *high as f64 / scale })
                 }
                 (Comparison::Less | Comparison::AtMost, Expected::Number(high)) => {
-                    Some((0.0, *high as f64 / scale))
+                    Some(ExpectedRange { low: 0.0, high: *high as f64 / scale })
                 }
                 (Comparison::Greater | Comparison::AtLeast, Expected::Number(low)) => {
-                    Some((*low as f64 / scale, f64::INFINITY))
+                    Some(ExpectedRange { low: *low as f64 / scale, high: f64::INFINITY })
                 }
                 _ => None,
             }

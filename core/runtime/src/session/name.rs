@@ -16,16 +16,23 @@ pub(super) fn full_name(scenario: &Scenario, cluster: usize, short_name: &str) -
     }
 }
 
-/// Splits a name into the indexes of the clusters that its prefix selects, and the short name. A
-/// name without a prefix selects all clusters.
+/// A name whose cluster prefix has been resolved.
+pub(super) struct ScopedName<'n> {
+    /// The indexes of the clusters in which the name applies.
+    pub(super) clusters: Vec<usize>,
+    pub(super) short_name: &'n str,
+}
+
+/// Splits `a.n1` into cluster `a` and `n1`. A name that does not begin with a cluster's name stays
+/// whole, and selects all clusters.
 #[must_use]
-pub(super) fn resolve_prefix<'n>(scenario: &Scenario, name: &'n str) -> (Vec<usize>, &'n str) {
+pub(super) fn resolve_prefix<'n>(scenario: &Scenario, name: &'n str) -> ScopedName<'n> {
     if let Some((prefix, short_name)) = name.split_once('.')
         && let Some(index) = scenario.clusters.iter().position(|cluster| cluster.name == prefix)
     {
-        return (alloc::vec![index], short_name);
+        return ScopedName { clusters: alloc::vec![index], short_name };
     }
-    ((0..scenario.clusters.len()).collect(), name)
+    ScopedName { clusters: (0..scenario.clusters.len()).collect(), short_name: name }
 }
 
 impl Session {
@@ -44,7 +51,8 @@ impl Session {
         }
         for statement in &scenario.statements {
             let Some(names) = statement.command.joining_nodes() else { continue };
-            for (clusters, short_name) in names.iter().map(|name| resolve_prefix(scenario, name)) {
+            for name in names {
+                let ScopedName { clusters, short_name } = resolve_prefix(scenario, name);
                 if clusters.into_iter().any(is_target) {
                     highest = highest.max(number(short_name).unwrap_or(0));
                 }

@@ -7,7 +7,7 @@
 //! For example, traffic of gets and puts that is stopped at 5 s yields two entries that last until
 //! 5 s. A statement that an event triggers may run at any time, so its entry never ends.
 
-use super::name::resolve_prefix;
+use super::name::{ScopedName, resolve_prefix};
 use super::script::Script;
 use crate::client::OpKind;
 use crate::client::workload::WritePattern;
@@ -55,7 +55,7 @@ pub(super) fn planned_operations(script: &Script, cluster: usize) -> Vec<Planned
             }
             _ => continue,
         };
-        let (clusters, short_name) = resolve_prefix(scenario, client);
+        let ScopedName { clusters, short_name } = resolve_prefix(scenario, client);
         if clusters.contains(&cluster) {
             planned.extend(kinds.into_iter().map(|kind| PlannedOperation {
                 client: short_name.into(),

@@ -1,13 +1,13 @@
 //! Round-trip times as a scenario declares them. Labs need them to choose timeouts while building
 //! a cluster, before the simulated network has its link rules.
 
-use super::build::default_link_profile;
 use super::script::initial_commands;
 use crate::scenario::{Command, Scenario};
 use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, NodeTable};
+use shardlab_sim::LinkProfile;
 
 /// The longest median round trip between any two of `nodes`; zero if there are fewer than two.
 pub(super) fn max_round_trip(scenario: &Scenario, table: &NodeTable, nodes: &[NodeId]) -> Duration {
@@ -35,7 +35,7 @@ fn median_latencies(
             |node| if names.is_empty() { !is_named(other, node) } else { is_named(names, node) };
         (0..nodes.len()).filter(|index| contains(nodes[*index])).collect()
     };
-    let default = default_link_profile(scenario).latency.median();
+    let default = LinkProfile::default().latency.median();
     let mut latencies = vec![vec![default; nodes.len()]; nodes.len()];
     // Later rules override earlier ones, as they do in the simulated network.
     for command in initial_commands(scenario) {

@@ -35,7 +35,7 @@ use alloc::vec::Vec;
 use shardlab_base::NodeTable;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_sim::trace::EVENTS_MAX;
-use shardlab_sim::{Event, PowerState, World};
+use shardlab_sim::{Event, LinkProfile, PowerState, World};
 use shardlab_storage::Key;
 
 /// Identifies an execution of a statement. Indexes into the scenario's statements would not do: a
@@ -202,7 +202,7 @@ impl Run {
             .iter()
             .map(|location| (location.name.clone(), location.nodes.clone()));
         let mut run = Self {
-            world: World::new(scenario.seed, build::default_link_profile(scenario)),
+            world: World::new(scenario.seed, LinkProfile::default()),
             nodes: NodeTable::new(scenario.cluster_names(), &scenario.groups, locations.collect()),
             clusters: Rc::default(),
             metrics: RunMetrics::new(
@@ -377,7 +377,7 @@ impl Run {
     pub fn execution_counts(&self, script: &Script) -> Vec<ExecutionCounts> {
         let mut counts = alloc::vec![ExecutionCounts::default(); script.scenario.statements.len()];
         let at_start: Vec<u32> =
-            script.initial_statements().map(|(statement_index, _)| statement_index).collect();
+            script.initial_statements().map(|statement| statement.index).collect();
         let scheduled = script.schedule[..self.next_scheduled].iter().map(|due| due.statement);
         for statement_index in at_start.iter().copied().chain(scheduled) {
             counts[statement_index as usize].executions += 1;

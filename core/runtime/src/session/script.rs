@@ -34,6 +34,14 @@ pub struct PendingTrigger {
     pub trigger: u32,
 }
 
+/// An untimed statement that is executed once all nodes have started.
+#[derive(Clone, Copy, Debug)]
+pub struct InitialStatement<'s> {
+    /// Index into `Scenario::statements`.
+    pub index: u32,
+    pub command: &'s Command,
+}
+
 /// Everything that determines a run. It stays unchanged while the run proceeds.
 #[derive(Clone, Debug)]
 pub struct Script {
@@ -99,15 +107,16 @@ impl Script {
         self.scenario.statements.get(index as usize)
     }
 
-    /// The untimed statements with their indexes, excluding environment settings and node weights,
-    /// which are applied while the simulation is built.
-    pub fn initial_statements(&self) -> impl Iterator<Item = (u32, &Statement)> {
+    /// The untimed statements, excluding environment settings and node weights, which are
+    /// applied while the simulation is built.
+    pub fn initial_statements(&self) -> impl Iterator<Item = InitialStatement<'_>> {
         let all = (0..).zip(&self.scenario.statements);
-        all.filter(|(_, statement)| {
+        let initial = all.filter(|(_, statement)| {
             statement.when == When::Start
                 && !is_environment_setting(&statement.command)
                 && !matches!(statement.command, Command::Weight { .. })
-        })
+        });
+        initial.map(|(index, statement)| InitialStatement { index, command: &statement.command })
     }
 
     /// The statement of the trigger with this index into `triggers`.

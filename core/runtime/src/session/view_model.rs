@@ -354,7 +354,16 @@ pub struct SeriesView {
     /// One value per bucket, up to the frontier.
     pub values: Vec<f64>,
     /// The range that an expectation allows, if any.
-    pub expected_range: Option<(f64, f64)>,
+    pub expected_range: Option<ExpectedRange>,
+}
+
+/// The bounds that an expectation sets for a metric, which a chart draws as a band.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize)]
+pub struct ExpectedRange {
+    /// Zero if there is only an upper bound.
+    pub low: f64,
+    /// Infinite if there is only a lower bound.
+    pub high: f64,
 }
 
 /// Client latency of one cluster.

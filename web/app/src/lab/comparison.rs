@@ -53,14 +53,14 @@ pub fn expectation_bands(
 ) -> Vec<ExpectedBand> {
     player.text.track();
     let band = |cluster_name: Option<&String>| {
-        let (low, high) = player.read(|session| {
+        let range = player.read(|session| {
             session.expected_duration_range(keyword, cluster_name.map(String::as_str))
         })?;
         // The bounds are in millionths of the metric's unit.
         Some(ExpectedBand {
             series: cluster_name.cloned(),
-            low: low / 1e6 * scale,
-            high: high / 1e6 * scale,
+            low: range.low / 1e6 * scale,
+            high: range.high / 1e6 * scale,
         })
     };
     // `None` stands for an expectation that names no cluster.

@@ -12,7 +12,7 @@ use shardlab_layout::series::{ValueScale, area_path, step_path};
 use shardlab_layout::timeline::TimeScale;
 use shardlab_layout::unit;
 use shardlab_ui::lab::Labs;
-use shardlab_ui::player::session::{MetricView, SeriesView, Session};
+use shardlab_ui::player::session::{ExpectedRange, MetricView, SeriesView, Session};
 
 /// The space, in pixels, that keeps the line's stroke inside the chart.
 const LINE_MARGIN: f64 = 2.0;
@@ -115,13 +115,13 @@ pub fn SeriesChart(
             let band = series
                 .expected_range
                 .iter()
-                .flat_map(|&(low, high)| [low, high])
+                .flat_map(|range| [range.low, range.high])
                 .filter(|edge| edge.is_finite());
             ValueScale::fit(series.values.iter().copied().chain(band), height - LINE_MARGIN)
         })
     });
     let band = move || {
-        let (low, high) = series.with(|series| series.expected_range)?;
+        let ExpectedRange { low, high } = series.with(|series| series.expected_range)?;
         let y_scale = y_scale.get();
         let top = if high.is_finite() { y_scale.y(high) } else { 0.0 };
         let band_height = (y_scale.y(low) - top).max(MIN_BAND_HEIGHT);

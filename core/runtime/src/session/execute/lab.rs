@@ -5,7 +5,7 @@
 //! says how to deliver it, and this module has one function for each kind.
 
 use super::super::build::EventBuffer;
-use super::super::name::resolve_prefix;
+use super::super::name::{ScopedName, resolve_prefix};
 use super::super::run::Run;
 use super::super::script::Script;
 use super::{NameResolver, reconfigure, select_clusters};
@@ -67,7 +67,7 @@ fn add_nodes(run: &mut Run, script: &Script, targeted: &TargetedCommand, out: Ev
     let scenario = &script.scenario;
     let mut names_by_cluster: BTreeMap<usize, Vec<&str>> = BTreeMap::new();
     for name in targeted.target_nodes.iter().flat_map(|name| scenario.resolve_nodes(name)) {
-        let (clusters, short_name) = resolve_prefix(scenario, name);
+        let ScopedName { clusters, short_name } = resolve_prefix(scenario, name);
         for cluster in clusters {
             names_by_cluster.entry(cluster).or_default().push(short_name);
         }

@@ -19,7 +19,7 @@ impl MetricSource<'_> {
             None => find_metric(self.scenario.labs, &name.keyword)
                 .is_some_and(|metric| metric.is_compared_per_cluster),
             Some(subject) => {
-                let (_, short_name) = resolve_prefix(self.scenario, subject);
+                let short_name = resolve_prefix(self.scenario, subject).short_name;
                 let has_cluster_prefix = short_name != subject;
                 !has_cluster_prefix
                     && self.scenario.cluster_names().all(|cluster| cluster != subject)

@@ -12,7 +12,7 @@ use crate::client::metrics::is_read_metric;
 use crate::metric::{Backlog, QueryResult};
 use crate::scenario::MetricName;
 use crate::scenario::keywords::find_metric;
-use crate::session::name::resolve_prefix;
+use crate::session::name::{ScopedName, resolve_prefix};
 use alloc::vec::Vec;
 use shardlab_base::number::{MAX_MILLIONTHS, fraction_millionths, to_millionths};
 
@@ -158,7 +158,7 @@ impl MetricSource<'_> {
         match self.scenario.cluster_names().position(|cluster| cluster == subject) {
             Some(index) => Scope { clusters: alloc::vec![index], object: None },
             None => {
-                let (clusters, short_name) = resolve_prefix(self.scenario, subject);
+                let ScopedName { clusters, short_name } = resolve_prefix(self.scenario, subject);
                 Scope { clusters, object: Some(short_name) }
             }
         }

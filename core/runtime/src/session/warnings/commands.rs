@@ -10,7 +10,7 @@ use crate::lab::{CommandGoal, CommandKind};
 use crate::scenario::{Command, Diagnostic, Statement, When};
 use crate::session::Session;
 use crate::session::execute::select_clusters;
-use crate::session::name::resolve_prefix;
+use crate::session::name::{ScopedName, resolve_prefix};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -136,7 +136,7 @@ impl Session {
                 let names = names.iter().flat_map(|name| scenario.resolve_nodes(name));
                 for name in names {
                     // A name such as `a.n1` selects its cluster by the prefix.
-                    let (clusters, short_name) = resolve_prefix(scenario, name);
+                    let ScopedName { clusters, short_name } = resolve_prefix(scenario, name);
                     for cluster in clusters {
                         add(cluster, run.nodes.find(cluster, short_name).map(goal));
                     }
