@@ -15,6 +15,7 @@
 //! Each call of [`Shrinker::step`] does little work, so that the UI can show progress and cancel.
 
 mod failure;
+mod outage;
 pub mod recovery;
 
 use super::Session;
@@ -27,7 +28,8 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
-use failure::{FailureSignature, OutageSeverity};
+use failure::FailureSignature;
+use outage::OutageSeverity;
 use recovery::Recovery;
 use shardlab_base::Time;
 

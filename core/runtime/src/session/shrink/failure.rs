@@ -9,13 +9,12 @@
 //! The [crate root](crate) and the [`session`](crate::session) module define *expectation*,
 //! *verdict* and *frontier*.
 
+use super::outage::OutageSeverity;
 use crate::scenario::Assertion;
-use crate::session::run::Run;
 use crate::session::view_model::{Verdict, VerdictBasis};
 use crate::session::{Session, expectations};
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_sim::{Fault, PowerState, SimEventKind};
 
 /// A long counterexample may shrink to a pair of events, but no further.
 const MAX_REQUIRED_EVIDENCE: usize = 2;
@@ -49,18 +48,6 @@ pub(super) struct FailureSignature {
     pub(super) caused_by_faults: bool,
     /// The scenario's errors and warnings. A candidate must not add any.
     pub(super) diagnostics: Vec<String>,
-}
-
-/// The extent to which a cluster's nodes are down or unreachable.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum OutageSeverity {
-    /// Some running node can reach a majority.
-    #[default]
-    QuorumAvailable,
-    /// No running node can reach a majority.
-    QuorumLost,
-    /// No node is running.
-    Total,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -161,71 +148,5 @@ impl FailureSignature {
             && statuses.all(|(before, after)| before.may_become(*after))
             && candidate.diagnostics.iter().all(|diagnostic| self.diagnostics.contains(diagnostic));
         has_same_symptoms && violates_same_invariants && adds_no_problem
-    }
-}
-
-/// The connectivity check is quadratic, so larger clusters only count running nodes.
-const MAX_CONNECTIVITY_NODES: usize = 64;
-
-impl OutageSeverity {
-    /// Runs the simulation to its end and returns the worst outage.
-    pub(super) fn worst_in_run(session: &mut Session) -> Self {
-        let (mut worst, mut next_seq) = (Self::QuorumAvailable, 0);
-        loop {
-            let ended = session.compute_without_checkpoints(/* max_events */ 1);
-            let trace = session.timeline.trace();
-            let mut may_have_worsened = false;
-            while let Some(event) = trace.get(next_seq) {
-                next_seq += 1;
-                may_have_worsened |= matches!(
-                    event.kind,
-                    SimEventKind::Fault(
-                        Fault::Crashed | Fault::Halted | Fault::Paused | Fault::Partitioned { .. }
-                    )
-                );
-            }
-            if may_have_worsened {
-                worst = worst.max(Self::current(session.timeline.frontier()));
-            }
-            if ended {
-                return worst;
-            }
-        }
-    }
-
-    /// The severity in the worst-affected cluster.
-    fn current(run: &Run) -> Self {
-        let mut clusters: Vec<Vec<_>> = Vec::new();
-        for node in run.nodes.data_nodes() {
-            let Some(entry) = run.nodes.get(node) else { continue };
-            if clusters.len() <= entry.cluster {
-                clusters.resize(entry.cluster + 1, Vec::new());
-            }
-            clusters[entry.cluster].push(node);
-        }
-        let network = run.world.network();
-        let severity = |nodes: &Vec<_>| {
-            let up = nodes.iter().copied().filter(|node| run.world.power(*node) == PowerState::Up);
-            let up: Vec<_> = up.collect();
-            let reachable_count = |node| {
-                let is_connected = |other| {
-                    !network.is_partitioned(node, other) && !network.is_partitioned(other, node)
-                };
-                up.iter().filter(|other| **other == node || is_connected(**other)).count()
-            };
-            let max_reachable = match nodes.len() > MAX_CONNECTIVITY_NODES {
-                true => up.len(),
-                false => up.iter().map(|node| reachable_count(*node)).max().unwrap_or(0),
-            };
-            if 2 * max_reachable > nodes.len() {
-                Self::QuorumAvailable
-            } else if max_reachable == 0 {
-                Self::Total
-            } else {
-                Self::QuorumLost
-            }
-        };
-        let severities = clusters.iter().filter(|nodes| !nodes.is_empty()).map(severity);
-        severities.max().unwrap_or_default()
     }
 }
