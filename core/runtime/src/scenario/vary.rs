@@ -106,9 +106,11 @@ fn value_spans(lines: &[Line<'_>], parameter: &str) -> Vec<Range<usize>> {
         }
         // `rate` is not a keyword; it stands for the `100/s` of a `traffic` statement.
         if parameter == "rate" {
-            let rate = tokens.iter().find(|token| is_quantity(token) && token.raw.ends_with("/s"));
-            let is_traffic = tokens.iter().any(|token| token.raw == "traffic");
-            spans.extend(rate.filter(|_| is_traffic).map(byte_range));
+            if tokens.iter().any(|token| token.raw == "traffic") {
+                let rate =
+                    tokens.iter().find(|token| is_quantity(token) && token.raw.ends_with("/s"));
+                spans.extend(rate.map(byte_range));
+            }
             continue;
         }
         for (index, token) in tokens.iter().enumerate() {

@@ -111,13 +111,14 @@ impl Session {
     /// The events that led to event `seq`, root cause first and the event itself last.
     #[must_use]
     pub fn causal_chain(&self, seq: u32) -> Vec<EventView> {
-        const MAX_CHAIN_LEN: usize = 200;
+        const MAX_CAUSES: usize = 200;
         let mut chain = Vec::new();
         let mut next = Some(seq);
-        while let Some(event) = next.and_then(|seq| self.event(seq)) {
-            // Terminates because causes precede their effects. Long chains lose their oldest
-            // events.
-            next = event.cause.filter(|_| chain.len() < MAX_CHAIN_LEN);
+        // A long chain loses its oldest events.
+        while chain.len() <= MAX_CAUSES
+            && let Some(event) = next.and_then(|seq| self.event(seq))
+        {
+            next = event.cause;
             chain.push(event);
         }
         chain.reverse();

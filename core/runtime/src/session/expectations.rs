@@ -16,7 +16,11 @@
 //! states are withheld from the monitor, so `eventually p99 < 1s within 100ms` is untested instead
 //! of passing on an empty histogram.
 //!
-//! `assertion` evaluates a single state, `tracker` holds what has been seen so far, and `verdict` draws the conclusion.
+//! A state is *doubtful* if it neither satisfies nor violates the assertion, as when a query
+//! returns no number to compare.
+//!
+//! `assertion` evaluates a single state, `tracker` holds what has been seen so far, and `verdict`
+//! draws the conclusion.
 
 mod assertion;
 mod pacing;
@@ -233,19 +237,17 @@ impl ExpectationChecker {
                 .then_some("a query returned no number"),
         };
         tracker.doubt = doubt.or(tracker.doubt);
-        let holds = match holds.filter(|_| doubt.is_none()) {
-            Some(holds) => holds,
+        if holds.is_none() || doubt.is_some() {
             // A failed statement or a doubtful state does not show a recovery, but neither is it a
             // violation. The two monitors therefore disagree about it.
-            None if matches!(operator, TemporalOperator::Eventually(_))
-                && (doubt.is_some() || has_failed_statement()) =>
-            {
+            let is_eventually = matches!(operator, TemporalOperator::Eventually(_));
+            if is_eventually && (doubt.is_some() || has_failed_statement()) {
                 monitor.observe(source.now, seq, /* holds */ false);
                 optimistic_monitor.observe(source.now, seq, /* holds */ true);
-                return;
             }
-            None => return,
-        };
+            return;
+        }
+        let holds = holds == Some(true);
         if !is_evidence(source, operator, assertion, resolved, holds) {
             tracker.has_held_vacuously |= holds && resolved.is_some();
             return;
@@ -463,7 +465,7 @@ fn temporal_operator(
     resolved: Option<&ResolvedInvariant>,
 ) -> TemporalOperator {
     match expectation.quantifier {
-        // `unaudited_past` decides what the one result says about the temporal operator.
+        // `unchecked_past` decides what the one result says about the temporal operator.
         _ if resolved.is_some_and(|resolved| resolved.invariant.kind().is_checked_once()) => {
             TemporalOperator::AtEnd
         }

@@ -148,15 +148,10 @@ impl LoadCursor {
 
     /// Abandons the remaining keys of the current load, and moves on to the next.
     pub fn skip_load(&mut self) {
-        (self.load, self.keys_read, self.reader) = (self.load + 1, 0, None);
+        self.load += 1;
+        self.keys_read = 0;
+        self.reader = None;
     }
-}
-
-/// Builds a `KeySet` incrementally.
-#[derive(Clone, Debug, Default)]
-pub struct KeyCollector {
-    set: KeySetBuilder,
-    cursor: LoadCursor,
 }
 
 /// The state that a cursor needs to read one kind of source.
@@ -172,6 +167,30 @@ enum LoadReader {
         offset: usize,
         column: Box<ColumnReader>,
     },
+}
+
+impl LoadReader {
+    fn new(load: &LoadSpec, files: &Files) -> Self {
+        match &load.source {
+            LoadSource::Pattern(text) => Self::Pattern(KeyPattern::new(text, load.count)),
+            LoadSource::List(_) => Self::List,
+            LoadSource::File { name, column } => match files.get(name) {
+                Some(bytes) => Self::File {
+                    bytes: bytes.clone(),
+                    offset: 0,
+                    column: Box::new(ColumnReader::new(bytes, column)),
+                },
+                None => Self::MissingFile,
+            },
+        }
+    }
+}
+
+/// Builds a `KeySet` incrementally.
+#[derive(Clone, Debug, Default)]
+pub struct KeyCollector {
+    set: KeySetBuilder,
+    cursor: LoadCursor,
 }
 
 impl KeyCollector {
@@ -192,23 +211,6 @@ impl KeyCollector {
             }
         }
         None
-    }
-}
-
-impl LoadReader {
-    fn new(load: &LoadSpec, files: &Files) -> Self {
-        match &load.source {
-            LoadSource::Pattern(text) => Self::Pattern(KeyPattern::new(text, load.count)),
-            LoadSource::List(_) => Self::List,
-            LoadSource::File { name, column } => match files.get(name) {
-                Some(bytes) => Self::File {
-                    bytes: bytes.clone(),
-                    offset: 0,
-                    column: Box::new(ColumnReader::new(bytes, column)),
-                },
-                None => Self::MissingFile,
-            },
-        }
     }
 }
 

@@ -39,9 +39,10 @@ struct Pacing {
 
 /// Creates the timeline, deferring an expensive startup in incremental mode.
 fn new_timeline(script: &Script, incremental: bool) -> Timeline {
-    match incremental && startup::is_expensive(&script.scenario) {
-        true => Timeline::unstarted(script),
-        false => Timeline::new(script),
+    if incremental && startup::is_expensive(&script.scenario) {
+        Timeline::unstarted(script)
+    } else {
+        Timeline::new(script)
     }
 }
 
@@ -219,9 +220,9 @@ impl Session {
         // only if it had started and the new keys are ready.
         let is_reusable =
             !is_deferred && self.script.precomputed.is_complete() && !self.is_starting();
-        match self.script.divergence_time(&script).filter(|_| is_reusable) {
-            Some(time) => self.timeline.invalidate_from(time, &self.view),
-            None => self.timeline = new_timeline(&script, self.incremental),
+        match self.script.divergence_time(&script) {
+            Some(time) if is_reusable => self.timeline.invalidate_from(time, &self.view),
+            _ => self.timeline = new_timeline(&script, self.incremental),
         }
         self.discard_trace_analyses();
         self.text = text;

@@ -274,7 +274,8 @@ impl Run {
     /// ended.
     pub fn step(&mut self, script: &Script, out: &mut Vec<Event<Process>>) -> bool {
         let first_new_event = out.len();
-        let Some(next_at) = self.next_event_time(script).filter(|_| !self.is_at_limit()) else {
+        let next_at = if self.is_at_limit() { None } else { self.next_event_time(script) };
+        let Some(next_at) = next_at else {
             self.finish(script);
             return false;
         };
@@ -416,9 +417,9 @@ impl Run {
         clock.drift = drift.or(clock.drift);
         // Overrides are applied in order and the latest drift must win, so an entry whose drift was
         // just set moves to the end.
-        match known.filter(|_| drift.is_none()) {
-            Some(index) => self.clock_overrides.insert(index, clock),
-            None => self.clock_overrides.push(clock),
+        match known {
+            Some(index) if drift.is_none() => self.clock_overrides.insert(index, clock),
+            _ => self.clock_overrides.push(clock),
         }
     }
 

@@ -12,7 +12,7 @@
 //! removing all clients would fail any throughput bound. Passing expectations must still pass, and
 //! a recovery statement such as `restart` stays as long as its fault does (see `recovery`).
 //!
-//! Each call of [`Shrinker::step`] does little work, so that the UI can show progress and cancel.
+//! Each call of [`Shrinker::step`] tries one reduction, so the UI can show progress and cancel.
 
 mod failure;
 mod outage;
@@ -167,14 +167,16 @@ impl Shrinker {
         match self.stage {
             Stage::Reproduce => {
                 let size = self.removable().len().next_power_of_two();
-                self.stage = match self.reproduces_failure(&self.best.clone()) {
-                    true => Stage::Remove { size, from: 0, removed_any: false },
-                    false => Stage::Done,
+                let fails = self.reproduces_failure(&self.best.clone());
+                self.stage = if fails {
+                    Stage::Remove { size, from: 0, removed_any: false }
+                } else {
+                    Stage::Done
                 };
             }
             Stage::Remove { size, from, removed_any } => self.remove(size, from, removed_any),
-            Stage::ShortenRun { eighths } => self.shrink_end(eighths),
-            Stage::ReduceCounts { line, word } => self.shrink_number(line, word),
+            Stage::ShortenRun { eighths } => self.shorten_run(eighths),
+            Stage::ReduceCounts { line, word } => self.reduce_count(line, word),
             Stage::Done => {}
         }
         self.is_done()
@@ -236,7 +238,7 @@ impl Shrinker {
 
     /// Tries ending right after the failure and the last statement, then progressively later, since
     /// other expectations may need time.
-    fn shrink_end(&mut self, eighths: u64) {
+    fn shorten_run(&mut self, eighths: u64) {
         self.stage = Stage::ReduceCounts { line: 0, word: 0 };
         let Some(FailureTimes { failed_at, ended_at }) = self.failure_times else { return };
         let scenario = parse(self.labs, &join_lines(&self.best)).scenario;
@@ -266,7 +268,7 @@ impl Shrinker {
     }
 
     /// Tries smaller values for counts such as `5 nodes`, `5 clients` or `keys uniform of 100`.
-    fn shrink_number(&mut self, line: usize, word: usize) {
+    fn reduce_count(&mut self, line: usize, word: usize) {
         let Some(text) = self.best.get(line).cloned() else {
             self.stage = Stage::Done;
             return;

@@ -133,7 +133,8 @@ impl Startup {
                         || assign_keys(run, script, *cluster, cursor, items, remaining_work);
                     if assigned {
                         let items = core::mem::take(items);
-                        (*cluster, *cursor) = (*cluster + 1, LoadCursor::default());
+                        *cluster += 1;
+                        *cursor = LoadCursor::default();
                         self.batches_to_preload.extend(batches(items));
                     }
                 }

@@ -182,9 +182,10 @@ impl ClusterLatency {
             ClientEvent::Completed { op, outcome } => {
                 let PendingOperation { scheduled_at, kind, was_retried } =
                     self.pending.remove(&(client, *op))?;
-                let attempt = match outcome.is_failure(kind) {
-                    true => AttemptOutcome::Failed,
-                    false => AttemptOutcome::Succeeded(now.since(scheduled_at)),
+                let attempt = if outcome.is_failure(kind) {
+                    AttemptOutcome::Failed
+                } else {
+                    AttemptOutcome::Succeeded(now.since(scheduled_at))
                 };
                 self.retried +=
                     u64::from(was_retried && matches!(attempt, AttemptOutcome::Succeeded(_)));

@@ -124,7 +124,9 @@ impl Timeline {
         if matches!(self.halt, Halt::Before(_)) {
             return false;
         }
-        budget.inspect(|budget| budget.begin());
+        if let Some(budget) = budget {
+            budget.begin();
+        }
         let has_begun = startup.step(&mut self.frontier, script, work, &mut self.unrecorded_events);
         let is_over_budget = budget.is_some_and(ExecutionBudget::end);
         if is_over_budget {
@@ -144,7 +146,7 @@ impl Timeline {
 
     /// The budget that may interrupt the next event. Its `end` returns whether it was exceeded.
     fn active_budget(&self, script: &Script) -> BudgetRef {
-        script.event_time_budget.filter(|_| self.halt == Halt::None)
+        if self.halt == Halt::None { script.event_time_budget } else { None }
     }
 
     /// The time of the over-budget event, if any.
@@ -243,7 +245,10 @@ impl Timeline {
 
     /// Runs one simulation step. Returns false if the run has ended or the step was interrupted.
     fn extend_by_one(&mut self, script: &Script) -> bool {
-        let budget = self.active_budget(script).inspect(|budget| budget.begin());
+        let budget = self.active_budget(script);
+        if let Some(budget) = budget {
+            budget.begin();
+        }
         let running = self.frontier.step(script, &mut self.unrecorded_events);
         let is_over_budget = budget.is_some_and(ExecutionBudget::end);
         if is_over_budget {
@@ -281,7 +286,8 @@ impl Timeline {
     /// For example, 36 checkpoints that are 10,000 events apart span 350,000 events. If the run is
     /// at event 50,000, that gap is wide enough only if at most 300,000 more are expected.
     fn should_checkpoint(&self, script: &Script) -> bool {
-        let (frontier, Some(last)) = (&self.frontier, self.checkpoints.last()) else { return true };
+        let frontier = &self.frontier;
+        let Some(last) = self.checkpoints.last() else { return true };
         let gap = frontier.progress().saturating_sub(last.progress());
         if gap < MIN_CHECKPOINT_GAP {
             return false;

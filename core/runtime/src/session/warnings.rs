@@ -101,9 +101,10 @@ impl Session {
             }
             let from_nemesis = nemeses.contains(&statement.line);
             let reason = no_op_reason(&statement.command, from_nemesis);
-            let message = match from_nemesis {
-                true => format!("nemesis fault `{keyword}` had no effect in this run: {reason}"),
-                false => format!("statement had no effect: {reason}"),
+            let message = if from_nemesis {
+                format!("nemesis fault `{keyword}` had no effect in this run: {reason}")
+            } else {
+                format!("statement had no effect: {reason}")
             };
             warn(warnings, statement, message);
         }

@@ -31,6 +31,7 @@ pub(super) fn parse_unique_option<'t>(
         }
         _ => reader.one_of(options)?,
     };
+    // These options set the same property as another one, so the two conflict.
     let property = match word {
         "single" => "group-commit",
         "honest" => "lie",

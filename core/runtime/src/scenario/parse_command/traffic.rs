@@ -105,21 +105,36 @@ pub(super) fn parse_traffic(reader: &mut Reader<'_, '_>) -> ParseResult<TrafficS
     Ok(spec)
 }
 
+/// The operations of a YCSB core workload. The share that gets and puts leave goes to scans.
+struct YcsbMix {
+    get_ppm: u32,
+    put_ppm: u32,
+    write_pattern: WritePattern,
+}
+
 /// `ycsb a`: the operation mix and key distribution of a YCSB core workload.
 fn parse_ycsb(reader: &mut Reader<'_, '_>, spec: &mut TrafficSpec) -> ParseResult<()> {
     let workload = reader.word("a YCSB workload from `a` to `f`")?;
-    // Shares are in parts per million. The remainder is scans, which only workload E has.
-    (spec.get_ppm, spec.put_ppm, spec.write_pattern) = match workload.to_ascii_lowercase().as_str()
-    {
-        "a" => (500_000, 500_000, WritePattern::Blind),
-        "b" | "d" => (950_000, 50_000, WritePattern::Blind),
-        "c" => (ALL_PPM, 0, WritePattern::Blind),
-        "e" => (0, 50_000, WritePattern::Inserts),
-        "f" => (500_000, 500_000, WritePattern::ReadModifyWrite),
+    let mix = match workload.to_ascii_lowercase().as_str() {
+        "a" => YcsbMix { get_ppm: 500_000, put_ppm: 500_000, write_pattern: WritePattern::Blind },
+        "b" | "d" => {
+            YcsbMix { get_ppm: 950_000, put_ppm: 50_000, write_pattern: WritePattern::Blind }
+        }
+        "c" => YcsbMix { get_ppm: ALL_PPM, put_ppm: 0, write_pattern: WritePattern::Blind },
+        "e" => YcsbMix { get_ppm: 0, put_ppm: 50_000, write_pattern: WritePattern::Inserts },
+        "f" => YcsbMix {
+            get_ppm: 500_000,
+            put_ppm: 500_000,
+            write_pattern: WritePattern::ReadModifyWrite,
+        },
         _ => return reader.fail_not_one_of(workload, &["a", "b", "c", "d", "e", "f"]),
     };
-    (spec.append_ppm, spec.compare_and_swap_ppm, spec.scan_ppm) =
-        (0, 0, ALL_PPM - spec.get_ppm - spec.put_ppm);
+    spec.get_ppm = mix.get_ppm;
+    spec.put_ppm = mix.put_ppm;
+    spec.append_ppm = 0;
+    spec.compare_and_swap_ppm = 0;
+    spec.scan_ppm = ALL_PPM - mix.get_ppm - mix.put_ppm;
+    spec.write_pattern = mix.write_pattern;
     spec.distribution = if workload.eq_ignore_ascii_case("d") {
         KeyDistribution::Latest(YCSB_ZIPF_EXPONENT)
     } else {
@@ -154,8 +169,10 @@ fn parse_mix(reader: &mut Reader<'_, '_>, spec: &mut TrafficSpec) -> ParseResult
     if total != ALL_PPM {
         return reader.fail(String::from("operation percentages must sum to 100%"));
     }
-    (spec.get_ppm, spec.put_ppm, spec.append_ppm, spec.compare_and_swap_ppm) =
-        (gets, puts, appends, compare_and_swaps);
+    spec.get_ppm = gets;
+    spec.put_ppm = puts;
+    spec.append_ppm = appends;
+    spec.compare_and_swap_ppm = compare_and_swaps;
     spec.scan_ppm = scans;
     Ok(())
 }

@@ -26,9 +26,12 @@ pub(super) fn apply(
     out: EventBuffer<'_>,
 ) {
     // A side without names stands for all nodes that are not on the other side.
-    let side = |run: &Run, names: &[String], other: &[String]| match names.is_empty() {
-        false => NodeSelector::Only(resolver.nodes(run, names)),
-        true => NodeSelector::AllExcept(resolver.nodes(run, other)),
+    let side = |run: &Run, names: &[String], other: &[String]| {
+        if names.is_empty() {
+            NodeSelector::AllExcept(resolver.nodes(run, other))
+        } else {
+            NodeSelector::Only(resolver.nodes(run, names))
+        }
     };
     match command {
         Command::Partition { left, right, one_way } => {

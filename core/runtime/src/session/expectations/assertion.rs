@@ -96,14 +96,26 @@ impl ResolvedInvariant {
         })
     }
 
+    /// Whether all targeted clusters satisfy `predicate`; `None` if there are none.
+    fn in_every_cluster(
+        &self,
+        source: &MetricSource<'_>,
+        predicate: impl Fn(&ErasedCheckInput<'_>) -> bool,
+    ) -> Option<bool> {
+        let mut inputs = self.inputs(source).peekable();
+        let has_clusters = inputs.peek().is_some();
+        has_clusters.then(|| inputs.all(|cluster| predicate(&cluster)))
+    }
+
     /// Whether the invariant holds so far; `None` if no cluster defines it.
     pub(super) fn holds(&self, source: &MetricSource<'_>) -> Option<bool> {
-        let mut inputs = self.inputs(source).peekable();
-        inputs.peek()?;
-        Some(inputs.all(|cluster| match self.allows_recovery {
-            true => self.invariant.holds_again(&cluster),
-            false => self.invariant.holds(&cluster),
-        }))
+        self.in_every_cluster(source, |cluster| {
+            if self.allows_recovery {
+                self.invariant.holds_again(cluster)
+            } else {
+                self.invariant.holds(cluster)
+            }
+        })
     }
 
     /// Whether the invariant may hold again in every cluster, because the only evidence against it
@@ -118,9 +130,7 @@ impl ResolvedInvariant {
         source: &MetricSource<'_>,
         window: RecoveryWindow,
     ) -> Option<bool> {
-        let mut inputs = self.inputs(source).peekable();
-        inputs.peek()?;
-        Some(inputs.all(|cluster| self.invariant.has_recovered(&cluster, window)))
+        self.in_every_cluster(source, |cluster| self.invariant.has_recovered(cluster, window))
     }
 
     /// The reason why some cluster could not have shown a violation at or after `time`, if any.
@@ -181,9 +191,10 @@ impl ResolvedInvariant {
     /// The invariant's own summary of what it found in the targeted clusters.
     pub(super) fn describe(&self, source: &MetricSource<'_>) -> String {
         let inputs: Vec<ErasedCheckInput<'_>> = self.inputs(source).collect();
-        match inputs.is_empty() {
-            true => String::from("undefined"),
-            false => self.invariant.describe(&inputs, source.nodes),
+        if inputs.is_empty() {
+            String::from("undefined")
+        } else {
+            self.invariant.describe(&inputs, source.nodes)
         }
     }
 
@@ -296,9 +307,12 @@ pub(super) fn stalled_operand<'a>(
     };
     // Suppose that the stalled requests of one operand end badly while the other keeps its value.
     operands(assertion).find(|stalled| {
-        let worst_value = |name: &MetricName| match shares_requests(name, stalled) {
-            true => source.worst_case(name),
-            false => present_value(name),
+        let worst_value = |name: &MetricName| {
+            if shares_requests(name, stalled) {
+                source.worst_case(name)
+            } else {
+                present_value(name)
+            }
         };
         compare(assertion, &worst_value) == Some(!holds)
             || compare(assertion, &closest_to_bound) == Some(!holds)
@@ -351,8 +365,14 @@ pub(super) fn bounded_operands<'a>(
             (value <= highest_expected, highest_expected <= value)
         }
     };
-    let left_operand = is_left_bounded.then_some(metric);
-    left_operand.into_iter().chain(right_operand.filter(|_| is_right_bounded)).collect()
+    let mut bounded = Vec::new();
+    if is_left_bounded {
+        bounded.push(metric);
+    }
+    if is_right_bounded {
+        bounded.extend(right_operand);
+    }
+    bounded
 }
 
 /// Whether the result `holds` may change once the first request succeeds and shows its latency.
@@ -391,15 +411,14 @@ pub(super) fn format_measurement(
             let value = source.evaluate(metric);
             // Rounding can make a value look equal to the bound. If an equal value would give the
             // opposite result, print enough digits to tell them apart.
+            let must_look_distinct =
+                evaluate(source, assertion, resolved) != Some(is_inclusive(*comparison));
             let format_against_bound = |number: Option<Number>, bound: Option<i64>| {
-                let bound = bound.filter(|_| {
-                    evaluate(source, assertion, resolved) != Some(is_inclusive(*comparison))
-                });
-                let format_number = |number: Number| match bound {
-                    Some(bound) => number.format_distinct_from(bound),
-                    None => number.format(),
-                };
-                number.map_or_else(|| String::from("undefined"), format_number)
+                let Some(number) = number else { return String::from("undefined") };
+                match bound {
+                    Some(bound) if must_look_distinct => number.format_distinct_from(bound),
+                    _ => number.format(),
+                }
             };
             match expected {
                 Expected::Metric(other) => {

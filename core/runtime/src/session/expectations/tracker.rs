@@ -3,7 +3,8 @@
 //! An expectation normally has one [`Tracker`]. A deadline, however, counts from the last fault,
 //! and the clusters of a scenario are independent. For example, if a's leader crashes at 5 s and
 //! b's at 12 s, `eventually available within 1s` must not give cluster a until 13 s. An invariant
-//! with a deadline therefore has one tracker for each cluster, and the worst of their verdicts counts.
+//! with a deadline therefore has one tracker for each cluster, and the worst of their verdicts
+//! counts.
 
 use super::assertion::ResolvedInvariant;
 use super::pacing::Pacer;

@@ -69,9 +69,10 @@ impl VerdictInput<'_> {
         // An undefined name fails only at the end, because its subject may still join the run.
         let cannot_pass =
             missing_evidence.is_some() || (reading.is_undefined && self.end_seq.is_some());
-        let holds = match cannot_pass {
-            true => Some(false),
-            false => decision.map(|decision| decision.holds != self.expectation.negated),
+        let holds = if cannot_pass {
+            Some(false)
+        } else {
+            decision.map(|decision| decision.holds != self.expectation.negated)
         };
         let basis = match holds {
             _ if reading.is_undefined => VerdictBasis::UnknownName,
@@ -107,10 +108,11 @@ impl VerdictInput<'_> {
                 self.monitor.operator(),
                 TemporalOperator::Always | TemporalOperator::Sometimes
             );
-        // Unless an earlier state has settled the result, the unknown value could still change it.
-        let is_settled = self.is_settled();
-        let no_samples_reason = assertion::metric_vacuous_reason(self.source, self.assertion)
-            .or_else(|| self.unknown_value_reason().filter(|_| !is_settled));
+        let mut no_samples_reason = assertion::metric_vacuous_reason(self.source, self.assertion);
+        // Unless an earlier state has settled the result, an unknown value could still change it.
+        if no_samples_reason.is_none() && !self.is_settled() {
+            no_samples_reason = self.unknown_value_reason();
+        }
         let mut measured = match (holds, no_samples_reason) {
             (None, Some(_)) => String::from("no samples"),
             _ => assertion::format_measurement(self.source, self.assertion, self.resolved),
@@ -211,7 +213,10 @@ impl VerdictInput<'_> {
 
     /// Explains why a finished run neither confirms nor refutes the expectation.
     fn missing_evidence(&self, reading: &Reading, decision: Option<Decision>) -> Option<String> {
-        let decision = decision.filter(|_| self.end_seq.is_some() && !reading.is_undefined)?;
+        if self.end_seq.is_none() || reading.is_undefined {
+            return None;
+        }
+        let decision = decision?;
         if let Some(reason) = reading.no_samples_reason {
             return Some(format!("The metric has no samples: {reason}"));
         }
@@ -240,10 +245,11 @@ impl VerdictInput<'_> {
             // A violation in one cluster stands, even if another cluster was idle.
             _ => None,
         };
+        // Any one gap makes the verdict untested, so the order only decides which is named.
         gap.or_else(|| self.unanswered_cluster(decision))
             .or_else(|| self.skipped_result(decision))
             .or_else(|| self.stalled_requests(reading, decision))
-            .or_else(|| self.unaudited_past(reading, decision))
+            .or_else(|| self.unchecked_past(reading, decision))
             .or_else(|| self.unsampled_states(decision))
             .or_else(|| self.unproven_recovery(decision))
             .or_else(|| self.unobserved_recovery(decision))
@@ -314,7 +320,10 @@ impl VerdictInput<'_> {
     /// example, the last read before a partition heals may be fresh by chance.
     /// Without a deadline, the operations must at least follow the last fault.
     fn unexercised_after_deadline(&self, decision: Decision) -> Option<String> {
-        let window = recovery_window(self.monitor).filter(|_| decision.holds)?;
+        if !decision.holds {
+            return None;
+        }
+        let window = recovery_window(self.monitor)?;
         let missing = self.resolved?.unexercised_since(self.source, window.end())?;
         let moment = match window.within {
             Some(within) => format!("the deadline, {within} after {}", self.deadline_origin()),
@@ -325,7 +334,10 @@ impl VerdictInput<'_> {
 
     /// Operations confirm a recovery only if they are like those that suffered from the fault.
     fn unretried_failure(&self, decision: Decision) -> Option<String> {
-        let window = recovery_window(self.monitor).filter(|_| decision.holds)?;
+        if !decision.holds {
+            return None;
+        }
+        let window = recovery_window(self.monitor)?;
         let invariant = self.client_invariant()?;
         let mut clusters = self.resolved?.inputs(self.source);
         clusters.find_map(|cluster| invariant.unretried_failure(&cluster.client(), window.end()))
@@ -371,10 +383,10 @@ impl VerdictInput<'_> {
             })
     }
 
-    /// An audit sees only the final state. A violation there refutes `always`, and a success
-    /// confirms `sometimes`, but the opposite verdicts would depend on earlier states. For the same
-    /// reason, a success does not show that a deadline was met.
-    fn unaudited_past(&self, reading: &Reading, decision: Decision) -> Option<String> {
+    /// Some invariants are checked only on the final state. A violation there refutes `always`, and
+    /// a success confirms `sometimes`, but the opposite verdicts would depend on earlier states.
+    /// For the same reason, a success does not show that a deadline was met.
+    fn unchecked_past(&self, reading: &Reading, decision: Decision) -> Option<String> {
         let kind = self.resolved?.invariant.kind();
         if !kind.is_checked_once() {
             return None;
@@ -500,9 +512,10 @@ impl VerdictInput<'_> {
     /// The reason for a verdict that the current measurement explains.
     fn plain_reason(&self, reading: &Reading, holds: Option<bool>) -> String {
         let (labs, assertion) = (self.source.scenario.labs, self.assertion);
-        let reason = match reading.is_undefined {
-            true => undefined_reason(self.source, assertion),
-            false => default_reason(labs, assertion, &reading.measured, holds),
+        let reason = if reading.is_undefined {
+            undefined_reason(self.source, assertion)
+        } else {
+            default_reason(labs, assertion, &reading.measured, holds)
         };
         match self.truncated {
             Some(truncated) if holds.is_none() => undecided_reason(&truncated, &reason),

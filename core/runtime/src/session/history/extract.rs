@@ -370,7 +370,9 @@ impl HistoryBuilder {
     /// Completes the most recently pushed operation at event `seq`.
     fn complete_last(&mut self, output: Output, seq: u32) {
         if let Some(last) = self.history.operations.last_mut() {
-            (last.output, last.return_time, last.return_ref) = (output, seq * 2 + 1, seq);
+            last.output = output;
+            last.return_time = seq * 2 + 1;
+            last.return_ref = seq;
         }
     }
 
@@ -459,8 +461,10 @@ fn sole_condition(accesses: &[Access]) -> Option<usize> {
     let conditions = accesses
         .iter()
         .filter(|access| is_comparison(access) || matches!(access.input, Input::Append(_)));
-    let has_one_condition = conditions.count() == 1;
-    accesses.iter().position(is_comparison).filter(|_| has_one_condition)
+    if conditions.count() != 1 {
+        return None;
+    }
+    accesses.iter().position(is_comparison)
 }
 
 /// A batch failed if any access failed, and succeeded once all have succeeded.

@@ -107,16 +107,17 @@ impl HistoryFileCheck {
         let is_transaction =
             |operation: &Operation| matches!(operation.input, Input::Transaction(_));
         let has_transactions = history.operations.iter().any(is_transaction);
-        let checker = match has_transactions {
-            true => LinearizabilityChecker::unchecked(history),
-            false => LinearizabilityChecker::new(history.clone(), format.model(), BUDGET).map_err(
+        let checker = if has_transactions {
+            LinearizabilityChecker::unchecked(history)
+        } else {
+            LinearizabilityChecker::new(history.clone(), format.model(), BUDGET).map_err(
                 |unsupported| {
                     // The error holds the operation's index; `call_ref` is its invocation's line.
                     let line = history.operations[unsupported.0 as usize].call_ref;
                     let message = "operation is not supported by this format's data model".into();
                     HistoryParseError { line, message }
                 },
-            )?,
+            )?
         };
         let isolation = has_transactions.then(|| check_transactions(bytes));
         Ok(Self { checker, isolation: isolation.transpose()? })
@@ -149,9 +150,10 @@ impl HistoryFileCheck {
         };
         let display_time = |_line: u32, logical_time: u32| u64::from(logical_time);
         if let Some(Summary { verdict, holds, reason }) = summary {
+            let key = if self.isolation.is_some() { None } else { key };
             let view = view_model::history_view(
                 &self.checker,
-                key.filter(|_| self.isolation.is_none()),
+                key,
                 /* counterexample_only */ false,
                 reason,
                 &display_time,

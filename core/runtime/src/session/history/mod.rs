@@ -357,7 +357,9 @@ fn verdict_of_history(
         Finding::Untested(_) => VerdictBasis::Vacuous,
         Finding::BudgetExhausted => VerdictBasis::BudgetExhausted,
     };
-    if let Some(truncated) = run.truncation.filter(|_| reported.checker.violation().is_none()) {
+    if let Some(truncated) = run.truncation
+        && reported.checker.violation().is_none()
+    {
         // A linearizable prefix says nothing about the rest of the run.
         verdict.holds = None;
         verdict.at = None;

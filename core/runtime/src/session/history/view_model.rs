@@ -134,7 +134,7 @@ pub fn history_view(
     view.selection_label = key_label(chosen);
     view.selection_key_count = partition.keys.len() as u32;
     view.selection_operation_count = operation_count(chosen) as u32;
-    let violation = violation.filter(|_| is_violated(chosen));
+    let violation = if is_violated(chosen) { violation } else { None };
     // With a violation, only the history before the culprit's return has a linearization.
     let linearization = violation.map_or(partition.linearization.as_slice(), |violation| {
         violation.prefix_linearization.as_slice()
@@ -142,9 +142,9 @@ pub fn history_view(
     let states = states_after_operations(history, &partition.keys, linearization);
     let is_multi_key = partition.keys.len() > 1;
     let position_in_order = |index: u32| linearization.iter().position(|other| *other == index);
-    let shown = match violation.filter(|_| counterexample_only) {
-        Some(violation) => violation.counterexample.as_slice(),
-        None => partition.operations.as_slice(),
+    let shown = match violation {
+        Some(violation) if counterexample_only => violation.counterexample.as_slice(),
+        _ => partition.operations.as_slice(),
     };
     for index in visible_window(shown, violation.map(|violation| violation.culprit)) {
         let operation = &history.operations[*index as usize];

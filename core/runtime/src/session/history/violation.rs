@@ -163,9 +163,12 @@ fn describe_multi_key(history: &History, violation: &Violation, trace: &Trace<Pr
     let is_batch = |index: &u32| operation(*index).is_batch() && violation.keys.len() > 1;
     let batch = others().rfind(|index| Some(*index) != last && is_batch(index));
     let batch = batch.or(Some(culprit).filter(is_batch));
-    let atomicity_note = batch.map_or_else(String::new, |batch| match batch == culprit {
-        true => String::from(", and must be atomic"),
-        false => format!(", and {} must be atomic", describe(batch)),
+    let atomicity_note = batch.map_or_else(String::new, |batch| {
+        if batch == culprit {
+            String::from(", and must be atomic")
+        } else {
+            format!(", and {} must be atomic", describe(batch))
+        }
     });
     // The violated keys that the counterexample touches, in order of appearance.
     let mut keys: Vec<Symbol> = Vec::new();

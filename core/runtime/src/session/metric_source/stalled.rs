@@ -108,7 +108,7 @@ impl MetricSource<'_> {
         &self,
         name: &MetricName,
     ) -> Option<&'static str> {
-        // The fullest node has at least the mean load, so a ratio of zero means that there is no load.
+        // The fullest node has at least the mean load, so the ratio is zero only without any load.
         if matches!(name.keyword.as_str(), "balance" | "load-cv")
             && self.value_for_subject("balance", name) == Some(0)
         {

@@ -12,6 +12,8 @@ impl MetricSource<'_> {
     /// The reason why the metric's value is no measurement, however long the run lasts.
     pub(in crate::session) fn unmeasured_reason(&self, name: &MetricName) -> Option<&'static str> {
         match name.keyword.as_str() {
+            // An undefined metric is reported as such.
+            "keys" | "bytes" | "share" if self.evaluate(name).is_none() => None,
             "keys" | "bytes" | "share" => self.uncounted_keys_reason(name),
             keyword => {
                 let declared = self.scenario.declarations_with_metric(keyword)?;
@@ -22,8 +24,6 @@ impl MetricSource<'_> {
 
     /// The reason why the clusters or nodes that the metric names do not count their keys.
     fn uncounted_keys_reason(&self, name: &MetricName) -> Option<&'static str> {
-        // An undefined metric is reported as such.
-        self.evaluate(name)?;
         let lab_of = |index: usize| self.scenario.cluster(index).map(|spec| spec.lab_spec.lab());
         let counts_keys = |lab: &LabInfo| lab.has_clients() || lab.is_analysis();
         let subject = name.subject.as_deref();

@@ -208,12 +208,13 @@ impl MetricSource<'_> {
             let lacks_samples = |keyword: &str| self.vacuous_reason(&of_cluster(keyword)).is_some();
             let failed = self.evaluate(&of_cluster("failed")).map_or(0, |count| count.millionths);
             let was_asked = failed > 0 || self.overdue_op_count(index) > 0;
-            let is_missing = match lacks_samples(&name.keyword) {
+            let is_missing = if lacks_samples(&name.keyword) {
                 // An idle cluster hides nothing, and neither does one that has answered operations
                 // of other kinds than the metric samples.
-                true => was_asked && lacks_samples("latency"),
+                was_asked && lacks_samples("latency")
+            } else {
                 // The samples may be nothing but the waits of open requests.
-                false => self.is_unfinished_latency(&of_cluster(&name.keyword)),
+                self.is_unfinished_latency(&of_cluster(&name.keyword))
             };
             is_missing.then_some(cluster)
         })

@@ -71,9 +71,10 @@ impl OutageSeverity {
                 };
                 up.iter().filter(|other| **other == node || is_connected(**other)).count()
             };
-            let max_reachable = match nodes.len() > MAX_CONNECTIVITY_NODES {
-                true => up.len(),
-                false => up.iter().map(|node| reachable_count(*node)).max().unwrap_or(0),
+            let max_reachable = if nodes.len() > MAX_CONNECTIVITY_NODES {
+                up.len()
+            } else {
+                up.iter().map(|node| reachable_count(*node)).max().unwrap_or(0)
             };
             if 2 * max_reachable > nodes.len() {
                 Self::QuorumAvailable

@@ -59,9 +59,10 @@ impl Session {
                 let executed_at = self.last_executed_at(issued.statement, rejection.at);
                 let is_recent =
                     executed_at.is_some_and(|time| rejection.at.since(time) < MAX_REJECTION_DELAY);
-                let shared_names = match is_recent {
-                    true => self.count_shared_names(issued.statement, &rejected_command_text),
-                    false => 0,
+                let shared_names = if is_recent {
+                    self.count_shared_names(issued.statement, &rejected_command_text)
+                } else {
+                    0
                 };
                 (shared_names, executed_at)
             });
