@@ -64,7 +64,16 @@ pub(super) fn parse(
         })
     };
     let Some(parsed) = labs.parse_command(is_addressed, reader)? else {
-        return parse_builtin(labs, reader, subject, has_timing_clause);
+        let command = parse_builtin(labs, reader, subject, has_timing_clause)?;
+        if let Some(subject) = subject
+            && ignores_subject(&command)
+        {
+            return reader.fail(format!(
+                "`{subject}:` cannot restrict this command; remove it, or name the nodes if the \
+                 command takes any"
+            ));
+        }
+        return Ok(command);
     };
     let ParsedCommand { keyword, target_nodes, command } = parsed;
     // `session()` is `Some` for commands that run in a database session, such as `commit`.
@@ -73,6 +82,22 @@ pub(super) fn parse(
     }
     let (cluster, target_nodes) = (subject.map(String::from), qualify(subject, target_nodes));
     Ok(Command::Lab(TargetedCommand { cluster, target_nodes, keyword, command }))
+}
+
+/// Whether the command has neither a cluster nor node names that a subject could restrict. If the
+/// subject were accepted, `a: lose 5%` would drop the messages of every cluster.
+fn ignores_subject(command: &Command) -> bool {
+    match command {
+        Command::Link { from, to, .. } => from.is_empty() && to.is_empty(),
+        Command::Disk(nodes, _) | Command::SetNodeCosts(nodes, _) => nodes.is_empty(),
+        Command::Heal
+        | Command::Traffic(_)
+        | Command::StopTraffic(_)
+        | Command::Nemesis(_)
+        | Command::Caption(_)
+        | Command::Stop => true,
+        _ => false,
+    }
 }
 
 /// Prefixes node names with the cluster that the command addresses, if it addresses one.

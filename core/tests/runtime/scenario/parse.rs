@@ -68,6 +68,22 @@ fn diagnostics_have_spans_and_suggestions() {
 }
 
 #[test]
+fn a_subject_that_cannot_restrict_its_command_is_an_error() {
+    let diagnose = |command: &str| {
+        parse(LABS, &format!("raft a: 3 nodes\nraft b: 3 nodes\nat 1s a: {command}")).diagnostics
+    };
+    for command in ["lose 20%", "disk sync 200ms", "node message 1ms", "heal", "traffic 5/s"] {
+        let is_refused = diagnose(command).iter().any(|diagnostic| {
+            !diagnostic.is_warning && diagnostic.message.contains("`a:` cannot restrict")
+        });
+        assert!(is_refused, "{command}");
+    }
+    for command in ["lose n1 20%", "disk n1 sync 200ms", "crash n1"] {
+        assert!(diagnose(command).iter().all(|diagnostic| diagnostic.is_warning), "{command}");
+    }
+}
+
+#[test]
 fn none_parses_like_the_neutral_value() {
     // Both commands of a pair must parse identically. The `skew` pair checks the optional `+` sign.
     // `disk lie` acknowledges writes before they are durable, and `disk honest` turns that off.
