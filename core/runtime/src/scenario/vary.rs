@@ -106,9 +106,11 @@ fn value_spans(lines: &[Line<'_>], parameter: &str) -> Vec<Range<usize>> {
         }
         // `rate` is not a keyword; it stands for the `100/s` of a `traffic` statement.
         if parameter == "rate" {
-            let rate = tokens.iter().find(|token| is_quantity(token) && token.raw.ends_with("/s"));
-            let is_traffic = tokens.iter().any(|token| token.raw == "traffic");
-            spans.extend(rate.filter(|_| is_traffic).map(byte_range));
+            if tokens.iter().any(|token| token.raw == "traffic") {
+                let rate =
+                    tokens.iter().find(|token| is_quantity(token) && token.raw.ends_with("/s"));
+                spans.extend(rate.map(byte_range));
+            }
             continue;
         }
         for (index, token) in tokens.iter().enumerate() {
@@ -160,7 +162,7 @@ pub(super) fn check(scenario: &Scenario, lines: &[Line<'_>], diagnostics: &mut V
 /// One scenario for each value of the `vary` statement; empty if there is no such statement.
 #[must_use]
 pub fn variants(labs: Registry, text: &str) -> Vec<Variant> {
-    let (scenario, _) = super::parse(labs, text);
+    let scenario = super::parse(labs, text).scenario;
     let Some(vary) = scenario.vary else { return Vec::new() };
     let lines = tokenize(text);
     let spans = value_spans(&lines, &vary.parameter);

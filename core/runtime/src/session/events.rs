@@ -111,13 +111,14 @@ impl Session {
     /// The events that led to event `seq`, root cause first and the event itself last.
     #[must_use]
     pub fn causal_chain(&self, seq: u32) -> Vec<EventView> {
-        const MAX_CHAIN_LEN: usize = 200;
+        const MAX_CAUSES: usize = 200;
         let mut chain = Vec::new();
         let mut next = Some(seq);
-        while let Some(event) = next.and_then(|seq| self.event(seq)) {
-            // Terminates because causes precede their effects. Long chains lose their oldest
-            // events.
-            next = event.cause.filter(|_| chain.len() < MAX_CHAIN_LEN);
+        // A long chain loses its oldest events.
+        while chain.len() <= MAX_CAUSES
+            && let Some(event) = next.and_then(|seq| self.event(seq))
+        {
+            next = event.cause;
             chain.push(event);
         }
         chain.reverse();
@@ -177,7 +178,7 @@ impl Session {
     /// that event `send_seq` sent. The link that the statement names is not checked.
     #[must_use]
     pub fn can_edit_message(&self, send_seq: u32, statement: &str) -> bool {
-        let (scenario, _diagnostics) = scenario::parse(self.labs(), statement);
+        let scenario = scenario::parse(self.labs(), statement).scenario;
         let command = scenario.statements.first().map(|statement| &statement.command);
         let Some(Command::Lab(targeted)) = command else { return false };
         let flight = self.view.world.in_flight().find(|flight| flight.send_seq == send_seq);

@@ -39,9 +39,10 @@ struct Pacing {
 
 /// Creates the timeline, deferring an expensive startup in incremental mode.
 fn new_timeline(script: &Script, incremental: bool) -> Timeline {
-    match incremental && startup::is_expensive(&script.scenario) {
-        true => Timeline::unstarted(script),
-        false => Timeline::new(script),
+    if incremental && startup::is_expensive(&script.scenario) {
+        Timeline::unstarted(script)
+    } else {
+        Timeline::new(script)
     }
 }
 
@@ -98,7 +99,7 @@ impl Session {
         pacing: Pacing,
     ) -> Self {
         let Pacing { incremental, event_time_budget } = pacing;
-        let (scenario, diagnostics) = scenario::parse(labs, text);
+        let scenario::ParsedScenario { scenario, diagnostics } = scenario::parse(labs, text);
         let mut precomputed = Precomputed::plan(&scenario, &files, previous);
         let pending_precomputation = precomputed.finish_or_defer(&scenario, incremental);
         let script = Script { event_time_budget, ..Script::new(scenario, files, precomputed) };
@@ -202,7 +203,8 @@ impl Session {
     }
 
     fn reload(&mut self, text: String, files: Rc<Files>) {
-        let (scenario, diagnostics) = scenario::parse(self.labs(), &text);
+        let scenario::ParsedScenario { scenario, diagnostics } =
+            scenario::parse(self.labs(), &text);
         let previous = self.pending_precomputation.as_ref().unwrap_or(&self.script.precomputed);
         let mut precomputed = Precomputed::plan(&scenario, &files, previous);
         self.pending_precomputation = precomputed.finish_or_defer(&scenario, self.incremental);
@@ -218,9 +220,9 @@ impl Session {
         // only if it had started and the new keys are ready.
         let is_reusable =
             !is_deferred && self.script.precomputed.is_complete() && !self.is_starting();
-        match self.script.divergence_time(&script).filter(|_| is_reusable) {
-            Some(time) => self.timeline.invalidate_from(time, &self.view),
-            None => self.timeline = new_timeline(&script, self.incremental),
+        match self.script.divergence_time(&script) {
+            Some(time) if is_reusable => self.timeline.invalidate_from(time, &self.view),
+            _ => self.timeline = new_timeline(&script, self.incremental),
         }
         self.discard_trace_analyses();
         self.text = text;

@@ -36,7 +36,7 @@ use alloc::vec::Vec;
 use shardlab_base::NodeTable;
 use shardlab_base::{Duration, NodeId, NodeSet, Time};
 use shardlab_sim::trace::EVENTS_MAX;
-use shardlab_sim::{Event, PowerState, World};
+use shardlab_sim::{Event, LinkProfile, PowerState, World};
 use shardlab_storage::Key;
 
 /// Identifies an execution of a statement. Indexes into the scenario's statements would not do: a
@@ -203,7 +203,7 @@ impl Run {
             members: location.nodes.clone(),
         });
         let mut run = Self {
-            world: World::new(scenario.seed, build::default_link_profile(scenario)),
+            world: World::new(scenario.seed, LinkProfile::default()),
             nodes: NodeTable::new(scenario.cluster_names(), &scenario.groups, locations.collect()),
             clusters: Rc::default(),
             metrics: RunMetrics::new(
@@ -275,7 +275,8 @@ impl Run {
     /// ended.
     pub fn step(&mut self, script: &Script, out: &mut Vec<Event<Process>>) -> bool {
         let first_new_event = out.len();
-        let Some(next_at) = self.next_event_time(script).filter(|_| !self.is_at_limit()) else {
+        let next_at = if self.is_at_limit() { None } else { self.next_event_time(script) };
+        let Some(next_at) = next_at else {
             self.finish(script);
             return false;
         };
@@ -378,7 +379,7 @@ impl Run {
     pub fn execution_counts(&self, script: &Script) -> Vec<ExecutionCounts> {
         let mut counts = alloc::vec![ExecutionCounts::default(); script.scenario.statements.len()];
         let at_start: Vec<u32> =
-            script.initial_statements().map(|(statement_index, _)| statement_index).collect();
+            script.initial_statements().map(|statement| statement.index).collect();
         let scheduled = script.schedule[..self.next_scheduled].iter().map(|due| due.statement);
         for statement_index in at_start.iter().copied().chain(scheduled) {
             counts[statement_index as usize].executions += 1;
@@ -417,9 +418,9 @@ impl Run {
         clock.drift = drift.or(clock.drift);
         // Overrides are applied in order and the latest drift must win, so an entry whose drift was
         // just set moves to the end.
-        match known.filter(|_| drift.is_none()) {
-            Some(index) => self.clock_overrides.insert(index, clock),
-            None => self.clock_overrides.push(clock),
+        match known {
+            Some(index) if drift.is_none() => self.clock_overrides.insert(index, clock),
+            _ => self.clock_overrides.push(clock),
         }
     }
 

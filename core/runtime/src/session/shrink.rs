@@ -12,9 +12,10 @@
 //! removing all clients would fail any throughput bound. Passing expectations must still pass, and
 //! a recovery statement such as `restart` stays as long as its fault does (see `recovery`).
 //!
-//! Each call of [`Shrinker::step`] does little work, so that the UI can show progress and cancel.
+//! Each call of [`Shrinker::step`] tries one reduction, so the UI can show progress and cancel.
 
 mod failure;
+mod outage;
 pub mod recovery;
 
 use super::Session;
@@ -27,7 +28,8 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
-use failure::{FailureSignature, OutageSeverity};
+use failure::FailureSignature;
+use outage::OutageSeverity;
 use recovery::Recovery;
 use shardlab_base::Time;
 
@@ -165,14 +167,16 @@ impl Shrinker {
         match self.stage {
             Stage::Reproduce => {
                 let size = self.removable().len().next_power_of_two();
-                self.stage = match self.reproduces_failure(&self.best.clone()) {
-                    true => Stage::Remove { size, from: 0, removed_any: false },
-                    false => Stage::Done,
+                let fails = self.reproduces_failure(&self.best.clone());
+                self.stage = if fails {
+                    Stage::Remove { size, from: 0, removed_any: false }
+                } else {
+                    Stage::Done
                 };
             }
             Stage::Remove { size, from, removed_any } => self.remove(size, from, removed_any),
-            Stage::ShortenRun { eighths } => self.shrink_end(eighths),
-            Stage::ReduceCounts { line, word } => self.shrink_number(line, word),
+            Stage::ShortenRun { eighths } => self.shorten_run(eighths),
+            Stage::ReduceCounts { line, word } => self.reduce_count(line, word),
             Stage::Done => {}
         }
         self.is_done()
@@ -234,10 +238,10 @@ impl Shrinker {
 
     /// Tries ending right after the failure and the last statement, then progressively later, since
     /// other expectations may need time.
-    fn shrink_end(&mut self, eighths: u64) {
+    fn shorten_run(&mut self, eighths: u64) {
         self.stage = Stage::ReduceCounts { line: 0, word: 0 };
         let Some(FailureTimes { failed_at, ended_at }) = self.failure_times else { return };
-        let (scenario, _) = parse(self.labs, &join_lines(&self.best));
+        let scenario = parse(self.labs, &join_lines(&self.best)).scenario;
         let statement_times =
             scenario.statements.iter().filter_map(|statement| match statement.when {
                 When::At(at) => Some(at),
@@ -264,7 +268,7 @@ impl Shrinker {
     }
 
     /// Tries smaller values for counts such as `5 nodes`, `5 clients` or `keys uniform of 100`.
-    fn shrink_number(&mut self, line: usize, word: usize) {
+    fn reduce_count(&mut self, line: usize, word: usize) {
         let Some(text) = self.best.get(line).cloned() else {
             self.stage = Stage::Done;
             return;
@@ -371,7 +375,7 @@ fn join_lines(lines: &[String]) -> String {
 /// The scenario without `bug` statements, which enable deliberate bugs, and without timed faults.
 /// Every timed command that is not listed below counts as a fault, even a membership change.
 fn without_faults(labs: Registry, lines: &[String]) -> String {
-    let (scenario, _) = parse(labs, &join_lines(lines));
+    let scenario = parse(labs, &join_lines(lines)).scenario;
     let is_non_fault = |command: &Command| {
         command.is_report()
             || matches!(
@@ -398,7 +402,7 @@ fn without_faults(labs: Registry, lines: &[String]) -> String {
 
 /// Maps each recovery line's index to the indexes of the faults it undoes.
 fn recovery_lines(labs: Registry, lines: &[String]) -> BTreeMap<usize, Vec<usize>> {
-    let (scenario, _) = parse(labs, &join_lines(lines));
+    let scenario = parse(labs, &join_lines(lines)).scenario;
     let to_index = |line: u32| (line as usize).saturating_sub(1);
     let mut faults_by_recovery = BTreeMap::new();
     for Recovery { line, fault_lines } in recovery::recoveries(&scenario) {
