@@ -10,12 +10,13 @@
 mod checkers;
 mod final_state;
 mod misplaced_writes;
+mod ownership;
 mod snapshots;
 mod stuck_groups;
 mod unreachable_keys;
 
-use self::checkers::DualOwnership;
 pub use self::checkers::ShardCheckers;
+use self::ownership::DualOwnership;
 use super::Process;
 use super::configuration::{Configuration, ReplicaGroup, ShardId};
 use super::metrics::{MigrationRecord, ShardMetrics};
@@ -169,7 +170,7 @@ fn unfinished_migration(input: CheckerInput<'_>) -> Option<String> {
 fn leftover_shard(input: CheckerInput<'_>, config: &Configuration) -> Option<String> {
     // A source that splits a region after its handoff deletes only the left half, and a group
     // that skips a merge keeps a region that no longer exists.
-    for (shard, servers) in input.monitor.serving_groups.iter() {
+    for (shard, servers) in input.monitor.ownership.serving_groups.iter() {
         let serves_wrongly = |group: &&GroupId| {
             config.owner(*shard) != Some(**group) && !is_lagging(input.metrics, **group, config)
         };
@@ -230,7 +231,7 @@ impl Invariant<Process> for ShardInvariant {
 
     fn holds(self, input: CheckerInput<'_>) -> bool {
         match self {
-            Self::OneOwner => input.monitor.dual_ownership.is_none(),
+            Self::OneOwner => input.monitor.ownership.violation.is_none(),
             Self::Settled => convergence_failure(input).is_none() || ended_while_settling(input),
             Self::SnapshotConsistency => input.monitor.snapshot_violation().is_none(),
         }
@@ -300,7 +301,7 @@ impl Invariant<Process> for ShardInvariant {
             clusters.iter().map(|input| input.metrics.completed_migrations().count()).sum();
         match self {
             Self::OneOwner => {
-                match clusters.iter().find_map(|input| input.monitor.dual_ownership) {
+                match clusters.iter().find_map(|input| input.monitor.ownership.violation) {
                     Some(DualOwnership { shard, first, second, .. }) => {
                         format!(
                             "g{} and g{} served s{} at the same time",
@@ -331,7 +332,9 @@ impl Invariant<Process> for ShardInvariant {
         match self {
             Self::OneOwner => clusters
                 .iter()
-                .filter_map(|input| input.monitor.dual_ownership.map(|violation| violation.seq))
+                .filter_map(|input| {
+                    input.monitor.ownership.violation.map(|violation| violation.seq)
+                })
                 .collect(),
             Self::Settled => Vec::new(),
             Self::SnapshotConsistency => {

@@ -5,14 +5,16 @@
 //! on applying, because the shard may have been handed off in between.
 //!
 //! During a migration, a request may instead wait for its key (`blocked`), wait for the target
-//! (`dual_write`) or be passed to another group (`forward`). The [crate documentation](crate)
-//! defines the terms.
+//! (`dual_write`), wait for the cutover (`write_pause`) or be passed to another group (`forward`).
+//! The [crate documentation](crate) defines the terms.
 
 mod blocked;
 mod callbacks;
 mod dual_write;
 mod forward;
+mod load_reports;
 mod planner;
+mod write_pause;
 
 use super::app::{ApplyResult, KvCommand, KvOutput, KvService, ShardCommand, ShardsApp};
 use super::bugs::BugSet;

@@ -1,17 +1,20 @@
 //! The monitor that observes a run and collects the evidence for its verdicts.
 //!
-//! It checks single ownership itself, by following which groups serve each shard. For example, if
-//! g2 starts serving s0 before g1 has stopped, it records a `DualOwnership`. The other checks are
-//! in the sibling modules, to which it passes each applied log entry once.
+//! Every replica of a group applies the same log entries. The monitor passes each entry to the
+//! checkers in the sibling modules once, when the first replica applies it. For example, the entry
+//! that installs s0 in g2 tells `ownership` that g2 now serves s0, and tells `unreachable_keys` to
+//! examine the keys of s0.
 //!
-//! It also keeps the ledger truthful. The ledger treats a group as one holder, identified by
-//! `ledger_id`, and assumes that it keeps whatever it has stored. After damage to a disk, the
-//! monitor therefore replays the surviving logs, and tells the ledger which writes are gone.
+//! Writes that the checkers find to be lost are reported to the ledger, which identifies a group by
+//! its `ledger_id`. The `faults` submodule does the same for losses that a damaged disk causes.
 //!
 //! The [crate documentation](crate) defines the ledger and the terms of migration.
 
+mod faults;
+
 use super::final_state::{FinalState, unexecuted_commands};
 use super::misplaced_writes::MisplacedWrites;
+use super::ownership::OwnershipChecker;
 use super::snapshots::{SnapshotChecker, SnapshotViolation};
 use super::stuck_groups::has_stuck_key;
 use super::unreachable_keys::{
@@ -19,52 +22,35 @@ use super::unreachable_keys::{
     update_unreachable_keys,
 };
 use crate::app::{ApplyResult, KvOutput};
-use crate::configuration::{CONTROLLER, Configuration, ShardId};
+use crate::configuration::{Configuration, ShardId};
 use crate::controller::ControllerCommand;
 use crate::data::ShardData;
 use crate::message::{Request, ShardingEvent};
 use crate::metrics::ledger_id;
-use crate::preload::{initial_copy, record_holders};
-use crate::replication::{
-    LostDelete, SurvivingLogs, acknowledged_disk, lost_deletes, lost_keys, raft_membership,
-    under_replicated,
-};
-use crate::{Config, Process, ShardEvent};
+use crate::replication::{SurvivingLogs, under_replicated};
+use crate::{Process, ShardEvent};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, Time};
+use shardlab_raft::Role;
 use shardlab_raft::host::GroupId;
-use shardlab_raft::{Index, Role};
 use shardlab_runtime::client::{ClientEvent, Outcome};
 use shardlab_runtime::lab::{ClusterView, EventMeta, Monitor, MonitorResult, Observation};
 use shardlab_runtime::metric::CommonMetrics;
 use shardlab_runtime::metric::ledger::ReplicaLedger;
 use shardlab_sharding::applied::AppliedIndexes;
-use shardlab_sim::Fault;
 use shardlab_storage::{Item, Key};
 
 /// A healthy follower has stored an entry within this time.
 const MAX_REPLICATION_DELAY: Duration = Duration::seconds(1);
-
-/// Two groups that served one shard at the same time.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct DualOwnership {
-    pub(super) shard: ShardId,
-    pub(super) first: GroupId,
-    pub(super) second: GroupId,
-    /// The trace event at which the second group started serving.
-    pub(super) seq: u32,
-}
 
 /// The state of all checkers of one cluster.
 #[derive(Clone, Debug, Default)]
 pub struct ShardCheckers {
     /// Each group's highest applied index, so that an entry is checked once, not once per replica.
     applied: AppliedIndexes,
-    /// The groups that serve each shard now. More than one is a violation.
-    pub(super) serving_groups: Rc<BTreeMap<ShardId, Vec<GroupId>>>,
-    pub(super) dual_ownership: Option<DualOwnership>,
+    pub(super) ownership: OwnershipChecker,
     /// The nodes that the controller last assigned to each group.
     group_nodes: BTreeMap<GroupId, Rc<[NodeId]>>,
     /// `None` without MVCC.
@@ -109,10 +95,6 @@ pub struct ShardCheckers {
     installed_at: BTreeMap<GroupId, Time>,
     pub(super) has_ended: bool,
     pub(super) final_state: FinalState,
-}
-
-fn is_majority_up(machines: &[NodeId], cluster: &ClusterView<'_, Process>) -> bool {
-    2 * machines.iter().filter(|node| cluster.machine(**node).is_some()).count() > machines.len()
 }
 
 /// Whether a group may have gained, completed or lost a shard. Client requests never cause that.
@@ -166,113 +148,6 @@ impl ShardCheckers {
         acks.any(|ack| !ack.is_tombstone)
     }
 
-    /// A group is up while a majority of its Raft voters is. The `machines` that the controller has
-    /// assigned to it stand in for them until it has started.
-    fn is_up(
-        &self,
-        group: GroupId,
-        machines: &[NodeId],
-        cluster: &ClusterView<'_, Process>,
-    ) -> bool {
-        match raft_membership(cluster, group) {
-            Some(members) => {
-                is_majority_up(&members.voters, cluster)
-                    && (!members.is_joint() || is_majority_up(&members.outgoing, cluster))
-            }
-            None => self.applied.highest(group) == Index(0) && is_majority_up(machines, cluster),
-        }
-    }
-
-    /// Tells the ledger which groups are up.
-    fn update_liveness(&self, cluster: &ClusterView<'_, Process>, common: &mut CommonMetrics) {
-        for (group, machines) in &self.group_nodes {
-            let is_up = self.is_up(*group, machines, cluster);
-            common.ledger.set_running(ledger_id(*group), is_up, cluster.now());
-        }
-    }
-
-    fn on_fault(
-        &mut self,
-        node: NodeId,
-        fault: Fault,
-        cluster: &ClusterView<'_, Process>,
-        common: &mut CommonMetrics,
-    ) -> MonitorResult {
-        // The start of a node counts as a fault, so the first calls also learn the initial layout.
-        if let Some(Config::Server(config)) = cluster.config(node) {
-            if self.group_nodes.is_empty() {
-                let groups = config.sharding.layout.initial_config.groups.iter();
-                self.group_nodes = groups.map(|group| (group.id, group.machines.clone())).collect();
-            }
-            if self.preload_node.is_none() && !config.preloaded.is_empty() {
-                self.preload_node = Some(node);
-                record_holders(cluster, &config.sharding, &config.preloaded, &mut common.ledger);
-            }
-        }
-        // The preload node stores no keys, so it must not hide a loss at their real holders.
-        if let Some(holder) = self.preload_node.filter(|node| common.ledger.usage(*node).keys > 0) {
-            common.ledger.reset_from_disk(holder, core::iter::empty(), cluster.now());
-        }
-        match fault {
-            Fault::Started | Fault::Paused | Fault::Resumed => {
-                self.update_liveness(cluster, common);
-            }
-            Fault::Crashed | Fault::Halted => {
-                self.update_liveness(cluster, common);
-                if self.corrupt_nodes.remove(&node) {
-                    self.drop_lost_keys(cluster, common);
-                }
-            }
-            Fault::Wiped => {
-                self.on_wipe(cluster, common);
-                self.drop_lost_keys(cluster, common);
-            }
-            Fault::Corrupted => {
-                self.corrupt_nodes.insert(node);
-                self.drop_lost_keys(cluster, common);
-            }
-            Fault::UnsyncedWritesLost { .. } => {
-                self.has_silent_loss = true;
-                self.drop_lost_keys(cluster, common);
-            }
-            _ => return MonitorResult::default(),
-        }
-        MonitorResult { violated: false, metrics_changed: true }
-    }
-
-    /// After damage to a disk, marks as lost each key whose acknowledged version no replica has.
-    fn drop_lost_keys(&mut self, cluster: &ClusterView<'_, Process>, common: &mut CommonMetrics) {
-        self.has_damaged_disk = true;
-        let (logs, now) = (SurvivingLogs::read(cluster), cluster.now());
-        let mut states = logs.data_states();
-        for group in self.group_nodes.keys() {
-            states.extend(cluster.nodes().filter_map(|node| initial_copy(cluster, node, *group)));
-        }
-        for key in lost_keys(&states, &common.ledger) {
-            for group in self.group_nodes.keys() {
-                common.ledger.drop_key(ledger_id(*group), &key, now);
-            }
-        }
-        for LostDelete { tombstone, old_value } in lost_deletes(&states, &common.ledger) {
-            // The ledger counts a delete as lost if a tombstone was stored and only older values
-            // remain. Which group holds them does not matter for that.
-            for holder in self.group_nodes.keys().copied().map(ledger_id) {
-                common.ledger.record_versioned_replica(holder, &tombstone, now);
-                common.ledger.drop_key(holder, &tombstone.key, now);
-            }
-            if let Some(group) = self.group_nodes.keys().next() {
-                common.ledger.record_replica(ledger_id(*group), &old_value, now);
-            }
-        }
-        self.has_lost_configurations |=
-            logs.last_index(CONTROLLER) < self.applied.highest(CONTROLLER);
-        for group in self.group_nodes.keys() {
-            if logs.last_index(*group) < self.applied.highest(*group) {
-                self.truncated_groups.insert(*group);
-            }
-        }
-    }
-
     /// Drops the keys of each region that `group` still serves although `config` no longer has it,
     /// and returns whether there was such a region. A group that skips a merge leaves one behind.
     /// Region IDs are never reused, so no request will find those keys again.
@@ -284,7 +159,7 @@ impl ShardCheckers {
         ledger: &mut ReplicaLedger,
     ) -> bool {
         let mut has_unmerged_region = false;
-        for (shard, servers) in self.serving_groups.iter() {
+        for (shard, servers) in self.ownership.serving_groups.iter() {
             let is_unmerged = config.regions.is_some()
                 && config.owner(*shard).is_none()
                 && servers.contains(&group);
@@ -375,25 +250,6 @@ impl ShardCheckers {
         needs_report
     }
 
-    /// Marks a group's keys as lost if no node still has the group's replica on disk. During a
-    /// replica move, the only such node may be one that the latest configuration no longer names.
-    fn on_wipe(&self, cluster: &ClusterView<'_, Process>, common: &mut CommonMetrics) {
-        for group in self.group_nodes.keys() {
-            let has_replica = |node: &NodeId| {
-                let disk = acknowledged_disk(cluster, *node);
-                disk.is_some_and(|disk| disk.groups.contains_key(group))
-                    || initial_copy(cluster, *node, *group).is_some()
-            };
-            if !cluster.nodes().any(|node| has_replica(&node)) {
-                common.ledger.reset_from_disk(
-                    ledger_id(*group),
-                    core::iter::empty(),
-                    cluster.now(),
-                );
-            }
-        }
-    }
-
     /// Runs all checks on a log entry that no replica has applied before.
     fn check_entry(
         &mut self,
@@ -404,7 +260,7 @@ impl ShardCheckers {
         common: &mut CommonMetrics,
     ) -> MonitorResult {
         let violations = |checkers: &Self| {
-            [checkers.dual_ownership.is_some(), checkers.snapshot_violation().is_some()]
+            [checkers.ownership.violation.is_some(), checkers.snapshot_violation().is_some()]
         };
         let before = violations(self);
         if let Some(latest) = &self.latest_config {
@@ -444,7 +300,7 @@ impl ShardCheckers {
             ApplyResult::Bootstrapped(bootstrap) => {
                 self.latest_config.get_or_insert_with(|| Rc::clone(&bootstrap.initial_config));
                 for (shard, _) in &bootstrap.shards {
-                    self.start_serving(*shard, group, seq);
+                    self.ownership.start_serving(*shard, group, seq);
                 }
                 // A retention period for old versions is set only with MVCC.
                 if bootstrap.state.features.version_retention.is_some() {
@@ -471,10 +327,10 @@ impl ShardCheckers {
             // The group switched to a new configuration.
             ApplyResult::Adopted(transition) => {
                 for shard in &transition.stopped {
-                    self.stop_serving(*shard, group);
+                    self.ownership.stop_serving(*shard, group);
                 }
                 for shard in &transition.started {
-                    self.start_serving(*shard, group, seq);
+                    self.ownership.start_serving(*shard, group, seq);
                 }
             }
             // In a migration, the target installs the shard and the source releases (deletes) its
@@ -482,40 +338,23 @@ impl ShardCheckers {
             ApplyResult::Installed(installed) => {
                 self.installed_at.insert(group, meta.at);
                 if installed.starts_serving {
-                    self.start_serving(installed.chunk.shard, group, seq);
+                    self.ownership.start_serving(installed.chunk.shard, group, seq);
                 }
             }
             ApplyResult::Released { outgoing, was_serving: true } => {
-                self.stop_serving(outgoing.shard, group);
+                self.ownership.stop_serving(outgoing.shard, group);
             }
             // A target that has adopted the migration's configuration may have been serving early.
             ApplyResult::IncomingAborted { shard, epoch }
                 if self.misplaced_writes.is_at_epoch(group, *epoch) =>
             {
-                self.stop_serving(*shard, group);
+                self.ownership.stop_serving(*shard, group);
             }
             ApplyResult::OutgoingAborted { shard, resumes_serving: true, .. } => {
-                self.start_serving(*shard, group, seq);
+                self.ownership.start_serving(*shard, group, seq);
             }
             _ => {}
         }
-    }
-
-    fn start_serving(&mut self, shard: ShardId, group: GroupId, seq: u32) {
-        let groups = Rc::make_mut(&mut self.serving_groups).entry(shard).or_default();
-        if let Some(other) = groups.iter().find(|other| **other != group)
-            && self.dual_ownership.is_none()
-        {
-            self.dual_ownership = Some(DualOwnership { shard, first: *other, second: group, seq });
-        }
-        groups.push(group);
-    }
-
-    fn stop_serving(&mut self, shard: ShardId, group: GroupId) {
-        Rc::make_mut(&mut self.serving_groups)
-            .entry(shard)
-            .or_default()
-            .retain(|other| *other != group);
     }
 }
 

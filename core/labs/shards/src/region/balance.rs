@@ -58,14 +58,6 @@ pub struct LoadMove<R, S> {
     pub stats: LoadStats,
 }
 
-/// A step that evens out data size, with the sizes of its two stores before it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct SizeMove<R, S> {
-    pub step: BalanceStep<R, S>,
-    pub source_bytes: u64,
-    pub target_bytes: u64,
-}
-
 /// The best step, or the reason why there is none.
 pub type BalanceResult<R, S> = Result<LoadMove<R, S>, NoMove>;
 
@@ -130,36 +122,6 @@ pub fn balance_where<R: Copy + Ord, S: Copy + Ord>(
         // is reported.
         shed_load(regions, &replica_loads, LoadKind::Replica, rules, allow_move).or(Err(reason))
     })
-}
-
-/// One round of MongoDB's size balancer. Pairs the fullest store with the emptiest, and so on
-/// inwards, while they differ by more than `gap` bytes, so each store has at most one migration.
-/// Here a region's `load` is its size. A pair is skipped if its source has no nonempty region
-/// smaller than their difference.
-pub fn size_balancing_round<R: Copy + Ord, S: Copy + Ord>(
-    regions: &[RegionLoad<R, S>],
-    stores: &[S],
-    gap: u64,
-) -> Vec<SizeMove<R, S>> {
-    let regions_of = |store: S| regions.iter().filter(move |region| region.owner == store);
-    let store_bytes = |store: S| regions_of(store).map(|region| region.load).sum::<u64>();
-    let mut sizes: Vec<(u64, S)> =
-        stores.iter().map(|store| (store_bytes(*store), *store)).collect();
-    sizes.sort();
-    let mut moves = Vec::new();
-    for (&(target_bytes, to), &(source_bytes, from)) in sizes.iter().zip(sizes.iter().rev()) {
-        if source_bytes <= target_bytes.saturating_add(gap) {
-            break;
-        }
-        let difference = source_bytes - target_bytes;
-        // A region as large as the difference would merely reverse the imbalance.
-        let movable = regions_of(from).filter(|region| (1..difference).contains(&region.load));
-        if let Some(largest) = movable.max_by_key(|region| region.load) {
-            let step = BalanceStep { region: largest.id, from, to, moves_data: true };
-            moves.push(SizeMove { step, source_bytes, target_bytes });
-        }
-    }
-    moves
 }
 
 /// Picks a step that takes a region off the busiest store. For replica load, only followers move,

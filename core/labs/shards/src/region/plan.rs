@@ -8,9 +8,10 @@
 //! splits that region. Once both halves have been measured and need no further split, a later plan
 //! moves one of them to g2. The [crate documentation](crate) defines regions, groups and load.
 
-use super::balance::{self, BalanceRules, LoadMove, NoMove, SizeMove, balance};
+use super::balance::{self, BalanceRules, LoadMove, NoMove, balance};
 use super::load_tracker::RequestRate;
 use super::merge::{MergeBlocker, RegionLimits, RegionStats, check_merge};
+use super::size_balance::{SizeMove, size_balancing_round};
 use super::split::{NoSplitReason, SplitDecision};
 use crate::configuration::{Configuration, ShardId};
 use crate::controller::ControllerCommand;
@@ -317,7 +318,7 @@ fn plan_size_balance(
     plan: &mut RebalancePlan,
 ) {
     let gap = SIZE_GAP_REGIONS * limits.split_bytes;
-    let moves = balance::size_balancing_round(regions, groups, gap);
+    let moves = size_balancing_round(regions, groups, gap);
     if moves.is_empty() {
         plan.hold_reasons.push(HoldReason::Balanced);
     }

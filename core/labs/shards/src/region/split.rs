@@ -1,4 +1,4 @@
-//! Chooses the key at which to split a region: by load, as CockroachDB does, or by size.
+//! Chooses the key at which to split a region by load, as CockroachDB does.
 //!
 //! A hot region should be split so that each half gets about half of the requests, but counting
 //! requests for every key would cost too much. A reservoir sample of the requested keys therefore
@@ -140,23 +140,4 @@ impl<K: Ord + Clone> SplitFinder<K> {
         let right: u64 = self.candidates.iter().map(|candidate| candidate.right).sum();
         left.max(right) * 100 > SEQUENTIAL_PERCENT * (left + right)
     }
-}
-
-/// The first key with at least half of the bytes before it, or else the last key. `sizes` is in key
-/// order. `None` if the total is within `limit` or there is only one key.
-pub fn split_key_by_size<K: Clone>(sizes: &[(K, u64)], limit: u64) -> Option<K> {
-    let total_bytes: u64 = sizes.iter().map(|(_, bytes)| bytes).sum();
-    if total_bytes <= limit {
-        return None;
-    }
-    let mut bytes_before = 0;
-    let mut split_key = None;
-    for ((_, previous_key_bytes), (key, _)) in sizes.iter().zip(sizes.iter().skip(1)) {
-        bytes_before += previous_key_bytes;
-        split_key = Some(key);
-        if bytes_before * 2 >= total_bytes {
-            break;
-        }
-    }
-    split_key.cloned()
 }

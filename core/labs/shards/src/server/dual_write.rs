@@ -10,30 +10,25 @@
 //! answered.
 //!
 //! With `atomic-slot`, modelled on Redis 8, the leader responds at once and appends the write to a
-//! stream. Shortly before the cutover, it pauses writes so that the stream can drain, while reads
-//! continue.
+//! stream. Shortly before the cutover, it pauses writes so that the stream can drain
+//! (`write_pause`).
 //!
 //! The [crate documentation](crate) defines the terms.
 
-use super::{KvHandler, PendingRequest, RoutedRequest, Server};
+use super::{KvHandler, PendingRequest, Server};
 use crate::app::{ApplyResult, KvOutput};
 use crate::bugs::Bug;
 use crate::chunk::{CopyCursor, KvBatch, MigrationChunk};
-use crate::configuration::{MigrationId, ShardId};
+use crate::configuration::MigrationId;
 use crate::machine::ProcessContext;
-use crate::message::{Message, ShardEvent, ShardingMessage};
+use crate::message::{Message, ShardingMessage};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::{Duration, NodeId, Time};
+use shardlab_base::{NodeId, Time};
 use shardlab_raft::host::GroupId;
 use shardlab_runtime::client::Outcome;
 use shardlab_sharding::server::RETRY_INTERVAL;
-
-/// After this long, writes resume and the cutover is postponed.
-const MAX_WRITE_PAUSE: Duration = Duration::millis(200);
-/// Minimum time between the starts of two pauses.
-const PAUSE_INTERVAL: Duration = Duration::millis(600);
 
 /// A write that the source has sent to the target, which has not acknowledged it yet.
 #[derive(Clone, Debug)]
@@ -211,8 +206,7 @@ impl KvHandler {
         server.handler.complete_dual_writes(ctx, |write| {
             write.chunk.from == group && write.chunk.epoch <= epoch
         });
-        server.handler.writes_paused_since.retain(|(paused_group, _), _| *paused_group != group);
-        Self::resume_writes(server, |write| write.group == group);
+        Self::end_pauses(server, group);
     }
 
     /// Sends the responses that were held back for the writes that match.
@@ -276,53 +270,6 @@ impl KvHandler {
         }
         for chunk in chunks {
             server.send_or_loopback(target, ShardingMessage::Chunk(chunk), ctx);
-        }
-    }
-
-    // --- Paused writes ---------------------------------------------------------------------------
-
-    /// Holds a write if its shard's writes are paused, and returns whether it did.
-    pub(super) fn defer_if_paused(
-        &mut self,
-        routed: &RoutedRequest,
-        ctx: &mut ProcessContext<'_>,
-    ) -> bool {
-        let RoutedRequest { group, shard, ref request, .. } = *routed;
-        let since = self.writes_paused_since.get(&(group, shard));
-        let is_paused = since.is_some_and(|since| ctx.now.since(*since) < MAX_WRITE_PAUSE);
-        if !is_paused || request.operation.kind.is_read() {
-            return false;
-        }
-        if !self.paused_writes.iter().any(|paused| paused.is_same_operation(routed)) {
-            ctx.trace(ShardEvent::WritePaused { group, shard, key: request.operation.key.clone() });
-            self.paused_writes.push(routed.clone());
-        }
-        true
-    }
-
-    /// Resumes the writes of pauses that have lasted too long. A pause is remembered until
-    /// `PAUSE_INTERVAL` has passed, which keeps the next one from starting.
-    pub(super) fn expire_pauses(server: &mut Server, now: Time) {
-        server.handler.writes_paused_since.retain(|_, since| now.since(*since) < PAUSE_INTERVAL);
-        let expired: Vec<(GroupId, ShardId)> = server
-            .handler
-            .writes_paused_since
-            .iter()
-            .filter(|(_, since)| now.since(**since) >= MAX_WRITE_PAUSE)
-            .map(|(group_and_shard, _)| *group_and_shard)
-            .collect();
-        Self::resume_writes(server, |write| expired.contains(&(write.group, write.shard)));
-    }
-
-    fn resume_writes(server: &mut Server, can_resume: impl Fn(&RoutedRequest) -> bool) {
-        if server.handler.paused_writes.is_empty() {
-            return;
-        }
-        let (resumed, paused): (Vec<RoutedRequest>, Vec<RoutedRequest>) =
-            core::mem::take(&mut server.handler.paused_writes).into_iter().partition(can_resume);
-        server.handler.paused_writes = paused;
-        for write in resumed {
-            write.retry(server);
         }
     }
 }

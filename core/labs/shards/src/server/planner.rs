@@ -1,10 +1,10 @@
 //! The planner's control loop: it collects load reports, and turns plans into controller commands.
 //!
 //! The controller's leader polls the servers several times per second, and each answers for the
-//! groups that it leads. The policies in `region` make a plan from the fresh reports. The planner
-//! then issues one command and waits for its effect, since acting on measurements from before a
-//! change would overshoot. For example, after moving a hot region, it balances by load again only
-//! two seconds later.
+//! groups that it leads (`load_reports`). The policies in `region` make a plan from the fresh
+//! reports. The planner then issues one command and waits for its effect, since acting on
+//! measurements from before a change would overshoot. For example, after moving a hot region, it
+//! balances by load again only two seconds later.
 //!
 //! The planner's state is volatile, and a new leader starts afresh. Its commands go through the log
 //! and name the epoch for which they were planned, so an outdated one has no effect.
@@ -17,15 +17,11 @@ use crate::configuration::{CONTROLLER, ConfigChange, Configuration, ShardId};
 use crate::controller::{Controller, ControllerCommand};
 use crate::machine::ProcessContext;
 use crate::message::{Message, ShardEvent};
-use crate::region::load_tracker::LoadTracker;
 use crate::region::merge::RegionStats;
 use crate::region::placement_driver::{LeaderTransfer, NodeHealth, PlacementAction, next_action};
 use crate::region::plan::{
-    BalanceMode, GroupReport, HoldReason, PlannerPolicy, RebalancePlan, ShardReport, ShardSummary,
-    plan,
+    BalanceMode, GroupReport, HoldReason, RebalancePlan, ShardSummary, plan,
 };
-use crate::region::split::split_key_by_size;
-use crate::store::{GroupStore, LocalShard};
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
@@ -35,12 +31,10 @@ use shardlab_base::{Duration, NodeId, Time};
 use shardlab_raft::Term;
 use shardlab_raft::host::GroupId;
 use shardlab_sharding::cause::MoveCause;
-use shardlab_sharding::server::pending_membership;
-use shardlab_storage::Key;
 
 const REPORT_INTERVAL: Duration = Duration::millis(250);
 /// An older report is ignored, and its sender does not count as responsive.
-const REPORT_TTL: Duration = Duration::seconds(1);
+pub(super) const REPORT_TTL: Duration = Duration::seconds(1);
 /// Wait after a change before balancing by load again.
 const REMEASURE_TIME: Duration = Duration::seconds(2);
 
@@ -316,108 +310,6 @@ impl Planner {
 }
 
 impl KvHandler {
-    /// Counts a request towards its shard's load, if the cluster has a planner.
-    pub(super) fn record_load(
-        &mut self,
-        group: GroupId,
-        shard: ShardId,
-        key: &Key,
-        ctx: &mut ProcessContext<'_>,
-    ) {
-        let Some(policy) = self.config.policy else { return };
-        let (now, split_load_threshold) = (ctx.now, policy.limits.split_load);
-        let tracker =
-            self.load_trackers.entry((group, shard)).or_insert_with(|| LoadTracker::new(now));
-        tracker.record(&key.text().into(), now, split_load_threshold, ctx.rng);
-    }
-
-    /// A split or merge invalidates the measured load.
-    pub(super) fn reset_load_after_split_or_merge(&mut self, group: GroupId, next: &Configuration) {
-        if let ConfigChange::Split { left, right, .. }
-        | ConfigChange::Merge { left, absorbed: right } = next.reason
-        {
-            self.load_trackers.retain(|(tracked_group, shard), _| {
-                *tracked_group != group || (*shard != left && *shard != right)
-            });
-        }
-    }
-
-    /// Answers the controller's poll with a report on each group that this server leads.
-    pub(super) fn on_get_load(
-        server: &mut Server,
-        from: NodeId,
-        epoch: u32,
-        ctx: &mut ProcessContext<'_>,
-    ) {
-        server.discover_epoch(epoch, ctx);
-        let Some(policy) = server.handler.config.policy else { return };
-        let led_groups = server.replicas().map(|(group, _)| group);
-        let led_groups: Vec<GroupId> = led_groups
-            .filter(|group| *group != CONTROLLER && server.local_leader(*group).is_some())
-            .collect();
-        // Drop the measurements of groups that this server no longer leads; they would go stale.
-        server.handler.load_trackers.retain(|(group, _), _| led_groups.contains(group));
-        if led_groups.is_empty() && server.moves_replicas() {
-            ctx.send(from, Message::NoLoadReport);
-        }
-        for group in led_groups {
-            let Some(replica) = server.local_leader(group) else { continue };
-            let (state, node) = (replica.state().clone(), replica.node());
-            let wanted_nodes =
-                pending_membership(group, replica).filter(|_| server.moves_replicas());
-            let is_changing_membership = wanted_nodes.is_some();
-            // A membership change stalls on a wanted member that does not answer the leader.
-            let silent_node = node.progress().iter().find_map(|(peer, progress)| {
-                let is_wanted_peer = *peer != ctx.id && wanted_nodes?.contains(peer);
-                let is_silent = progress
-                    .last_contact
-                    .is_none_or(|contact_at| ctx.now.since(contact_at) >= REPORT_TTL);
-                (is_wanted_peer && is_silent).then_some(*peer)
-            });
-            let (store, term) = (&state.store, node.term());
-            let has_migration = !store.is_settled() || store.outgoing_shards().next().is_some();
-            let report = GroupReport {
-                group,
-                epoch: store.epoch(),
-                is_settled: !has_migration && !is_changing_membership,
-                term,
-                silent_node,
-                shards: server.handler.shard_reports(group, store, &policy, ctx.now),
-            };
-            ctx.send(from, Message::LoadReport(Rc::new(report)));
-        }
-    }
-
-    fn shard_reports(
-        &mut self,
-        group: GroupId,
-        store: &GroupStore,
-        policy: &PlannerPolicy,
-        now: Time,
-    ) -> Vec<ShardReport> {
-        let limits = &policy.limits;
-        self.load_trackers
-            .retain(|(tracked_group, shard), _| *tracked_group != group || store.serves(*shard));
-        let shard_report = |(shard, local): (ShardId, &LocalShard)| {
-            let tracker =
-                self.load_trackers.entry((group, shard)).or_insert_with(|| LoadTracker::new(now));
-            tracker.advance_to(now, limits.split_load);
-            let bytes = local.data.live_and_history_bytes();
-            let is_large = bytes > limits.split_bytes;
-            let size_split_key = is_large
-                .then(|| split_key_by_size(&local.data.key_sizes(), limits.split_bytes))
-                .flatten();
-            ShardReport {
-                shard,
-                bytes,
-                load: tracker.rate(),
-                load_split: tracker.split_decision(now),
-                size_split_key,
-            }
-        };
-        store.shards().map(shard_report).collect()
-    }
-
     /// Runs one iteration of the control loop, if this server leads the controller group.
     pub(super) fn run_planner(server: &mut Server, ctx: &mut ProcessContext<'_>) {
         let Some(policy) = server.handler.config.policy else { return };

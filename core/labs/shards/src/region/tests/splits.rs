@@ -3,7 +3,8 @@
 //! A *region* is a key range. It is *busy* from 2,500 operations per second. A `SplitFinder` then
 //! samples its requests to find a key that divides the load evenly.
 
-use crate::region::split::{NoSplitReason, SplitDecision, SplitFinder, split_key_by_size};
+use crate::region::size_split::split_key_by_size;
+use crate::region::split::{NoSplitReason, SplitDecision, SplitFinder};
 use alloc::vec;
 use alloc::vec::Vec;
 use shardlab_base::Rng;
