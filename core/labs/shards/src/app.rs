@@ -5,7 +5,7 @@
 //! defines the terms.
 
 use super::bugs::Bug;
-use super::chunk::{CopyCursor, KvBatch, MigrationChunk};
+use super::chunk::{CopyCursor, KvBatch, MigrationChunk, NextItems};
 use super::configuration::{Configuration, ShardId};
 use super::data::{ClientRequest, ExecResult, HandoffState, MvccTimestamp, ShardData};
 use super::display;
@@ -136,7 +136,7 @@ impl Service for KvService {
         cursor: &CopyCursor,
         max_bytes: u64,
     ) -> Option<(KvBatch, CopyCursor)> {
-        let (items, end) = shard.next_batch(cursor, max_bytes)?;
+        let NextItems { items, end } = shard.next_batch(cursor, max_bytes)?;
         Some((KvBatch::new(items), end))
     }
 

@@ -75,6 +75,13 @@ impl CopyCursor {
     }
 }
 
+/// The items that a source sends next, and the position that the copy reaches with them.
+#[derive(Clone, Debug, PartialEq)]
+pub struct NextItems {
+    pub items: Vec<Item>,
+    pub end: CopyCursor,
+}
+
 /// An order-independent checksum. The checksums of disjoint sets add up to that of their union.
 pub fn checksum(records: impl Iterator<Item = impl Hash>) -> u64 {
     records.fold(0, |sum, record| sum.wrapping_add(StableHasher::of(&record)))

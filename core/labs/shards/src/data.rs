@@ -15,8 +15,9 @@ mod split_merge;
 
 pub use handoff::{ClientStates, HandoffState};
 pub use mvcc::{HistorySize, MvccTimestamp, ReadWindow, is_next_version};
+pub use split_merge::SplitHalves;
 
-use super::chunk::CopyCursor;
+use super::chunk::{CopyCursor, NextItems};
 use super::configuration::ShardId;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -161,11 +162,7 @@ impl ShardData {
     /// The next batch of about `max_bytes` after the cursor, and the advanced cursor. `None` if the
     /// cursor is ahead of this replica. The `chunk` module explains the cursor.
     #[must_use]
-    pub fn next_batch(
-        &self,
-        cursor: &CopyCursor,
-        max_bytes: u64,
-    ) -> Option<(Vec<Item>, CopyCursor)> {
+    pub fn next_batch(&self, cursor: &CopyCursor, max_bytes: u64) -> Option<NextItems> {
         if cursor.to_version > self.version {
             return None;
         }
@@ -181,7 +178,8 @@ impl ShardData {
             let size: u64 = versions.clone().map(Item::bytes).sum();
             if !items.is_empty() && bytes + size > max_bytes {
                 let last_key = items.last().map(|last| last.key.clone());
-                return Some((items, CopyCursor { to_version, last_key, ..cursor.clone() }));
+                let end = CopyCursor { to_version, last_key, ..cursor.clone() };
+                return Some(NextItems { items, end });
             }
             bytes += size;
             items.extend(versions.cloned());
@@ -194,7 +192,7 @@ impl ShardData {
             last_key: None,
             ..*cursor
         };
-        Some((items, end))
+        Some(NextItems { items, end })
     }
 
     /// Adds migrated items without overwriting newer local writes. With `keep_versions` (MVCC),

@@ -271,10 +271,13 @@ pub fn store(view: LabView<'_, Process>) -> Option<ShardedStoreView> {
     })
 }
 
-/// Each group's key-value state, as held by its Raft leader.
-fn stores_of_leaders<'v>(
-    view: &'v LabView<'_, Process>,
-) -> impl Iterator<Item = (GroupId, &'v GroupStore)> {
+/// A group's key-value state, as held by a replica that believes itself to be its leader.
+struct LeaderStore<'v> {
+    group: GroupId,
+    store: &'v GroupStore,
+}
+
+fn stores_of_leaders<'v>(view: &'v LabView<'_, Process>) -> impl Iterator<Item = LeaderStore<'v>> {
     let servers = view.cluster.nodes().filter_map(|node| match view.cluster.machine(node)? {
         Process::Server(server) => Some(server),
         Process::Client(_) => None,
@@ -282,7 +285,7 @@ fn stores_of_leaders<'v>(
     let replicas = servers.flat_map(|server| server.replicas());
     replicas
         .filter(|(_, replica)| replica.node().role() == Role::Leader)
-        .map(|(id, replica)| (id, &replica.state().store))
+        .map(|(id, replica)| LeaderStore { group: id, store: &replica.state().store })
 }
 
 fn regions(
@@ -294,8 +297,10 @@ fn regions(
     let Some(config) = metrics.latest_config() else { return views };
     let Some(table) = &config.regions else { return views };
     let rates = metrics.ops_per_second(now);
-    for (id, store) in stores_of_leaders(view) {
-        for (shard, local) in store.shards().filter(|(shard, _)| config.owner(*shard) == Some(id)) {
+    for LeaderStore { group, store } in stores_of_leaders(view) {
+        for (shard, local) in
+            store.shards().filter(|(shard, _)| config.owner(*shard) == Some(group))
+        {
             let Some(range) = table.bounds(shard) else { continue };
             let end_key = range.end.map_or("", |key| &**key);
             let key_range = (String::from(&**range.start), String::from(end_key));

@@ -17,14 +17,12 @@
 //! `chunk` module explains the cursor, and the [crate documentation](crate) defines the terms.
 
 use super::app::KvService;
-use super::chunk::{CopyCursor, KvBatch};
+use super::chunk::{CopyCursor, KvBatch, NextItems};
 use super::data::{ShardData, is_next_version};
 use super::stream::WriteStream;
 use alloc::rc::Rc;
-use alloc::vec::Vec;
 use serde::Serialize;
 use shardlab_sharding::catch_up::{is_cutover_due, lag_within};
-use shardlab_storage::Item;
 
 /// `AtomicSlot` pauses writes once the uncopied data fits in this size.
 const PAUSE_LAG_BYTES: u64 = 16 << 10;
@@ -211,7 +209,7 @@ impl MigrationProtocol for AtomicSlot {
         // Test the next batch rather than `cursor` itself, because an empty shard never advances
         // the cursor. Even with a limit of 0 bytes, a batch holds one key if any is left.
         let is_caught_up =
-            |(items, end): (Vec<Item>, CopyCursor)| items.is_empty() && end.is_caught_up_with(data);
+            |next: NextItems| next.items.is_empty() && next.end.is_caught_up_with(data);
         target_ready && data.next_batch(cursor, /* max_bytes */ 0).is_some_and(is_caught_up)
     }
 
@@ -224,7 +222,7 @@ impl MigrationProtocol for AtomicSlot {
     ) -> Option<CopyStep> {
         let streamed = source.stream.and_then(|stream| stream.next_batch(cursor, max_bytes));
         // If the stream cannot supply the batch, as after a change of leader, scan the shard.
-        let Some((items, end)) = streamed else {
+        let Some(NextItems { items, end }) = streamed else {
             return CopyStep::scan(source.data, cursor, stopped, max_bytes);
         };
         Some(CopyStep::new(source.data, KvBatch::new(items), end, stopped))

@@ -8,7 +8,7 @@
 //! an overflow, the copy falls back to scanning. The [crate documentation](crate) defines versions,
 //! rounds and cursors.
 
-use super::chunk::CopyCursor;
+use super::chunk::{CopyCursor, NextItems};
 use super::data::is_next_version;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -51,11 +51,7 @@ impl WriteStream {
     /// Up to `max_bytes` of writes after the cursor (at least one write), and the advanced cursor.
     /// `None` if the next write is not buffered, or a scan of the shard has yet to finish.
     #[must_use]
-    pub fn next_batch(
-        &self,
-        cursor: &CopyCursor,
-        max_bytes: u64,
-    ) -> Option<(Vec<Item>, CopyCursor)> {
+    pub fn next_batch(&self, cursor: &CopyCursor, max_bytes: u64) -> Option<NextItems> {
         let first = self.items.partition_point(|item| item.version.0 < cursor.from_version);
         let is_contiguous = is_next_version(cursor.from_version, self.items.get(first)?.version.0);
         if !cursor.is_between_rounds() || !is_contiguous {
@@ -78,7 +74,7 @@ impl WriteStream {
             last_key: None,
             ..*cursor
         };
-        Some((batch, end))
+        Some(NextItems { items: batch, end })
     }
 }
 
@@ -103,9 +99,10 @@ mod tests {
             to_version: from - 1,
             ..CopyCursor::default()
         };
-        let (items, end) = stream.next_batch(&cursor(6), 1).expect("version 6 should be buffered");
+        let NextItems { items, end } =
+            stream.next_batch(&cursor(6), 1).expect("version 6 should be buffered");
         assert_eq!((items.len(), end.from_version), (1, 7));
-        assert_eq!(stream.next_batch(&cursor(6), 1_000).map(|(items, _)| items.len()), Some(3));
+        assert_eq!(stream.next_batch(&cursor(6), 1_000).map(|next| next.items.len()), Some(3));
         assert_eq!(stream.next_batch(&cursor(4), 1_000), None);
         assert_eq!(stream.next_batch(&cursor(9), 1_000), None);
         // A gap discards earlier writes.

@@ -268,8 +268,8 @@ fn visible_version<'i>(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::chunk::CopyCursor;
-    use crate::data::ClientRequest;
+    use crate::chunk::{CopyCursor, NextItems};
+    use crate::data::{ClientRequest, SplitHalves};
     use shardlab_runtime::client::Op;
 
     fn put(data: &mut ShardData, key: &str, value: &str, write_ts: u64) {
@@ -321,7 +321,7 @@ mod tests {
     fn write_is_pushed_above_read_timestamp() {
         let mut data = three_versions();
         let read = get(&mut data, "x", 90);
-        let (mut left, _) = data.split_at("y");
+        let mut left = data.split_at("y").left;
         put(&mut left, "x", "late", 40);
         assert_eq!((get(&mut left, "x", 90), get(&mut left, "x", 91)), (read, Some("late".into())));
         assert!(is_next_version(data.version() + 1, left.version()));
@@ -349,12 +349,12 @@ mod tests {
     #[test]
     fn versions_survive_split_merge_and_copy() {
         let data = three_versions();
-        let (mut left, right) = data.split_at("y");
+        let SplitHalves { mut left, right } = data.split_at("y");
         assert_eq!([left.history_size().versions, right.history_size().versions], [2, 2]);
         left.absorb(&right);
         let (mut copy, mut cursor) = (ShardData::default(), CopyCursor::default());
         while !cursor.is_caught_up_with(&left) {
-            let (mut items, next_cursor) = left
+            let NextItems { mut items, end: next_cursor } = left
                 .next_batch(&cursor, /* max_bytes */ 1)
                 .expect("cursor should not be ahead of the data");
             // The copy must not depend on the order in which versions arrive.

@@ -9,15 +9,24 @@
 //! half still has the entry, so the write is not executed twice.
 
 use super::ShardData;
+use crate::region::size_split::KeySize;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::hash::StableHasher;
 use shardlab_storage::{Item, Value};
 
+/// The contents of the two regions that a split produces.
+#[derive(Clone, Debug)]
+pub struct SplitHalves {
+    /// The keys before the split key.
+    pub left: ShardData,
+    /// The split key and all later ones.
+    pub right: ShardData,
+}
+
 impl ShardData {
-    /// Returns the left and the right half. `key` belongs to the right one.
     #[must_use]
-    pub fn split_at(&self, key: &str) -> (Self, Self) {
+    pub fn split_at(&self, key: &str) -> SplitHalves {
         let half = |is_right: bool| {
             let mut data =
                 Self { version: self.version, read_window: self.read_window, ..Self::default() };
@@ -26,7 +35,7 @@ impl ShardData {
             data.digest = StableHasher::of(&(self.digest, key, is_right));
             data
         };
-        (half(/* is_right */ false), half(/* is_right */ true))
+        SplitHalves { left: half(/* is_right */ false), right: half(/* is_right */ true) }
     }
 
     fn copy_keys(&mut self, other: &Self, in_range: impl Fn(&&Item) -> bool) {
@@ -53,11 +62,14 @@ impl ShardData {
 
     /// Each key with the total bytes of its versions, in key order.
     #[must_use]
-    pub fn key_sizes(&self) -> Vec<(Rc<str>, u64)> {
+    pub fn key_sizes(&self) -> Vec<KeySize<Rc<str>>> {
         let mut items: Vec<&Item> = self.items().collect();
         items.sort_by_key(|item| item.key.text());
         let bytes = |item| self.versions(item).map(Item::bytes).sum();
-        items.iter().map(|item| (item.key.text().into(), bytes(item))).collect()
+        items
+            .iter()
+            .map(|item| KeySize { key: item.key.text().into(), bytes: bytes(item) })
+            .collect()
     }
 
     /// Size of non-deleted keys plus retained old versions.
@@ -87,7 +99,7 @@ mod tests {
         let mut data = ShardData::default();
         let ExecResult::Executed(first) = data.apply(&append_request(1, 1, "b")) else { panic!() };
         data.apply(&append_request(2, 1, "x"));
-        let (mut left, mut right) = data.split_at("m");
+        let SplitHalves { mut left, mut right } = data.split_at("m");
         assert_eq!((left.key_count(), right.key_count(), left.version()), (1, 1, 2));
         assert_eq!(left.apply(&append_request(1, 1, "b")), ExecResult::Duplicate(first.clone()));
         // The client continues in the right half; then the halves merge.

@@ -9,7 +9,7 @@ use super::{GroupStore, LocalShard};
 use crate::app::KvService;
 use crate::bugs::Bug;
 use crate::configuration::{ConfigChange, Configuration, ShardId};
-use crate::data::ClientRequest;
+use crate::data::{ClientRequest, SplitHalves};
 use alloc::rc::Rc;
 
 impl KvService {
@@ -41,7 +41,7 @@ impl KvService {
         };
         // Every group adopts the configuration, but only the owner has the region.
         let Some(local) = store.shards.get_mut(&old) else { return };
-        let (left, mut right) = local.data.split_at(new_range.start);
+        let SplitHalves { left, mut right } = local.data.split_at(new_range.start);
         if store.state.bugs.contains(Bug::SplitLosesDedup) {
             right = right.without_dedup();
         }

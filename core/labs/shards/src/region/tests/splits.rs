@@ -3,7 +3,7 @@
 //! A *region* is a key range. It is *busy* from 2,500 operations per second. A `SplitFinder` then
 //! samples its requests to find a key that divides the load evenly.
 
-use crate::region::size_split::split_key_by_size;
+use crate::region::size_split::{KeySize, split_key_by_size};
 use crate::region::split::{NoSplitReason, SplitDecision, SplitFinder};
 use alloc::vec;
 use alloc::vec::Vec;
@@ -171,10 +171,14 @@ fn reports_why_no_split_helps() {
 #[test]
 fn size_split_picks_byte_median() {
     // The arguments are `(key, bytes)` pairs and the size above which a region splits.
-    assert_eq!(split_key_by_size(&[("a", 10), ("b", 10), ("c", 10), ("d", 10)], 30), Some("c"));
-    assert_eq!(split_key_by_size(&[("a", 10), ("b", 10), ("c", 70)], 30), Some("c"));
-    assert_eq!(split_key_by_size(&[("a", 90), ("b", 10), ("c", 10)], 30), Some("b"));
-    assert_eq!(split_key_by_size(&[("a", 10), ("b", 10)], 20), None);
+    let split_key = |sizes: &[(&'static str, u64)], limit: u64| {
+        let sizes: Vec<_> = sizes.iter().map(|&(key, bytes)| KeySize { key, bytes }).collect();
+        split_key_by_size(&sizes, limit)
+    };
+    assert_eq!(split_key(&[("a", 10), ("b", 10), ("c", 10), ("d", 10)], 30), Some("c"));
+    assert_eq!(split_key(&[("a", 10), ("b", 10), ("c", 70)], 30), Some("c"));
+    assert_eq!(split_key(&[("a", 90), ("b", 10), ("c", 10)], 30), Some("b"));
+    assert_eq!(split_key(&[("a", 10), ("b", 10)], 20), None);
     // A single key cannot be divided.
-    assert_eq!(split_key_by_size(&[("a", 90)], 30), None);
+    assert_eq!(split_key(&[("a", 90)], 30), None);
 }
