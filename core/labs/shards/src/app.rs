@@ -91,12 +91,15 @@ impl Service for KvService {
         match command {
             KvCommand::Client(request) => {
                 // A read with a timestamp is a snapshot read.
-                let Some(read_ts) = request.timestamp.filter(|_| request.operation.kind.is_read())
-                else {
-                    return to_apply_result(Self::execute(store, request));
-                };
-                let read = Self::read_at(store, request, read_ts).map(Rc::new);
-                ApplyResult::Service(read.map_or_else(KvOutput::NotServed, KvOutput::SnapshotRead))
+                if request.operation.kind.is_read()
+                    && let Some(read_ts) = request.timestamp
+                {
+                    return ApplyResult::Service(match Self::read_at(store, request, read_ts) {
+                        Ok(read) => KvOutput::SnapshotRead(Rc::new(read)),
+                        Err(shard) => KvOutput::NotServed(shard),
+                    });
+                }
+                to_apply_result(Self::execute(store, request))
             }
             KvCommand::CollectGarbage(horizon) => {
                 ApplyResult::Service(KvOutput::GarbageCollected {
@@ -237,11 +240,15 @@ impl Service for KvService {
 
     fn freeze(shard: &Rc<ShardData>, state: &GroupState) -> Rc<ShardData> {
         // Planted bugs omit the deduplication table, old versions or the highest read timestamp.
-        match state.bugs {
-            bugs if bugs.contains(Bug::LoseDedup) => Rc::new(shard.without_dedup()),
-            bugs if bugs.contains(Bug::LoseVersions) => Rc::new(shard.without_history()),
-            bugs if bugs.contains(Bug::LoseReadTimestamp) => Rc::new(shard.without_read_ts()),
-            _ => shard.clone(),
+        // If several of them are switched on, only the first takes effect.
+        if state.bugs.contains(Bug::LoseDedup) {
+            Rc::new(shard.without_dedup())
+        } else if state.bugs.contains(Bug::LoseVersions) {
+            Rc::new(shard.without_history())
+        } else if state.bugs.contains(Bug::LoseReadTimestamp) {
+            Rc::new(shard.without_read_ts())
+        } else {
+            shard.clone()
         }
     }
 }

@@ -200,16 +200,15 @@ impl ShardData {
     pub fn ingest(&mut self, items: &[Item], keep_versions: bool) {
         for item in items {
             // Of the stored and the arriving version, the newer one becomes or stays current.
-            let older = match self.item(&item.key).map(|stored| stored.version) {
-                Some(stored) if stored == item.version => None,
-                Some(stored) if stored > item.version => Some(Rc::new(item.clone())),
-                Some(_) | None => {
-                    self.digest = StableHasher::of(&(self.digest, &item.key, item.version.0));
-                    self.put(item.clone())
+            let stored_version = self.item(&item.key).map(|stored| stored.version);
+            if stored_version.is_none_or(|stored| stored < item.version) {
+                self.digest = StableHasher::of(&(self.digest, &item.key, item.version.0));
+                let replaced = self.put(item.clone());
+                if keep_versions && let Some(older) = replaced {
+                    self.retain_version(older);
                 }
-            };
-            if let Some(older) = older.filter(|_| keep_versions) {
-                self.retain_version(older);
+            } else if keep_versions && stored_version != Some(item.version) {
+                self.retain_version(Rc::new(item.clone()));
             }
         }
         // Versions that this copy has already garbage-collected may arrive again.
@@ -259,7 +258,10 @@ impl ShardData {
     fn write(&mut self, key: &Key, value: Value, timestamp: Option<MvccTimestamp>) -> Rc<Item> {
         self.version = timestamp.map_or(self.version + 1, |now| self.next_version(now));
         let item = Rc::new(Item { key: key.clone(), version: Version(self.version), value });
-        if let Some(older) = self.put(item.clone()).filter(|_| timestamp.is_some()) {
+        let replaced = self.put(item.clone());
+        if timestamp.is_some()
+            && let Some(older) = replaced
+        {
             self.retain_version(older);
         }
         item

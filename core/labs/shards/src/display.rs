@@ -50,18 +50,21 @@ pub fn describe_hold_reason(reason: &HoldReason) -> String {
 }
 
 fn format_operation(operation: &Op) -> String {
-    let value = operation.value.as_ref().filter(|_| operation.kind != OpKind::Delete);
-    let value = value.map_or_else(String::new, |value| format!(" {}", value.format()));
+    let value = match &operation.value {
+        Some(value) if operation.kind != OpKind::Delete => format!(" {}", value.format()),
+        _ => String::new(),
+    };
     format!("{} {}{value}", operation.kind.keyword(), operation.key.text())
 }
 
 pub(crate) fn batch_summary(batch: &KvBatch) -> String {
-    match (batch.key_count(), batch.items.len() as u64) {
+    if batch.client_states.is_some() {
         // Deduplication entries, which migrate with the shard.
-        _ if batch.client_states.is_some() => String::from("a batch of per-client state"),
-        (keys, versions) if keys == versions => pluralize(keys, "key"),
-        (keys, versions) => format!("{versions} versions of {}", pluralize(keys, "key")),
+        return String::from("a batch of per-client state");
     }
+    let keys = pluralize(batch.key_count(), "key");
+    let versions = batch.items.len() as u64;
+    if versions == batch.key_count() { keys } else { format!("{versions} versions of {keys}") }
 }
 
 fn format_snapshot_read(read: &SnapshotRead) -> String {

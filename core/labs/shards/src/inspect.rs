@@ -330,15 +330,18 @@ fn machine_view(view: &LabView<'_, Process>, node: NodeId) -> Option<ShardMachin
         Some(Process::Client(_)) | None => None,
     };
     let replicas = server.iter().flat_map(|server| server.replicas());
+    let is_marked_for_drain = match view.lab_metrics() {
+        // Replicas can move between machines only if each shard has its own Raft group.
+        Some(metrics) if metrics.features.group_per_shard && entry.role == NodeRole::Storage => {
+            metrics.latest_config().map(|config| config.topology.is_marked_for_drain(node))
+        }
+        _ => None,
+    };
     Some(ShardMachineView {
         name: String::from(&*entry.name),
         is_up: server.is_some(),
         is_controller: entry.role == NodeRole::Controller,
-        // Replicas can move between machines only if each shard has its own Raft group.
-        is_marked_for_drain: view
-            .lab_metrics()
-            .filter(|metrics| metrics.features.group_per_shard && entry.role == NodeRole::Storage)
-            .and_then(|metrics| Some(metrics.latest_config()?.topology.is_marked_for_drain(node))),
+        is_marked_for_drain,
         replicas: replicas
             .map(|(id, replica)| ShardReplicaView {
                 group: group_name(id),

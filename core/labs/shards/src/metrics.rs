@@ -222,9 +222,10 @@ impl ShardMetrics {
     /// taken are computed on a copy of the monitor.
     #[must_use]
     pub fn gauge_samples(&self, now: Time) -> Rc<Vec<GaugeSample>> {
-        let Some(latest) = self.latest_config().filter(|_| self.monitor.is_sample_due(now)) else {
+        let Some(latest) = self.latest_config() else { return self.monitor.samples.clone() };
+        if !self.monitor.is_sample_due(now) {
             return self.monitor.samples.clone();
-        };
+        }
         let mut monitor = self.monitor.clone();
         monitor.sample_until(
             &latest.groups,
@@ -236,8 +237,12 @@ impl ShardMetrics {
 
     /// A gauge's highest value. The second in which the run ended counts although it is incomplete.
     fn gauge_peak(&self, gauge: usize, now: Time) -> Option<i64> {
-        let final_config = self.latest_config().filter(|_| self.has_run_ended);
-        let last = final_config.map(|latest| self.monitor.final_sample(&latest.groups, now));
+        let last = match self.latest_config() {
+            Some(latest) if self.has_run_ended => {
+                Some(self.monitor.final_sample(&latest.groups, now))
+            }
+            _ => None,
+        };
         let samples = self.gauge_samples(now);
         samples.iter().chain(&last).map(|sample| sample.values[gauge]).max()
     }
@@ -476,7 +481,8 @@ impl ShardMetrics {
             .iter_mut()
             .filter(|record| record.shard == shard && record.epoch >= epoch);
         for record in affected.take(2) {
-            (record.cancelled_at, record.ended_at) = (Some(at), Some(at));
+            record.cancelled_at = Some(at);
+            record.ended_at = Some(at);
         }
         // End the waits of all keys.
         self.end_waits(MigrationId { shard, epoch }, at, |_| true);

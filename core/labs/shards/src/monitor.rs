@@ -87,8 +87,8 @@ pub const GAUGES: [Gauge; 6] = [
 ];
 /// An index into `GAUGES`, as are the next two constants.
 pub const MIGRATION_RATE_INDEX: usize = 4;
-const P99: usize = 3;
-const HOTTEST_GROUP: usize = 5;
+const P99_INDEX: usize = 3;
+const HOTTEST_GROUP_INDEX: usize = 5;
 
 /// The values of all gauges in one second.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
@@ -116,6 +116,13 @@ struct IntervalStats {
     copied_bytes: u64,
 }
 
+/// The time at which a log entry was committed.
+#[derive(Clone, Copy, Debug)]
+struct Commit {
+    index: Index,
+    at: Time,
+}
+
 #[derive(Clone, Debug, Default)]
 struct GroupStats {
     bytes: u64,
@@ -123,8 +130,8 @@ struct GroupStats {
     load: u64,
     /// The highest index that each replica has applied.
     applied: BTreeMap<NodeId, Index>,
-    /// Commit times of entries that some replica may lack.
-    commit_times: Vec<(Index, Time)>,
+    /// A sample of the entries that some replica may lack, oldest first.
+    commits: Vec<Commit>,
     last_commit_at: Time,
 }
 
@@ -135,10 +142,8 @@ impl GroupStats {
         // `None`, for a replica that has applied nothing, orders before every index.
         let applied_indexes = replicas.iter().map(|node| self.applied.get(node).copied());
         let min_applied = applied_indexes.min().flatten();
-        self.commit_times.retain(|(index, _)| Some(*index) > min_applied);
-        self.commit_times
-            .first()
-            .map_or(Duration::ZERO, |(_, oldest)| self.last_commit_at.since(*oldest))
+        self.commits.retain(|commit| Some(commit.index) > min_applied);
+        self.commits.first().map_or(Duration::ZERO, |oldest| self.last_commit_at.since(oldest.at))
     }
 }
 
@@ -168,10 +173,11 @@ impl HealthMonitor {
         at: Time,
     ) {
         let stats = self.groups.entry(group).or_default();
-        (stats.bytes, stats.last_commit_at) = (bytes, at);
+        stats.bytes = bytes;
+        stats.last_commit_at = at;
         stats.load += u64::from(is_client_operation);
-        if stats.commit_times.last().is_none_or(|(_, last)| at.since(*last) >= LAG_RESOLUTION) {
-            stats.commit_times.push((index, at));
+        if stats.commits.last().is_none_or(|last| at.since(last.at) >= LAG_RESOLUTION) {
+            stats.commits.push(Commit { index, at });
         }
     }
 
@@ -219,7 +225,7 @@ impl HealthMonitor {
         let serving = groups.iter().filter(|group| group.capacity > 0);
         let loads = serving.clone().filter_map(|group| Some(self.groups.get(&group.id)?.load));
         loads.sum::<u64>() >= MIN_OPS_PER_GROUP * serving.count() as u64
-            || self.samples.iter().any(|sample| sample.values[HOTTEST_GROUP] > 0)
+            || self.samples.iter().any(|sample| sample.values[HOTTEST_GROUP_INDEX] > 0)
     }
 
     fn take_sample(&mut self, groups: &[ReplicaGroup], is_throttled: bool) -> GaugeSample {
@@ -238,10 +244,13 @@ impl HealthMonitor {
         let completed = latency.sample_count();
         // No completions may mean that all requests are stuck, so keep the previous value.
         let previous = self.samples.last().copied().unwrap_or_default().values;
-        let p99 =
-            if completed == 0 { previous[P99] } else { latency.quantile(P99_PERMILLE).0 as i64 };
+        let p99 = if completed == 0 {
+            previous[P99_INDEX]
+        } else {
+            latency.quantile(P99_PERMILLE).0 as i64
+        };
         // Loads accumulate over samples until there are enough operations to compare the groups.
-        let mut hottest_load = if completed == 0 { 0 } else { previous[HOTTEST_GROUP] };
+        let mut hottest_load = if completed == 0 { 0 } else { previous[HOTTEST_GROUP_INDEX] };
         if loads.iter().sum::<u64>() >= MIN_OPS_PER_GROUP * loads.len() as u64 {
             hottest_load = peak_to_mean_and_cv(&loads).peak_to_mean;
             for group in groups {
@@ -347,7 +356,7 @@ mod tests {
             monitor.sample_until(&groups(), is_throttled, Time(second * SAMPLE_INTERVAL.0));
         }
         let hottest_load: Vec<i64> =
-            monitor.samples.iter().map(|sample| sample.values[HOTTEST_GROUP]).collect();
+            monitor.samples.iter().map(|sample| sample.values[HOTTEST_GROUP_INDEX]).collect();
         // Only the tenth sample has enough operations. One of two groups has them all: 2x the mean.
         assert_eq!(hottest_load[8..], [0, 2_000_000]);
     }

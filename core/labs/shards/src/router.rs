@@ -248,7 +248,8 @@ impl ShardRouter {
         // The group may have answered for only some of the shards expected of it. Removing it from
         // `unanswered` makes `send` ask for the rest, and the resulting rejection refreshes the
         // routing.
-        pending.unanswered.remove(&group?).then_some(ResponseAction::Continue)
+        let was_awaited = pending.unanswered.remove(&group?);
+        was_awaited.then_some(ResponseAction::Continue)
     }
 
     /// Updates the guess at the group's leader, and returns how long to wait before retrying.
@@ -425,9 +426,12 @@ impl Router for ShardRouter {
     ) -> PendingRequest {
         let region = self.region(&client_op.key);
         // All retries and scan rounds share one read timestamp.
-        let staleness =
-            staleness.or(self.settings.read_staleness).filter(|_| client_op.kind.is_read());
-        let timestamp = staleness.map(|staleness| MvccTimestamp::before(ctx.wall, staleness));
+        let timestamp = match staleness.or(self.settings.read_staleness) {
+            Some(staleness) if client_op.kind.is_read() => {
+                Some(MvccTimestamp::before(ctx.wall, staleness))
+            }
+            _ => None,
+        };
         let (scan, unanswered) = (ScanCursor::for_op(client_op), BTreeSet::new());
         PendingRequest {
             request: Rc::new(ClientRequest {

@@ -165,9 +165,10 @@ impl KvHandler {
         ctx: &mut ProcessContext<'_>,
     ) {
         // An overloaded leader also answers `NotLeader`, so that the client retries.
-        let Some(replica) =
-            server.local_leader(group).filter(|_| server.in_flight_count() < MAX_IN_FLIGHT)
-        else {
+        if server.in_flight_count() >= MAX_IN_FLIGHT {
+            return Self::reply_not_leader(server, group, client, client_request.op, ctx);
+        }
+        let Some(replica) = server.local_leader(group) else {
             return Self::reply_not_leader(server, group, client, client_request.op, ctx);
         };
         let clock_offset = client_request

@@ -193,15 +193,16 @@ impl Spec {
             }
             "split-load" => {
                 reader.next_token();
-                if !reader
+                // `by_range` is not known yet if the count of regions follows this option.
+                let has_regions = reader
                     .line()
                     .tokens
                     .iter()
-                    .any(|token| matches!(token.raw, "region" | "regions"))
-                {
+                    .any(|token| matches!(token.raw, "region" | "regions"));
+                if !has_regions {
                     reader.warn(String::from(
                         "`split-load` has no effect on hash shards; use \
-                     regions, as in `shards 1 region, split-load 100/s`",
+                         regions, as in `shards 1 region, split-load 100/s`",
                     ));
                 }
                 let expected = "a request rate such as `100/s`";
@@ -238,7 +239,8 @@ impl Spec {
                     "`shards` (hash sharding) and `regions` (range sharding) are mutually exclusive",
                 ));
             }
-            (self.has_explicit_count, self.by_range) = (true, by_range);
+            self.has_explicit_count = true;
+            self.by_range = by_range;
         }
         reader.next_token();
         let (field, max) = match option {

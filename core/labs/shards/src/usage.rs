@@ -34,8 +34,7 @@ pub fn usage_view(session: &Session, cluster: usize) -> Option<UsageView> {
     for published in &metrics.configurations {
         groups.extend(published.config.groups.iter().map(|group| (group.id, &group.machines)));
     }
-    let (mut replicas, mut leaders, mut key_counts) =
-        (Vec::new(), BTreeMap::new(), BTreeMap::new());
+    let mut replicas = Vec::new();
     for node in view.cluster.nodes() {
         if let Some(Process::Server(server)) = view.cluster.machine(node) {
             replicas.extend(server.replicas().map(|(group, replica)| (node, group, replica)));
@@ -43,6 +42,8 @@ pub fn usage_view(session: &Session, cluster: usize) -> Option<UsageView> {
     }
     // Newer replicas overwrite the entries of older ones.
     replicas.sort_by_key(|(.., replica)| (replica.node().term(), replica.node().applied_index()));
+    let mut leaders = BTreeMap::new();
+    let mut key_counts = BTreeMap::new();
     for (node, group, replica) in replicas {
         if replica.node().role() == Role::Leader {
             leaders.insert(group_name(group), session.node_name(node));

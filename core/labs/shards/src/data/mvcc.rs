@@ -204,7 +204,9 @@ impl ShardData {
             mvcc.bytes -= item.bytes();
         });
         mvcc.count -= dropped;
-        self.mvcc.take_if(|mvcc| mvcc.bytes == 0);
+        if mvcc.bytes == 0 {
+            self.mvcc = None;
+        }
         dropped
     }
 
@@ -216,26 +218,29 @@ impl ShardData {
             gc_horizon: horizon,
             max_read_ts: self.read_window.max_read_ts.max(other.max_read_ts).max(horizon),
         };
-        if core::mem::replace(&mut self.read_window, window) != window {
+        if self.read_window != window {
+            self.read_window = window;
             // `digest` is a running hash of the applied changes, by which replicas are compared.
             self.digest = StableHasher::of(&(self.digest, horizon));
         }
         self.collect_garbage()
     }
 
-    /// Raises `max_read_ts` to `read_ts`, or returns `None` if `read_ts` is below the GC horizon.
-    fn record_read(&mut self, read_ts: MvccTimestamp) -> Option<()> {
+    /// Raises `max_read_ts` to `read_ts`, or returns false if `read_ts` is below the GC horizon.
+    fn admit_read(&mut self, read_ts: MvccTimestamp) -> bool {
         if read_ts < self.read_window.gc_horizon {
-            return None;
+            return false;
         }
         self.read_window.max_read_ts = self.read_window.max_read_ts.max(read_ts);
-        Some(())
+        true
     }
 
     /// Reads `key` as of `read_ts` and raises `max_read_ts`. `None` if `read_ts` is below the GC
     /// horizon.
     pub fn get_at(&mut self, key: &Key, read_ts: MvccTimestamp) -> Option<Outcome> {
-        self.record_read(read_ts)?;
+        if !self.admit_read(read_ts) {
+            return None;
+        }
         let found = self
             .item(key)
             .and_then(|newest| visible_version(self.mvcc.as_deref(), newest, read_ts));
@@ -244,7 +249,9 @@ impl ShardData {
 
     /// Like `get_at`, for up to `count` keys in lexicographic order, starting at `from`.
     pub fn scan_at(&mut self, from: &Key, count: u16, read_ts: MvccTimestamp) -> Option<Vec<Item>> {
-        self.record_read(read_ts)?;
+        if !self.admit_read(read_ts) {
+            return None;
+        }
         let newest_items = self.items.iter_in_text_order(from.text());
         let found = newest_items
             .filter_map(|newest| visible_version(self.mvcc.as_deref(), newest, read_ts));

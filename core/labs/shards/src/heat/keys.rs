@@ -154,10 +154,10 @@ fn boundaries(metrics: &ShardMetrics, rows: &KeyRows<'_>) -> Vec<RegionBoundary>
     let mut previous_table = None;
     for PublishedConfig { at, config } in &metrics.configurations {
         let Some(table) = config.regions.as_ref() else { continue };
-        let is_unchanged = previous_table.replace(table) == Some(table);
-        if is_unchanged {
+        if previous_table == Some(table) {
             continue;
         }
+        previous_table = Some(table);
         // The first region starts at the top of the key space, and needs no line.
         let start_keys = table.start_keys().skip(1).map(|key| &**key);
         let start_keys: Vec<&str> = start_keys.filter(|key| rows.shows(key)).collect();

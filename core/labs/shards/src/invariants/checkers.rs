@@ -114,6 +114,12 @@ impl ShardCheckers {
         self.snapshot_checker.as_ref()?.violation.as_ref()
     }
 
+    /// The number of safety invariants that have been violated so far.
+    fn violation_count(&self) -> usize {
+        usize::from(self.ownership.violation.is_some())
+            + usize::from(self.snapshot_violation().is_some())
+    }
+
     pub(super) fn snapshot_read_count(&self) -> usize {
         self.snapshot_checker.as_ref().map_or(0, |checker| checker.reads.len())
     }
@@ -178,7 +184,7 @@ impl ShardCheckers {
 
     /// The configuration that names the owner of each key, unless it is in doubt.
     fn trusted_config(&self) -> Option<Rc<Configuration>> {
-        self.latest_config.clone().filter(|_| !self.has_lost_configurations)
+        if self.has_lost_configurations { None } else { self.latest_config.clone() }
     }
 
     /// Checks that the owner of its key has `item`, whose write was just acknowledged.
@@ -259,10 +265,7 @@ impl ShardCheckers {
         cluster: &ClusterView<'_, Process>,
         common: &mut CommonMetrics,
     ) -> MonitorResult {
-        let violations = |checkers: &Self| {
-            [checkers.ownership.violation.is_some(), checkers.snapshot_violation().is_some()]
-        };
-        let before = violations(self);
+        let violations_before = self.violation_count();
         if let Some(latest) = &self.latest_config {
             self.pending_checks.record_entry(group, result, latest);
         }
@@ -277,7 +280,7 @@ impl ShardCheckers {
             self.check_changed_owners(cluster, &common.ledger);
         }
         metrics_changed |= self.report_misplaced_writes(common);
-        MonitorResult { violated: before != violations(self), metrics_changed }
+        MonitorResult { violated: self.violation_count() > violations_before, metrics_changed }
     }
 
     fn on_applied(&mut self, group: GroupId, result: &ApplyResult, meta: EventMeta) {

@@ -18,11 +18,17 @@ use shardlab_base::cow_log::CowLog;
 use shardlab_runtime::client::Outcome;
 use shardlab_storage::{CowMap, Item, Key, Keyed, Value};
 
-/// Writes in commit order, with their commit timestamps.
+#[derive(Clone, Debug)]
+struct CommittedWrite {
+    commit_ts: MvccTimestamp,
+    item: Item,
+}
+
+/// The writes to one key, in commit order.
 #[derive(Clone, Debug)]
 struct KeyHistory {
     key: Key,
-    items: Vec<(MvccTimestamp, Item)>,
+    writes: Vec<CommittedWrite>,
 }
 
 impl Keyed for KeyHistory {
@@ -33,9 +39,9 @@ impl Keyed for KeyHistory {
 
 impl KeyHistory {
     fn visible_at(&self, read_ts: MvccTimestamp) -> Option<&Item> {
-        let mut newest_first = self.items.iter().rev();
-        let last = newest_first.find(|(commit_ts, _)| *commit_ts <= read_ts).map(|(_, item)| item);
-        last.filter(|item| item.value != Value::Tombstone)
+        let mut newest_first = self.writes.iter().rev();
+        let last = newest_first.find(|write| write.commit_ts <= read_ts)?;
+        (last.item.value != Value::Tombstone).then_some(&last.item)
     }
 }
 
@@ -91,8 +97,8 @@ fn first_mismatch(
         if unmatched.peek().is_some_and(|item| item.key.text() < history.key.text()) {
             break;
         }
-        let (found, expected) =
-            (unmatched.next_if(|item| item.key == history.key), history.visible_at(read_ts));
+        let found = unmatched.next_if(|item| item.key == history.key);
+        let expected = history.visible_at(read_ts);
         if found != expected {
             return Some(describe(&history.key, found, expected));
         }
@@ -108,13 +114,13 @@ impl SnapshotChecker {
         let key = &item.key;
         let history = self
             .writes
-            .get_or_insert_with(key, || KeyHistory { key: key.clone(), items: Vec::new() });
+            .get_or_insert_with(key, || KeyHistory { key: key.clone(), writes: Vec::new() });
         // Writing the same value again at the same timestamp changes no snapshot.
         let is_repeated = history
-            .items
+            .writes
             .last()
-            .is_some_and(|(last_ts, last)| *last_ts == commit_ts && last.value == item.value);
-        history.items.push((commit_ts, item.clone()));
+            .is_some_and(|last| last.commit_ts == commit_ts && last.item.value == item.value);
+        history.writes.push(CommittedWrite { commit_ts, item: item.clone() });
         if is_repeated {
             return;
         }

@@ -1,6 +1,7 @@
 //! The runtime's interface to [`ShardMetrics`]. It feeds in trace events and completed operations,
 //! and asks for the value of each metric by the keyword that scenarios use.
 
+use super::key_waits::WaitCause;
 use super::{MigrationRecord, ShardMetrics};
 use crate::message::{ShardEvent, ShardingEvent};
 use crate::monitor::{self, GAUGES};
@@ -46,51 +47,47 @@ impl MetricsCollector for ShardMetrics {
         event: &ShardEvent,
         common: &mut CommonMetrics,
     ) {
-        let (group, index, result) = match event {
+        match event {
             ShardEvent::Sharding(ShardingEvent::Applied { group, index, result }) => {
-                (*group, *index, result)
+                self.sample_gauges(at);
+                self.monitor.record_apply(*group, node, *index);
+                if self.applied.advance(*group, *index) {
+                    self.on_applied(*group, *index, result, at, seq, common);
+                }
             }
             ShardEvent::Rejected { shard, key, .. } => {
                 self.wrong_group_requests += 1;
-                return self.begin_wait(*shard, key, /* awaits_fetch */ false, at);
+                self.begin_wait(*shard, key, WaitCause::NotServed, at);
             }
             ShardEvent::Forwarded { shard, key, to } => {
                 // `to` is `None` if the group queued the request instead of forwarding it.
                 self.forwarded_requests += u64::from(to.is_some());
-                return self.begin_wait(*shard, key, /* awaits_fetch */ false, at);
+                self.begin_wait(*shard, key, WaitCause::NotServed, at);
             }
             ShardEvent::WritePaused { shard, key, .. } => {
-                return self.on_write_paused(*shard, key, at);
+                self.begin_wait(*shard, key, WaitCause::WritePause, at);
             }
             ShardEvent::AwaitingKey { shard, key, .. } => {
-                return self.begin_wait(*shard, key, /* awaits_fetch */ true, at);
+                self.begin_wait(*shard, key, WaitCause::Fetch, at);
             }
             ShardEvent::Sharding(ShardingEvent::RoleChanged { group, role, term }) => {
-                return self.on_role_change(node, *group, *role, *term, at);
+                self.on_role_change(node, *group, *role, *term, at);
             }
             ShardEvent::PlannerIdle(hold_reasons) => {
-                (self.has_planner, self.hold_reasons) = (true, hold_reasons.clone());
-                return;
+                self.has_planner = true;
+                self.hold_reasons = hold_reasons.clone();
             }
             ShardEvent::LeaderTransfer(transfer) => {
                 // In a leader transfer, the step's `region` is the Raft group.
                 let step = transfer.step;
                 self.pending_transfers.insert(step.region, step.to);
-                return;
             }
             ShardEvent::Sharding(ShardingEvent::ReplicaRemoved(group)) => {
-                return self
-                    .replicas_awaiting_deletion
-                    .retain(|replica| *replica != (*group, node));
+                self.replicas_awaiting_deletion.retain(|replica| *replica != (*group, node));
             }
             ShardEvent::Sharding(ShardingEvent::MigrationStarted(_))
             | ShardEvent::CommandReceived { .. }
-            | ShardEvent::FutureTimestampRejected(_) => return,
-        };
-        self.sample_gauges(at);
-        self.monitor.record_apply(group, node, index);
-        if self.applied.advance(group, index) {
-            self.on_applied(group, index, result, at, seq, common);
+            | ShardEvent::FutureTimestampRejected(_) => {}
         }
     }
 
@@ -104,7 +101,7 @@ impl MetricsCollector for ShardMetrics {
         let (shard, by_range) = (latest.shard(key), latest.regions.is_some());
         // A scatter-gather scan goes to every group, so it is attributed to none.
         let scatters = latest.needs_scatter(*kind);
-        let group = latest.owner(shard).filter(|_| !scatters);
+        let group = if scatters { None } else { latest.owner(shard) };
         self.outages.check_startup(at);
         self.outages.record_operation(group, is_answered.then_some(*elapsed));
         // Skip operations that the client rejected without sending them; their latency is zero.
@@ -127,7 +124,10 @@ impl MetricsCollector for ShardMetrics {
 
     /// The `seq` of the trace event that best explains the metric.
     fn evidence(&self, name: &str, _: &CommonMetrics) -> Option<u32> {
-        self.longest_downtime.filter(|_| name == "shard-downtime").map(|downtime| downtime.seq)
+        match name {
+            "shard-downtime" => self.longest_downtime.map(|downtime| downtime.seq),
+            _ => None,
+        }
     }
 
     /// Why the metric has no samples, so that an expectation on it would prove nothing.

@@ -5,7 +5,7 @@
 //! when a request for the key is first rejected, forwarded or held. It ends when the key is usable
 //! again, and the migration's record keeps the longest wait for each key.
 
-use super::ShardMetrics;
+use super::{MigrationRecord, ShardMetrics};
 use crate::configuration::{MigrationId, ShardId};
 use alloc::vec::Vec;
 use shardlab_base::{Duration, Time};
@@ -18,27 +18,29 @@ pub(super) struct KeyWait {
     migration: MigrationId,
 }
 
-impl ShardMetrics {
-    /// Starts timing a key that a migration blocks. `awaits_fetch` means that the target already
-    /// serves the shard but must still fetch this key from the source.
-    pub(super) fn begin_wait(&mut self, shard: ShardId, key: &Key, awaits_fetch: bool, at: Time) {
-        let latest = self
-            .migrations
-            .iter()
-            .rev()
-            .find(|record| record.shard == shard && record.source_stopped_at.is_some());
-        if let Some(record) =
-            latest.filter(|record| awaits_fetch || record.target_started_at.is_none())
-        {
-            let wait = KeyWait { since: at, migration: record.id() };
-            self.blocked_keys.entry(key.clone()).or_insert(wait);
-        }
-    }
+/// The way in which a migration blocks a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum WaitCause {
+    /// The request reached a group that does not serve the shard.
+    NotServed,
+    /// The target already serves the shard, but must still fetch the key from the source.
+    Fetch,
+    /// The source still serves the shard, but has paused writes.
+    WritePause,
+}
 
-    /// Starts timing a write that the source defers because the migration has paused writes.
-    pub(super) fn on_write_paused(&mut self, shard: ShardId, key: &Key, at: Time) {
-        let latest = self.migrations.iter().rev().find(|record| record.shard == shard);
-        if let Some(record) = latest.filter(|record| record.target_started_at.is_none()) {
+impl ShardMetrics {
+    /// Starts timing a key that a migration blocks, unless a wait for it is already being timed.
+    pub(super) fn begin_wait(&mut self, shard: ShardId, key: &Key, cause: WaitCause, at: Time) {
+        // Only a write pause blocks requests before the source has stopped serving.
+        let may_block = |record: &&MigrationRecord| {
+            record.shard == shard
+                && (cause == WaitCause::WritePause || record.source_stopped_at.is_some())
+        };
+        let Some(record) = self.migrations.iter().rev().find(may_block) else { return };
+        // Once the target serves, only a fetch is the migration's doing. A rejection then merely
+        // shows that the client's routing is out of date.
+        if cause == WaitCause::Fetch || record.target_started_at.is_none() {
             let wait = KeyWait { since: at, migration: record.id() };
             self.blocked_keys.entry(key.clone()).or_insert(wait);
         }

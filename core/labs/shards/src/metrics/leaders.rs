@@ -38,7 +38,8 @@ impl ShardMetrics {
                 self.groups_with_unreachable_leader.push(group);
                 self.needs_partition_check = true;
                 // Count a leader move if a requested leadership transfer had this node as target.
-                self.leader_moves += u64::from(self.pending_transfers.remove(&group) == Some(node));
+                let requested_leader = self.pending_transfers.remove(&group);
+                self.leader_moves += u64::from(requested_leader == Some(node));
             }
         } else if current_leader.is_some_and(|leader| leader.node == node) {
             self.leaders.remove(&group);
@@ -52,10 +53,9 @@ impl ShardMetrics {
         else {
             return;
         };
-        // Epoch `n` is at index `n - 1`.
-        let adopted = self.configurations.get((status.epoch as usize).wrapping_sub(1));
+        let adopted = self.config_of_epoch(status.epoch).cloned();
         let serves_key = |key: &Key| {
-            adopted.is_some_and(|adopted| status.serving.contains(&adopted.config.shard(key)))
+            adopted.as_ref().is_some_and(|config| status.serving.contains(&config.shard(key)))
         };
         self.outages.begin(group, serves_key, at);
     }
@@ -72,7 +72,9 @@ impl ShardMetrics {
         for group in &partitioned {
             self.begin_outage(*group, cluster.now());
         }
-        for group in core::mem::replace(&mut self.groups_with_unreachable_leader, partitioned) {
+        let previously_partitioned =
+            core::mem::replace(&mut self.groups_with_unreachable_leader, partitioned);
+        for group in previously_partitioned {
             if self.has_reachable_leader(group) {
                 self.outages.end(group, cluster.now());
             }

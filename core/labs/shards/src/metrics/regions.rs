@@ -47,7 +47,8 @@ impl ShardMetrics {
         counts.map(|(shard, count)| (shard, count / RECENT_WINDOW_SECONDS)).collect()
     }
 
-    /// Reads and writes per shard during the last `RECENT_WINDOW`.
+    /// Reads and writes per shard during the last `RECENT_WINDOW`, which is extended back to the
+    /// start of a bucket of the heat map.
     #[must_use]
     pub fn recent_ops(&self, now: Time) -> BTreeMap<ShardId, u64> {
         let mut ops_by_shard = BTreeMap::new();

@@ -135,8 +135,11 @@ fn shed_load<R: Copy + Ord, S: Copy + Ord>(
 ) -> BalanceResult<R, S> {
     let stats = load_stats(loads);
     let is_balanced = stats.max * 100 <= stats.mean * (100 + rules.threshold_percent);
+    if is_balanced {
+        return Err(NoMove::Balanced(stats));
+    }
     let busiest = loads.iter().find(|(_, load)| **load == stats.max);
-    let Some((&from, &source_load)) = busiest.filter(|_| !is_balanced) else {
+    let Some((&from, &source_load)) = busiest else {
         return Err(NoMove::Balanced(stats));
     };
     let mut best = None;

@@ -149,7 +149,10 @@ fn repair(
         return Some(ControllerCommand::Leave(GroupSelector::Group(group.id)));
     }
     // A membership change needs a leader.
-    (health.leader)(group.id)?;
+    let has_leader = (health.leader)(group.id).is_some();
+    if !has_leader {
+        return None;
+    }
     let to = replacement_node(config, group, from, health)?;
     Some(ControllerCommand::MoveReplica(group.id, [from, to], MoveCause::NodeDown))
 }

@@ -55,13 +55,14 @@ pub struct NoSplitReason {
 impl NoSplitReason {
     #[must_use]
     pub fn message(self) -> &'static str {
-        match (self.hot_key, self.sequential) {
-            (true, false) => "a single hot key dominates the load",
-            (false, true) => {
-                "access is sequential, so the load would stay on one side of any split"
-            }
-            (true, true) => "a single hot key dominates the load and advances sequentially",
-            (false, false) => "no sampled key divides the load evenly",
+        if self.hot_key && self.sequential {
+            "a single hot key dominates the load and advances sequentially"
+        } else if self.hot_key {
+            "a single hot key dominates the load"
+        } else if self.sequential {
+            "access is sequential, so the load would stay on one side of any split"
+        } else {
+            "no sampled key divides the load evenly"
         }
     }
 }

@@ -81,7 +81,10 @@ impl KvHandler {
         // The source still serves this shard, so its migration belongs to the next epoch.
         let migration = MigrationId { shard, epoch: store.epoch() + 1 };
         let is_being_copied = server.transfer_cursor(migration).is_some();
-        let Some(local) = store.shard(shard).filter(|_| is_being_copied) else { return false };
+        if !is_being_copied {
+            return false;
+        }
+        let Some(local) = store.shard(shard) else { return false };
         // A stream needs each write once. Under dual writes, a duplicate is sent again, because its
         // client must not be answered before the target has the write.
         if strategy.uses_stream() && !is_duplicate {

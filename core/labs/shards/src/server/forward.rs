@@ -153,9 +153,7 @@ impl KvHandler {
         } = *forwarded;
         let Some(replica) = server.local_leader(group) else {
             // A follower relays the request to its leader, but only once.
-            if let Some(leader) =
-                server.remote_leader(group, ctx.id).filter(|_| may_relay_to_leader)
-            {
+            if may_relay_to_leader && let Some(leader) = server.remote_leader(group, ctx.id) {
                 let relayed = ForwardedRequest { may_relay_to_leader: false, ..forwarded.clone() };
                 ctx.send(leader, Message::Forward(Box::new(relayed)));
             }

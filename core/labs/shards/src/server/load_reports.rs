@@ -73,7 +73,7 @@ impl KvHandler {
             let Some(replica) = server.local_leader(group) else { continue };
             let (state, node) = (replica.state().clone(), replica.node());
             let wanted_nodes =
-                pending_membership(group, replica).filter(|_| server.moves_replicas());
+                if server.moves_replicas() { pending_membership(group, replica) } else { None };
             let is_changing_membership = wanted_nodes.is_some();
             // A membership change stalls on a wanted member that does not answer the leader.
             let silent_node = node.progress().iter().find_map(|(peer, progress)| {
@@ -112,10 +112,11 @@ impl KvHandler {
                 self.load_trackers.entry((group, shard)).or_insert_with(|| LoadTracker::new(now));
             tracker.advance_to(now, limits.split_load);
             let bytes = local.data.live_and_history_bytes();
-            let is_large = bytes > limits.split_bytes;
-            let size_split_key = is_large
-                .then(|| split_key_by_size(&local.data.key_sizes(), limits.split_bytes))
-                .flatten();
+            let size_split_key = if bytes > limits.split_bytes {
+                split_key_by_size(&local.data.key_sizes(), limits.split_bytes)
+            } else {
+                None
+            };
             ShardReport {
                 shard,
                 bytes,

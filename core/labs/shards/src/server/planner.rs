@@ -203,7 +203,7 @@ impl Planner {
     /// The group's leader, if it has sent a current report.
     fn current_leader(&self, group: GroupId, now: Time) -> Option<NodeId> {
         let is_current = self.reports.get(&group)?.is_current(self.observed_epoch, now);
-        self.leaders.get(&group).copied().filter(|_| is_current)
+        if is_current { self.leaders.get(&group).copied() } else { None }
     }
 
     /// Asks the placement driver for its next action.
@@ -247,8 +247,8 @@ impl Planner {
         let now = ctx.now;
         let is_load_remeasured = now.since(self.last_change) >= REMEASURE_TIME;
         // By now, the reports show whether the last transfer has succeeded.
-        if let Some(LeaderTransfer { step, .. }) =
-            self.pending_transfer.take_if(|_| is_load_remeasured)
+        if is_load_remeasured
+            && let Some(LeaderTransfer { step, .. }) = self.pending_transfer.take()
             && self.leaders.get(&step.region) != Some(&step.to)
         {
             self.failed_transfer_target = Some(SuspectNode { node: step.to, since: now });

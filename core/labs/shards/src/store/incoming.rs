@@ -72,7 +72,8 @@ impl KvService {
         for version in &copy.state.dual_write_versions {
             if is_next_version(copy.cursor.from_version, *version) {
                 // As if a round had copied up to `to_version`; the next starts at `from_version`.
-                (copy.cursor.to_version, copy.cursor.from_version) = (*version, version + 1);
+                copy.cursor.to_version = *version;
+                copy.cursor.from_version = version + 1;
             }
         }
         let from = copy.cursor.from_version;
@@ -89,7 +90,7 @@ impl KvService {
         let is_fetching = Self::is_fetching(store, chunk);
         let copy = store.incoming.get_mut(&chunk.migration())?;
         // A chunk with a `requested_key` answers an on-demand fetch of that key.
-        if let Some(key) = chunk.batch.requested_key.as_ref().filter(|_| is_fetching) {
+        if is_fetching && let Some(key) = &chunk.batch.requested_key {
             copy.state.fetched.insert(key.clone());
             Self::backfill(store, chunk);
             return Some(InstallResult::Copied);

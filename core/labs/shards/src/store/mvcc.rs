@@ -61,7 +61,10 @@ impl KvService {
         // During a migration, a served key may still have to be fetched from its previous group.
         let is_available =
             store.serves(shard) && Self::pending_fetch_source(store, shard, key).is_none();
-        let local = store.shards.get_mut(&shard).filter(|_| is_available).ok_or(shard)?;
+        if !is_available {
+            return Err(shard);
+        }
+        let local = store.shards.get_mut(&shard).ok_or(shard)?;
         let data = Rc::make_mut(&mut local.data);
         let found = match request.operation.kind {
             // A scan needs the whole shard, but some keys are still at the previous group.

@@ -18,13 +18,14 @@ impl KvService {
     /// which shard to read. Under range sharding a split or merge may have made it stale.
     #[must_use]
     pub fn shard_for(store: &GroupStore, request: &ClientRequest) -> ShardId {
-        let by_hash = || store.configuration().is_some_and(|config| config.regions.is_none());
-        match request.region.filter(|_| by_hash() || store.state.bugs.contains(Bug::StaleRoute)) {
-            Some(region) => region,
-            None => store
-                .configuration()
-                .map_or(ShardId(0), |config| config.shard(&request.operation.key)),
+        let config = store.configuration();
+        let is_hash_sharded = config.is_some_and(|config| config.regions.is_none());
+        let trusts_client = is_hash_sharded || store.state.bugs.contains(Bug::StaleRoute);
+        if trusts_client && let Some(region) = request.region {
+            return region;
         }
+        // A group that has not been bootstrapped serves no shard, so any ID gets a rejection.
+        config.map_or(ShardId(0), |config| config.shard(&request.operation.key))
     }
 
     pub(crate) fn apply_split_or_merge(store: &mut GroupStore, next: &Configuration) {
