@@ -22,10 +22,11 @@ use super::invariants::ShardCheckers;
 use super::metrics::ledger_id;
 use super::server::Server;
 use super::store::GroupStore;
-use super::{KvService, Process, ReplicaState};
+use super::{KvService, Process, ReplicaState, ShardsApp};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
+use shardlab_raft::Node;
 use shardlab_raft::host::GroupId;
 use shardlab_raft::invariants::{has_leader_with_quorum, has_reachable_quorum};
 use shardlab_runtime::lab::ClusterView;
@@ -167,6 +168,56 @@ impl RunningGroups<'_, '_> {
                 .then_some("a shard is frozen for a migration that is paused")
         }
     }
+
+    /// The reason why one of the ledger's keys cannot be served; `None` if all can.
+    /// `is_holder_down` says whether some group that holds keys lacks a quorum.
+    fn unavailable_key(
+        &self,
+        ledger: &ReplicaLedger,
+        is_holder_down: bool,
+    ) -> Option<&'static str> {
+        // A replica that has yet to adopt its group's configuration may believe that it still
+        // serves.
+        let is_current = |group: GroupId, epoch: u32| {
+            self.states.iter().all(|(other, state)| *other != group || state.store.epoch() <= epoch)
+        };
+        let current_states: Vec<&ReplicaState> = self
+            .states
+            .iter()
+            .filter(|(group, state)| is_current(*group, state.store.epoch()))
+            .map(|(_, state)| *state)
+            .collect();
+        // A key that nobody serves depends on its latest handoff or, without one, on a group that
+        // is down.
+        let key_outage = |key: &Key| {
+            if current_states.iter().any(|state| serves(state, key)) {
+                return None;
+            }
+            let handoffs = self.states.iter().flat_map(|(_, state)| state.store.outgoing_shards());
+            let with_key = handoffs.filter(|handoff| handoff.data.item(key).is_some());
+            match with_key.max_by_key(|handoff| handoff.epoch) {
+                Some(handoff) => self.obstacle(handoff),
+                None => is_holder_down.then_some(NO_QUORUM),
+            }
+        };
+        ledger.live_versions().find_map(|(key, _)| key_outage(key))
+    }
+}
+
+/// Those `running` members of a group with a quorum that are on the quorum's side of a partition.
+fn members_with_quorum(
+    running: &BTreeMap<NodeId, &Node<ShardsApp>>,
+    cluster: ClusterView<'_, Process>,
+) -> Vec<NodeId> {
+    // A member is on the quorum's side if the members that it reaches form a quorum. If it reaches
+    // all of them, that is known already.
+    let is_with_quorum = |node: &NodeId| {
+        let mut reachable = running.clone();
+        reachable.retain(|peer, _| peer == node || !cluster.are_disconnected(*node, *peer));
+        reachable.len() == running.len()
+            || has_reachable_quorum(&reachable, |from, to| cluster.are_disconnected(from, to))
+    };
+    running.keys().copied().filter(is_with_quorum).collect()
 }
 
 /// Whether a group that holds keys could elect a leader, but has none. A group without a quorum is
@@ -236,19 +287,10 @@ pub(super) fn outage(
         .iter()
         .map(|(group, running)| (*group, running.keys().copied().collect()))
         .collect();
-    let mut quorum_members: BTreeMap<GroupId, Vec<NodeId>> = BTreeMap::new();
-    for group in &healthy_groups {
-        let running = &running_by_group[group];
-        // A member is on the quorum's side if the members that it reaches form a quorum. If it
-        // reaches all of them, that is known already, because the group is healthy.
-        let is_with_quorum = |node: &NodeId| {
-            let mut reachable = running.clone();
-            reachable.retain(|peer, _| peer == node || !cluster.are_disconnected(*node, *peer));
-            reachable.len() == running.len()
-                || has_reachable_quorum(&reachable, |from, to| cluster.are_disconnected(from, to))
-        };
-        quorum_members.insert(*group, running.keys().copied().filter(is_with_quorum).collect());
-    }
+    let quorum_members = healthy_groups
+        .iter()
+        .map(|group| (*group, members_with_quorum(&running_by_group[group], cluster)))
+        .collect();
     let groups = RunningGroups {
         cluster,
         members,
@@ -259,27 +301,5 @@ pub(super) fn outage(
     if !is_holder_down && handoffs().all(|handoff| groups.obstacle(handoff).is_none()) {
         return None;
     }
-
-    // A replica that has yet to adopt its group's configuration may believe that it still serves.
-    let is_current = |group: GroupId, epoch: u32| {
-        states.iter().all(|(other, state)| *other != group || state.store.epoch() <= epoch)
-    };
-    let current_states: Vec<&ReplicaState> = states
-        .iter()
-        .filter(|(group, state)| is_current(*group, state.store.epoch()))
-        .map(|(_, state)| *state)
-        .collect();
-    // A key that nobody serves depends on its latest handoff or, without one, on a group that is
-    // down.
-    let key_outage = |key: &Key| {
-        if current_states.iter().any(|state| serves(state, key)) {
-            return None;
-        }
-        let with_key = handoffs().filter(|handoff| handoff.data.item(key).is_some());
-        match with_key.max_by_key(|handoff| handoff.epoch) {
-            Some(handoff) => groups.obstacle(handoff),
-            None => is_holder_down.then_some(NO_QUORUM),
-        }
-    };
-    ledger.live_versions().find_map(|(key, _)| key_outage(key))
+    groups.unavailable_key(ledger, is_holder_down)
 }

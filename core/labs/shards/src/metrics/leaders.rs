@@ -53,9 +53,11 @@ impl ShardMetrics {
         else {
             return;
         };
-        let adopted = self.config_of_epoch(status.epoch).cloned();
+        // Epoch `n` is at index `n - 1`.
+        let index = (status.epoch as usize).checked_sub(1);
+        let adopted = index.and_then(|index| self.configurations.get(index));
         let serves_key = |key: &Key| {
-            adopted.as_ref().is_some_and(|config| status.serving.contains(&config.shard(key)))
+            adopted.is_some_and(|adopted| status.serving.contains(&adopted.config.shard(key)))
         };
         self.outages.begin(group, serves_key, at);
     }
