@@ -78,8 +78,16 @@ pub struct ShardTile {
     /// The other group in the shard's migration: its target or source.
     pub peer_group: Option<String>,
     pub region: Option<RegionView>,
-    /// Migration phase and percentage of keys copied.
-    pub migration_progress: Option<(MigrationPhase, u64)>,
+    /// `None` unless the shard is migrating from or to this group.
+    pub migration_progress: Option<TileProgress>,
+}
+
+/// The progress of a migration, as shown on its shard's tiles.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub struct TileProgress {
+    pub phase: MigrationPhase,
+    /// Percentage of keys copied.
+    pub percent_copied: u64,
 }
 
 /// The stage that an unfinished migration has reached.
@@ -130,8 +138,10 @@ fn percent_copied(migration: &MigrationRecord) -> u64 {
 /// The extent, size and load of a region.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct RegionView {
-    /// Start key and exclusive end key; an empty string means unbounded on that side.
-    pub key_range: (String, String),
+    /// Empty for the first region.
+    pub start_key: String,
+    /// The start key of the next region; empty for the last region.
+    pub end_key: String,
     pub bytes: u64,
     /// Recent operations per second.
     pub ops_per_second: u64,
@@ -176,18 +186,22 @@ pub struct MigrationView {
     pub shard: String,
     pub from: String,
     pub to: String,
-    /// The number of keys in the shard, and the bytes copied so far.
-    pub keys_and_copied_bytes: (u64, u64),
+    /// The number of keys in the shard.
+    pub total_keys: u64,
+    pub copied_bytes: u64,
     /// Neither the source nor the target currently serves the shard.
     pub is_unavailable: bool,
     /// Downtime so far.
     pub downtime: Duration,
-    /// Number of keys that clients waited for, and the longest wait.
-    pub key_waits: (usize, Duration),
+    /// The number of keys that clients waited for.
+    pub awaited_keys: usize,
+    pub longest_key_wait: Duration,
     /// The target has started serving; fetching and cleanup may still be in progress.
     pub target_started_serving: bool,
-    /// Whether the checksum matched, and the number of earlier mismatches.
-    pub checksum_results: (bool, u64),
+    /// The target's copy has matched the source's checksum.
+    pub is_verified: bool,
+    /// The number of copies that failed the checksum and were started over.
+    pub checksum_failures: u64,
     pub state: MigrationStatus,
     /// Percentage of keys copied.
     pub percent_copied: u64,
@@ -302,12 +316,15 @@ fn regions(
             store.shards().filter(|(shard, _)| config.owner(*shard) == Some(group))
         {
             let Some(range) = table.bounds(shard) else { continue };
-            let end_key = range.end.map_or("", |key| &**key);
-            let key_range = (String::from(&**range.start), String::from(end_key));
+            let start_key = String::from(&**range.start);
+            let end_key = String::from(range.end.map_or("", |key| &**key));
             let ops_per_second = rates.get(&shard).copied().unwrap_or(0);
             let bytes = local.data.live_and_history_bytes();
             let old_version_count = local.data.history_size().versions;
-            views.insert(shard, RegionView { key_range, bytes, ops_per_second, old_version_count });
+            views.insert(
+                shard,
+                RegionView { start_key, end_key, bytes, ops_per_second, old_version_count },
+            );
         }
     }
     views
@@ -367,7 +384,8 @@ fn group_view(
         peer_group: peer.map(group_name),
         region: regions.get(&shard).cloned(),
         migration_progress: active_migration(id, shard, metrics).and_then(|migration| {
-            Some((MigrationPhase::of(migration)?, percent_copied(migration)))
+            let phase = MigrationPhase::of(migration)?;
+            Some(TileProgress { phase, percent_copied: percent_copied(migration) })
         }),
     };
     ShardGroupView {
@@ -476,14 +494,17 @@ fn migration_view(migration: &MigrationRecord, metrics: &ShardMetrics, now: Time
         shard: shard_name(migration.shard),
         from: group_name(migration.from),
         to: group_name(migration.to),
-        keys_and_copied_bytes: (migration.total_keys, migration.copied_bytes),
+        total_keys: migration.total_keys,
+        copied_bytes: migration.copied_bytes,
         is_unavailable: migration.source_stopped_at.is_some()
             && migration.target_started_at.is_none()
             && migration.cancelled_at.is_none(),
         downtime: migration.downtime(now),
-        key_waits: (migration.key_waits.len(), longest_key_wait),
+        awaited_keys: migration.key_waits.len(),
+        longest_key_wait,
         target_started_serving: migration.target_started_at.is_some(),
-        checksum_results: (migration.is_verified, migration.checksum_failures),
+        is_verified: migration.is_verified,
+        checksum_failures: migration.checksum_failures,
         state: migration_status(migration, metrics),
         percent_copied: percent_copied(migration),
         bytes_per_second: migration.progress.rate(now).bytes_per_second,

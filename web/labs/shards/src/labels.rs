@@ -64,9 +64,8 @@ pub fn status(store: &ShardedStoreView) -> Status {
 /// A region's keys, such as `c – m`.
 #[must_use]
 pub fn key_range(region: &RegionView) -> String {
-    // The range is the first key and the next region's first key; empty means unbounded.
-    let (first, next) = &region.key_range;
-    match (first.as_str(), next.as_str()) {
+    // An empty key means unbounded.
+    match (region.start_key.as_str(), region.end_key.as_str()) {
         ("", "") => "all keys".to_owned(),
         ("", next) => format!("keys < {next}"),
         (first, "") => format!("keys ≥ {first}"),
@@ -99,13 +98,15 @@ pub(crate) fn phase(phase: MigrationPhase, percent: u64) -> String {
 /// How much a migration has copied, and whether the copy has passed its checksum.
 #[must_use]
 pub fn migration_summary(migration: &MigrationView) -> String {
-    let (keys, bytes_copied) = migration.keys_and_copied_bytes;
+    let keys = migration.total_keys;
+    let bytes_copied = migration.copied_bytes;
     let size = format!(
         "{}, {}",
         unit::format_value(keys as f64, "keys"),
         unit::bytes(bytes_copied as f64)
     );
-    let (checksum_matched, mismatches) = migration.checksum_results;
+    let checksum_matched = migration.is_verified;
+    let mismatches = migration.checksum_failures;
     let size = if checksum_matched && mismatches > 0 {
         format!("{size}, verified on attempt {}", mismatches + 1)
     } else if checksum_matched {
@@ -203,9 +204,9 @@ pub fn migration_commands(migration: &MigrationView) -> &'static [MigrationComma
 /// How many keys clients had to wait for, and how long.
 #[must_use]
 pub fn key_waits_summary(migration: &MigrationView) -> String {
-    match migration.key_waits {
-        (0, _) => "none".to_owned(),
-        (count, longest) => format!("{count}, up to {}", unit::time(longest.0 as f64)),
+    match migration.awaited_keys {
+        0 => "none".to_owned(),
+        count => format!("{count}, up to {}", unit::time(migration.longest_key_wait.0 as f64)),
     }
 }
 
@@ -214,10 +215,8 @@ pub fn key_waits_summary(migration: &MigrationView) -> String {
 fn longest_unavailability(store: &ShardedStoreView) -> Option<u64> {
     let moves = store.configurations.iter().flat_map(|configuration| &configuration.moves);
     let handed_over = moves.filter(|migration| migration.target_started_serving);
-    let unavailability = handed_over.map(|migration| {
-        let (_, longest_key_wait) = migration.key_waits;
-        migration.downtime.max(longest_key_wait).0
-    });
+    let unavailability =
+        handed_over.map(|migration| migration.downtime.max(migration.longest_key_wait).0);
     unavailability.max()
 }
 
@@ -333,7 +332,8 @@ mod tests {
         assert!(status(&store).text.ends_with("Every region is available."));
         let label = |first: &str, next: &str| {
             key_range(&RegionView {
-                key_range: (first.to_owned(), next.to_owned()),
+                start_key: first.to_owned(),
+                end_key: next.to_owned(),
                 bytes: 2_000,
                 ops_per_second: 7,
                 old_version_count: 0,

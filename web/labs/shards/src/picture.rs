@@ -96,7 +96,9 @@ fn details(tile: &ShardTile, usage: &UsageView) -> Vec<DetailLine> {
     let status = match (tile.role, tile.migration_progress) {
         (ShardRole::HandedOff, _) => (Tone::Moved, "handed off".to_owned()),
         (ShardRole::Awaited, None) => (Tone::Moved, "pending".to_owned()),
-        (_, Some((phase, percent))) => (Tone::Moved, labels::phase(phase, percent)),
+        (_, Some(progress)) => {
+            (Tone::Moved, labels::phase(progress.phase, progress.percent_copied))
+        }
         _ => (Tone::Neutral, size(tile, usage)),
     };
     let mut lines = vec![status];
