@@ -31,7 +31,6 @@ use crate::replication::{SurvivingLogs, under_replicated};
 use crate::{Process, ShardEvent};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
-use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_raft::Role;
 use shardlab_raft::host::GroupId;
