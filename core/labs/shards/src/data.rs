@@ -15,8 +15,9 @@ mod split_merge;
 
 pub use handoff::{ClientStates, HandoffState};
 pub use mvcc::{HistorySize, MvccTimestamp, ReadWindow, is_next_version};
+pub use split_merge::SplitHalves;
 
-use super::chunk::CopyCursor;
+use super::chunk::{CopyCursor, NextItems};
 use super::configuration::ShardId;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -161,11 +162,7 @@ impl ShardData {
     /// The next batch of about `max_bytes` after the cursor, and the advanced cursor. `None` if the
     /// cursor is ahead of this replica. The `chunk` module explains the cursor.
     #[must_use]
-    pub fn next_batch(
-        &self,
-        cursor: &CopyCursor,
-        max_bytes: u64,
-    ) -> Option<(Vec<Item>, CopyCursor)> {
+    pub fn next_batch(&self, cursor: &CopyCursor, max_bytes: u64) -> Option<NextItems> {
         if cursor.to_version > self.version {
             return None;
         }
@@ -181,7 +178,8 @@ impl ShardData {
             let size: u64 = versions.clone().map(Item::bytes).sum();
             if !items.is_empty() && bytes + size > max_bytes {
                 let last_key = items.last().map(|last| last.key.clone());
-                return Some((items, CopyCursor { to_version, last_key, ..cursor.clone() }));
+                let end = CopyCursor { to_version, last_key, ..cursor.clone() };
+                return Some(NextItems { items, end });
             }
             bytes += size;
             items.extend(versions.cloned());
@@ -194,7 +192,7 @@ impl ShardData {
             last_key: None,
             ..*cursor
         };
-        Some((items, end))
+        Some(NextItems { items, end })
     }
 
     /// Adds migrated items without overwriting newer local writes. With `keep_versions` (MVCC),
@@ -202,16 +200,15 @@ impl ShardData {
     pub fn ingest(&mut self, items: &[Item], keep_versions: bool) {
         for item in items {
             // Of the stored and the arriving version, the newer one becomes or stays current.
-            let older = match self.item(&item.key).map(|stored| stored.version) {
-                Some(stored) if stored == item.version => None,
-                Some(stored) if stored > item.version => Some(Rc::new(item.clone())),
-                Some(_) | None => {
-                    self.digest = StableHasher::of(&(self.digest, &item.key, item.version.0));
-                    self.put(item.clone())
+            let stored_version = self.item(&item.key).map(|stored| stored.version);
+            if stored_version.is_none_or(|stored| stored < item.version) {
+                self.digest = StableHasher::of(&(self.digest, &item.key, item.version.0));
+                let replaced = self.put(item.clone());
+                if keep_versions && let Some(older) = replaced {
+                    self.retain_version(older);
                 }
-            };
-            if let Some(older) = older.filter(|_| keep_versions) {
-                self.retain_version(older);
+            } else if keep_versions && stored_version != Some(item.version) {
+                self.retain_version(Rc::new(item.clone()));
             }
         }
         // Versions that this copy has already garbage-collected may arrive again.
@@ -261,7 +258,10 @@ impl ShardData {
     fn write(&mut self, key: &Key, value: Value, timestamp: Option<MvccTimestamp>) -> Rc<Item> {
         self.version = timestamp.map_or(self.version + 1, |now| self.next_version(now));
         let item = Rc::new(Item { key: key.clone(), version: Version(self.version), value });
-        if let Some(older) = self.put(item.clone()).filter(|_| timestamp.is_some()) {
+        let replaced = self.put(item.clone());
+        if timestamp.is_some()
+            && let Some(older) = replaced
+        {
             self.retain_version(older);
         }
         item

@@ -5,14 +5,16 @@
 //! on applying, because the shard may have been handed off in between.
 //!
 //! During a migration, a request may instead wait for its key (`blocked`), wait for the target
-//! (`dual_write`) or be passed to another group (`forward`). The [crate documentation](crate)
-//! defines the terms.
+//! (`dual_write`), wait for the cutover (`write_pause`) or be passed to another group (`forward`).
+//! The [crate documentation](crate) defines the terms.
 
 mod blocked;
 mod callbacks;
 mod dual_write;
 mod forward;
+mod load_reports;
 mod planner;
+mod write_pause;
 
 use super::app::{ApplyResult, KvCommand, KvOutput, KvService, ShardCommand, ShardsApp};
 use super::bugs::BugSet;
@@ -163,9 +165,10 @@ impl KvHandler {
         ctx: &mut ProcessContext<'_>,
     ) {
         // An overloaded leader also answers `NotLeader`, so that the client retries.
-        let Some(replica) =
-            server.local_leader(group).filter(|_| server.in_flight_count() < MAX_IN_FLIGHT)
-        else {
+        if server.in_flight_count() >= MAX_IN_FLIGHT {
+            return Self::reply_not_leader(server, group, client, client_request.op, ctx);
+        }
+        let Some(replica) = server.local_leader(group) else {
             return Self::reply_not_leader(server, group, client, client_request.op, ctx);
         };
         let clock_offset = client_request

@@ -208,7 +208,9 @@ impl ShardData {
             mvcc.bytes -= item.bytes();
         });
         mvcc.count -= dropped;
-        self.mvcc.take_if(|mvcc| mvcc.bytes == 0);
+        if mvcc.bytes == 0 {
+            self.mvcc = None;
+        }
         dropped
     }
 
@@ -220,26 +222,29 @@ impl ShardData {
             gc_horizon: horizon,
             max_read_ts: self.read_window.max_read_ts.max(other.max_read_ts).max(horizon),
         };
-        if core::mem::replace(&mut self.read_window, window) != window {
+        if self.read_window != window {
+            self.read_window = window;
             // `digest` is a running hash of the applied changes, by which replicas are compared.
             self.digest = StableHasher::of(&(self.digest, horizon));
         }
         self.collect_garbage()
     }
 
-    /// Raises `max_read_ts` to `read_ts`, or returns `None` if `read_ts` is below the GC horizon.
-    fn record_read(&mut self, read_ts: MvccTimestamp) -> Option<()> {
+    /// Raises `max_read_ts` to `read_ts`, or returns false if `read_ts` is below the GC horizon.
+    fn admit_read(&mut self, read_ts: MvccTimestamp) -> bool {
         if read_ts < self.read_window.gc_horizon {
-            return None;
+            return false;
         }
         self.read_window.max_read_ts = self.read_window.max_read_ts.max(read_ts);
-        Some(())
+        true
     }
 
     /// Reads `key` as of `read_ts` and raises `max_read_ts`. `None` if `read_ts` is below the GC
     /// horizon.
     pub fn get_at(&mut self, key: &Key, read_ts: MvccTimestamp) -> Option<Outcome> {
-        self.record_read(read_ts)?;
+        if !self.admit_read(read_ts) {
+            return None;
+        }
         let found = self
             .item(key)
             .and_then(|newest| visible_version(self.mvcc.as_deref(), newest, read_ts));
@@ -248,7 +253,9 @@ impl ShardData {
 
     /// Like `get_at`, for up to `count` keys in lexicographic order, starting at `from`.
     pub fn scan_at(&mut self, from: &Key, count: u16, read_ts: MvccTimestamp) -> Option<Vec<Item>> {
-        self.record_read(read_ts)?;
+        if !self.admit_read(read_ts) {
+            return None;
+        }
         let newest_items = self.items.iter_in_text_order(from.text());
         let found = newest_items
             .filter_map(|newest| visible_version(self.mvcc.as_deref(), newest, read_ts));
@@ -272,8 +279,8 @@ fn visible_version<'i>(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::chunk::CopyCursor;
-    use crate::data::ClientRequest;
+    use crate::chunk::{CopyCursor, NextItems};
+    use crate::data::{ClientRequest, SplitHalves};
     use shardlab_runtime::client::Op;
 
     fn put(data: &mut ShardData, key: &str, value: &str, write_ts: u64) {
@@ -325,7 +332,7 @@ mod tests {
     fn write_is_pushed_above_read_timestamp() {
         let mut data = three_versions();
         let read = get(&mut data, "x", 90);
-        let (mut left, _) = data.split_at("y");
+        let mut left = data.split_at("y").left;
         put(&mut left, "x", "late", 40);
         assert_eq!((get(&mut left, "x", 90), get(&mut left, "x", 91)), (read, Some("late".into())));
         assert!(is_next_version(data.version() + 1, left.version()));
@@ -353,12 +360,12 @@ mod tests {
     #[test]
     fn versions_survive_split_merge_and_copy() {
         let data = three_versions();
-        let (mut left, right) = data.split_at("y");
+        let SplitHalves { mut left, right } = data.split_at("y");
         assert_eq!([left.history_size().versions, right.history_size().versions], [2, 2]);
         left.absorb(&right);
         let (mut copy, mut cursor) = (ShardData::default(), CopyCursor::default());
         while !cursor.is_caught_up_with(&left) {
-            let (mut items, next_cursor) = left
+            let NextItems { mut items, end: next_cursor } = left
                 .next_batch(&cursor, /* max_bytes */ 1)
                 .expect("cursor should not be ahead of the data");
             // The copy must not depend on the order in which versions arrive.

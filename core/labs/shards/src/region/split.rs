@@ -1,4 +1,4 @@
-//! Chooses the key at which to split a region: by load, as CockroachDB does, or by size.
+//! Chooses the key at which to split a region by load, as CockroachDB does.
 //!
 //! A hot region should be split so that each half gets about half of the requests, but counting
 //! requests for every key would cost too much. A reservoir sample of the requested keys therefore
@@ -55,13 +55,14 @@ pub struct NoSplitReason {
 impl NoSplitReason {
     #[must_use]
     pub fn message(self) -> &'static str {
-        match (self.hot_key, self.sequential) {
-            (true, false) => "a single hot key dominates the load",
-            (false, true) => {
-                "access is sequential, so the load would stay on one side of any split"
-            }
-            (true, true) => "a single hot key dominates the load and advances sequentially",
-            (false, false) => "no sampled key divides the load evenly",
+        if self.hot_key && self.sequential {
+            "a single hot key dominates the load and advances sequentially"
+        } else if self.hot_key {
+            "a single hot key dominates the load"
+        } else if self.sequential {
+            "access is sequential, so the load would stay on one side of any split"
+        } else {
+            "no sampled key divides the load evenly"
         }
     }
 }
@@ -140,23 +141,4 @@ impl<K: Ord + Clone> SplitFinder<K> {
         let right: u64 = self.candidates.iter().map(|candidate| candidate.right).sum();
         left.max(right) * 100 > SEQUENTIAL_PERCENT * (left + right)
     }
-}
-
-/// The first key with at least half of the bytes before it, or else the last key. `sizes` is in key
-/// order. `None` if the total is within `limit` or there is only one key.
-pub fn split_key_by_size<K: Clone>(sizes: &[(K, u64)], limit: u64) -> Option<K> {
-    let total_bytes: u64 = sizes.iter().map(|(_, bytes)| bytes).sum();
-    if total_bytes <= limit {
-        return None;
-    }
-    let mut bytes_before = 0;
-    let mut split_key = None;
-    for ((_, previous_key_bytes), (key, _)) in sizes.iter().zip(sizes.iter().skip(1)) {
-        bytes_before += previous_key_bytes;
-        split_key = Some(key);
-        if bytes_before * 2 >= total_bytes {
-            break;
-        }
-    }
-    split_key.cloned()
 }

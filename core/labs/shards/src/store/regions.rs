@@ -9,7 +9,7 @@ use super::{GroupStore, LocalShard};
 use crate::app::KvService;
 use crate::bugs::Bug;
 use crate::configuration::{ConfigChange, Configuration, ShardId};
-use crate::data::ClientRequest;
+use crate::data::{ClientRequest, SplitHalves};
 use alloc::rc::Rc;
 
 impl KvService {
@@ -18,13 +18,14 @@ impl KvService {
     /// which shard to read. Under range sharding a split or merge may have made it stale.
     #[must_use]
     pub fn shard_for(store: &GroupStore, request: &ClientRequest) -> ShardId {
-        let by_hash = || store.configuration().is_some_and(|config| config.regions.is_none());
-        match request.region.filter(|_| by_hash() || store.state.bugs.contains(Bug::StaleRoute)) {
-            Some(region) => region,
-            None => store
-                .configuration()
-                .map_or(ShardId(0), |config| config.shard(&request.operation.key)),
+        let config = store.configuration();
+        let is_hash_sharded = config.is_some_and(|config| config.regions.is_none());
+        let trusts_client = is_hash_sharded || store.state.bugs.contains(Bug::StaleRoute);
+        if trusts_client && let Some(region) = request.region {
+            return region;
         }
+        // A group that has not been bootstrapped serves no shard, so any ID gets a rejection.
+        config.map_or(ShardId(0), |config| config.shard(&request.operation.key))
     }
 
     pub(crate) fn apply_split_or_merge(store: &mut GroupStore, next: &Configuration) {
@@ -41,7 +42,7 @@ impl KvService {
         };
         // Every group adopts the configuration, but only the owner has the region.
         let Some(local) = store.shards.get_mut(&old) else { return };
-        let (left, mut right) = local.data.split_at(new_range.start);
+        let SplitHalves { left, mut right } = local.data.split_at(new_range.start);
         if store.state.bugs.contains(Bug::SplitLosesDedup) {
             right = right.without_dedup();
         }
