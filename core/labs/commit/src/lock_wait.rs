@@ -12,7 +12,6 @@
 use super::message::{AttemptId, BankEventKind, Timer, TxnBranch};
 use super::node::{BankNode, Ctx};
 use alloc::rc::Rc;
-use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId};
 
 /// What a shard does with a branch that needs a locked account.

@@ -43,7 +43,7 @@ fn known_fields(record: PlanExpr) -> Option<Vec<RecordField>> {
         Expr::Call(Function::Composite(CompositeOp::Record), args) => {
             let mut args = args.into_iter();
             let Expr::Literal(Value::Record(template)) = args.next()? else { return None };
-            let names = template.columns.iter().map(|(name, _)| name.clone());
+            let names = template.columns.iter().map(|column| column.name.clone());
             Some(names.zip(args).map(|(name, value)| RecordField { name, value }).collect())
         }
         _ => None,
