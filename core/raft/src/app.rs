@@ -10,6 +10,7 @@
 
 use super::entry::{EntryData, Payload};
 use super::entry_id::{EntryId, Index};
+use super::log::IndexedEntry;
 use super::node::{Node, NodeContext};
 
 /// A deterministic state machine driven by committed commands. `Payload` declares its `Command` and
@@ -99,7 +100,7 @@ impl<A: App> Replica<A> {
 
     /// Applies the next committed entry, if there is one.
     pub fn apply_next(&mut self) -> Option<AppliedEntry<A::Output>> {
-        let (index, entry) = self.node.take_next_committed()?;
+        let IndexedEntry { index, entry } = self.node.take_next_committed()?;
         self.applied = index;
         let output = match &entry.data {
             EntryData::Command(command) => {

@@ -6,13 +6,19 @@ use super::membership::Membership;
 use alloc::rc::Rc;
 use shardlab_base::Duration;
 
+/// The range from which a node draws each election timeout. Both bounds are inclusive.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ElectionTimeout {
+    pub min: Duration,
+    pub max: Duration,
+}
+
 /// The timeouts, optional features and flow-control limits of a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Config {
     /// Initial membership; empty for a node that joins later.
     pub initial_members: Rc<Membership>,
-    /// Minimum and maximum of the range from which each election timeout is drawn.
-    pub election_timeout: (Duration, Duration),
+    pub election_timeout: ElectionTimeout,
     pub heartbeat_interval: Duration,
     /// Runs a pre-vote before incrementing the term (dissertation §9.6).
     pub pre_vote: bool,
@@ -42,7 +48,10 @@ impl Default for Config {
     fn default() -> Self {
         Self {
             initial_members: Rc::default(),
-            election_timeout: (Duration::millis(150), Duration::millis(300)),
+            election_timeout: ElectionTimeout {
+                min: Duration::millis(150),
+                max: Duration::millis(300),
+            },
             heartbeat_interval: Duration::millis(30),
             pre_vote: true,
             check_quorum: true,
@@ -95,8 +104,7 @@ impl RaftConfigError {
 
 impl Config {
     pub(crate) fn min_election_timeout(&self) -> Duration {
-        let (min, _) = self.election_timeout;
-        min
+        self.election_timeout.min
     }
 
     /// Checks that the settings are consistent. A lease must be shorter than the minimum election
@@ -106,11 +114,11 @@ impl Config {
     ///
     /// Returns the first invalid setting.
     pub fn validate(&self) -> Result<(), RaftConfigError> {
-        let (low, high) = self.election_timeout;
-        if low == Duration::ZERO || low > high {
+        let ElectionTimeout { min, max } = self.election_timeout;
+        if min == Duration::ZERO || min > max {
             return Err(RaftConfigError::InvalidElectionTimeout);
         }
-        if self.heartbeat_interval == Duration::ZERO || self.heartbeat_interval >= low {
+        if self.heartbeat_interval == Duration::ZERO || self.heartbeat_interval >= min {
             return Err(RaftConfigError::InvalidHeartbeatInterval);
         }
         if self.max_inflight_appends == 0
@@ -121,7 +129,7 @@ impl Config {
         }
         match self.lease {
             Some(_) if !self.check_quorum => Err(RaftConfigError::LeaseWithoutCheckQuorum),
-            Some(lease) if lease >= low => Err(RaftConfigError::LeaseTooLong),
+            Some(lease) if lease >= min => Err(RaftConfigError::LeaseTooLong),
             _ => Ok(()),
         }
     }

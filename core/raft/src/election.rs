@@ -18,7 +18,7 @@ use super::bug::Bug;
 use super::entry::{EntryData, Payload};
 use super::entry_id::{EntryId, Term};
 use super::message::{Body, Message, RaftEvent, Timer};
-use super::node::{ElectionTimer, Node, NodeContext, Role};
+use super::node::{ElectionTimer, Node, NodeContext, Role, VoteResponse};
 use super::quorum::VoteResult;
 use shardlab_base::{Duration, NodeId};
 
@@ -112,7 +112,7 @@ impl<P: Payload> Node<P> {
         let term = Term(self.term.0.saturating_add(1));
         if pre_vote {
             self.role = Role::PreCandidate;
-            self.votes.push((self.id, true));
+            self.votes.push(VoteResponse { voter: self.id, granted: true });
         } else {
             self.become_candidate();
         }
@@ -148,7 +148,7 @@ impl<P: Payload> Node<P> {
     /// Called when a candidate's vote for itself has become durable.
     pub(super) fn count_own_vote(&mut self, ctx: &mut NodeContext<'_, P>) {
         if self.role == Role::Candidate {
-            self.votes.push((self.id, true));
+            self.votes.push(VoteResponse { voter: self.id, granted: true });
             self.count_votes(ctx);
         }
     }
@@ -213,19 +213,18 @@ impl<P: Payload> Node<P> {
         ctx: &mut NodeContext<'_, P>,
     ) {
         let expected_role = if pre_vote { Role::PreCandidate } else { Role::Candidate };
-        if self.role != expected_role || self.votes.iter().any(|(voter, _)| *voter == from) {
+        if self.role != expected_role || self.votes.iter().any(|vote| vote.voter == from) {
             return;
         }
-        self.votes.push((from, granted));
+        self.votes.push(VoteResponse { voter: from, granted });
         self.count_votes(ctx);
     }
 
     /// Moves on from a pre-vote or an election once its outcome is certain.
     fn count_votes(&mut self, ctx: &mut NodeContext<'_, P>) {
         let votes = &self.votes;
-        let vote_of = |node: NodeId| {
-            votes.iter().find(|(voter, _)| *voter == node).map(|(_, granted)| *granted)
-        };
+        let vote_of =
+            |node: NodeId| votes.iter().find(|vote| vote.voter == node).map(|vote| vote.granted);
         match (self.tally(vote_of), self.role) {
             (VoteResult::Won, Role::PreCandidate) => {
                 self.reset_election_timer(ctx);

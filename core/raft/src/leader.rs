@@ -21,7 +21,7 @@ use super::entry_id::{EntryId, Index};
 use super::membership::ReplicaId;
 use super::message::{Body, RaftError, RaftEvent, Timer};
 use super::node::{CachedBatch, HeartbeatRound, LeaderState, Node, NodeContext, Role};
-use super::progress::{Progress, ProgressState};
+use super::progress::{Peer, Progress, ProgressState};
 use super::quorum::{self, VoteResult};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -39,7 +39,7 @@ impl<P: Payload> Node<P> {
             self.durable_index = self.log.last().index;
         }
         let uncommitted_bytes =
-            self.log.iter_from(self.commit.next()).map(|(_, entry)| entry.bytes()).sum();
+            self.log.iter_from(self.commit.next()).map(|indexed| indexed.entry.bytes()).sum();
         self.leader_state =
             LeaderState { term_start_index: next, uncommitted_bytes, ..LeaderState::default() };
         self.sync_progress(next);
@@ -49,35 +49,35 @@ impl<P: Payload> Node<P> {
         }
     }
 
-    /// Makes the progress list match the membership. New peers are probed from `next`.
+    /// Makes `LeaderState::peers` match the membership. New peers are probed from `next`.
     pub(super) fn sync_progress(&mut self, next: Index) {
         let members = self.members().clone();
-        self.leader_state.progress.retain(|(node, _)| members.contains(*node));
+        self.leader_state.peers.retain(|peer| members.contains(peer.node));
         for node in members.all_nodes().filter(|node| *node != self.id) {
             if let Err(position) = self.find_peer(node) {
                 let mut progress = Progress::new(members.replica_of(node), next);
                 // A new peer has had no chance to reply, so it passes the next quorum check.
                 progress.recently_active = true;
-                self.leader_state.progress.insert(position, (node, progress));
+                self.leader_state.peers.insert(position, Peer { node, progress });
             }
         }
     }
 
-    /// The position of `node` in the progress list, which is called its `peer_index`, or else the
+    /// The position of `node` in `LeaderState::peers`, which is called its `peer_index`, or else the
     /// position at which it would be inserted.
     fn find_peer(&self, node: NodeId) -> Result<usize, usize> {
-        self.leader_state.progress.binary_search_by_key(&node, |(id, _)| *id)
+        self.leader_state.peers.binary_search_by_key(&node, |peer| peer.node)
     }
 
     /// `None` unless this node leads and `node` is another member.
     pub(super) fn progress_of(&self, node: NodeId) -> Option<&Progress<P>> {
-        let peer = self.leader_state.progress.iter().find(|(id, _)| *id == node);
-        peer.map(|(_, progress)| progress)
+        let peer = self.leader_state.peers.iter().find(|peer| peer.node == node);
+        peer.map(|peer| &peer.progress)
     }
 
     pub(super) fn progress_mut(&mut self, node: NodeId) -> Option<&mut Progress<P>> {
-        let peer = self.leader_state.progress.iter_mut().find(|(id, _)| *id == node);
-        peer.map(|(_, progress)| progress)
+        let peer = self.leader_state.peers.iter_mut().find(|peer| peer.node == node);
+        peer.map(|peer| &mut peer.progress)
     }
 
     /// Appends and replicates all of `commands`, or none. Returns the id of the last entry.
@@ -141,7 +141,7 @@ impl<P: Payload> Node<P> {
     }
 
     pub(super) fn broadcast_appends(&mut self, ctx: &mut NodeContext<'_, P>) {
-        for peer_index in 0..self.leader_state.progress.len() {
+        for peer_index in 0..self.leader_state.peers.len() {
             self.send_appends(peer_index, ctx);
         }
     }
@@ -156,7 +156,9 @@ impl<P: Payload> Node<P> {
     fn send_appends(&mut self, peer_index: usize, ctx: &mut NodeContext<'_, P>) {
         let last = self.log.last().index;
         loop {
-            let Some((node, progress)) = self.leader_state.progress.get(peer_index) else { return };
+            let Some(Peer { node, progress }) = self.leader_state.peers.get(peer_index) else {
+                return;
+            };
             let (node, next) = (*node, progress.next);
             if progress.is_paused(self.config.max_inflight_appends, self.config.max_inflight_bytes)
                 || next > last
@@ -175,7 +177,7 @@ impl<P: Payload> Node<P> {
             let upto = Index(prev.index.0 + entries.len() as u64);
             let bytes = entries.iter().map(Entry::bytes).sum();
             let commit = self.commit;
-            let (_, progress) = &mut self.leader_state.progress[peer_index];
+            let progress = &mut self.leader_state.peers[peer_index].progress;
             let prev_acked = prev.index <= progress.matched;
             progress.on_append_sent(upto, bytes);
             // The follower can adopt the commit index only as far as this append reaches.
@@ -218,9 +220,9 @@ impl<P: Payload> Node<P> {
     }
 
     pub(super) fn broadcast_heartbeat(&mut self, round: u64, ctx: &mut NodeContext<'_, P>) {
-        for peer_index in 0..self.leader_state.progress.len() {
+        for peer_index in 0..self.leader_state.peers.len() {
             let commit = self.commit_for_peer(peer_index);
-            let (node, progress) = &mut self.leader_state.progress[peer_index];
+            let Peer { node, progress } = &mut self.leader_state.peers[peer_index];
             progress.sent_commit = progress.sent_commit.max(commit.index);
             let node = *node;
             let safe_time = self.safe_time_for_peer(peer_index);
@@ -231,8 +233,8 @@ impl<P: Payload> Node<P> {
     /// The last committed entry that the peer has acknowledged. Returns the zero id if the leader
     /// has compacted that entry and so no longer knows its term.
     fn commit_for_peer(&self, peer_index: usize) -> EntryId {
-        let peer = self.leader_state.progress.get(peer_index);
-        let matched = peer.map_or(Index(0), |(_, progress)| progress.matched);
+        let peer = self.leader_state.peers.get(peer_index);
+        let matched = peer.map_or(Index(0), |peer| peer.progress.matched);
         let index = self.commit.min(matched);
         self.log.term(index).map_or(EntryId::default(), |term| EntryId::new(index, term))
     }
@@ -241,8 +243,8 @@ impl<P: Payload> Node<P> {
     /// round that a quorum confirmed. It tells the peer how stale its state can be. Zero if the
     /// peer lags, or the leader has not committed in its term yet.
     fn safe_time_for_peer(&self, peer_index: usize) -> Time {
-        let peer = self.leader_state.progress.get(peer_index);
-        let caught_up = peer.is_some_and(|(_, progress)| progress.matched >= self.commit);
+        let peer = self.leader_state.peers.get(peer_index);
+        let caught_up = peer.is_some_and(|peer| peer.progress.matched >= self.commit);
         if !caught_up || !self.has_committed_in_term() {
             return Time::ZERO;
         }
@@ -415,8 +417,8 @@ impl<P: Payload> Node<P> {
         let committed_bytes: u64 = self
             .log
             .iter_from(self.commit.next())
-            .take_while(|(index, _)| *index <= quorum_index)
-            .map(|(_, entry)| entry.bytes())
+            .take_while(|indexed| indexed.index <= quorum_index)
+            .map(|indexed| indexed.entry.bytes())
             .sum();
         self.leader_state.uncommitted_bytes =
             self.leader_state.uncommitted_bytes.saturating_sub(committed_bytes);
@@ -430,7 +432,7 @@ impl<P: Payload> Node<P> {
 
     /// Sends the commit index to peers that lack it, without waiting for the next heartbeat.
     fn broadcast_commit(&mut self, ctx: &mut NodeContext<'_, P>) {
-        for peer_index in 0..self.leader_state.progress.len() {
+        for peer_index in 0..self.leader_state.peers.len() {
             self.send_commit_to_peer_index(peer_index, ctx);
         }
     }
@@ -444,7 +446,9 @@ impl<P: Payload> Node<P> {
 
     fn send_commit_to_peer_index(&mut self, peer_index: usize, ctx: &mut NodeContext<'_, P>) {
         let commit = self.commit_for_peer(peer_index);
-        let Some((node, progress)) = self.leader_state.progress.get_mut(peer_index) else { return };
+        let Some(Peer { node, progress }) = self.leader_state.peers.get_mut(peer_index) else {
+            return;
+        };
         if commit.index > progress.sent_commit
             && !matches!(progress.state, ProgressState::Snapshot { .. })
         {
@@ -472,7 +476,7 @@ impl<P: Payload> Node<P> {
             self.become_follower(self.term, /* leader */ None, ctx);
             return;
         }
-        for (_, progress) in &mut self.leader_state.progress {
+        for Peer { progress, .. } in &mut self.leader_state.peers {
             progress.recently_active = false;
         }
         ctx.set_timer(Timer::CheckQuorum, self.config.min_election_timeout());

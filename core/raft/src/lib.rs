@@ -93,14 +93,15 @@ pub mod timing;
 
 pub use app::{App, AppliedEntry, Replica};
 pub use bug::Bug;
-pub use config::Config;
+pub use config::{Config, ElectionTimeout};
 pub use disk::{Durable, HardState, Write};
 pub use entry::{Entry, EntryData, Payload, Snapshot};
 pub use entry_id::{EntryId, Index, Term};
-pub use log::Log;
+pub use log::{IndexedEntry, Log};
 pub use membership::{Membership, ReplicaId};
 pub use message::{Body, Message, RaftError, RaftEvent, Timer};
-pub use node::{Node, Role};
+pub use node::{Node, Role, VoteResponse};
+pub use read::CompletedRead;
 
 #[cfg(test)]
 pub(crate) mod tests;

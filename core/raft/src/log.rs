@@ -25,6 +25,13 @@ pub struct Log<P: Payload> {
     bytes: u64,
 }
 
+/// An entry together with its position in the log, which the entry itself does not store.
+#[derive(Debug)]
+pub struct IndexedEntry<'log, P: Payload> {
+    pub index: Index,
+    pub entry: &'log Entry<P>,
+}
+
 /// An entry within a shared batch.
 #[derive(Clone, Debug)]
 struct Slot<P: Payload> {
@@ -119,10 +126,11 @@ impl<P: Payload> Log<P> {
 
     /// The entries from `index` on, with their indexes. Starts after the base if `index` has been
     /// compacted.
-    pub fn iter_from(&self, index: Index) -> impl Iterator<Item = (Index, &Entry<P>)> {
+    pub fn iter_from(&self, index: Index) -> impl Iterator<Item = IndexedEntry<'_, P>> {
         let start = index.max(self.base.index.next());
         let position = self.position(start).unwrap_or(0).min(self.entries.len());
-        (start.0..).map(Index).zip(self.entries.iter_from(position).map(Slot::entry))
+        let slots = (start.0..).map(Index).zip(self.entries.iter_from(position));
+        slots.map(|(index, slot)| IndexedEntry { index, entry: slot.entry() })
     }
 
     /// Entries starting at `from`, up to `max_bytes` but at least one if any exists.

@@ -7,6 +7,7 @@ use super::entry::Payload;
 use super::entry_id::{EntryId, Index};
 use super::message::{Message, RaftError, RaftEvent, Timer};
 use super::node::{Node, NodeContext};
+use super::read::CompletedRead;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::hash::tagged;
@@ -131,8 +132,8 @@ impl<P: Payload> Machine for Node<P> {
         // There is no application, so discard snapshots and committed entries.
         let _ = self.take_unapplied_snapshot();
         while self.take_next_committed().is_some() {}
-        while let Some((read_id, index)) = self.take_completed_read() {
-            let reply = index.map_or_else(Reply::Refused, Reply::ReadAt);
+        while let Some(CompletedRead { read_id, result }) = self.take_completed_read() {
+            let reply = result.map_or_else(Reply::Refused, Reply::ReadAt);
             ctx.reply(RequestId(read_id as u32), reply);
         }
     }

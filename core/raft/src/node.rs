@@ -20,12 +20,12 @@ use super::config::Config;
 use super::disk::{Durable, Recovered, Write};
 use super::entry::{Entry, EntryData, Payload, Snapshot};
 use super::entry_id::{EntryId, Index, Term};
-use super::log::Log;
+use super::log::{IndexedEntry, Log};
 use super::membership::{Membership, ReplicaId};
 use super::message::{Body, Message, RaftError, RaftEvent, Timer};
-use super::progress::Progress;
+use super::progress::Peer;
 use super::quorum;
-use super::read::PendingReads;
+use super::read::{CompletedRead, PendingReads};
 use super::snapshot::IncomingSnapshot;
 use alloc::collections::VecDeque;
 use alloc::rc::Rc;
@@ -57,6 +57,13 @@ impl Role {
             Self::Leader => "leader",
         }
     }
+}
+
+/// A voter's answer to a candidate or pre-candidate.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct VoteResponse {
+    pub voter: NodeId,
+    pub granted: bool,
 }
 
 /// The current election timeout, on the local clock.
@@ -131,16 +138,16 @@ pub struct Node<P: Payload> {
     pub(super) reads: PendingReads,
     pub(super) vote: Option<NodeId>,
     pub(super) snapshot: Option<Rc<Snapshot<P>>>,
-    /// Responses in the current election: the voter and whether it granted its vote.
-    pub(super) votes: Vec<(NodeId, bool)>,
+    /// The responses in the current election or pre-vote, at most one per voter.
+    pub(super) votes: Vec<VoteResponse>,
     pub(super) incoming_snapshot: Option<IncomingSnapshot>,
 }
 
 /// What a node keeps track of while it leads.
 #[derive(Clone, Debug)]
 pub(super) struct LeaderState<P: Payload> {
-    /// A map from each other member to its progress, sorted by node.
-    pub progress: Vec<(NodeId, Progress<P>)>,
+    /// The other members, sorted by node.
+    pub peers: Vec<Peer<P>>,
     /// The index of the first entry of this leader's term.
     pub term_start_index: Index,
     /// The size of the entries after the commit index, which `Config::max_uncommitted_bytes`
@@ -165,7 +172,7 @@ pub(super) struct LeaderState<P: Payload> {
 impl<P: Payload> Default for LeaderState<P> {
     fn default() -> Self {
         Self {
-            progress: Vec::new(),
+            peers: Vec::new(),
             term_start_index: Index(0),
             uncommitted_bytes: 0,
             pending_rounds: VecDeque::new(),
@@ -257,14 +264,14 @@ impl<P: Payload> Node<P> {
 
     /// Returns the next committed entry with its index, and marks it applied. Returns `None` while
     /// a snapshot is waiting to be restored.
-    pub fn take_next_committed(&mut self) -> Option<(Index, &Entry<P>)> {
+    pub fn take_next_committed(&mut self) -> Option<IndexedEntry<'_, P>> {
         if self.applied >= self.commit || self.unapplied_snapshot.is_some() {
             return None;
         }
         let index = self.applied.next();
         let entry = self.log.get(index)?;
         self.applied = index;
-        Some((index, entry))
+        Some(IndexedEntry { index, entry })
     }
 
     /// Takes a snapshot that the application must restore before applying more entries.
@@ -272,9 +279,8 @@ impl<P: Payload> Node<P> {
         self.unapplied_snapshot.take()
     }
 
-    /// Pops a completed read: its id, and either the index to apply before serving it or the reason
-    /// why it failed.
-    pub fn take_completed_read(&mut self) -> Option<(u64, Result<Index, RaftError>)> {
+    /// Pops the oldest result of `request_read_index`.
+    pub fn take_completed_read(&mut self) -> Option<CompletedRead> {
         self.reads.completed.pop_front()
     }
 
@@ -468,7 +474,7 @@ impl<P: Payload> Node<P> {
 
     /// Adds the membership changes that the log holds from index `first` on to `memberships`.
     fn load_memberships_from(&mut self, first: Index) {
-        for (index, entry) in self.log.iter_from(first) {
+        for IndexedEntry { index, entry } in self.log.iter_from(first) {
             if let EntryData::Members(members) = &entry.data {
                 self.memberships.push(MembershipEntry { index, members: members.clone() });
             }

@@ -18,7 +18,7 @@ pub use super::snapshot::SendWindow;
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::rc::Rc;
-use shardlab_base::{Duration, Time};
+use shardlab_base::{Duration, NodeId, Time};
 
 /// How the leader is currently sending its log to a follower.
 #[derive(Clone, Debug, PartialEq)]
@@ -47,6 +47,13 @@ struct CatchUpRound {
 struct UnackedAppend {
     last_index: Index,
     bytes: u64,
+}
+
+/// Another member of the group, as its leader sees it.
+#[derive(Clone, Debug)]
+pub struct Peer<P: Payload> {
+    pub node: NodeId,
+    pub progress: Progress<P>,
 }
 
 /// What the leader knows of one follower's log and responsiveness.

@@ -33,9 +33,14 @@ const MAX_CONCURRENT_READ_ROUNDS: usize = 4;
 /// Placeholder round of a read under `Bug::ReusedReadContext`, which no heartbeat round confirms.
 const CONFIRMED_BY_TOKEN: u64 = u64::MAX;
 
-/// A read id and the index to apply before serving the read. The error `NotLeader(None)` gives no
-/// hint of who the leader is.
-pub(super) type ReadResult = (u64, Result<Index, RaftError>);
+/// The answer to `Node::request_read_index`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct CompletedRead {
+    /// The id that the caller chose for the read.
+    pub read_id: u64,
+    /// The index to apply before serving the read, or why the read failed.
+    pub result: Result<Index, RaftError>,
+}
 
 /// Who is waiting for a read index: the leader's own caller, or a follower.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -76,7 +81,7 @@ pub(super) struct PendingReads {
     pending: VecDeque<PendingRead>,
     /// Oldest first, except that a reply moves the newest into the gap that it leaves.
     forwarded: Vec<ForwardedRead>,
-    pub completed: VecDeque<ReadResult>,
+    pub completed: VecDeque<CompletedRead>,
     /// Random high bits of message ids, so that replies from before a restart are ignored.
     incarnation: u64,
     /// Counter that supplies the low bits of message ids.
@@ -100,10 +105,14 @@ impl PendingReads {
         self.pending.len() + self.forwarded.len()
     }
 
+    fn complete(&mut self, read_id: u64, result: Result<Index, RaftError>) {
+        self.completed.push_back(CompletedRead { read_id, result });
+    }
+
     /// Fails the reads that were forwarded to a leader that is no longer followed.
     pub(super) fn fail_forwarded(&mut self) {
-        for ForwardedRead { read_id, .. } in self.forwarded.drain(..) {
-            self.completed.push_back((read_id, Err(RaftError::NotLeader(None))));
+        for ForwardedRead { read_id, .. } in core::mem::take(&mut self.forwarded) {
+            self.complete(read_id, Err(RaftError::NotLeader(None)));
         }
     }
 
@@ -111,9 +120,9 @@ impl PendingReads {
     /// they fail their own reads when their leader changes.
     pub(super) fn fail_pending(&mut self) {
         self.token_acks.clear();
-        for pending in self.pending.drain(..) {
+        for pending in core::mem::take(&mut self.pending) {
             if let ReadOrigin::Local { read_id } = pending.origin {
-                self.completed.push_back((read_id, Err(RaftError::NotLeader(None))));
+                self.complete(read_id, Err(RaftError::NotLeader(None)));
             }
         }
     }
@@ -133,7 +142,7 @@ impl<P: Payload> Node<P> {
         if self.role == Role::Leader {
             let lease_valid = self.lease_until().is_some_and(|until| ctx.now < until);
             if allow_lease_read && lease_valid && self.has_committed_in_term() {
-                self.reads.completed.push_back((read_id, Ok(self.commit)));
+                self.reads.complete(read_id, Ok(self.commit));
             } else {
                 self.enqueue_read(ReadOrigin::Local { read_id }, client_token, ctx);
             }
@@ -142,12 +151,12 @@ impl<P: Payload> Node<P> {
             let id = self.reads.incarnation | self.reads.last_seq;
             if self.reads.forwarded.len() >= MAX_FORWARDED_READS {
                 let oldest = self.reads.forwarded.remove(0);
-                self.reads.completed.push_back((oldest.read_id, Err(RaftError::BacklogFull)));
+                self.reads.complete(oldest.read_id, Err(RaftError::BacklogFull));
             }
             self.reads.forwarded.push(ForwardedRead { message_id: id, read_id });
             self.send(leader, Body::ReadIndex { id }, ctx);
         } else {
-            self.reads.completed.push_back((read_id, Err(RaftError::NotLeader(None))));
+            self.reads.complete(read_id, Err(RaftError::NotLeader(None)));
         }
     }
 
@@ -165,7 +174,7 @@ impl<P: Payload> Node<P> {
         let Some(position) = position else { return };
         let read_id = self.reads.forwarded.swap_remove(position).read_id;
         let result = index.ok_or(RaftError::NotLeader(None));
-        self.reads.completed.push_back((read_id, result));
+        self.reads.complete(read_id, result);
     }
 
     /// Whether the leader has committed an entry of its own term. Until then, its commit index may
@@ -282,7 +291,7 @@ impl<P: Payload> Node<P> {
     fn complete_read(&mut self, pending: PendingRead, ctx: &mut NodeContext<'_, P>) {
         match pending.origin {
             ReadOrigin::Local { read_id } => {
-                self.reads.completed.push_back((read_id, Ok(pending.index)));
+                self.reads.complete(read_id, Ok(pending.index));
             }
             ReadOrigin::Remote { follower, message_id: id } => {
                 let index = Some(pending.index);

@@ -26,7 +26,7 @@ use super::entry::Payload;
 use super::membership::{MembershipChange, ReplicaId};
 use super::message::{Body, RaftEvent};
 use super::node::{Node, NodeContext, Role};
-use super::progress::Progress;
+use super::progress::{Peer, Progress};
 use shardlab_base::{NodeId, Rng};
 
 /// A random id other than `previous`. It cannot be a counter, because a wiped node has forgotten
@@ -157,7 +157,7 @@ impl<P: Payload> Node<P> {
             return;
         }
         let members = self.members();
-        let updated_members = self.leader_state.progress.iter().find_map(|(node, progress)| {
+        let updated_members = self.leader_state.peers.iter().find_map(|Peer { node, progress }| {
             let replaced =
                 progress.replica != members.replica_of(*node) && progress.recently_active;
             if replaced { members.with_incoming_replica(*node, progress.replica) } else { None }
@@ -175,10 +175,10 @@ impl<P: Payload> Node<P> {
         }
         let members = self.members();
         // `Readmit` is the demotion: it lists the node as a learner under its new replica id.
-        let mut peers = self.leader_state.progress.iter();
-        let unlisted = peers.find(|(node, progress)| progress.replica != members.replica_of(*node));
+        let mut peers = self.leader_state.peers.iter();
+        let unlisted = peers.find(|peer| peer.progress.replica != members.replica_of(peer.node));
         let readmit =
-            unlisted.map(|(node, progress)| MembershipChange::Readmit(*node, progress.replica));
+            unlisted.map(|peer| MembershipChange::Readmit(peer.node, peer.progress.replica));
         let now = ctx.now;
         let promote = || {
             let mut pending = members.readmitted.iter().filter(|member| member.pending_promotion);

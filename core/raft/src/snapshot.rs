@@ -18,7 +18,7 @@ use super::entry::{Payload, Snapshot};
 use super::entry_id::{EntryId, Index};
 use super::message::{Body, RaftEvent};
 use super::node::{MembershipEntry, Node, NodeContext};
-use super::progress::{Progress, ProgressState};
+use super::progress::{Peer, Progress, ProgressState};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use shardlab_base::{NodeId, Time};
@@ -41,11 +41,13 @@ impl<P: Payload> Node<P> {
         self.incoming_snapshot
     }
 
-    /// Begins a transfer to the peer at this position in the progress list.
+    /// Begins a transfer to the peer at this position in `LeaderState::peers`.
     #[cold]
     pub(super) fn send_snapshot(&mut self, peer_index: usize, ctx: &mut NodeContext<'_, P>) {
         let Some(snapshot) = self.snapshot.clone() else { return };
-        let Some((node, progress)) = self.leader_state.progress.get_mut(peer_index) else { return };
+        let Some(Peer { node, progress }) = self.leader_state.peers.get_mut(peer_index) else {
+            return;
+        };
         // The follower has not responded since the last quorum check, so chunks would pile up.
         if !progress.recently_active {
             return;
@@ -86,17 +88,17 @@ impl<P: Payload> Node<P> {
     pub(super) fn retain_log_for_catch_up(&mut self, base: Index, now: Time) -> Index {
         // `snapshot_sent` marks the followers for which entries are kept. One that has moved past
         // `base` loses nothing by this compaction, so its mark is cleared.
-        for (_, progress) in &mut self.leader_state.progress {
+        for Peer { progress, .. } in &mut self.leader_state.peers {
             progress.snapshot_sent &= progress.next <= base;
         }
         let can_retain_after = |index: &Index| {
-            let bytes = self.log.iter_from(index.next()).map(|(_, entry)| entry.bytes());
+            let bytes = self.log.iter_from(index.next()).map(|indexed| indexed.entry.bytes());
             *index >= self.log.base().index && bytes.sum::<u64>() <= self.max_catch_up_bytes()
         };
         let resume_points = self.snapshot_receivers(now).map(Progress::resume_index);
         let retained_base = resume_points.filter(can_retain_after).fold(base, Index::min);
         // A follower that is left behind loses its mark too, because it needs a new snapshot.
-        for (_, progress) in &mut self.leader_state.progress {
+        for Peer { progress, .. } in &mut self.leader_state.peers {
             progress.snapshot_sent &= progress.resume_index() >= retained_base;
         }
         retained_base
@@ -112,9 +114,8 @@ impl<P: Payload> Node<P> {
     fn snapshot_receivers(&self, now: Time) -> impl Iterator<Item = &Progress<P>> {
         // Tolerate several election timeouts of silence: on a slow link, heartbeats can queue
         // behind one chunk for longer than a timeout.
-        let (_, max_election_timeout) = self.config.election_timeout;
-        let max_silence = max_election_timeout.scaled(MAX_SILENCE_PERCENT);
-        let followers = self.leader_state.progress.iter().map(|(_, progress)| progress);
+        let max_silence = self.config.election_timeout.max.scaled(MAX_SILENCE_PERCENT);
+        let followers = self.leader_state.peers.iter().map(|peer| &peer.progress);
         followers.filter(move |progress| {
             let is_responsive =
                 progress.last_contact.is_some_and(|contact| now.since(contact) <= max_silence);

@@ -4,7 +4,7 @@
 //! options that a scenario omits are derived from the round-trip time. For example, a round trip of
 //! 200 ms gives a heartbeat every 200 ms and an election timeout between 1 and 2 s.
 
-use super::config::Config;
+use super::config::{Config, ElectionTimeout};
 use alloc::format;
 use shardlab_base::Duration;
 use shardlab_base::text::quantity::Unit;
@@ -16,8 +16,7 @@ const HEARTBEATS_PER_TIMEOUT: u64 = 5;
 /// Timing as a scenario states it. `config` derives the options that are `None`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct TimingOptions {
-    /// The minimum and the maximum, as in `Config::election_timeout`.
-    pub election_timeout: Option<(Duration, Duration)>,
+    pub election_timeout: Option<ElectionTimeout>,
     pub heartbeat_interval: Option<Duration>,
 }
 
@@ -48,25 +47,25 @@ impl TimingOptions {
     pub fn config(&self, round_trip: Duration) -> Config {
         let defaults = Config::default();
         let interval = defaults.heartbeat_interval.max(round_trip);
-        let (low, high) = self.election_timeout.unwrap_or_else(|| {
+        let election_timeout = self.election_timeout.unwrap_or_else(|| {
             let interval = interval.max(self.heartbeat_interval.unwrap_or_default());
-            let low = interval.0.saturating_mul(HEARTBEATS_PER_TIMEOUT);
-            (Duration(low), Duration(low.saturating_mul(2)))
+            let min = interval.0.saturating_mul(HEARTBEATS_PER_TIMEOUT);
+            ElectionTimeout { min: Duration(min), max: Duration(min.saturating_mul(2)) }
         });
         // If the scenario sets a short timeout, the heartbeats must be frequent enough for it.
         let heartbeat_interval = self
             .heartbeat_interval
-            .unwrap_or(interval.min(Duration(low.0 / HEARTBEATS_PER_TIMEOUT)));
-        Config { election_timeout: (low, high), heartbeat_interval, ..defaults }
+            .unwrap_or(interval.min(Duration(election_timeout.min.0 / HEARTBEATS_PER_TIMEOUT)));
+        Config { election_timeout, heartbeat_interval, ..defaults }
     }
 }
 
-/// Parses `150ms..300ms` into the minimum and the maximum.
+/// Parses a range such as `150ms..300ms`.
 ///
 /// # Errors
 ///
 /// Fails unless the next token is a range of durations.
-pub fn parse_election_timeout(reader: &mut Reader<'_, '_>) -> ParseResult<(Duration, Duration)> {
+pub fn parse_election_timeout(reader: &mut Reader<'_, '_>) -> ParseResult<ElectionTimeout> {
     const EXPECTED: &str = "an election timeout range, such as `150ms..300ms`";
     let Some(token) = reader.next_token() else {
         return reader.expected_next(EXPECTED);
@@ -75,7 +74,7 @@ pub fn parse_election_timeout(reader: &mut Reader<'_, '_>) -> ParseResult<(Durat
         Some((low, high)) if low.unit == Unit::Time && high.unit == Unit::Time => {
             // A quantity is stored in millionths of its unit, which for a time is the second.
             let duration = |micros: i64| Duration(u64::try_from(micros).unwrap_or(0));
-            Ok((duration(low.millionths), duration(high.millionths)))
+            Ok(ElectionTimeout { min: duration(low.millionths), max: duration(high.millionths) })
         }
         _ => reader.expected(EXPECTED),
     }
@@ -88,13 +87,14 @@ mod tests {
     #[test]
     fn unset_options_follow_the_network_and_each_other() {
         let ms = Duration::millis;
+        let range = |min, max| ElectionTimeout { min: ms(min), max: ms(max) };
         let derive = |election_timeout, heartbeat_interval| {
             let config = TimingOptions { election_timeout, heartbeat_interval }.config(ms(200));
             (config.election_timeout, config.heartbeat_interval)
         };
         assert_eq!(TimingOptions::default().config(ms(2)), Config::default());
-        assert_eq!(derive(None, None), ((ms(1_000), ms(2_000)), ms(200)));
-        assert_eq!(derive(None, Some(ms(400))), ((ms(2_000), ms(4_000)), ms(400)));
-        assert_eq!(derive(Some((ms(50), ms(60))), None), ((ms(50), ms(60)), ms(10)));
+        assert_eq!(derive(None, None), (range(1_000, 2_000), ms(200)));
+        assert_eq!(derive(None, Some(ms(400))), (range(2_000, 4_000), ms(400)));
+        assert_eq!(derive(Some(range(50, 60)), None), (range(50, 60), ms(10)));
     }
 }

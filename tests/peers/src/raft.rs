@@ -237,7 +237,7 @@ impl ShardlabCluster {
                 node.on_timer(timer, &mut Context::new(id, Time(0), rng, &mut effects));
             }
         }
-        while let Some((_, entry)) = node.take_next_committed() {
+        while let Some(ours::IndexedEntry { entry, .. }) = node.take_next_committed() {
             self.committed_per_node[index] +=
                 usize::from(matches!(entry.data, ours::EntryData::Command(_)));
         }

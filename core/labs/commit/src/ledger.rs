@@ -98,7 +98,9 @@ fn replay_log(
     let mut state =
         disk.snapshot.as_ref().map_or(initial_state, |snapshot| &snapshot.state).clone();
     let entries = disk.log.iter_from(disk.log.base().index.next());
-    for (_, entry) in entries.take_while(|(index, _)| *index <= last_index) {
+    for raft::IndexedEntry { entry, .. } in
+        entries.take_while(|indexed| indexed.index <= last_index)
+    {
         if let EntryData::Command(wal_entry) = &entry.data {
             state.replay(wal_entry);
         }
@@ -123,7 +125,7 @@ fn replicated_state(
         });
         2 * holders.count() > replicas.len()
     };
-    let indexes = log.iter_from(log.base().index.next()).map(|(index, _)| index);
+    let indexes = log.iter_from(log.base().index.next()).map(|indexed| indexed.index);
     let last_index = indexes.take_while(is_on_majority).last().unwrap_or(log.base().index);
     Some(replay_log(latest_disk, last_index, initial_state))
 }

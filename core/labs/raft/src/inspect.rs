@@ -16,7 +16,7 @@ use shardlab_base::number::pluralize;
 use shardlab_base::text::bidi::isolate_rtl;
 use shardlab_base::{Duration, NodeId, NodeTable, Role, Time};
 use shardlab_raft::display::format_membership;
-use shardlab_raft::progress::{Progress, ProgressState};
+use shardlab_raft::progress::{Peer, ProgressState};
 use shardlab_raft::{self as raft, EntryData};
 use shardlab_runtime::lab::{ClusterView, CommandGoal, Field};
 
@@ -266,7 +266,7 @@ fn running_view(
     } else {
         MembershipStatus::NonMember
     };
-    let progress = raft.progress().iter().map(|(node, progress)| progress_view(*node, progress));
+    let progress = raft.progress().iter().map(progress_view);
     ReplicaView {
         role: Some(raft.role()),
         term: raft.term().0,
@@ -279,7 +279,7 @@ fn running_view(
             let until = to_simulation_time(until);
             (until - Duration(length.0.min(until.0)), until)
         }),
-        vote_responses: raft.votes().to_vec(),
+        vote_responses: raft.votes().iter().map(|vote| (vote.voter, vote.granted)).collect(),
         snapshot_index: log.base().index.0,
         last_index: log.last().index.0,
         commit_index: raft.commit_index().0,
@@ -312,9 +312,10 @@ fn crashed_view(cluster: ClusterView<'_, Process>, id: NodeId, empty: ReplicaVie
     }
 }
 
-fn progress_view(node: NodeId, progress: &Progress<Kv>) -> ProgressView {
+fn progress_view(peer: &Peer<Kv>) -> ProgressView {
+    let progress = &peer.progress;
     ProgressView {
-        node,
+        node: peer.node,
         match_index: progress.matched.0,
         next_index: progress.next.0,
         state: match progress.state {
@@ -331,7 +332,7 @@ fn progress_view(node: NodeId, progress: &Progress<Kv>) -> ProgressView {
 fn visible_entries(log: &raft::Log<Kv>) -> Vec<LogEntryView> {
     let last_hidden_index = log.last().index.0.saturating_sub(MAX_VISIBLE_ENTRIES as u64);
     let entries = log.iter_from(raft::Index(last_hidden_index + 1));
-    entries.map(|(index, entry)| entry_view(index, entry)).collect()
+    entries.map(|indexed| entry_view(indexed.index, indexed.entry)).collect()
 }
 
 fn entry_view(index: raft::Index, entry: &raft::Entry<Kv>) -> LogEntryView {
@@ -392,7 +393,7 @@ fn replica_fields(replica: &Replica, nodes: &NodeTable) -> Vec<Field> {
             "lost acknowledged data; neither votes nor counts toward a quorum until readmitted";
         fields.push(field("Excluded", String::from(text)));
     }
-    for (node, progress) in raft.progress() {
+    for Peer { node, progress } in raft.progress() {
         let text = format!("matchIndex {}, nextIndex {}", progress.matched.0, progress.next.0);
         fields.push((format!("Progress of {}", nodes.name(*node)), text));
     }

@@ -30,7 +30,7 @@ use shardlab_base::hash::tagged;
 use shardlab_base::machine::Embeds;
 use shardlab_base::machine::Input;
 use shardlab_base::{Duration, NodeId, Time};
-use shardlab_raft::{self as raft, EntryId, Index, RaftError, Role};
+use shardlab_raft::{self as raft, CompletedRead, EntryId, Index, RaftError, Role};
 use shardlab_runtime::client::NodeEvent;
 use shardlab_runtime::client::{Op, OpKind};
 use shardlab_storage::Item;
@@ -396,8 +396,8 @@ impl Replica {
             }
         }
         self.fail_superseded_proposals(ctx);
-        while let Some((read_id, index)) = self.raft_mut().take_completed_read() {
-            self.on_read_index(read_id, index, ctx);
+        while let Some(read) = self.raft_mut().take_completed_read() {
+            self.on_read_index(read, ctx);
         }
         self.serve_reads(ctx);
         ctx.run_embedded(|raft_ctx| {
@@ -455,17 +455,12 @@ impl Replica {
     }
 
     /// Gives a read the index that the leader confirmed, or redirects it if that failed.
-    fn on_read_index(
-        &mut self,
-        read_id: u64,
-        index: Result<Index, RaftError>,
-        ctx: &mut ProcessContext<'_>,
-    ) {
-        let awaited = ReadCondition::ReadIndex { read_id };
+    fn on_read_index(&mut self, completed: CompletedRead, ctx: &mut ProcessContext<'_>) {
+        let awaited = ReadCondition::ReadIndex { read_id: completed.read_id };
         let Some(position) = self.reads.iter().position(|read| read.awaits == awaited) else {
             return;
         };
-        match index {
+        match completed.result {
             Ok(index) => self.reads[position].awaits = ReadCondition::Applied(index),
             Err(_) => {
                 let read = self.reads.swap_remove(position);

@@ -53,8 +53,7 @@ impl RecentCommits {
 
 /// Raft assumes that replicating an entry takes far less than an election timeout.
 fn max_lag(leader: &Replica) -> Duration {
-    let (_, longest_timeout) = leader.raft().config().election_timeout;
-    longest_timeout
+    leader.raft().config().election_timeout.max
 }
 
 fn replica(cluster: ClusterView<'_, Process>, node: NodeId) -> Option<&Replica> {

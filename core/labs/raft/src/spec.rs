@@ -17,7 +17,7 @@ use shardlab_base::{Duration, NodeId};
 use shardlab_raft::bug::Bugs;
 use shardlab_raft::config::RaftConfigError;
 use shardlab_raft::timing::parse_election_timeout;
-use shardlab_raft::{self as raft, Membership};
+use shardlab_raft::{self as raft, ElectionTimeout, Membership};
 use shardlab_runtime::lab::DriftRange;
 use shardlab_storage::Item;
 
@@ -31,8 +31,7 @@ const NOMINAL_CLOCK_RATE_PPM: u64 = 1_000_000;
 /// The options of a `raft` statement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Spec {
-    /// Range of the randomized election timeout.
-    pub election_timeout: (Duration, Duration),
+    pub election_timeout: ElectionTimeout,
     pub heartbeat_interval: Duration,
     pub pre_vote: bool,
     /// The leader steps down when it loses contact with a quorum.
@@ -196,7 +195,7 @@ impl Spec {
     /// The stated lease or, for `reads lease`, a default that leaves a third of the minimum
     /// election timeout as a margin for clock drift.
     fn effective_lease(&self) -> Option<Duration> {
-        let (min_timeout, _) = self.election_timeout;
+        let min_timeout = self.election_timeout.min;
         let default = Duration(min_timeout.0.saturating_mul(2) / 3);
         self.lease.or((self.read_mode == ReadMode::Lease).then_some(default))
     }
@@ -212,7 +211,7 @@ impl Spec {
     #[must_use]
     pub fn lease_drift_warning(&self, drift: DriftRange) -> Option<String> {
         let lease = self.effective_lease()?;
-        let (min_timeout, _) = self.election_timeout;
+        let min_timeout = self.election_timeout.min;
         let longest_lease = real_duration(lease, drift.slowest_ppm);
         let earliest_election = real_duration(min_timeout, drift.fastest_ppm);
         (longest_lease >= earliest_election).then(|| {

@@ -7,6 +7,7 @@ use crate::read_mode::ReadMode;
 use crate::{Process, entry_history, inspect};
 use alloc::string::String;
 use alloc::vec::Vec;
+use serde::Serialize;
 use shardlab_runtime::session::{EventView, Session};
 
 pub use crate::inspect::{
@@ -44,11 +45,20 @@ pub fn entry_history(session: &Session, cluster: usize, index: u64, term: u32) -
     session.explain(|history| entry_history::explain(history, cluster, index, term))
 }
 
-/// Each group's name and default read mode.
+/// The mode in which a group serves the reads that specify none.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct DefaultReadMode {
+    pub cluster_name: String,
+    pub mode: ReadMode,
+}
+
+/// Each group's default read mode.
 #[must_use]
-pub fn read_modes(session: &Session) -> Vec<(String, ReadMode)> {
+pub fn read_modes(session: &Session) -> Vec<DefaultReadMode> {
     let cluster_specs = session.scenario().key_holding_clusters();
-    cluster_specs
-        .filter_map(|spec| Some((spec.name.clone(), spec.lab_spec.get::<Process>()?.read_mode)))
-        .collect()
+    let modes = cluster_specs.filter_map(|spec| {
+        let raft_spec = spec.lab_spec.get::<Process>()?;
+        Some(DefaultReadMode { cluster_name: spec.name.clone(), mode: raft_spec.read_mode })
+    });
+    modes.collect()
 }

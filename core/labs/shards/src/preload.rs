@@ -24,8 +24,8 @@ fn awaits_bootstrap(disk: &host::Durable<ShardsApp>, group: GroupId) -> bool {
     let is_bootstrapped = disk.groups.get(&group).is_some_and(|storage| {
         let (snapshot, log) = (&storage.disk.snapshot, &storage.disk.log);
         snapshot.as_ref().is_some_and(|snapshot| snapshot.state.store.configuration().is_some())
-            || log.iter_from(log.base().index.next()).any(|(_, entry)| {
-                matches!(entry.data, EntryData::Command(ShardCommand::Bootstrap(_)))
+            || log.iter_from(log.base().index.next()).any(|indexed| {
+                matches!(indexed.entry.data, EntryData::Command(ShardCommand::Bootstrap(_)))
             })
     });
     !is_bootstrapped && !disk.wiped && !disk.tombstones.contains_key(&group)

@@ -24,7 +24,7 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{NodeId, Time};
 use shardlab_raft::host::{self, GroupId};
-use shardlab_raft::{App, Durable, EntryData, Index, Log, Membership};
+use shardlab_raft::{App, Durable, EntryData, Index, IndexedEntry, Log, Membership};
 use shardlab_runtime::lab::ClusterView;
 use shardlab_runtime::metric::ledger::ReplicaLedger;
 use shardlab_storage::{Item, Key, Value, Version};
@@ -259,7 +259,7 @@ fn replay(disk: &Durable<ShardsApp>, newest: &Log<ShardsApp>) -> Rc<ReplicaState
         Some(snapshot) => (snapshot.last_included.index, snapshot.state.clone()),
         None => (Index(0), ShardsApp::initial_state()),
     };
-    for (index, entry) in disk.log.iter_from(applied.next()) {
+    for IndexedEntry { index, entry } in disk.log.iter_from(applied.next()) {
         if newest.term(index).is_some_and(|term| term != entry.term) {
             break;
         }

@@ -66,7 +66,7 @@ impl Spec {
     }
 
     fn raft_config(&self, replicas: &[NodeId]) -> raft::Config {
-        let (min_election_timeout, _) = self.election_timeout;
+        let min_election_timeout = self.election_timeout.min;
         raft::Config {
             initial_members: Rc::new(Membership::from_voters(replicas.to_vec())),
             election_timeout: self.election_timeout,

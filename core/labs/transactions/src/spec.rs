@@ -39,7 +39,7 @@ pub struct Spec {
     pub workload: Option<TxnWorkload>,
     pub replicas: u32,
     /// Bounds of the randomized Raft election timeout.
-    pub election_timeout: (Duration, Duration),
+    pub election_timeout: raft::ElectionTimeout,
     pub deadlock_policy: DeadlockPolicy,
     /// Timestamps come from a hybrid logical clock instead of a central timestamp oracle.
     pub hybrid_clock: bool,
@@ -162,10 +162,10 @@ impl Spec {
         };
         let bounds =
             parse_range(text).and_then(|(low, high)| Some((to_duration(low)?, to_duration(high)?)));
-        let Some(bounds) = bounds.filter(|(low, high)| low <= high) else {
+        let Some((min, max)) = bounds.filter(|(low, high)| low <= high) else {
             return reader.expected("a duration range within `10ms..60s`");
         };
-        self.election_timeout = bounds;
+        self.election_timeout = raft::ElectionTimeout { min, max };
         Ok(())
     }
 

@@ -299,11 +299,10 @@ impl<A: App> Host<A> {
             replica.node_mut().end_batch(node_ctx);
             result
         };
-        // A completed read yields the log index at which it may be served, or why it was refused.
-        while let Some((read_id, read_result)) = replica.node_mut().take_completed_read() {
+        while let Some(read) = replica.node_mut().take_completed_read() {
             let reply =
-                Reply::Group(read_result.map_or_else(RaftReply::Refused, RaftReply::ReadAt));
-            self.outbox.reply(RequestId(read_id as u32), reply);
+                Reply::Group(read.result.map_or_else(RaftReply::Refused, RaftReply::ReadAt));
+            self.outbox.reply(RequestId(read.read_id as u32), reply);
         }
         Some(result)
     }

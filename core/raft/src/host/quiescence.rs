@@ -113,16 +113,16 @@ impl<A: App> Host<A> {
         let idle = is_enabled
             && is_log_unchanged
             && node.leader_can_quiesce()
-            && node.progress().iter().all(|(peer, _)| is_live(*peer));
+            && node.progress().iter().all(|follower| is_live(follower.node));
         hosted.last_entry = node.log.last();
         hosted.idle_ticks = if idle { hosted.idle_ticks + 1 } else { 0 };
         if !idle || hosted.idle_ticks < required_idle_ticks {
             return false;
         }
         let (term, last) = (node.term, node.log.last());
-        for (peer, progress) in node.progress() {
-            let item = GroupMessage::Quiesce { term, to: progress.replica, last };
-            self.outbox.send(*peer, group, item, SEND_IMMEDIATELY);
+        for follower in node.progress() {
+            let item = GroupMessage::Quiesce { term, to: follower.progress.replica, last };
+            self.outbox.send(follower.node, group, item, SEND_IMMEDIATELY);
         }
         self.quiesce(group, ctx);
         true
@@ -176,8 +176,8 @@ impl<A: App> Host<A> {
             *digest ^= group_digest;
         };
         if node.role == Role::Leader {
-            for (peer, _) in node.progress() {
-                change(&mut self.peers.by_id.entry(*peer).or_default().led_locally);
+            for follower in node.progress() {
+                change(&mut self.peers.by_id.entry(follower.node).or_default().led_locally);
             }
         } else if let Some(leader) = node.leader {
             change(&mut self.peers.by_id.entry(leader).or_default().led_by_peer);
@@ -221,7 +221,7 @@ impl<A: App> Host<A> {
     #[cold]
     fn on_peer_lost(&mut self, peer: NodeId, ctx: &mut HostContext<'_, A>) {
         let depends_on_peer = |node: &Node<A>| match node.role {
-            Role::Leader => node.progress().iter().any(|(other, _)| *other == peer),
+            Role::Leader => node.progress().iter().any(|follower| follower.node == peer),
             _ => node.leader == Some(peer),
         };
         let affected = self
@@ -376,15 +376,15 @@ impl<P: Payload> Node<P> {
             && membership_stable
             && (self.commit, self.applied, self.durable_index) == (last, last, last)
             && !has_open_requests
-            && self.leader_state.progress.iter().all(|(node, progress)| caught_up(*node, progress))
+            && self.leader_state.peers.iter().all(|peer| caught_up(peer.node, &peer.progress))
     }
 
     /// Restarts the timers. `last_contact` is when a follower last heard from the leader's host.
     fn unquiesce(&mut self, last_contact: Option<Time>, ctx: &mut NodeContext<'_, P>) {
         if self.role == Role::Leader {
             // Followers were silent on purpose; that must not fail the next quorum check.
-            for (_, progress) in &mut self.leader_state.progress {
-                progress.recently_active = true;
+            for peer in &mut self.leader_state.peers {
+                peer.progress.recently_active = true;
             }
             if self.config.check_quorum {
                 ctx.set_timer(Timer::CheckQuorum, self.config.min_election_timeout());

@@ -269,7 +269,7 @@ fn quiesced_group_fails_over_within_three_election_timeouts() {
         cluster.events.clear();
         cluster.world.crash(crashed_leader, &mut cluster.events);
         cluster.run(Duration::seconds(2));
-        let (_, max_timeout) = Config::default().raft.election_timeout;
+        let max_timeout = Config::default().raft.election_timeout.max;
         let election = cluster.group_events(0).into_iter().find(|(_, _, raft_event)| {
             matches!(raft_event, RaftEvent::RoleChanged { role: Role::Leader, .. })
         });

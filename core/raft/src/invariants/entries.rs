@@ -9,6 +9,7 @@ use crate::{EntryId, Index, Term};
 use alloc::collections::VecDeque;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
+use core::cmp::Ordering;
 
 /// The first sighting of an entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -22,9 +23,10 @@ pub(super) struct ObservedEntry {
     pub(super) seq: u32,
 }
 
-/// Orders entries by index first, unlike `EntryId` itself.
-fn key(entry_id: EntryId) -> (Index, Term) {
-    (entry_id.index, entry_id.term)
+/// Orders entries by index first, unlike `EntryId` itself, so that a new entry usually belongs at
+/// the end of its page.
+fn cmp_by_index(left: EntryId, right: EntryId) -> Ordering {
+    left.index.cmp(&right.index).then(left.term.cmp(&right.term))
 }
 
 /// Entries sorted by index, in copy-on-write pages.
@@ -56,7 +58,7 @@ impl EntryHistory {
         let offset = (entry_id.index.0 / PAGE_SIZE).checked_sub(self.first_page)?;
         let page = self.pages.get(offset as usize)?;
         let position =
-            page.binary_search_by_key(&key(entry_id), |observed| key(observed.entry_id)).ok()?;
+            page.binary_search_by(|observed| cmp_by_index(observed.entry_id, entry_id)).ok()?;
         Some(&page[position])
     }
 
@@ -80,8 +82,8 @@ impl EntryHistory {
         }
         let page = Rc::make_mut(&mut self.pages[offset as usize]);
         if page.len() < MAX_PAGE_ENTRIES {
-            let position =
-                page.partition_point(|other| key(other.entry_id) < key(observed.entry_id));
+            let position = page
+                .partition_point(|other| cmp_by_index(other.entry_id, observed.entry_id).is_lt());
             page.insert(position, observed);
         }
         let old_first_page = self.first_page;

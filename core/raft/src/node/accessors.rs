@@ -1,14 +1,14 @@
 //! Read-only accessors of `Node`, for the labs that embed a node, their views and the checkers. See
 //! the [crate's terms](crate#terms).
 
-use super::{Node, Role};
+use super::{Node, Role, VoteResponse};
 use crate::bug::Bug;
 use crate::config::Config;
 use crate::entry::Payload;
 use crate::entry_id::{Index, Term};
 use crate::log::Log;
 use crate::membership::{Membership, ReplicaId};
-use crate::progress::Progress;
+use crate::progress::Peer;
 use alloc::rc::Rc;
 use shardlab_base::{NodeId, Time};
 
@@ -99,16 +99,16 @@ impl<P: Payload> Node<P> {
         self.memberships.partition_point(|entry| entry.index <= index).saturating_sub(1)
     }
 
-    /// Responses in the current election: the voter and whether it granted its vote.
+    /// The responses that this node has received in its current election or pre-vote.
     #[must_use]
-    pub fn votes(&self) -> &[(NodeId, bool)] {
+    pub fn votes(&self) -> &[VoteResponse] {
         &self.votes
     }
 
-    /// A map from each peer to its replication state, sorted by node. Empty unless this node leads.
+    /// The replication state of each peer, sorted by node. Empty unless this node leads.
     #[must_use]
-    pub fn progress(&self) -> &[(NodeId, Progress<P>)] {
-        &self.leader_state.progress
+    pub fn progress(&self) -> &[Peer<P>] {
+        &self.leader_state.peers
     }
 
     /// When the election timeout expires, on the local clock. `None` for leaders and nodes that

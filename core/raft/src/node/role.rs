@@ -12,8 +12,8 @@ impl<P: Payload> Node<P> {
     /// Starts a new timeout. It is random, so that nodes rarely campaign together and split the
     /// vote.
     pub(crate) fn reset_election_timer(&mut self, ctx: &mut NodeContext<'_, P>) {
-        let (low, high) = self.config.election_timeout;
-        let timeout = Duration(ctx.rng.between(low.0, high.0));
+        let range = self.config.election_timeout;
+        let timeout = Duration(ctx.rng.between(range.min.0, range.max.0));
         self.election_timer = ElectionTimer { started_at: ctx.now, timeout };
         ctx.set_timer(Timer::Election, timeout);
     }

@@ -143,8 +143,8 @@ fn replies_from_old_replica_are_ignored() {
     // `inject` sends as `ReplicaId::FIRST`, the id that node 2 had before the wipe.
     net.inject(2, 0, 1, Body::Appended { upto: last });
     net.inject(2, 0, 1, Body::HeartbeatReply { round: 1 });
-    let peer = net.node(0).progress().iter().find(|(node, _)| *node == NodeId(2));
-    assert_eq!(peer.map(|(_, progress)| progress.replica), Some(replica));
+    let peer = net.node(0).progress().iter().find(|peer| peer.node == NodeId(2));
+    assert_eq!(peer.map(|peer| peer.progress.replica), Some(replica));
     run_heartbeats(&mut net, 8);
     assert_eq!(net.node(0).members().replica_of(NodeId(2)), replica);
 }
@@ -388,8 +388,8 @@ fn new_replica_id_is_durable_before_use() {
     run_heartbeats(&mut net, 3);
     assert!(net.node(2).log().last().index > Index(0));
     // The write of the new id is stalled, so the leader must not have heard of that id.
-    let peer = net.node(0).progress().iter().find(|(node, _)| *node == NodeId(2));
-    assert_eq!(peer.map(|(_, progress)| progress.replica), Some(ReplicaId::FIRST));
+    let peer = net.node(0).progress().iter().find(|peer| peer.node == NodeId(2));
+    assert_eq!(peer.map(|peer| peer.progress.replica), Some(ReplicaId::FIRST));
     // A single `Reset` write stores the recovered state with the new id. It is atomic: tearing it
     // leaves nothing.
     let writes = net.take_writes(2);
@@ -420,8 +420,8 @@ fn crash_before_new_id_is_durable_does_not_hide_loss() {
     run_heartbeats(&mut net, 2);
     assert!(net.node(2).needs_readmission(), "the leader should have reported the loss");
     let known_replica_and_loss_flag = |net: &TestNetwork| {
-        let peer = net.node(0).progress().iter().find(|(node, _)| *node == NodeId(2));
-        peer.map(|(_, progress)| (progress.replica, progress.data_lost))
+        let peer = net.node(0).progress().iter().find(|peer| peer.node == NodeId(2));
+        peer.map(|peer| (peer.progress.replica, peer.progress.data_lost))
     };
     assert_eq!(
         known_replica_and_loss_flag(&net),

@@ -9,7 +9,7 @@
 
 use super::TestPayload;
 use super::net::{TestNetwork, entry_id, ids};
-use crate::{Body, Config, Index, RaftEvent, Role, Term, Timer};
+use crate::{Body, Config, ElectionTimeout, Index, RaftEvent, Role, Term, Timer, VoteResponse};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId};
@@ -17,7 +17,7 @@ use shardlab_base::{Duration, NodeId};
 #[test]
 fn starts_as_follower_with_random_timeout() {
     let mut timeouts = Vec::new();
-    let (low, high) = Config::default().election_timeout;
+    let ElectionTimeout { min: low, max: high } = Config::default().election_timeout;
     for node in 0..5 {
         let mut net = TestNetwork::new(5);
         for _ in 0..40 {
@@ -271,7 +271,7 @@ fn late_self_vote_is_ignored() {
     assert_eq!(net.node(0).votes(), []);
     net.complete_write(0);
     // `votes` lists (voter, granted) pairs.
-    assert_eq!(net.node(0).votes(), [(NodeId(0), true)]);
+    assert_eq!(net.node(0).votes(), [VoteResponse { voter: NodeId(0), granted: true }]);
 }
 
 #[test]
@@ -304,7 +304,7 @@ fn reelection_with_earlier_writes_in_flight_keeps_log_and_disk_consistent() {
             .durable
             .log
             .iter_from(Index(1))
-            .map(|(_, entry)| entry.term.0)
+            .map(|indexed| indexed.entry.term.0)
             .collect::<Vec<_>>()
     );
 }

@@ -126,10 +126,10 @@ fn caught_up_follower_leaves_probe() {
     net.elect(0);
     net.deliver_all();
     // The leader holds a `(node, progress)` pair for each follower; use the first.
-    net.node_mut(0).leader_state.progress[0].1.become_probe(Index(2));
-    assert!(matches!(net.node(0).progress()[0].1.state, ProgressState::Probe { .. }));
+    net.node_mut(0).leader_state.peers[0].progress.become_probe(Index(2));
+    assert!(matches!(net.node(0).progress()[0].progress.state, ProgressState::Probe { .. }));
     net.heartbeat(0);
-    assert_eq!(net.node(0).progress()[0].1.state, ProgressState::Replicate);
+    assert_eq!(net.node(0).progress()[0].progress.state, ProgressState::Replicate);
 }
 
 #[test]

@@ -2,8 +2,8 @@
 
 use super::TestPayload;
 use crate::{
-    Body, Config, Durable, Entry, EntryData, EntryId, Index, Membership, Message, Node, RaftError,
-    RaftEvent, ReplicaId, Role, Term, Timer, Write,
+    Body, CompletedRead, Config, Durable, Entry, EntryData, EntryId, Index, IndexedEntry,
+    Membership, Message, Node, RaftError, RaftEvent, ReplicaId, Role, Term, Timer, Write,
 };
 use alloc::collections::VecDeque;
 use alloc::rc::Rc;
@@ -155,7 +155,7 @@ impl TestNetwork {
     }
 
     pub(crate) fn log_terms(&self, node: u32) -> Vec<u32> {
-        self.node(node).log().iter_from(Index(1)).map(|(_, entry)| entry.term.0).collect()
+        self.node(node).log().iter_from(Index(1)).map(|indexed| indexed.entry.term.0).collect()
     }
 
     pub(crate) fn start(&mut self, node: u32) {
@@ -274,13 +274,13 @@ impl TestNetwork {
         if let Some(snapshot) = machine.take_unapplied_snapshot() {
             test_node.applied.clone_from(&snapshot.state);
         }
-        while let Some((_, entry)) = machine.take_next_committed() {
+        while let Some(IndexedEntry { entry, .. }) = machine.take_next_committed() {
             if let EntryData::Command(number) = entry.data {
                 test_node.applied.push(number);
             }
         }
-        while let Some(read_result) = machine.take_completed_read() {
-            test_node.reads.push(read_result);
+        while let Some(CompletedRead { read_id, result }) = machine.take_completed_read() {
+            test_node.reads.push((read_id, result));
         }
         self.apply_effects(node, effects);
         result

@@ -2,7 +2,7 @@
 
 use super::TestPayload;
 use crate::machine::Request;
-use crate::{Body, Config, Membership, Node, RaftEvent, Role};
+use crate::{Body, Config, ElectionTimeout, Membership, Node, RaftEvent, Role};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{DelayDistribution, Duration, NodeId, Time};
@@ -258,8 +258,8 @@ fn message_counts_are_bounded() {
     };
     let mut world = World::new(/* seed */ 3, LinkProfile::default());
     let initial_members = Rc::new(Membership::from_voters((0..3).map(NodeId)));
-    let (heartbeat, election) =
-        (Duration::millis(100), (Duration::millis(300), Duration::millis(600)));
+    let heartbeat = Duration::millis(100);
+    let election = ElectionTimeout { min: Duration::millis(300), max: Duration::millis(600) };
     let config = Rc::new(Config {
         initial_members,
         heartbeat_interval: heartbeat,

@@ -53,7 +53,7 @@ fn start_transfer(net: &mut TestNetwork) {
 
 /// Whether node 0 is sending a snapshot to node 2, the second of its followers.
 fn is_sending_snapshot(net: &TestNetwork) -> bool {
-    let (_, progress) = &net.node(0).progress()[1];
+    let progress = &net.node(0).progress()[1].progress;
     matches!(progress.state, ProgressState::Snapshot { .. })
 }
 

@@ -42,7 +42,7 @@ fn cluster() -> World<Node> {
     for node in nodes {
         world.start(node, &mut Vec::new());
     }
-    run(&mut world, host.raft.election_timeout.0);
+    run(&mut world, host.raft.election_timeout.min);
     world
 }
 

@@ -5,7 +5,7 @@
 use leptos::prelude::*;
 
 use shardlab_lab_raft::read_mode::ReadMode;
-use shardlab_lab_raft::view_model;
+use shardlab_lab_raft::view_model::{self, DefaultReadMode};
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::MetricView;
 use shardlab_ui::views::chart::Tables;
@@ -34,7 +34,7 @@ pub fn ReadGuarantees(player: Player) -> impl IntoView {
     // Each Raft cluster's name and default read mode; depends only on the scenario text.
     let modes = player.watch_text(view_model::read_modes);
     let metrics = player.final_metrics();
-    let row = |(cluster_name, mode): &(String, ReadMode), metrics: &[MetricView]| {
+    let row = |DefaultReadMode { cluster_name, mode }: &DefaultReadMode, metrics: &[MetricView]| {
         let description = guarantee(*mode);
         let observed = metrics
             .iter()

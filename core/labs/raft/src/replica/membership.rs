@@ -150,7 +150,7 @@ impl super::Replica {
         };
         // Contact with a leader shows that it was alive to receive the command, but only after a
         // grace period: an earlier message may come from a leader that had already crashed.
-        let (min_election_timeout, _) = self.config.raft.election_timeout;
+        let min_election_timeout = self.config.raft.election_timeout.min;
         let is_left_to_leader = match *origin {
             CommandOrigin::Scenario { received_at } => {
                 self.raft().has_leader_contact_since(received_at + min_election_timeout)
@@ -213,12 +213,13 @@ impl super::Replica {
         let mut learners = members.learners.clone();
         // A *pending voter* catches up as a learner before its promotion. A new reconfiguration
         // would cancel that promotion, so wait for it, unless that node is unresponsive.
-        let (min_election_timeout, _) = self.config.raft.election_timeout;
-        let other_is_catching_up = self.raft().progress().iter().any(|(node, progress)| {
-            let is_alive = progress
+        let min_election_timeout = self.config.raft.election_timeout.min;
+        let other_is_catching_up = self.raft().progress().iter().any(|peer| {
+            let is_alive = peer
+                .progress
                 .last_contact
                 .is_some_and(|last_contact| ctx.now.since(last_contact) <= min_election_timeout);
-            members.is_pending_voter(*node) && is_alive
+            members.is_pending_voter(peer.node) && is_alive
         });
         if members.is_pending_voter(joiner) || other_is_catching_up {
             return;

@@ -429,7 +429,7 @@ impl<A: TestApp> FaultRun<A> {
                     let matched: Vec<_> = node
                         .progress()
                         .iter()
-                        .map(|(id, progress)| {
+                        .map(|raft::progress::Peer { node: id, progress }| {
                             (*id, progress.matched, progress.acked_heartbeat_round)
                         })
                         .collect();

@@ -34,6 +34,7 @@ use shardlab_base::hash::StableHasher;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_raft::Term;
 use shardlab_raft::host::GroupId;
+use shardlab_raft::progress::Peer;
 use shardlab_sharding::cause::MoveCause;
 use shardlab_sharding::server::pending_membership;
 use shardlab_storage::Key;
@@ -367,7 +368,7 @@ impl KvHandler {
                 pending_membership(group, replica).filter(|_| server.moves_replicas());
             let is_changing_membership = wanted_nodes.is_some();
             // A membership change stalls on a wanted member that does not answer the leader.
-            let silent_node = node.progress().iter().find_map(|(peer, progress)| {
+            let silent_node = node.progress().iter().find_map(|Peer { node: peer, progress }| {
                 let is_wanted_peer = *peer != ctx.id && wanted_nodes?.contains(peer);
                 let is_silent = progress
                     .last_contact

@@ -11,7 +11,7 @@ use crate::parts::{
 };
 use crate::service::{AppliedCall, LogCommand, LogOutput, SqlService};
 use crate::{Message, Process, SqlEvent};
-use shardlab_raft::{Durable, EntryData, EntryId, Index};
+use shardlab_raft::{Durable, EntryData, EntryId, Index, IndexedEntry};
 use shardlab_runtime::lab::{ClusterView, EventMeta};
 use shardlab_sharding::app::{ApplyResult, ShardCommand, ShardsApp};
 use shardlab_sharding::message::{ShardingEvent, ShardingMessage};
@@ -144,7 +144,7 @@ fn visit_disk(
         store.incoming.values().for_each(|incoming| incoming.data.visit_values(visit));
     }
     let last_skipped = seen.unwrap_or(disk.log.base());
-    for (_, entry) in disk.log.iter_from(Index(last_skipped.index.0 + 1)) {
+    for IndexedEntry { entry, .. } in disk.log.iter_from(Index(last_skipped.index.0 + 1)) {
         match &entry.data {
             EntryData::Command(ShardCommand::Service(LogCommand::Shard { call, .. })) => {
                 call.request.visit_values(visit);

@@ -419,7 +419,7 @@ fn has_slow_disk(config: &ClusterConfig, cluster: &ClusterView<'_, Process>) -> 
 /// lease expires, the controllers and the shard elect leaders, and one attempt to resolve it times
 /// out.
 fn cleanup_time(config: &ClusterConfig) -> Duration {
-    let (_, election) = config.spec.timing.config(config.layout.round_trip).election_timeout;
+    let election = config.spec.timing.config(config.layout.round_trip).election_timeout.max;
     config.service_config().gateway_lease + election + election + config.statement_timeout()
 }
 

@@ -21,7 +21,7 @@ use crate::service::{AppliedCall, LogOutput, SqlService};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_raft::{App, EntryData, Index};
+use shardlab_raft::{App, EntryData, Index, IndexedEntry};
 use shardlab_runtime::lab::ClusterView;
 use shardlab_sharding::app::{ApplyResult, ShardsApp};
 use shardlab_sharding::store::GroupStore;
@@ -100,7 +100,7 @@ impl EarlyAcks {
             };
             let mut state = Rc::clone(replica.state());
             let next = Index(replica.node().applied_index().0 + 1);
-            for (index, entry) in replica.node().log().iter_from(next) {
+            for IndexedEntry { index, entry } in replica.node().log().iter_from(next) {
                 let EntryData::Command(command) = &entry.data else { continue };
                 let was_open = shard_call(command).is_some_and(|call| is_open(&state.store, &call));
                 let result = ShardsApp::<SqlService>::apply(&mut state, index, command, &());

@@ -11,7 +11,7 @@ use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_raft::host::GroupId;
-use shardlab_raft::{App, Durable, EntryData, Index};
+use shardlab_raft::{App, Durable, EntryData, Index, IndexedEntry};
 use shardlab_runtime::lab::ClusterView;
 use shardlab_sharding::app::{ReplicaState, ShardsApp};
 use shardlab_sharding::configuration::Configuration;
@@ -169,7 +169,7 @@ fn replay(disk: &Durable<Application>, committed: Index) -> Replica {
         None => (Application::initial_state(), Index(0)),
     };
     let entries = disk.log.iter_from(Index(last_included.0 + 1));
-    for (index, entry) in entries.take_while(|(index, _)| *index <= committed) {
+    for IndexedEntry { index, entry } in entries.take_while(|indexed| indexed.index <= committed) {
         if let EntryData::Command(command) = &entry.data {
             Application::apply(&mut state, index, command, &());
         }

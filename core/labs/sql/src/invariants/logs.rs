@@ -30,7 +30,7 @@ use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_base::cow_log::CowLog;
 use shardlab_raft::host::GroupId;
-use shardlab_raft::{EntryData, Index, Term};
+use shardlab_raft::{EntryData, Index, IndexedEntry, Term};
 use shardlab_runtime::lab::ClusterView;
 use shardlab_sharding::app::ShardCommand;
 use shardlab_sql::shard::{AppliedCommand, ShardRequest, ShardResponse, ShardStore};
@@ -180,7 +180,7 @@ impl Logs {
                 if self.groups.get(&group).is_none_or(|seen| last < seen.last.index) {
                     continue;
                 }
-                for (index, entry) in log.iter_from(Index(last.0 + 1)) {
+                for IndexedEntry { index, entry } in log.iter_from(Index(last.0 + 1)) {
                     let EntryData::Command(command) = &entry.data else { continue };
                     let Some(call) = shard_call(command) else { continue };
                     let store = replica.state().store.served_shard(call.shard);
@@ -237,7 +237,9 @@ impl Logs {
             let Some(Process::Server(server)) = cluster.machine(node) else { continue };
             for (group, replica) in server.replicas() {
                 let Some(seen) = self.groups.get(&group) else { continue };
-                for (_, entry) in replica.node().log().iter_from(Index(seen.last.index.0 + 1)) {
+                for IndexedEntry { entry, .. } in
+                    replica.node().log().iter_from(Index(seen.last.index.0 + 1))
+                {
                     if let EntryData::Command(command) = &entry.data {
                         calls.extend(shard_call(command));
                     }

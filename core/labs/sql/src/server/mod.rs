@@ -76,7 +76,7 @@ pub(crate) fn boot(
     ctx: &mut ProcessContext<'_>,
 ) -> SqlServer {
     let mut raft = config.spec.timing.config(config.layout.round_trip);
-    let (min_election_timeout, _) = raft.election_timeout;
+    let min_election_timeout = raft.election_timeout.min;
     raft.lease = Some(min_election_timeout.scaled(LEASE_PERCENT));
     let host =
         host::Config { raft, max_log_bytes: config.spec.max_log_bytes, ..host::Config::default() };

@@ -6,7 +6,10 @@ use shardlab_base::Rng;
 use shardlab_base::hash::mix;
 use shardlab_base::machine::{Context, Embeds, Input, Machine};
 use shardlab_raft::machine::{Reply, Request};
-use shardlab_raft::{Config, Durable, EntryData, Message, Node, Payload, RaftEvent, Timer, Write};
+use shardlab_raft::{
+    CompletedRead, Config, Durable, EntryData, IndexedEntry, Message, Node, Payload, RaftEvent,
+    Timer, Write,
+};
 
 /// Commands are plain numbers, and the state is their checksum.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Default)]
@@ -53,7 +56,7 @@ impl Replica {
         if let Some(snapshot) = self.node.take_unapplied_snapshot() {
             self.checksum = snapshot.state;
         }
-        while let Some((_, entry)) = self.node.take_next_committed() {
+        while let Some(IndexedEntry { entry, .. }) = self.node.take_next_committed() {
             if let EntryData::Command(number) = entry.data {
                 self.checksum.count += 1;
                 self.checksum.digest = mix(self.checksum.digest ^ u64::from(number));
@@ -134,8 +137,8 @@ impl Machine for Replica {
             }
         });
         self.apply_committed();
-        while let Some((read_id, index)) = self.node.take_completed_read() {
-            let reply = index.map_or_else(Reply::Refused, Reply::ReadAt);
+        while let Some(CompletedRead { read_id, result }) = self.node.take_completed_read() {
+            let reply = result.map_or_else(Reply::Refused, Reply::ReadAt);
             ctx.reply(shardlab_base::machine::RequestId(read_id as u32), reply);
         }
     }
