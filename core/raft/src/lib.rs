@@ -90,6 +90,7 @@ mod readmit;
 mod reconfigure;
 mod snapshot;
 pub mod timing;
+mod transfer;
 
 pub use app::{App, AppliedEntry, Replica};
 pub use bug::Bug;

@@ -1,5 +1,5 @@
-//! The leader's side of membership changes (dissertation, chapter 4) and of leadership transfer
-//! (§3.10). See the [crate's terms](crate#terms).
+//! The leader's side of membership changes (dissertation, chapter 4). See the [crate's
+//! terms](crate#terms).
 //!
 //! A membership is a log entry that takes effect when it is appended, and the leader appends the
 //! next only after the last has committed. A new voter with an empty log would stall commits, so it
@@ -8,18 +8,13 @@
 //! For example, replacing `c` by `d` in `{a, b, c}` takes three entries. The first adds `d` as a
 //! learner. When `d` has caught up, the second enters joint consensus between `{a, b, c}` and
 //! `{a, b, d}`. When that has committed, the third leaves only `{a, b, d}`.
-//!
-//! To transfer its leadership, a leader refuses new proposals, brings the target's log up to date
-//! and sends it `TimeoutNow`, on which the target starts an election at once. The leader gives up
-//! if it still leads after an election timeout.
 
 use super::bug::Bug;
 use super::entry::{EntryData, Payload};
 use super::entry_id::Index;
 use super::membership::{Membership, MembershipChange, MembershipError};
-use super::message::{Body, RaftError, RaftEvent, Timer};
+use super::message::{RaftError, RaftEvent};
 use super::node::{Node, NodeContext, Transfer};
-use super::progress::Progress;
 use alloc::rc::Rc;
 use shardlab_base::{NodeId, Time};
 
@@ -194,61 +189,6 @@ impl<P: Payload> Node<P> {
             && !members.is_voter(to)
         {
             self.abort_transfer(ctx);
-        }
-    }
-
-    /// Transfers leadership to `to` once it has caught up.
-    ///
-    /// # Errors
-    ///
-    /// Fails if the node is not the leader or `to` is not an eligible voter.
-    pub fn transfer_leadership(
-        &mut self,
-        to: NodeId,
-        ctx: &mut NodeContext<'_, P>,
-    ) -> Result<(), RaftError> {
-        self.ensure_leader()?;
-        if to == self.id {
-            return Ok(());
-        }
-        // A voter that lost its disk does not count toward quorums, and must not lead either.
-        if !self.members().is_voter(to) || self.counted_progress(to).is_none() {
-            return Err(RaftError::IneligibleTransferTarget);
-        }
-        if self.leader_state.transfer.is_some_and(|transfer| transfer.to == to) {
-            return Ok(());
-        }
-        self.leader_state.transfer = Some(Transfer { to, timeout_now_sent: false });
-        ctx.trace(RaftEvent::Transferring { to });
-        ctx.set_timer(Timer::Transfer, self.config.min_election_timeout());
-        self.replicate_to(to, ctx);
-        self.maybe_send_timeout_now(to, ctx);
-        Ok(())
-    }
-
-    /// Tells `node` to start its election, if it is the target of a transfer and has caught up.
-    pub(super) fn maybe_send_timeout_now(&mut self, node: NodeId, ctx: &mut NodeContext<'_, P>) {
-        let last = self.log.last().index;
-        let Some(Transfer { to, timeout_now_sent: false }) = self.leader_state.transfer else {
-            return;
-        };
-        let has_whole_log =
-            |progress: &Progress<P>| !progress.data_lost && progress.matched >= last;
-        if to != node || !self.progress_of(to).is_some_and(has_whole_log) {
-            return;
-        }
-        self.leader_state.transfer = Some(Transfer { to, timeout_now_sent: true });
-        // A read lease assumes that no election succeeds before a timeout, but `TimeoutNow` forces
-        // one. It may arrive arbitrarily late, so leases are unsafe for the rest of the term, even
-        // if the transfer aborts.
-        self.leader_state.lease_revoked = true;
-        self.send(to, Body::TimeoutNow, ctx);
-    }
-
-    pub(super) fn abort_transfer(&mut self, ctx: &mut NodeContext<'_, P>) {
-        if self.leader_state.transfer.take().is_some() {
-            ctx.cancel_timer(Timer::Transfer);
-            ctx.trace(RaftEvent::TransferAborted);
         }
     }
 }

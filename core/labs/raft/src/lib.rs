@@ -42,6 +42,7 @@ pub mod machine;
 pub mod message;
 pub mod metrics;
 pub mod mutation;
+mod overwritten;
 mod read_cost;
 pub mod read_mode;
 pub mod replica;

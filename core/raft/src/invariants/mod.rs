@@ -19,6 +19,7 @@ mod availability;
 mod commits;
 mod completeness;
 mod definitions;
+mod durability;
 mod entries;
 mod forks;
 mod logs;
@@ -27,9 +28,7 @@ mod state;
 mod terms;
 mod variants;
 
-use crate::{
-    Durable, EntryId, Index, Log, Membership, Payload, RaftEvent, ReplicaId, Role, Term, quorum,
-};
+use crate::{Durable, EntryId, Index, Log, Payload, RaftEvent, ReplicaId, Role, Term};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -40,7 +39,7 @@ use entries::EntryHistory;
 use forks::Fork;
 use memberships::LoggedMemberships;
 use shardlab_base::{NodeId, Time};
-use state::{DigestHistory, StateReport};
+use state::DigestHistory;
 use terms::TermRuns;
 use variants::Variants;
 
@@ -230,77 +229,6 @@ impl RaftChecker {
             index = index.prev();
         }
         index.max(known_committed)
-    }
-
-    /// Checks that an entry committed by a leader is durable on a quorum. `has_entry` tells whether
-    /// a voter's disk holds the entry, under the replica id that `members` lists for that voter. A
-    /// disk that lied, or that lost the entry after persisting it, counts as holding it.
-    pub fn check_durability(
-        &mut self,
-        at: Time,
-        seq: u32,
-        node: NodeId,
-        entry_id: EntryId,
-        members: &Membership,
-        has_entry: impl Fn(NodeId) -> bool,
-    ) {
-        let is_exempt = |voter: NodeId| {
-            let observed = self.nodes.get(voter.index());
-            observed.is_some_and(|observed| observed.disk_lied || observed.lost_up_to >= entry_id)
-        };
-        // Reuse the election tally as a quorum test: a voter "votes yes" if it holds the entry.
-        let is_quorum = |holds_entry: &dyn Fn(NodeId) -> bool| {
-            let vote = |voter: NodeId| Some(holds_entry(voter));
-            quorum::joint_tally(&members.voters, &members.outgoing, vote) == quorum::VoteResult::Won
-        };
-        let passes = is_quorum(&|voter: NodeId| has_entry(voter) || is_exempt(voter));
-        // A check that passes only through exempt disks does not count as coverage.
-        let relies_on_exemption = passes && !is_quorum(&has_entry);
-        self.coverage.durability_checks += u64::from(!relies_on_exemption);
-        self.exempt_commits += u64::from(relies_on_exemption);
-        if !passes {
-            let copies = members.voters.iter().filter(|voter| has_entry(**voter)).count();
-            let message = format!(
-                "{node} commits {entry_id}, which is durable on only {copies} of {} voters",
-                members.voters.len()
-            );
-            let origin = EventOrigin { at, seq, node };
-            self.report(RaftInvariant::Durability, origin, NO_EARLIER_EVENT, message);
-        }
-    }
-
-    /// Compares a replica's state digest with the first one reported at `index`.
-    pub fn on_applied(&mut self, at: Time, seq: u32, node: NodeId, index: Index, digest: u64) {
-        let first = self.compare_state(at, StateReport { index, digest, node, seq });
-        self.coverage.state_comparisons += u64::from(first.is_some_and(|first| first != node));
-    }
-
-    /// Like `on_applied`, for an entry that is no command. Agreement after such an entry is no
-    /// evidence, because the replicas may never have applied any command.
-    pub fn on_applied_empty(
-        &mut self,
-        at: Time,
-        seq: u32,
-        node: NodeId,
-        index: Index,
-        digest: u64,
-    ) {
-        self.compare_state(at, StateReport { index, digest, node, seq });
-    }
-
-    /// Returns the node that first reported its state at the same index, if any has.
-    fn compare_state(&mut self, at: Time, report: StateReport) -> Option<NodeId> {
-        let StateReport { index, digest, node, seq } = report;
-        let first = self.state_digests.lookup_or_record(report)?;
-        if first.digest != digest {
-            let message = format!(
-                "after entry {}, the state of {node} differs from that of {}",
-                index.0, first.node
-            );
-            let origin = EventOrigin { at, seq, node };
-            self.report(RaftInvariant::ReplicaConsistency, origin, Some(first.seq), message);
-        }
-        Some(first.node)
     }
 
     /// The state of a node, created on first use. `None` beyond `MAX_NODES`.

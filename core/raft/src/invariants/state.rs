@@ -1,14 +1,16 @@
-//! A bounded history of state digests by applied index.
+//! Checks Replica Consistency, with a bounded history of state digests by applied index.
 //!
 //! Replicas that have applied the same log index must have the same state. Each reports a hash of
 //! its state after an entry, and the first report at an index is kept for comparison with the later
 //! ones. The reports are stored in copy-on-write pages, because checkpoints clone the checker.
 
+use super::{EventOrigin, RaftChecker, RaftInvariant};
 use crate::Index;
 use alloc::collections::VecDeque;
+use alloc::format;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::NodeId;
+use shardlab_base::{NodeId, Time};
 
 /// A node's state after it has applied the entry at `index`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,6 +32,42 @@ pub(super) struct DigestHistory {
 /// Replicas more than `PAGE_SIZE * MAX_PAGES` reports behind are not compared.
 const PAGE_SIZE: usize = 128;
 const MAX_PAGES: usize = 64;
+
+impl RaftChecker {
+    /// Compares a replica's state digest with the first one reported at `index`.
+    pub fn on_applied(&mut self, at: Time, seq: u32, node: NodeId, index: Index, digest: u64) {
+        let first = self.compare_state(at, StateReport { index, digest, node, seq });
+        self.coverage.state_comparisons += u64::from(first.is_some_and(|first| first != node));
+    }
+
+    /// Like `on_applied`, for an entry that is no command. Agreement after such an entry is no
+    /// evidence, because the replicas may never have applied any command.
+    pub fn on_applied_empty(
+        &mut self,
+        at: Time,
+        seq: u32,
+        node: NodeId,
+        index: Index,
+        digest: u64,
+    ) {
+        self.compare_state(at, StateReport { index, digest, node, seq });
+    }
+
+    /// Returns the node that first reported its state at the same index, if any has.
+    fn compare_state(&mut self, at: Time, report: StateReport) -> Option<NodeId> {
+        let StateReport { index, digest, node, seq } = report;
+        let first = self.state_digests.lookup_or_record(report)?;
+        if first.digest != digest {
+            let message = format!(
+                "after entry {}, the state of {node} differs from that of {}",
+                index.0, first.node
+            );
+            let origin = EventOrigin { at, seq, node };
+            self.report(RaftInvariant::ReplicaConsistency, origin, Some(first.seq), message);
+        }
+        Some(first.node)
+    }
+}
 
 impl DigestHistory {
     /// Returns the earlier report at the same index. Otherwise records this one, unless its index
