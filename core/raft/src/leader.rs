@@ -27,7 +27,8 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{NodeId, Time};
 
-/// Maximum number of unconfirmed heartbeat rounds whose start times are kept.
+/// Maximum number of unconfirmed heartbeat rounds whose start times are kept. Forgetting
+/// one is safe: a late quorum for it then merely fails to extend the lease and the safe time.
 const MAX_PENDING_ROUNDS: usize = 64;
 
 impl<P: Payload> Node<P> {
@@ -63,8 +64,8 @@ impl<P: Payload> Node<P> {
         }
     }
 
-    /// The position of `node` in `LeaderState::peers`, which is called its `peer_index`, or else the
-    /// position at which it would be inserted.
+    /// The position of `node` in `LeaderState::peers`, which is called its `peer_index`, or else
+    /// the position at which it would be inserted.
     fn find_peer(&self, node: NodeId) -> Result<usize, usize> {
         self.leader_state.peers.binary_search_by_key(&node, |peer| peer.node)
     }
@@ -167,11 +168,12 @@ impl<P: Payload> Node<P> {
             }
             // An append needs the entry `next` and the term of the one before it. If compaction has
             // discarded them, the peer needs a snapshot.
-            let Some(term) = self.log.term(next.prev()).filter(|_| next > self.log.base().index)
-            else {
+            if next <= self.log.base().index {
                 self.send_snapshot(peer_index, ctx);
                 return;
-            };
+            }
+            // The log knows the term of every index from its base to its end.
+            let Some(term) = self.log.term(next.prev()) else { return };
             let entries = self.entries_from(next);
             let prev = EntryId::new(next.prev(), term);
             let upto = Index(prev.index.0 + entries.len() as u64);
@@ -271,11 +273,11 @@ impl<P: Payload> Node<P> {
         if self.role != Role::Leader || upto > last {
             return;
         }
-        let timeout = self.config.min_election_timeout();
+        let election_timeout = self.config.min_election_timeout();
         let Some(progress) = self.progress_mut(from) else { return };
         progress.record_contact(ctx.now);
         let advanced = progress.on_ack(upto);
-        progress.update_catch_up(last, ctx.now, timeout);
+        progress.update_catch_up(last, ctx.now, election_timeout);
         if advanced {
             self.maybe_commit(ctx);
         }
@@ -467,9 +469,9 @@ impl<P: Payload> Node<P> {
         }
         // The election tally serves as a quorum test, in which an active node votes yes.
         let is_active = |node: NodeId| {
-            let is_active =
+            let has_responded =
                 self.counted_progress(node).is_some_and(|progress| progress.recently_active);
-            Some(node == self.id || is_active)
+            Some(node == self.id || has_responded)
         };
         if self.tally(is_active) != VoteResult::Won {
             ctx.trace(RaftEvent::QuorumLost { term: self.term });

@@ -208,15 +208,22 @@ impl Membership {
         if self.is_joint() {
             return Err(MembershipError::AlreadyJoint);
         }
+        if voters.is_empty() {
+            return Err(MembershipError::NoVoters);
+        }
         let mut target = TargetMembership::default();
-        voters.iter().for_each(|node| insert_sorted(&mut target.voters, *node));
-        learners.iter().for_each(|node| insert_sorted(&mut target.learners, *node));
+        for voter in voters {
+            insert_sorted(&mut target.voters, *voter);
+        }
+        for learner in learners {
+            insert_sorted(&mut target.learners, *learner);
+        }
         let mut next = self.clone();
         for node in target.voters.iter().filter(|node| !self.voters.contains(node)) {
             insert_sorted(&mut next.learners, *node);
         }
         next.target = Some(target);
-        if voters.is_empty() { Err(MembershipError::NoVoters) } else { Ok(next) }
+        Ok(next)
     }
 
     /// Whether `target` will make the node a voter. Unrelated to `pending_promotion`.

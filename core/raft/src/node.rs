@@ -200,7 +200,8 @@ impl<P: Payload> Node<P> {
         let stored_id = durable.replica.unwrap_or(ReplicaId::FIRST);
         let replica =
             if data_lost { super::readmit::new_replica_id(stored_id, ctx.rng) } else { stored_id };
-        let id_changed = durable.replica.replace(replica) != Some(replica);
+        let id_changed = durable.replica != Some(replica);
+        durable.replica = Some(replica);
         let base_membership = match &durable.snapshot {
             Some(snapshot) => MembershipEntry {
                 index: snapshot.last_included.index,
@@ -287,9 +288,10 @@ impl<P: Payload> Node<P> {
     /// Compacts the log: replaces the entries up to `upto` with a snapshot of the applied state.
     pub fn compact(&mut self, upto: Index, state: P::State, ctx: &mut NodeContext<'_, P>) {
         let upto = upto.min(self.applied);
-        let Some(term) = self.log.term(upto).filter(|_| upto > self.log.base().index) else {
+        if upto <= self.log.base().index {
             return;
-        };
+        }
+        let Some(term) = self.log.term(upto) else { return };
         let entry_id = EntryId::new(upto, term);
         let members = if self.has_bug(Bug::ForgetMembers) {
             self.config.initial_members.clone()

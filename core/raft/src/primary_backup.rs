@@ -155,7 +155,9 @@ impl<A: App, M: RaftProcess<A>, P> PrimaryBackup<A, M, P> {
             }
         }
         let term = self.replica.node().term();
-        self.primary.take_if(|primary| !is_leader || primary.term != term);
+        if !is_leader || self.primary.as_ref().is_some_and(|primary| primary.term != term) {
+            self.primary = None;
+        }
     }
 
     /// Passes to `emit` each deferred effect whose entry has been applied.
@@ -203,8 +205,13 @@ impl<A: App, M: RaftProcess<A>, P> PrimaryBackup<A, M, P> {
             match effect {
                 PrimaryEffect::Write(commands) => {
                     let proposed = self.with_node(ctx, |node, ctx| node.propose(commands, ctx));
-                    let last_entry = proposed.inspect_err(|_| self.primary = None)?;
-                    awaited_index = Some(last_entry.index);
+                    match proposed {
+                        Ok(last_entry) => awaited_index = Some(last_entry.index),
+                        Err(error) => {
+                            self.primary = None;
+                            return Err(error);
+                        }
+                    }
                 }
                 PrimaryEffect::Fence => awaited_index = self.last_unapplied_index(),
                 PrimaryEffect::Other(effect) => {

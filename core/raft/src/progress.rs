@@ -91,7 +91,8 @@ pub struct Progress<P: Payload> {
     inflight_bytes: u64,
 }
 
-/// A follower at most this many entries behind the commit index counts as caught up.
+/// A follower at most this many entries behind the commit index counts as caught up. Under steady
+/// writes, a healthy follower is never exactly up to date.
 const MAX_CAUGHT_UP_LAG: u64 = 64;
 
 impl<P: Payload> Progress<P> {

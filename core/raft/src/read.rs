@@ -28,7 +28,8 @@ use shardlab_base::{NodeId, Rng};
 
 /// A follower fails its oldest forwarded read rather than wait for more replies than this.
 const MAX_FORWARDED_READS: usize = 1_024;
-/// While this many heartbeat rounds are unconfirmed, a read does not start another.
+/// While this many heartbeat rounds are unconfirmed, a read does not start another. This keeps a
+/// burst of reads from causing a burst of heartbeats.
 const MAX_CONCURRENT_READ_ROUNDS: usize = 4;
 /// Placeholder round of a read under `Bug::ReusedReadContext`, which no heartbeat round confirms.
 const CONFIRMED_BY_TOKEN: u64 = u64::MAX;

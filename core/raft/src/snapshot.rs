@@ -210,6 +210,7 @@ impl<P: Payload> Node<P> {
         }
         // A duplicate chunk must not shorten the received prefix.
         let received = received.max(offset + bytes);
+        // Only the last chunk carries the snapshot, and no chunk before it is missing.
         match attached_snapshot {
             Some(snapshot) if offset + bytes >= received => {
                 self.install_snapshot(from, &snapshot, ctx);

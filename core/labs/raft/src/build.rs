@@ -169,7 +169,7 @@ impl ClusterSyntax for Spec {
         modes: &mut dyn Iterator<Item = ReadMode>,
     ) -> Option<String> {
         let uses_leases = modes.chain([self.read_mode]).any(|mode| mode == ReadMode::Lease);
-        self.lease_drift_warning(drift).filter(|_| uses_leases)
+        if uses_leases { self.lease_drift_warning(drift) } else { None }
     }
 
     fn reference_sections() -> Vec<ReferenceSection> {
@@ -288,7 +288,8 @@ fn replica_config(
     Rc::new(spec.replica_config(bootstrap, &bugs))
 }
 
-/// Starts a new node that requests membership, or restarts the existing node of that name.
+/// Starts a new node that requests membership, or restarts the existing node of that name. Such a
+/// node keeps its configuration, so an initial member that has left does not ask to join again.
 fn join(
     spec: &Spec,
     state: &RaftCluster,

@@ -22,9 +22,11 @@ use shardlab_storage::Value;
 #[must_use]
 pub fn format_op(op: &Op) -> String {
     let mut text = format!("{} {}", op.kind.keyword(), op.key.text());
+    if op.kind == OpKind::Delete {
+        return text;
+    }
     // A compare-and-swap prints its expected value before the new one.
-    let values = op.expected.iter().chain(&op.value);
-    for value in values.filter(|_| op.kind != OpKind::Delete) {
+    for value in op.expected.iter().chain(&op.value) {
         text.push(' ');
         text.push_str(match value {
             Value::Tombstone => "null",

@@ -100,8 +100,8 @@ impl RaftMonitor {
         }
     }
 
-    /// A replica traces its state only after a command. A new leader's empty entry is what typically
-    /// overwrites a committed one, however, so the state after it is read from the replica.
+    /// A replica traces its state only after a command. A new leader's empty entry is what
+    /// typically overwrites a committed one, so the state after it is read from the replica.
     fn check_state_after_empty_entry(
         &mut self,
         meta: EventMeta,
@@ -150,14 +150,21 @@ impl RaftMonitor {
         self.update_ledger(node, cluster, common)
     }
 
-    fn on_write_completed(&mut self, node: NodeId, cluster: &ClusterView<'_, Process>) {
-        let Some(disk) = cluster.durable(node) else { return };
+    /// Passes a completed disk write to the checker. Returns whether the ledger changed.
+    fn on_write_completed(
+        &mut self,
+        node: NodeId,
+        cluster: &ClusterView<'_, Process>,
+        common: &mut CommonMetrics,
+    ) -> bool {
+        let Some(disk) = cluster.durable(node) else { return false };
         self.checker.on_persisted(node, disk.log.last());
         // A disk with a durability lag acknowledges writes before syncing them. The checker exempts
         // such a node from its durability checks.
         if cluster.disk(node).durability_lag.is_some() {
             self.checker.on_disk_lied(node);
         }
+        self.update_ledger(node, cluster, common)
     }
 
     /// Records how much of the committed log is on a replica's disk, and returns whether that
@@ -173,7 +180,10 @@ impl RaftMonitor {
     ) -> bool {
         let is_replica =
             cluster.contains(node) && matches!(cluster.config(node), Some(Config::Replica(_)));
-        let Some(disk) = cluster.durable(node).filter(|_| is_replica) else { return false };
+        if !is_replica {
+            return false;
+        }
+        let Some(disk) = cluster.durable(node) else { return false };
         // `Some` only if the disk has acknowledged writes that it has not synced.
         let acknowledged = cluster.acked_unsynced_state(node);
         let disk = acknowledged.as_ref().unwrap_or(disk);
@@ -229,14 +239,14 @@ impl RaftMonitor {
         // entries.
         let Some(term) = replica.raft().log().term(commit_index) else { return };
         let entry_id = raft::EntryId::new(commit_index, term);
-        // A node that loses its data gets a new replica ID. Its disk counts toward the quorum only
-        // if `members` lists the node under its current replica ID.
         // An altered message can give a follower another command under the same ID.
         let committed = replica.raft().log().get(commit_index);
         let is_altered = |disk: &raft::Durable<Kv>| {
             let both = disk.log.get(commit_index).zip(committed);
             both.is_some_and(|(stored, committed)| stored.digest() != committed.digest())
         };
+        // A node that loses its data gets a new replica ID. Its disk counts toward the quorum only
+        // if `members` lists the node under its current replica ID.
         let has_entry = |voter: NodeId| {
             cluster.durable(voter).is_some_and(|disk: &raft::Durable<Kv>| {
                 disk.replica == Some(members.replica_of(voter))
@@ -260,10 +270,7 @@ impl Monitor<Process> for RaftMonitor {
         let mut ledger_changed = match observation {
             Observation::Client(_) => false,
             Observation::Lab(event) => self.on_event(meta, event, cluster, common),
-            Observation::WriteCompleted => {
-                self.on_write_completed(meta.node, cluster);
-                self.update_ledger(meta.node, cluster, common)
-            }
+            Observation::WriteCompleted => self.on_write_completed(meta.node, cluster, common),
             Observation::Fault(fault) => self.on_fault(meta.node, fault, cluster, common),
         };
         let violated = self.checker.violation_count() != violations_before;
@@ -323,7 +330,8 @@ impl Invariant<Process> for RaftKvInvariant {
             Self::Agreement => (coverage.commits == 0).then_some("no entry was committed"),
             Self::Single(invariant) => invariant.untested_reason(&coverage),
         };
-        reason.filter(|_| self.holds(input))
+        // A violation shows that the invariant was exercised, whatever the counters say.
+        if self.holds(input) { reason } else { None }
     }
 
     fn describe(self, inputs: &[RaftCheckInput<'_>], nodes: &NodeTable) -> String {

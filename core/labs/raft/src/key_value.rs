@@ -83,6 +83,7 @@ impl KeyValueHooks<Process> for Hooks {
         replication::under_replicated(cluster, ledger)
     }
 
+    /// Whether the lagging members merely await recent writes; see `replication.rs`.
     fn is_replicating(
         &self,
         monitor: &RaftMonitor,

@@ -66,7 +66,8 @@ pub type CommandResult = Rc<[Outcome]>;
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct KvStore {
     items: CowMap<Item>,
-    /// The latest sequence number and result of each client.
+    /// The latest sequence number and result of each session. A client sends one command at a time,
+    /// so it cannot be waiting for an earlier result.
     sessions: BTreeMap<ClientId, (u32, CommandResult)>,
     /// Simulated size of the items, excluding the session table.
     bytes: u64,

@@ -121,7 +121,8 @@ pub struct Replica {
 
 /// Limit on pending proposals plus reads. Further requests are redirected.
 const MAX_PENDING_REQUESTS: usize = 10_000;
-/// A read still pending after this long is redirected.
+/// A read still pending after this long is redirected, because this replica may be cut off from the
+/// leader. No timer enforces the limit; `serve_reads` checks it after every input.
 const READ_TIMEOUT: Duration = Duration::millis(200);
 
 impl From<raft::Message<Kv>> for Message {
@@ -206,8 +207,9 @@ impl Replica {
                 ctx.run_embedded(|raft_ctx| self.raft_mut().on_timer(timer, raft_ctx));
             }
             Input::Timer(Timer::MembershipRetry) => self.send_membership_request(ctx),
-            // The other timers belong to clients.
-            Input::Timer(_) => {}
+            // These timers belong to clients.
+            Input::Timer(Timer::Resend | Timer::NextOperation | Timer::Timeout { .. }) => {}
+            // The disk state is unknown until recovery runs.
             Input::WriteFailed(_) => return ctx.halt(),
             Input::Request { id, request } => {
                 ctx.reply(id, Reply::Accepted);
@@ -234,8 +236,8 @@ impl Replica {
             }
             Request::Campaign => ctx.run_embedded(|raft_ctx| self.raft_mut().campaign(raft_ctx)),
             Request::Compact => ctx.run_embedded(|raft_ctx| self.state_machine.compact(raft_ctx)),
-            // The other requests are for clients.
-            _ => {}
+            // These requests are for clients.
+            Request::Get(_) | Request::Put(..) | Request::Batch(..) | Request::SetWorkload(_) => {}
         }
     }
 
@@ -264,7 +266,10 @@ impl Replica {
                     ctx.send(leader, request);
                 }
             }
-            _ => {}
+            // Without a hint, the request waits for `Timer::MembershipRetry`.
+            Message::NotLeader { leader: None, .. } => {}
+            // Only clients receive replies.
+            Message::ClientReply { .. } => {}
         }
     }
 
@@ -289,11 +294,11 @@ impl Replica {
     /// the group.
     fn redirect(&self, client: NodeId, op: u32, ctx: &mut ProcessContext<'_>) {
         let members = self.raft().members();
-        // The voter with the highest ID is the newest, and the most likely to still be a member.
-        let newest_voter = || members.voters.iter().copied().filter(|node| *node != ctx.id).max();
-        let is_non_voter = !members.voters.contains(&ctx.id) && !members.voters.is_empty();
-        let leader = self.raft().leader().filter(|leader| *leader != ctx.id);
-        let leader = leader.or_else(|| newest_voter().filter(|_| is_non_voter));
+        let mut leader = self.raft().leader().filter(|leader| *leader != ctx.id);
+        if leader.is_none() && !members.voters.contains(&ctx.id) {
+            // The voter with the highest ID is the newest, and the most likely to remain a member.
+            leader = members.voters.iter().copied().max();
+        }
         ctx.send(client, Message::NotLeader { op, leader });
     }
 

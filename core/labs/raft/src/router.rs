@@ -98,6 +98,7 @@ impl Router for LeaderRouter {
     type Mode = ReadMode;
     type RouteState = PendingRequest;
 
+    // The store remembers only the latest result of each session.
     const MAX_IN_FLIGHT: usize = 1;
     const MAX_QUEUED: usize = 256;
     const RESEND_TIMER: Option<Timer> = Some(Timer::Resend);

@@ -67,10 +67,15 @@ impl<P: Payload> Durable<P> {
         // Try each group, starting from a random one.
         let count = self.groups.len();
         let group_ids: Vec<GroupId> = self.groups.keys().copied().collect();
-        (0..count).any(|step| {
+        for step in 0..count {
             let group = group_ids[(start + step) % count];
-            self.groups.get_mut(&group).is_some_and(|storage| storage.disk.corrupt(rng))
-        })
+            if let Some(storage) = self.groups.get_mut(&group)
+                && storage.disk.corrupt(rng)
+            {
+                return true;
+            }
+        }
+        false
     }
 }
 

@@ -183,9 +183,12 @@ impl<A: App> Host<A> {
             change(&mut self.peers.by_id.entry(leader).or_default().led_by_peer);
         }
         let any_quiesced = self.peers.by_id.values().any(Peer::shares_quiesced_groups);
-        let next =
-            self.timers.align_to_tick(self.timers.now()) + self.config.raft.heartbeat_interval;
-        self.peers.next_heartbeat = any_quiesced.then(|| self.peers.next_heartbeat.unwrap_or(next));
+        if !any_quiesced {
+            self.peers.next_heartbeat = None;
+        } else if self.peers.next_heartbeat.is_none() {
+            let last_tick = self.timers.align_to_tick(self.timers.now());
+            self.peers.next_heartbeat = Some(last_tick + self.config.raft.heartbeat_interval);
+        }
     }
 
     pub(super) fn untrack_quiesced(&mut self, group: GroupId) {
@@ -211,7 +214,8 @@ impl<A: App> Host<A> {
         }
         self.track_quiesced(group, /* quiesced */ false);
         let Some(hosted) = self.replicas.get_mut(&group) else { return };
-        (hosted.quiesced, hosted.idle_ticks) = (false, 0);
+        hosted.quiesced = false;
+        hosted.idle_ticks = 0;
         let last_contact = hosted.node().leader.and_then(|leader| self.peers.last_contact(leader));
         ctx.trace(HostEvent::Woke(group, reason));
         self.step_group(group, ctx, |node, node_ctx| node.unquiesce(last_contact, node_ctx));
@@ -249,7 +253,8 @@ impl<A: App> Host<A> {
             self.on_peer_lost(from, ctx);
             peer = self.peers.by_id.entry(from).or_default();
         }
-        (peer.incarnation, peer.last_contact) = (Some(incarnation), ctx.now);
+        peer.incarnation = Some(incarnation);
+        peer.last_contact = ctx.now;
     }
 
     /// Wakes the groups that depend on a peer which has been silent for too long.

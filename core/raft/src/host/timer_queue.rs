@@ -71,9 +71,12 @@ impl TimerQueue {
         self.now = now;
     }
 
-    /// Notes that the host timer has fired, and so is no longer set.
+    /// Notes that the host timer has fired, and so is no longer set. Clock drift can fire it early,
+    /// so `now` advances to the deadline. Otherwise no group's timer would be due.
     pub(super) fn on_fired(&mut self) {
-        self.now = self.now.max(self.armed_for.take().unwrap_or_default());
+        if let Some(deadline) = self.armed_for.take() {
+            self.now = self.now.max(deadline);
+        }
     }
 
     pub(super) fn now(&self) -> Time {
@@ -138,7 +141,8 @@ impl TimerQueue {
     pub(super) fn pop_expired(&mut self) -> Option<ScheduledTimer> {
         let expired = self.peek().filter(|earliest| earliest.due <= self.now)?;
         self.queue.pop_last();
-        self.by_group.entry(expired.group).or_default()[slot(expired.timer)?] = None;
+        let slot_index = slot(expired.timer)?;
+        self.by_group.entry(expired.group).or_default()[slot_index] = None;
         Some(expired)
     }
 

@@ -3,6 +3,9 @@
 //! The checker keeps the longest prefix that any node has committed. A new commit must agree with
 //! that prefix where the two overlap, and extends it beyond. For example, if the prefix ends at 5
 //! and n2 advances from 3 to 7, its entries 4 and 5 are compared, and 6 and 7 are added.
+//!
+//! Entries are compared by term. If a faulty run reuses a term, their payloads can differ too,
+//! which `variants.rs` tracks.
 
 use super::entries::MAX_INDEXES;
 use super::terms::TermRuns;

@@ -81,15 +81,16 @@ impl RaftChecker {
             }
             return;
         };
-        let difference = if recorded.digest != digest {
-            self.nodes[node.index()].variants.insert(entry_id.index, digest);
-            "payload"
-        } else if prev_term.is_some_and(|term| term != recorded.prev_term) {
-            "predecessor"
-        } else {
+        let payload_differs = recorded.digest != digest;
+        let predecessor_differs = prev_term.is_some_and(|term| term != recorded.prev_term);
+        if !payload_differs && !predecessor_differs {
             self.coverage.replicated_entries += u64::from(recorded.seq != seq);
             return;
-        };
+        }
+        if payload_differs {
+            self.nodes[node.index()].variants.insert(entry_id.index, digest);
+        }
+        let difference = if payload_differs { "payload" } else { "predecessor" };
         let message =
             format!("{node} has {entry_id} with a different {difference} than another log");
         self.report(RaftInvariant::LogMatching, origin, Some(recorded.seq), message);

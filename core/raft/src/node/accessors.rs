@@ -128,9 +128,10 @@ impl<P: Payload> Node<P> {
     /// Lease expiry on the local clock.
     #[must_use]
     pub fn lease_until(&self) -> Option<Time> {
-        self.leader_state
-            .lease_until
-            .filter(|_| self.role == Role::Leader && !self.leader_state.lease_revoked)
+        if self.role != Role::Leader || self.leader_state.lease_revoked {
+            return None;
+        }
+        self.leader_state.lease_until
     }
 
     /// The target of the leadership transfer in progress, if any.
@@ -144,10 +145,10 @@ impl<P: Payload> Node<P> {
     #[must_use]
     pub fn safe_time(&self) -> Option<Time> {
         match self.role {
-            Role::Leader => {
-                self.leader_state.confirmed_round_sent_at.filter(|_| self.has_committed_in_term())
-            }
-            _ => self.safe_time,
+            // A new leader's commit index may still trail that of its predecessor.
+            Role::Leader if !self.has_committed_in_term() => None,
+            Role::Leader => self.leader_state.confirmed_round_sent_at,
+            Role::Follower | Role::PreCandidate | Role::Candidate => self.safe_time,
         }
     }
 

@@ -113,7 +113,9 @@ impl<P: Payload> WriteState<P> {
     /// Forgets the writes up to `write_seq`, and returns the last entry that they appended.
     fn complete_up_to(&mut self, write_seq: u32) -> Option<EntryId> {
         self.durable_seq = write_seq;
-        self.barrier_seq = self.barrier_seq.filter(|barrier| *barrier != write_seq);
+        if self.barrier_seq == Some(write_seq) {
+            self.barrier_seq = None;
+        }
         let is_durable = |seq: u32| is_at_or_before(seq, write_seq);
         while self
             .inflight_log_changes
@@ -140,7 +142,7 @@ impl<P: Payload> WriteState<P> {
 impl<P: Payload> Node<P> {
     pub(crate) fn hard_state(&self) -> HardState {
         // `ForgetVote` is a deliberate defect that tests the checkers: the vote is not persisted.
-        let vote = self.vote.filter(|_| !self.has_bug(Bug::ForgetVote));
+        let vote = if self.has_bug(Bug::ForgetVote) { None } else { self.vote };
         HardState { term: self.term, vote }
     }
 
