@@ -24,6 +24,8 @@ use shardlab_storage::Item;
 /// The limit on a cluster's voters, and separately on its learners.
 pub const MAX_REPLICAS: u64 = 25;
 const MAX_INFLIGHT_APPENDS: u64 = 10_000;
+/// The largest snapshot chunk or append that a scenario can ask for.
+const MAX_MESSAGE_BYTES: u64 = 10_000_000;
 const DEFAULT_MAX_LOG_BYTES: u64 = 64 * 1024;
 /// The rate of a clock without drift, in parts per million.
 const NOMINAL_CLOCK_RATE_PPM: u64 = 1_000_000;
@@ -124,13 +126,11 @@ impl Spec {
             "chunk" | "piece" | "pieces" => {
                 reader.next_token();
                 reader.accept("of");
-                self.snapshot_chunk_bytes =
-                    reader.bytes("a snapshot chunk size", 10_000_000)?.max(1);
+                self.snapshot_chunk_bytes = parse_message_bytes(reader, "a snapshot chunk size")?;
             }
             "batch" => {
                 reader.next_token();
-                let max_bytes = reader.bytes("an append size limit", 10_000_000)?;
-                self.max_append_bytes = max_bytes.max(1);
+                self.max_append_bytes = parse_message_bytes(reader, "an append size limit")?;
             }
             "window" => {
                 reader.next_token();
@@ -264,6 +264,14 @@ impl Spec {
             // Serve reads without confirming leadership with a quorum.
             skip_read_confirmation: bugs.contains(&Bug::LocalRead),
         }
+    }
+}
+
+/// Parses the size of a snapshot chunk or an append, which must be positive.
+fn parse_message_bytes(reader: &mut Reader<'_, '_>, expected: &str) -> ParseResult<u64> {
+    match reader.bytes(expected, MAX_MESSAGE_BYTES)? {
+        0 => reader.expected(&format!("{expected} of at least 1B")),
+        bytes => Ok(bytes),
     }
 }
 

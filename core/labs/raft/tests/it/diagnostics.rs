@@ -25,6 +25,8 @@ fn invalid_scenarios_are_diagnosed() {
         ("raft 101 nodes", "1: a Raft cluster must have 1 to 25 nodes"),
         ("raft 3 nodes, lease 900ms", "1: unsafe configuration: the lease"),
         ("raft 3 nodes, election 0ms..0ms", "1: invalid Raft configuration: the election"),
+        ("raft 3 nodes, chunk 0B", "1: expected a snapshot chunk size of at least 1B"),
+        ("raft 3 nodes, batch 0B", "1: expected an append size limit of at least 1B"),
         ("raft 3 nodes, heartbeat 1s", "1: invalid Raft configuration: the heartbeat"),
         (
             "raft 3 nodes, no check-quorum, reads lease",
