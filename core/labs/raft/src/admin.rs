@@ -46,6 +46,9 @@ pub(super) fn parse(
             reader.accept(",");
             let has_learners = reader.accept("learners") || reader.accept("learner");
             let learners = if has_learners { reader.names("learner names")? } else { Vec::new() };
+            if let Some(name) = learners.iter().find(|name| voters.contains(name)) {
+                return reader.fail(format!("`{name}` cannot be both a voter and a learner"));
+            }
             (Vec::new(), RaftCommand::ChangeMembers { voters, learners })
         }
         "transfer" => {

@@ -33,6 +33,7 @@ fn invalid_scenarios_are_diagnosed() {
             "1: invalid Raft configuration: a lease requires",
         ),
         ("raft 3 nodes\nat 1s members", "2: expected node names"),
+        ("raft 3 nodes\nat 1s members n1 n2 n3, learners n3", "2: `n3` cannot be both"),
         ("raft 3 nodes\nat 1s members n9", "2: unknown name `n9`"),
         ("raft 3 nodes\nat 1s leave n1\nat 2s leave n3 n2", "3: cannot remove the last voter"),
         ("raft 3 nodes\nc1: get x by magic", "2: unknown read mode `magic`"),
