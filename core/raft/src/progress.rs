@@ -18,7 +18,7 @@ pub use super::snapshot::SendWindow;
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::rc::Rc;
-use shardlab_base::{Duration, Time};
+use shardlab_base::{Duration, NodeId, Time};
 
 /// How the leader is currently sending its log to a follower.
 #[derive(Clone, Debug, PartialEq)]
@@ -47,6 +47,13 @@ struct CatchUpRound {
 struct UnackedAppend {
     last_index: Index,
     bytes: u64,
+}
+
+/// Another member of the group, as its leader sees it.
+#[derive(Clone, Debug)]
+pub struct Peer<P: Payload> {
+    pub node: NodeId,
+    pub progress: Progress<P>,
 }
 
 /// What the leader knows of one follower's log and responsiveness.
@@ -84,7 +91,8 @@ pub struct Progress<P: Payload> {
     inflight_bytes: u64,
 }
 
-/// A follower at most this many entries behind the commit index counts as caught up.
+/// A follower at most this many entries behind the commit index counts as caught up. Under steady
+/// writes, a healthy follower is never exactly up to date.
 const MAX_CAUGHT_UP_LAG: u64 = 64;
 
 impl<P: Payload> Progress<P> {

@@ -18,7 +18,7 @@ pub fn generators(session: &Session, cluster: usize) -> Option<GeneratorsView> {
 }
 
 /// An ID that a cluster has generated recently, which the decoder offers as an example.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct RecentId {
     pub cluster_name: String,
     /// The ID in its scheme's text form.

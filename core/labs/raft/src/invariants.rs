@@ -2,18 +2,15 @@
 //!
 //! The monitor inspects disks as well as trace events, because a buggy node or a disk that fakes
 //! syncs can misreport its state. It also records each disk's committed prefix in the ledger, the
-//! runtime's record of which node holds which write, which is used to detect lost keys.
-//!
-//! The ledger identifies a write by its log index, which is sound only until the log *forks*. For
-//! example, if two of three disks forget entry 5, their nodes can elect a leader that commits
-//! another entry 5. Every log then reaches that index, but the write is gone. After a fork, the
-//! monitor therefore looks up each acknowledged write in the store of the newest leader. It also
-//! compares values, because the other entry 5 may write the same key.
+//! runtime's record of which node holds which write, which is used to detect lost keys. Once the
+//! log has *forked*, so that one index has held two committed entries, `overwritten.rs` searches
+//! for the writes that were replaced.
 //!
 //! The invariants themselves are in `shardlab_raft::invariants`. The [crate documentation](crate)
 //! defines the terms.
 
 use super::kv::Kv;
+use super::overwritten::{may_reveal_overwrite, report_overwritten_keys};
 use super::replication::RecentCommits;
 use super::{Config, Process, ReplicaEvent};
 use alloc::boxed::Box;
@@ -25,13 +22,11 @@ use shardlab_base::{NodeId, NodeTable};
 use shardlab_raft::disk::Corruption;
 use shardlab_raft::invariants as check;
 use shardlab_raft::{self as raft, Membership};
-use shardlab_runtime::client::{ClientEvent, Outcome};
 use shardlab_runtime::lab::Monitor;
 use shardlab_runtime::lab::{CheckInput, ClusterView, EventMeta, MonitorResult, Observation};
 use shardlab_runtime::lab::{Invariant, InvariantKind};
-use shardlab_runtime::metric::{CommonMetrics, ReplicaLedger};
+use shardlab_runtime::metric::CommonMetrics;
 use shardlab_sim::Fault;
-use shardlab_storage::{Key, Version};
 
 /// A guarantee that a scenario can assert with `expect`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -105,8 +100,8 @@ impl RaftMonitor {
         }
     }
 
-    /// A replica traces its state only after a command. A new leader's empty entry is what typically
-    /// overwrites a committed one, however, so the state after it is read from the replica.
+    /// A replica traces its state only after a command. A new leader's empty entry is what
+    /// typically overwrites a committed one, so the state after it is read from the replica.
     fn check_state_after_empty_entry(
         &mut self,
         meta: EventMeta,
@@ -155,14 +150,21 @@ impl RaftMonitor {
         self.update_ledger(node, cluster, common)
     }
 
-    fn on_write_completed(&mut self, node: NodeId, cluster: &ClusterView<'_, Process>) {
-        let Some(disk) = cluster.durable(node) else { return };
+    /// Passes a completed disk write to the checker. Returns whether the ledger changed.
+    fn on_write_completed(
+        &mut self,
+        node: NodeId,
+        cluster: &ClusterView<'_, Process>,
+        common: &mut CommonMetrics,
+    ) -> bool {
+        let Some(disk) = cluster.durable(node) else { return false };
         self.checker.on_persisted(node, disk.log.last());
         // A disk with a durability lag acknowledges writes before syncing them. The checker exempts
         // such a node from its durability checks.
         if cluster.disk(node).durability_lag.is_some() {
             self.checker.on_disk_lied(node);
         }
+        self.update_ledger(node, cluster, common)
     }
 
     /// Records how much of the committed log is on a replica's disk, and returns whether that
@@ -178,7 +180,10 @@ impl RaftMonitor {
     ) -> bool {
         let is_replica =
             cluster.contains(node) && matches!(cluster.config(node), Some(Config::Replica(_)));
-        let Some(disk) = cluster.durable(node).filter(|_| is_replica) else { return false };
+        if !is_replica {
+            return false;
+        }
+        let Some(disk) = cluster.durable(node) else { return false };
         // `Some` only if the disk has acknowledged writes that it has not synced.
         let acknowledged = cluster.acked_unsynced_state(node);
         let disk = acknowledged.as_ref().unwrap_or(disk);
@@ -234,14 +239,14 @@ impl RaftMonitor {
         // entries.
         let Some(term) = replica.raft().log().term(commit_index) else { return };
         let entry_id = raft::EntryId::new(commit_index, term);
-        // A node that loses its data gets a new replica ID. Its disk counts toward the quorum only
-        // if `members` lists the node under its current replica ID.
         // An altered message can give a follower another command under the same ID.
         let committed = replica.raft().log().get(commit_index);
         let is_altered = |disk: &raft::Durable<Kv>| {
             let both = disk.log.get(commit_index).zip(committed);
             both.is_some_and(|(stored, committed)| stored.digest() != committed.digest())
         };
+        // A node that loses its data gets a new replica ID. Its disk counts toward the quorum only
+        // if `members` lists the node under its current replica ID.
         let has_entry = |voter: NodeId| {
             cluster.durable(voter).is_some_and(|disk: &raft::Durable<Kv>| {
                 disk.replica == Some(members.replica_of(voter))
@@ -251,56 +256,6 @@ impl RaftMonitor {
         };
         self.checker.check_durability(at, seq, node, entry_id, members, has_entry);
     }
-}
-
-/// Reports as lost each acknowledged write that the newest leader lacks, although it has applied
-/// the log up to the write's index, and each write of which only altered copies remain. Returns
-/// whether the number of lost keys changed.
-fn report_overwritten_keys(cluster: &ClusterView<'_, Process>, common: &mut CommonMetrics) -> bool {
-    let replicas = cluster.nodes().filter_map(|node| match cluster.machine(node)? {
-        Process::Replica(replica) => Some(replica),
-        Process::Client(_) => None,
-    });
-    let leaders = replicas.filter(|replica| replica.raft().role() == raft::Role::Leader);
-    let Some(leader) = leaders.max_by_key(|leader| leader.raft().term()) else { return false };
-    let is_overwritten = |(key, version): &(&Key, Version)| {
-        let is_missing = version.0 <= leader.applied().0
-            && leader.store().version(key).is_none_or(|stored| stored < *version);
-        is_missing || has_only_altered_copies(key, *version, cluster, &common.ledger)
-    };
-    let overwritten = common.ledger.acked_versions().filter(is_overwritten);
-    let overwritten = overwritten.map(|(key, _)| key.clone()).collect();
-    let lost_before = common.ledger.lost();
-    common.ledger.report_lost(overwritten);
-    common.ledger.lost() != lost_before
-}
-
-/// Whether every disk whose log reaches `version` is known to hold another value of `key` there.
-fn has_only_altered_copies(
-    key: &Key,
-    version: Version,
-    cluster: &ClusterView<'_, Process>,
-    ledger: &ReplicaLedger,
-) -> bool {
-    let is_altered = |node: NodeId| match cluster.machine(node) {
-        Some(Process::Replica(replica)) => {
-            replica.store().latest_write(key).is_some_and(|item| ledger.is_altered(item))
-        }
-        _ => false,
-    };
-    let lacks_entry = |node: NodeId| ledger.durable_index(node).is_none_or(|last| last < version.0);
-    cluster.nodes().any(is_altered)
-        && cluster.nodes().all(|node| lacks_entry(node) || is_altered(node))
-}
-
-/// Whether the event acknowledges a write, extends a committed log or erases a disk.
-fn may_reveal_overwrite(observation: Observation<'_, ReplicaEvent>) -> bool {
-    matches!(
-        observation,
-        Observation::Client(ClientEvent::Completed { outcome: Outcome::Written(_), .. })
-            | Observation::Lab(ReplicaEvent::Raft(raft::RaftEvent::Committed { .. }))
-            | Observation::Fault(Fault::Wiped)
-    )
 }
 
 impl Monitor<Process> for RaftMonitor {
@@ -315,10 +270,7 @@ impl Monitor<Process> for RaftMonitor {
         let mut ledger_changed = match observation {
             Observation::Client(_) => false,
             Observation::Lab(event) => self.on_event(meta, event, cluster, common),
-            Observation::WriteCompleted => {
-                self.on_write_completed(meta.node, cluster);
-                self.update_ledger(meta.node, cluster, common)
-            }
+            Observation::WriteCompleted => self.on_write_completed(meta.node, cluster, common),
             Observation::Fault(fault) => self.on_fault(meta.node, fault, cluster, common),
         };
         let violated = self.checker.violation_count() != violations_before;
@@ -378,7 +330,8 @@ impl Invariant<Process> for RaftKvInvariant {
             Self::Agreement => (coverage.commits == 0).then_some("no entry was committed"),
             Self::Single(invariant) => invariant.untested_reason(&coverage),
         };
-        reason.filter(|_| self.holds(input))
+        // A violation shows that the invariant was exercised, whatever the counters say.
+        if self.holds(input) { reason } else { None }
     }
 
     fn describe(self, inputs: &[RaftCheckInput<'_>], nodes: &NodeTable) -> String {

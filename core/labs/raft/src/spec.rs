@@ -17,13 +17,15 @@ use shardlab_base::{Duration, NodeId};
 use shardlab_raft::bug::Bugs;
 use shardlab_raft::config::RaftConfigError;
 use shardlab_raft::timing::parse_election_timeout;
-use shardlab_raft::{self as raft, Membership};
+use shardlab_raft::{self as raft, ElectionTimeout, Membership};
 use shardlab_runtime::lab::DriftRange;
 use shardlab_storage::Item;
 
 /// The limit on a cluster's voters, and separately on its learners.
 pub const MAX_REPLICAS: u64 = 25;
 const MAX_INFLIGHT_APPENDS: u64 = 10_000;
+/// The largest snapshot chunk or append that a scenario can ask for.
+const MAX_MESSAGE_BYTES: u64 = 10_000_000;
 const DEFAULT_MAX_LOG_BYTES: u64 = 64 * 1024;
 /// The rate of a clock without drift, in parts per million.
 const NOMINAL_CLOCK_RATE_PPM: u64 = 1_000_000;
@@ -31,8 +33,7 @@ const NOMINAL_CLOCK_RATE_PPM: u64 = 1_000_000;
 /// The options of a `raft` statement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Spec {
-    /// Range of the randomized election timeout.
-    pub election_timeout: (Duration, Duration),
+    pub election_timeout: ElectionTimeout,
     pub heartbeat_interval: Duration,
     pub pre_vote: bool,
     /// The leader steps down when it loses contact with a quorum.
@@ -125,13 +126,11 @@ impl Spec {
             "chunk" | "piece" | "pieces" => {
                 reader.next_token();
                 reader.accept("of");
-                self.snapshot_chunk_bytes =
-                    reader.bytes("a snapshot chunk size", 10_000_000)?.max(1);
+                self.snapshot_chunk_bytes = parse_message_bytes(reader, "a snapshot chunk size")?;
             }
             "batch" => {
                 reader.next_token();
-                let max_bytes = reader.bytes("an append size limit", 10_000_000)?;
-                self.max_append_bytes = max_bytes.max(1);
+                self.max_append_bytes = parse_message_bytes(reader, "an append size limit")?;
             }
             "window" => {
                 reader.next_token();
@@ -196,7 +195,7 @@ impl Spec {
     /// The stated lease or, for `reads lease`, a default that leaves a third of the minimum
     /// election timeout as a margin for clock drift.
     fn effective_lease(&self) -> Option<Duration> {
-        let (min_timeout, _) = self.election_timeout;
+        let min_timeout = self.election_timeout.min;
         let default = Duration(min_timeout.0.saturating_mul(2) / 3);
         self.lease.or((self.read_mode == ReadMode::Lease).then_some(default))
     }
@@ -212,7 +211,7 @@ impl Spec {
     #[must_use]
     pub fn lease_drift_warning(&self, drift: DriftRange) -> Option<String> {
         let lease = self.effective_lease()?;
-        let (min_timeout, _) = self.election_timeout;
+        let min_timeout = self.election_timeout.min;
         let longest_lease = real_duration(lease, drift.slowest_ppm);
         let earliest_election = real_duration(min_timeout, drift.fastest_ppm);
         (longest_lease >= earliest_election).then(|| {
@@ -265,6 +264,14 @@ impl Spec {
             // Serve reads without confirming leadership with a quorum.
             skip_read_confirmation: bugs.contains(&Bug::LocalRead),
         }
+    }
+}
+
+/// Parses the size of a snapshot chunk or an append, which must be positive.
+fn parse_message_bytes(reader: &mut Reader<'_, '_>, expected: &str) -> ParseResult<u64> {
+    match reader.bytes(expected, MAX_MESSAGE_BYTES)? {
+        0 => reader.expected(&format!("{expected} of at least 1B")),
+        bytes => Ok(bytes),
     }
 }
 

@@ -41,7 +41,7 @@ pub struct Spec {
     pub workload: Option<TxnWorkload>,
     pub replicas: u32,
     /// Bounds of the randomized Raft election timeout.
-    pub election_timeout: (Duration, Duration),
+    pub election_timeout: raft::ElectionTimeout,
     pub deadlock_policy: DeadlockPolicy,
     /// Timestamps come from a hybrid logical clock instead of a central timestamp oracle.
     pub hybrid_clock: bool,
@@ -183,10 +183,10 @@ impl Spec {
         };
         let bounds =
             parse_range(text).and_then(|range| to_duration(range.low).zip(to_duration(range.high)));
-        let Some(bounds) = bounds.filter(|(low, high)| low <= high) else {
+        let Some((min, max)) = bounds.filter(|(low, high)| low <= high) else {
             return reader.expected("a duration range within `10ms..60s`");
         };
-        self.election_timeout = bounds;
+        self.election_timeout = raft::ElectionTimeout { min, max };
         Ok(())
     }
 

@@ -8,6 +8,7 @@
 //! The `planner` module polls for the reports, and defines when a group is settled. The [crate
 //! documentation](crate) defines the other terms.
 
+use shardlab_raft::progress::Peer;
 use super::planner::REPORT_TTL;
 use super::{KvHandler, Server};
 use crate::configuration::{CONTROLLER, ConfigChange, Configuration, ShardId};
@@ -76,7 +77,7 @@ impl KvHandler {
                 if server.moves_replicas() { pending_membership(group, replica) } else { None };
             let is_changing_membership = wanted_nodes.is_some();
             // A membership change stalls on a wanted member that does not answer the leader.
-            let silent_node = node.progress().iter().find_map(|(peer, progress)| {
+            let silent_node = node.progress().iter().find_map(|Peer { node: peer, progress }| {
                 let is_wanted_peer = *peer != ctx.id && wanted_nodes?.contains(peer);
                 let is_silent = progress
                     .last_contact
