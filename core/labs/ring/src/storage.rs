@@ -8,6 +8,7 @@
 mod cleanup;
 mod held_reads;
 mod migration;
+mod range_split;
 mod reads;
 mod recent_writes;
 mod requested_tasks;
@@ -18,7 +19,7 @@ mod writes;
 
 use super::machine::{Disk, INITIAL_DISK_ID, Process, ProcessContext};
 use super::map::{
-    ClusterMap, Member, MigrationPhase, RingMemberStatus, SharedClusterMap, TableEdit, TopologyTask,
+    ClusterMap, Member, MigrationPhase, RingMemberStatus, SharedClusterMap, TopologyTask,
 };
 use super::message::{
     Batch, Hello, Message, Reply, Request, RingEvent, Timer, Write, WriteId, WriteRecord,
@@ -38,7 +39,6 @@ use requested_tasks::RequestedTasks;
 use shardlab_base::machine::Input;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_placement::failure_domain::FailureDomain;
-use shardlab_placement::{PlacementMap, Strategy};
 use shardlab_storage::{CowMap, Item, Key, Version};
 use stream::Stream;
 use unsynced::UnsyncedWrites;
@@ -471,45 +471,6 @@ impl Storage {
             self.bytes -= old.bytes();
         }
         true
-    }
-
-    /// Counts a new key and requests a median split if its range exceeds the limit.
-    fn split_range_if_full(&mut self, me: NodeId, key: &Key, ctx: &mut ProcessContext<'_>) {
-        let map = &self.cluster_map.ownership;
-        let (Strategy::Range { split_threshold: Some(max_keys), .. }, PlacementMap::Range(range)) =
-            (&**map.strategy(), map.placement())
-        else {
-            return;
-        };
-        let index = range.find(key.text().as_bytes());
-        let Some(partition) =
-            range.partitions().get(index).filter(|partition| partition.node == me)
-        else {
-            return;
-        };
-        let end = range.partitions().get(index + 1).map(|next| next.start.clone());
-        let in_range = |item: &&Item| {
-            let key = item.key.text().as_bytes();
-            *partition.start <= *key && end.as_ref().is_none_or(|end| *key < **end)
-        };
-        // The caller has already stored the new key, so only a cached count lacks it.
-        let count = match self.range_sizes.get(&partition.start) {
-            Some(count) => count + 1,
-            None => self.items.iter().filter(in_range).count() as u32,
-        };
-        if count <= *max_keys || self.requested_tasks.split.is_some() {
-            self.range_sizes.insert(partition.start.clone(), count);
-            return;
-        }
-        let mut keys: Vec<&str> =
-            self.items.iter().filter(in_range).map(|item| item.key.text()).collect();
-        keys.sort();
-        if let Some(median) = keys.get(keys.len() / 2) {
-            let split = TableEdit::Split(Rc::from(*median));
-            self.range_sizes.insert(partition.start.clone(), count);
-            self.requested_tasks.split = Some(split.clone());
-            self.request_task(TopologyTask::Edit(split), ctx);
-        }
     }
 
     /// Switches to `cluster_map` if its epoch is newer.
