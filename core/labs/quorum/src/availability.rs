@@ -160,7 +160,7 @@ impl<'w> RunningNodes<'w> {
     /// The node `id`, if it is running and can exchange messages with `coordinator`.
     fn reachable(&self, coordinator: NodeId, id: NodeId) -> Option<&'w Node> {
         let is_connected = id == coordinator || !self.cluster.are_disconnected(coordinator, id);
-        self.nodes.get(&id).copied().filter(|_| is_connected)
+        if is_connected { self.nodes.get(&id).copied() } else { None }
     }
 
     /// Whether some coordinator would reach the quorum even if every node that it cannot use were a
@@ -180,31 +180,57 @@ impl<'w> RunningNodes<'w> {
 
     /// Whether some node that a client would ask to coordinate can reach the quorum.
     fn can_serve(&self, class: RequestClass, preference: &PreferenceList) -> bool {
+        let coordinators = self.running_coordinators(class, preference);
+        coordinators.into_iter().any(|node| self.reaches_quorum(node, class, preference))
+    }
+
+    /// The running nodes among those that `QuorumRouter::coordinator_candidates` would try.
+    fn running_coordinators(
+        &self,
+        class: RequestClass,
+        preference: &PreferenceList,
+    ) -> Vec<NodeId> {
         let (spec, layout) = (&self.config.spec, &self.config.layout);
         let PreferenceList { replicas, fallbacks } = preference;
-        // A local level is coordinated in the client's region, unless that has no replica.
-        let has_replica = |region: &u32| replicas.iter().any(|id| layout.region(*id) == *region);
-        let home_region = class.region.filter(has_replica);
+        let mut candidates = replicas.clone();
         let is_local = class.region.is_some();
-        let asks_fallbacks =
-            class.level == Some(ConsistencyLevel::Any) || (spec.sloppy && !is_local);
-        let candidates = replicas.iter().chain(fallbacks.iter().filter(|_| asks_fallbacks));
-        let mut coordinators = candidates.copied().filter(|id| {
-            self.nodes.contains_key(id) && home_region.is_none_or(|home| layout.region(*id) == home)
-        });
-        coordinators.any(|coordinator| {
-            let is_eligible =
-                |id: &NodeId| !is_local || layout.region(*id) == layout.region(coordinator);
-            let eligible: Vec<NodeId> = replicas.iter().copied().filter(is_eligible).collect();
-            // A replica that is being rebuilt accepts writes, but refuses reads.
-            let responds = |id: &&NodeId| {
-                self.reachable(coordinator, **id).is_some_and(|node| {
-                    class.access == Access::Write || node.has_rebuilt_from(replicas)
-                })
-            };
-            let hint_holders = fallbacks.iter().filter(|_| class.counts_hints(spec));
-            let response_count = eligible.iter().chain(hint_holders).filter(responds).count();
-            response_count >= class.quorum(spec, eligible.len())
-        })
+        if class.level == Some(ConsistencyLevel::Any) || (spec.sloppy && !is_local) {
+            candidates.extend(fallbacks);
+        }
+        // A local level is coordinated in the client's region, unless that has no replica.
+        if let Some(region) = class.region
+            && replicas.iter().any(|id| layout.region(*id) == region)
+        {
+            candidates.retain(|id| layout.region(*id) == region);
+        }
+        candidates.retain(|id| self.nodes.contains_key(id));
+        candidates
+    }
+
+    /// Whether enough of the nodes that count at this class's level would answer `coordinator`.
+    fn reaches_quorum(
+        &self,
+        coordinator: NodeId,
+        class: RequestClass,
+        preference: &PreferenceList,
+    ) -> bool {
+        let (spec, layout) = (&self.config.spec, &self.config.layout);
+        let PreferenceList { replicas, fallbacks } = preference;
+        let mut counted_nodes = replicas.clone();
+        if class.region.is_some() {
+            counted_nodes.retain(|id| layout.region(*id) == layout.region(coordinator));
+        }
+        // Hints can fill a quorum, but its size depends on the replicas alone.
+        let quorum = class.quorum(spec, counted_nodes.len());
+        if class.counts_hints(spec) {
+            counted_nodes.extend(fallbacks);
+        }
+        // A replica that is being rebuilt accepts writes, but refuses reads.
+        let responds = |id: &NodeId| {
+            self.reachable(coordinator, *id).is_some_and(|node| {
+                class.access == Access::Write || node.has_rebuilt_from(replicas)
+            })
+        };
+        counted_nodes.into_iter().filter(responds).count() >= quorum
     }
 }

@@ -17,7 +17,7 @@ use shardlab_runtime::lab::Trigger;
 
 /// Joins a key's siblings with ` | `.
 pub(super) fn format_values(cells: &Cells) -> String {
-    let values: Vec<String> = cells.values().iter().map(|(_, cell)| cell.value.format()).collect();
+    let values: Vec<String> = cells.iter().map(|cell| cell.value.format()).collect();
     if values.is_empty() { String::from("null") } else { values.join(" | ") }
 }
 

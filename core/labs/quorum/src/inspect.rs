@@ -84,8 +84,16 @@ pub struct KeyReplicaView {
     pub values: Vec<String>,
     /// Whether the node's causal context covers every stored or hinted write of the key.
     pub is_up_to_date: bool,
-    /// Intended replica name and value of each hint.
-    pub hints: Vec<(String, String)>,
+    /// The hints of this key that the node holds.
+    pub hints: Vec<KeyHintView>,
+}
+
+/// One hinted write of a key.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct KeyHintView {
+    /// The name of the intended replica.
+    pub target: String,
+    pub value: String,
 }
 
 /// The copies of one key across a cluster.
@@ -176,8 +184,9 @@ pub fn key_replicas(cluster: ClusterView<'_, Process>, key: &str) -> Option<KeyR
     }
     let view = |node: NodeId, rank: Option<u32>| {
         let record = record_on(node);
-        let hints = key_hints_on(node).into_iter().map(|hint| {
-            (cluster.node_table().name(hint.target), format_values(&hint.payload.cells))
+        let hints = key_hints_on(node).into_iter().map(|hint| KeyHintView {
+            target: cluster.node_table().name(hint.target),
+            value: format_values(&hint.payload.cells),
         });
         KeyReplicaView {
             node,
@@ -185,7 +194,7 @@ pub fn key_replicas(cluster: ClusterView<'_, Process>, key: &str) -> Option<KeyR
             preference_rank: rank,
             is_up: cluster.machine(node).is_some(),
             values: record.map_or_else(Vec::new, |record| {
-                record.cells.values().iter().map(|(_, cell)| cell.value.format()).collect()
+                record.cells.iter().map(|cell| cell.value.format()).collect()
             }),
             is_up_to_date: record
                 .is_some_and(|record| record.cells.context().includes(&merged_context)),
@@ -225,8 +234,7 @@ fn summarize(copies: &[KeyReplicaView]) -> String {
         }
     };
     for copy in copies.iter().filter(|copy| !copy.hints.is_empty()) {
-        let mut targets: Vec<&str> =
-            copy.hints.iter().map(|(replica, _)| replica.as_str()).collect();
+        let mut targets: Vec<&str> = copy.hints.iter().map(|hint| hint.target.as_str()).collect();
         targets.dedup();
         summary += &format!(" {} holds a hint for {}.", copy.name, targets.join(", "));
     }

@@ -338,8 +338,7 @@ impl QuorumChecker {
             QuorumEvent::TombstonePurged(record) => self.on_tombstone_purged(node, record, at),
             QuorumEvent::RemovedWithoutTombstone(key) => {
                 // Only a planted bug deletes a record without leaving a tombstone.
-                let state = self.key_state(key);
-                state.records_by_node.retain(|(holder, _)| *holder != node);
+                self.key_state(key).remove_record(node);
                 self.update_sibling_status(key);
                 self.update_divergence(key, at);
             }

@@ -130,16 +130,36 @@ pub struct WriteInvocation {
     pub counts_hints: bool,
 }
 
+/// A hint that was found on a node's disk.
+#[derive(Clone, Debug, Hash)]
+pub struct RecoveredHint {
+    /// Unique among the node's hints.
+    pub id: u64,
+    pub record: Record,
+}
+
+impl From<&Hint<Record>> for RecoveredHint {
+    fn from(hint: &Hint<Record>) -> Self {
+        Self { id: hint.id, record: hint.payload.clone() }
+    }
+}
+
 /// A node's disk contents at startup.
 #[derive(Clone, Debug, Hash)]
 pub struct BootState {
     pub records: Rc<[Record]>,
-    /// Each hint's ID and record.
-    pub hints: Rc<[(u64, Record)]>,
+    pub hints: Rc<[RecoveredHint]>,
     /// The replicas of each entry in `records`.
     pub replicas_by_record: Rc<[Rc<[NodeId]>]>,
     /// The node knows that records are missing, and rebuilds them before it serves reads.
     pub needs_rebuild: bool,
+}
+
+/// The highest heartbeat of `node` that the sender of a gossip message has seen.
+#[derive(Clone, Copy, Debug, Hash)]
+pub struct KnownHeartbeat {
+    pub node: NodeId,
+    pub heartbeat: u64,
 }
 
 /// Everything that clients and storage nodes send to each other.
@@ -244,7 +264,8 @@ pub enum Message {
     },
     /// The highest heartbeat that the sender knows for each node.
     Gossip {
-        heartbeats: Rc<[(NodeId, u64)]>,
+        heartbeats: Rc<[KnownHeartbeat]>,
+        /// A message that is not a reply asks the receiver for its own heartbeats.
         is_reply: bool,
     },
 }

@@ -98,8 +98,8 @@ impl MetricsCollector for QuorumMetrics {
                 let items: Vec<Item> = records.iter().filter_map(Record::newest_item).collect();
                 common.ledger.reset_from_disk(node, items.iter(), at);
                 self.pending_hints.retain(|(holder, _), _| *holder != node);
-                for (hint_id, record) in hints.iter() {
-                    self.track_hint(node, *hint_id, record, at, common);
+                for hint in hints.iter() {
+                    self.track_hint(node, hint.id, &hint.record, at, common);
                 }
             }
             QuorumEvent::TombstonePurged(record) => {

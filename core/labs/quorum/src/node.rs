@@ -29,7 +29,7 @@ use super::bugs::Bug;
 use super::layout::Layout;
 use super::machine::{Durable, Process, ProcessContext};
 use super::message::{
-    BootState, Message, QuorumEvent, ReplicationReason, Reply, Request, Timer, Write,
+    BootState, Message, QuorumEvent, RecoveredHint, ReplicationReason, Reply, Request, Timer, Write,
 };
 use super::record::{Cells, Record, is_tombstone, resolve_lww};
 use super::spec::Spec;
@@ -48,6 +48,7 @@ use shardlab_storage::{CowMap, Key};
 use tombstone_gc::PendingPurge;
 
 pub use anti_entropy::MERKLE_DEPTH;
+pub(crate) use coordinator::HintDelivery;
 
 /// The settings that all storage nodes of a cluster share.
 #[derive(Clone, Debug)]
@@ -154,7 +155,7 @@ impl Node {
         };
         ctx.trace(QuorumEvent::Booted(Box::new(BootState {
             records: self.records.iter().cloned().collect(),
-            hints: self.hints.iter().map(|hint| (hint.id, hint.payload.clone())).collect(),
+            hints: self.hints.iter().map(RecoveredHint::from).collect(),
             replicas_by_record: self.records.iter().map(replicas_of).collect(),
             needs_rebuild: disk.needs_rebuild(),
         })));
@@ -232,6 +233,7 @@ impl Node {
             }
             Message::ReadRange { token, from: start_key, count } => {
                 if let Some(records) = self.read_range(&start_key, count) {
+                    // Any record in the range may have a pending write.
                     ctx.fence();
                     ctx.send(from, Message::ReadRangeReply { token, records });
                 }
@@ -242,6 +244,12 @@ impl Node {
             Message::Read { token, key } if !self.is_rebuilt(&key) => {
                 ctx.send(from, Message::Rebuilding { token });
             }
+            Message::Read { token, key } => {
+                let cells = self.cells(&key);
+                self.fence_if_unsynced(&key, ctx);
+                ctx.send(from, Message::ReadReply { token, cells });
+            }
+            Message::ReadReply { token, cells } => self.on_read_reply(from, token, &cells, ctx),
             Message::Rebuilding { token } => self.on_read_refused(from, token, ctx),
             Message::Rebuild { token, after } => self.on_rebuild_request(from, token, after, ctx),
             Message::RebuildReply(page) if page.token == self.rebuild_token => {
@@ -249,12 +257,6 @@ impl Node {
             }
             // Addressed to an earlier incarnation; the disk may have been wiped again since.
             Message::RebuildReply(_) => {}
-            Message::Read { token, key } => {
-                let cells = self.cells(&key);
-                self.fence_if_unsynced(&key, ctx);
-                ctx.send(from, Message::ReadReply { token, cells });
-            }
-            Message::ReadReply { token, cells } => self.on_read_reply(from, token, &cells, ctx),
             // `Hint` asks this node to keep the record for `hint_target`; `Handoff` delivers such a
             // hint to its target. `ConfirmTombstone` asks whether the sender may purge a tombstone.
             Message::Replicate { token, record, reason, hint_target } => match reason {

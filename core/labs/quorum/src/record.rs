@@ -48,15 +48,16 @@ pub(crate) const CONTEXT_ENTRY_BYTES: u64 = 16;
 /// The simulated size of `cells` on the wire or on disk.
 #[must_use]
 pub fn cells_bytes(cells: &Cells) -> u64 {
-    let values = cells.values().iter().map(|(_, cell)| CELL_OVERHEAD_BYTES + cell.value.bytes());
+    let values = cells.iter().map(|cell| CELL_OVERHEAD_BYTES + cell.value.bytes());
     values.sum::<u64>() + CONTEXT_ENTRY_BYTES * cells.context().dots().len() as u64
 }
 
 /// The sibling with the greatest version; dots break ties.
 #[must_use]
 pub fn newest(cells: &Cells) -> Option<&Cell> {
-    let values = cells.values().iter();
-    values.max_by_key(|(dot, cell)| (cell.version, *dot)).map(|(_, cell)| cell)
+    let newest =
+        cells.values().iter().max_by_key(|sibling| (sibling.value.version, sibling.dot))?;
+    Some(&newest.value)
 }
 
 /// Last write wins: keeps the value of the greatest version.
@@ -70,10 +71,10 @@ pub fn digest(cells: &Cells) -> u64 {
     StableHasher::of(cells)
 }
 
-/// Whether every sibling is a tombstone.
+/// Whether every sibling is a tombstone, which is also true if there are none.
 #[must_use]
 pub fn is_tombstone(cells: &Cells) -> bool {
-    cells.values().iter().all(|(_, cell)| cell.value == Value::Tombstone)
+    cells.iter().all(|cell| cell.value == Value::Tombstone)
 }
 
 impl Record {
@@ -96,8 +97,7 @@ impl Record {
     pub fn is_expired_tombstone(&self, grace: Duration, wall_time: Time) -> bool {
         let is_expired =
             |version: Version| wall_time.since(Time(version.0 >> VERSION_NODE_BITS)) > grace;
-        is_tombstone(&self.cells)
-            && self.cells.values().iter().all(|(_, cell)| is_expired(cell.version))
+        is_tombstone(&self.cells) && self.cells.iter().all(|cell| is_expired(cell.version))
     }
 
     /// The newest sibling alone, for the parts of the runtime that know one version per key.

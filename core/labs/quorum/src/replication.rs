@@ -44,4 +44,4 @@ pub use level::ConsistencyLevel;
 pub use merkle::MerkleTree;
 pub use preference::{NodeLocation, PreferenceList};
 pub use tracker::{QuorumStatus, QuorumTracker};
-pub use version::{Actor, Dot, Siblings, VersionVector};
+pub use version::{Actor, Dot, Sibling, Siblings, VersionVector};

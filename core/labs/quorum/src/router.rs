@@ -75,8 +75,7 @@ pub struct QuorumRouteState {
     /// A delete that must first read the key to obtain its causal context.
     needs_read: bool,
     started_at: Time,
-    /// The number of retries so far.
-    attempts: u32,
+    retry_count: u32,
     /// Preference-list index at which coordinator selection starts.
     first_replica_index: u32,
     scan: Option<Box<ScanCursor>>,
@@ -115,16 +114,17 @@ pub struct QuorumRouter {
 const RETRY_DELAY: Duration = Duration::millis(20);
 
 impl QuorumRouter {
-    fn quorum_size(&self, key: &Key, level: Option<ConsistencyLevel>, is_write: bool) -> u32 {
+    /// The R or W that `op` requests: the size of its `level`, or else the cluster's default.
+    fn quorum_size(&self, op: &Op, level: Option<ConsistencyLevel>) -> u32 {
         let QuorumRouterConfig { layout, region, .. } = &self.config.router;
-        let replicas = layout.preference_list(key).replicas;
+        let replicas = layout.preference_list(&op.key).replicas;
         let is_local = |node: &&NodeId| layout.region(**node) == *region;
         match level {
             Some(level) => {
                 let local_count = replicas.iter().filter(is_local).count();
                 level.required_responses(replicas.len(), local_count) as u32
             }
-            None if is_write => self.config.router.write_quorum,
+            None if op.value.is_some() => self.config.router.write_quorum,
             None => self.config.router.read_quorum,
         }
     }
@@ -238,9 +238,8 @@ impl QuorumRouter {
         responding_replicas: u32,
         ctx: &mut ProcessContext<'_>,
     ) -> Outcome {
-        let versions: Vec<Version> = cells.values().iter().map(|(_, cell)| cell.version).collect();
-        let live_count =
-            cells.values().iter().filter(|(_, cell)| cell.value != Value::Tombstone).count();
+        let versions: Vec<Version> = cells.iter().map(|cell| cell.version).collect();
+        let live_count = cells.iter().filter(|cell| cell.value != Value::Tombstone).count();
         ctx.trace(QuorumEvent::ReadCompleted {
             op,
             versions: versions.into(),
@@ -367,12 +366,13 @@ impl Router for QuorumRouter {
         }
         let dot = Dot { actor: self.actor, counter: self.write_count };
         let replica_count = self.config.router.layout.preference_list(&key).replicas.len() as u64;
-        let requested_quorum = self.quorum_size(&key, level, op.value.is_some());
+        let requested_quorum = self.quorum_size(op, level);
         let counts_hints =
             level == Some(ConsistencyLevel::Any) || (level.is_none() && self.config.router.sloppy);
         let is_delete = op.value == Some(Value::Tombstone);
         let needs_read = is_delete && !self.config.router.lww && !self.was_read_since_write(&key);
         let scan = ScanCursor::for_op(op);
+        // The monitor follows scans by the events of the shared client instead.
         if scan.is_none() {
             ctx.trace(match op.value {
                 None => QuorumEvent::ReadInvoked { op: op_id, key, read_quorum: requested_quorum },
@@ -385,6 +385,7 @@ impl Router for QuorumRouter {
                 })),
             });
         }
+        // A random first coordinator spreads the load over the replicas.
         let first_replica_index = ctx.rng.below(replica_count.max(1)) as u32;
         let write =
             op.value.clone().map(|value| PendingWrite { cell: Cell { version, value }, dot });
@@ -394,7 +395,7 @@ impl Router for QuorumRouter {
             context,
             needs_read,
             started_at: ctx.now,
-            attempts: 0,
+            retry_count: 0,
             first_replica_index,
             scan,
         }
@@ -410,7 +411,7 @@ impl Router for QuorumRouter {
         if candidates.is_empty() {
             return;
         }
-        let attempt = route.attempts as usize;
+        let attempt = route.retry_count as usize;
         // The next attempt would start at this one's timeout, and needs a whole timeout itself.
         let next_attempt_start = ctx.now.since(route.started_at) + self.config.timeout;
         let is_last_retry =
@@ -511,7 +512,7 @@ impl Router for QuorumRouter {
     }
 
     fn before_retry(&mut self, operation: &mut InFlightOp<Self>, _: &mut ProcessContext<'_>) {
-        operation.route_state.attempts += 1;
+        operation.route_state.retry_count += 1;
     }
 
     fn on_give_up(&mut self, op: u32, ctx: &mut ProcessContext<'_>) {

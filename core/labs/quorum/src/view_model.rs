@@ -9,7 +9,7 @@ use alloc::vec::Vec;
 use shardlab_runtime::session::Session;
 
 pub use crate::inspect::{
-    HintView, KeyReplicaView, KeyReplicasView, MERKLE_LEAVES, MerkleDiffView,
+    HintView, KeyHintView, KeyReplicaView, KeyReplicasView, MERKLE_LEAVES, MerkleDiffView,
 };
 
 /// The replicas of `key` in one cluster.

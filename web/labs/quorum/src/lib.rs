@@ -154,7 +154,9 @@ fn replica_row(player: Player, replica: KeyReplicaView) -> impl IntoView {
     if is_stale {
         notes.push("stale".to_owned());
     }
-    notes.extend(replica.hints.iter().map(|(target, value)| format!("hint for {target}: {value}")));
+    notes.extend(
+        replica.hints.iter().map(|hint| format!("hint for {}: {}", hint.target, hint.value)),
+    );
     let row_class = if !replica.is_up {
         "fault"
     } else if is_stale {

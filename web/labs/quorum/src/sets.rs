@@ -269,8 +269,8 @@ fn draw_node(figure: &mut Figure, node: &KeyReplicaView, is_shared: bool, x: f64
         "now down".to_owned()
     } else if !node.values.is_empty() {
         format!("now {}", abbreviate(&node.values.join(" | ")))
-    } else if let Some((target, _value)) = node.hints.first() {
-        format!("hint for {}", short_name(target))
+    } else if let Some(hint) = node.hints.first() {
+        format!("hint for {}", short_name(&hint.target))
     } else {
         "now empty".to_owned()
     };

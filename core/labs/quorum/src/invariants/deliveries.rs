@@ -14,7 +14,7 @@
 
 use super::state::{KeyState, MAX_REPLICATION_LAG, WriteRef};
 use crate::message::ReplicationReason;
-use crate::node::Node;
+use crate::node::{HintDelivery, Node};
 use crate::record::{Cells, Record};
 use crate::{Message, Process};
 use alloc::collections::BTreeMap;
@@ -52,8 +52,11 @@ impl<'w> Deliveries<'w> {
             if scope == DeliveryScope::Writes {
                 continue;
             }
-            let hints = node.hints().iter().map(|hint| (hint.target, &hint.payload));
-            for (target, record) in hints.chain(node.future_hints()) {
+            let stored_hints = node
+                .hints()
+                .iter()
+                .map(|hint| HintDelivery { target: hint.target, record: &hint.payload });
+            for HintDelivery { target, record } in stored_hints.chain(node.future_hints()) {
                 if !cluster.is_link_dead(id, target) {
                     deliveries.add(target, record);
                 }
@@ -74,15 +77,19 @@ impl<'w> Deliveries<'w> {
     }
 
     /// Whether the key's replicas differ only in writes that are on their way.
-    pub(super) fn explain_divergence(&self, state: &KeyState) -> bool {
-        let stored = state.records_by_node.iter().flat_map(|(_, cells)| cells.values());
+    pub(super) fn explains_divergence(&self, state: &KeyState) -> bool {
+        let stored = state.stored_cells().flat_map(Cells::values);
         let lww = state.lww;
-        let writes = stored.map(|(dot, cell)| WriteRef { dot: *dot, version: cell.version, lww });
+        let writes = stored.map(|sibling| WriteRef {
+            dot: sibling.dot,
+            version: sibling.value.version,
+            lww,
+        });
         self.are_missing_copies_on_their_way(state, writes)
     }
 
     /// Whether the key will be fully replicated once the writes that are on their way have arrived.
-    pub(super) fn explain_under_replication(&self, state: &KeyState) -> bool {
+    pub(super) fn explains_under_replication(&self, state: &KeyState) -> bool {
         let acked = state.acked_writes.iter();
         let lww = state.lww;
         let writes = acked.map(|write| WriteRef { dot: write.dot, version: write.version, lww });

@@ -14,10 +14,11 @@
 
 use super::overlap::DiskCounts;
 use super::state::{
-    AckedWrite, KeyState, MAX_REPLICATION_LAG, PendingOp, StoredHint, has_acked_write,
-    is_on_any_disk, record_losses,
+    AckedWrite, KeyState, MAX_REPLICATION_LAG, PendingOp, StoredHint, StoredRecord,
+    has_acked_write, is_on_any_disk, record_losses,
 };
 use super::{QuorumChecker, QuorumInvariant};
+use crate::message::RecoveredHint;
 use crate::record::{Cells, Record, newest};
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -30,8 +31,7 @@ use shardlab_storage::{CowMap, Key, Version};
 #[derive(Clone, Copy)]
 pub(super) struct DiskContents<'d> {
     pub(super) records: &'d [Record],
-    /// The hinted records, by hint ID.
-    pub(super) hints: &'d [(u64, Record)],
+    pub(super) hints: &'d [RecoveredHint],
     /// The node can tell that it has lost data.
     pub(super) needs_rebuild: bool,
 }
@@ -60,9 +60,10 @@ fn quorum_disk_counts(state: &KeyState) -> Vec<DiskCounts> {
 impl QuorumChecker {
     pub(super) fn on_stored(&mut self, node: NodeId, record: &Record, at: Time, seq: u32) {
         let state = self.key_state(&record.key);
-        match state.records_by_node.iter_mut().find(|(holder, _)| *holder == node) {
-            Some((_, cells)) => *cells = record.cells.clone(),
-            None => state.records_by_node.push((node, record.cells.clone())),
+        let cells = record.cells.clone();
+        match state.records_by_node.iter_mut().find(|stored| stored.holder == node) {
+            Some(stored) => stored.cells = cells,
+            None => state.records_by_node.push(StoredRecord { holder: node, cells }),
         }
         state.corrupt_on.retain(|holder| *holder != node);
         // If `node` had lost any of these writes, that copy no longer counts as lost.
@@ -79,7 +80,7 @@ impl QuorumChecker {
 
     pub(super) fn on_tombstone_purged(&mut self, node: NodeId, record: &Record, at: Time) {
         let state = self.key_state(&record.key);
-        state.records_by_node.retain(|(holder, _)| *holder != node);
+        state.remove_record(node);
         state.purged_dots.join(record.cells.context());
         let purged_version = newest(&record.cells).map_or(Version(0), |cell| cell.version);
         state.max_purged_version = state.max_purged_version.max(purged_version);
@@ -220,14 +221,16 @@ impl QuorumChecker {
         let recovered: BTreeMap<&str, &Rc<Cells>> =
             records.iter().map(|record| (record.key.text(), &record.cells)).collect();
         self.apply_loss(seq, loss_detected, |state| {
-            state.records_by_node.retain(|(holder, _)| *holder != node);
+            state.remove_record(node);
             state.corrupt_on.retain(|holder| *holder != node);
             if let Some(cells) = recovered.get(state.key.text()) {
-                state.records_by_node.push((node, (*cells).clone()));
+                state.records_by_node.push(StoredRecord { holder: node, cells: (*cells).clone() });
             }
             // A disk that lied about removing a hint has it again after a crash.
             state.hints.retain(|hint| hint.holder != node);
-            for (id, record) in hints.iter().filter(|(_, record)| record.key == state.key) {
+            for RecoveredHint { id, record } in
+                hints.iter().filter(|hint| hint.record.key == state.key)
+            {
                 state.hints.push(StoredHint { holder: node, id: *id, cells: record.cells.clone() });
             }
         });

@@ -15,7 +15,7 @@ use super::membership::FinalNetwork;
 use super::reads::PendingScan;
 use super::{OpId, QuorumChecker, QuorumInvariant};
 use crate::machine::Durable;
-use crate::message::QuorumEvent;
+use crate::message::{QuorumEvent, RecoveredHint};
 use crate::metrics::QuorumMetrics;
 use crate::record::Record;
 use crate::{Config, Process};
@@ -91,7 +91,7 @@ impl Monitor<Process> for QuorumMonitor {
             let mut divergent =
                 self.checker.keys.iter().filter(|state| state.divergent_since.is_some());
             self.ended_while_converging =
-                divergent.all(|state| deliveries.explain_divergence(state));
+                divergent.all(|state| deliveries.explains_divergence(state));
         } else {
             self.ended_while_converging = false;
         }
@@ -109,7 +109,7 @@ impl QuorumMonitor {
             return false;
         }
         let deliveries = LazyCell::new(|| Deliveries::new(cluster, DeliveryScope::Writes));
-        self.checker.lasting_divergences(now).all(|state| deliveries.explain_divergence(state))
+        self.checker.lasting_divergences(now).all(|state| deliveries.explains_divergence(state))
     }
 
     /// Whether there are `under_replicated` keys, and all their missing copies are on their way.
@@ -125,7 +125,7 @@ impl QuorumMonitor {
         let deliveries = Deliveries::new(cluster, DeliveryScope::WritesAndRepairs);
         keys.all(|key| {
             let state = self.checker.keys.get(key);
-            state.is_some_and(|state| deliveries.explain_under_replication(state))
+            state.is_some_and(|state| deliveries.explains_under_replication(state))
         })
     }
 
@@ -216,8 +216,7 @@ impl QuorumMonitor {
             self.checker.on_corrupted(node, &disk.records);
         } else {
             let records: Vec<Record> = disk.records.iter().cloned().collect();
-            let hints: Vec<(u64, Record)> =
-                disk.hints.values().map(|hint| (hint.id, hint.payload.clone())).collect();
+            let hints: Vec<RecoveredHint> = disk.hints.values().map(RecoveredHint::from).collect();
             let contents = DiskContents {
                 records: &records,
                 hints: &hints,

@@ -18,13 +18,13 @@
 
 use super::overlap::WriteQuorum;
 use super::state::{
-    AckedDelete, AckedWrite, KeyState, KnownWrite, LastWrite, PendingOp, WriteAttempt, WriteRef,
-    push_bounded,
+    AckedDelete, AckedWrite, FirstAttempt, KeyState, KnownWrite, LastWrite, PendingOp,
+    WriteAttempt, WriteRef, push_bounded,
 };
 use super::{OpId, QuorumChecker, QuorumInvariant};
 use crate::message::CoordinatedWrite;
 use crate::record::{Cells, is_tombstone, newest};
-use crate::replication::Dot;
+use crate::replication::{Dot, VersionVector};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -129,21 +129,11 @@ impl QuorumChecker {
             is_delete: *is_delete,
             applied_at: at,
         });
-        // A retry must not supersede more than the first attempt did, or it would erase concurrent
-        // writes.
         let mut context_grew = false;
         match superseded_writes {
             Some(context) => {
-                let first =
-                    state.first_attempt_contexts.iter().find(|(known_dot, _)| known_dot == dot);
-                context_grew = first.is_some_and(|(_, first)| !first.includes(context));
-                if first.is_none() {
-                    push_bounded(&mut state.first_attempt_contexts, (*dot, context.clone()));
-                }
-                // A write supersedes all earlier writes of its client, observed or not.
-                let previous_dot = Dot { actor: dot.actor, counter: dot.counter.saturating_sub(1) };
-                state.superseded_dots.join(context);
-                state.superseded_dots.observe(previous_dot);
+                context_grew = exceeds_first_attempt(state, *dot, context);
+                record_causal_context(state, *dot, context);
             }
             // The store uses LWW. Preloaded writes were recorded before the checker could know
             // that, so mark them too.
@@ -182,7 +172,10 @@ impl QuorumChecker {
         state.pending_writes = state.pending_writes.saturating_sub(1);
         state.acked_dots.observe(ack.dot);
         state.max_acked_version = state.max_acked_version.max(version);
-        (state.last_write, state.lost_write, state.lost_delete) = (None, None, None);
+        // The key has a new acknowledged state, so the findings about the previous one lapse.
+        state.last_write = None;
+        state.lost_write = None;
+        state.lost_delete = None;
 
         let write = WriteRef { dot: ack.dot, version, lww: state.lww };
         let actual = count_copies(state, &pending, write);
@@ -241,10 +234,29 @@ impl QuorumChecker {
     }
 }
 
+/// Whether a retry of the write `dot` supersedes more than its first attempt did. Such a retry
+/// could erase concurrent writes.
+fn exceeds_first_attempt(state: &KeyState, dot: Dot, context: &VersionVector) -> bool {
+    let first = state.first_attempt_contexts.iter().find(|first| first.dot == dot);
+    first.is_some_and(|first| !first.context.includes(context))
+}
+
+/// Notes the writes that an attempt of the write `dot` supersedes.
+fn record_causal_context(state: &mut KeyState, dot: Dot, context: &VersionVector) {
+    if state.first_attempt_contexts.iter().all(|first| first.dot != dot) {
+        let first = FirstAttempt { dot, context: context.clone() };
+        push_bounded(&mut state.first_attempt_contexts, first);
+    }
+    // A write supersedes all earlier writes of its client, observed or not.
+    let previous_dot = Dot { actor: dot.actor, counter: dot.counter.saturating_sub(1) };
+    state.superseded_dots.join(context);
+    state.superseded_dots.observe(previous_dot);
+}
+
 fn count_copies(state: &KeyState, pending: &PendingOp, write: WriteRef) -> ActualCopies {
     let lost_on = &pending.lost_on;
     let contains_write = |cells: &Cells| write.is_in(cells, &state.superseded_dots);
-    let stored = state.records_by_node.iter().filter(|(_, cells)| contains_write(cells)).count();
+    let stored = state.stored_cells().filter(|cells| contains_write(cells)).count();
     let had_write = |node: &&NodeId| {
         lost_on.contains(node) || state.cells_on(**node).is_some_and(|cells| contains_write(cells))
     };

@@ -10,7 +10,7 @@
 //!
 //! The [crate documentation](crate) defines the terms.
 
-use crate::record::Cells;
+use super::state::StoredRecord;
 use crate::replication::Dot;
 use crate::replication::level::quorums_intersect;
 use alloc::rc::Rc;
@@ -81,10 +81,10 @@ impl WriteQuorum {
     }
 
     /// Counts the disks that hold the write `dot` or a later write that supersedes it.
-    pub(super) fn count_on_disks(&self, holders: &[(NodeId, Rc<Cells>)], dot: Dot) -> DiskCounts {
-        let covering = || holders.iter().filter(|(_, cells)| cells.context().covers(dot));
+    pub(super) fn count_on_disks(&self, records: &[StoredRecord], dot: Dot) -> DiskCounts {
+        let covering = || records.iter().filter(|record| record.cells.context().covers(dot));
         let local = self.local.as_ref().map_or(0, |local| {
-            covering().filter(|(holder, _)| local.replicas.contains(holder)).count() as u32
+            covering().filter(|record| local.replicas.contains(&record.holder)).count() as u32
         });
         DiskCounts { overall: covering().count() as u32, local }
     }

@@ -63,8 +63,9 @@ impl KeyRead<'_> {
     }
 
     /// If this get missed a write that was acknowledged before it began, returns the time of that
-    /// acknowledgement. The get either lacks a value that no write has replaced, or includes a deleted
-    /// one. Quorum sizes play no part, because this serves `fresh`, which judges every read.
+    /// acknowledgement. The get either lacks a value that no write has replaced, or includes a
+    /// deleted one. Quorum sizes play no part, because this serves the `fresh` invariant, which
+    /// applies to every read.
     fn missed_sibling_at(&self, state: &KeyState) -> Option<Time> {
         // Under last write wins there are no siblings. A preloaded key does not know its mode until
         // it is written, but then has a single value, which the client metrics check themselves.

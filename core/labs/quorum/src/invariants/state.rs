@@ -7,7 +7,7 @@
 
 use super::overlap::WriteQuorum;
 use crate::record::{Cells, PRELOAD_ACTOR, is_tombstone, newest};
-use crate::replication::{ConsistencyLevel, Dot, VersionVector};
+use crate::replication::{ConsistencyLevel, Dot, Sibling, VersionVector};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, Time};
@@ -91,6 +91,20 @@ pub(super) struct WriteAttempt {
     pub(super) is_delete: bool,
 }
 
+/// The record of a key on the disk of `holder`.
+#[derive(Clone, Debug)]
+pub(super) struct StoredRecord {
+    pub(super) holder: NodeId,
+    pub(super) cells: Rc<Cells>,
+}
+
+/// The causal context with which the write `dot` was first applied.
+#[derive(Clone, Debug)]
+pub(super) struct FirstAttempt {
+    pub(super) dot: Dot,
+    pub(super) context: VersionVector,
+}
+
 /// A hint on the disk of `holder`.
 #[derive(Clone, Debug)]
 pub(super) struct StoredHint {
@@ -105,8 +119,8 @@ pub(super) struct StoredHint {
 pub(super) struct KeyState {
     pub(super) key: Key,
     pub(super) replicas: Rc<[NodeId]>,
-    /// Durable values by node.
-    pub(super) records_by_node: Vec<(NodeId, Rc<Cells>)>,
+    /// The durable records, at most one per node.
+    pub(super) records_by_node: Vec<StoredRecord>,
     /// Running nodes whose entry in `records_by_node` is corrupt on disk, but intact in memory.
     pub(super) corrupt_on: Vec<NodeId>,
     pub(super) hints: Vec<StoredHint>,
@@ -137,7 +151,7 @@ pub(super) struct KeyState {
     /// Union of the writers' causal contexts: every dot that was legitimately superseded.
     pub(super) superseded_dots: VersionVector,
     /// The causal context of each recent write's first attempt. A retry must not supersede more.
-    pub(super) first_attempt_contexts: Vec<(Dot, VersionVector)>,
+    pub(super) first_attempt_contexts: Vec<FirstAttempt>,
     /// Distinguishes duplicates of acknowledged writes from new writes.
     pub(super) acked_dots: VersionVector,
     /// Union of the causal contexts of purged (garbage-collected) tombstones.
@@ -197,7 +211,8 @@ impl PendingOp {
     }
 }
 
-/// Bounds each per-key list of writes.
+/// Bounds each per-key list of writes, so that the work per event does not grow with the length of
+/// the run. The checker no longer enforces the obligations of an entry that it has dropped.
 pub(super) const MAX_TRACKED_WRITES: usize = 64;
 
 /// Replicas that disagree for less than this are merely waiting for a write to arrive.
@@ -241,7 +256,17 @@ impl KeyState {
     }
 
     pub(super) fn cells_on(&self, node: NodeId) -> Option<&Rc<Cells>> {
-        self.records_by_node.iter().find(|(holder, _)| *holder == node).map(|(_, cells)| cells)
+        let record = self.records_by_node.iter().find(|record| record.holder == node)?;
+        Some(&record.cells)
+    }
+
+    /// The contents of the key's record on each disk that has one.
+    pub(super) fn stored_cells(&self) -> impl Iterator<Item = &Cells> {
+        self.records_by_node.iter().map(|record| &*record.cells)
+    }
+
+    pub(super) fn remove_record(&mut self, holder: NodeId) {
+        self.records_by_node.retain(|record| record.holder != holder);
     }
 
     pub(super) fn remove_hint(&mut self, holder: NodeId, id: u64) {
@@ -249,14 +274,14 @@ impl KeyState {
     }
 
     pub(super) fn max_stored_version(&self) -> Option<Version> {
-        let newest_cells = self.records_by_node.iter().filter_map(|(_, cells)| newest(cells));
+        let newest_cells = self.stored_cells().filter_map(newest);
         newest_cells.map(|cell| cell.version).max()
     }
 
     /// Distinct nodes with a record or hint that satisfies `predicate`.
     pub(super) fn nodes_holding(&self, predicate: impl Fn(&Cells) -> bool) -> Vec<NodeId> {
         let records = self.records_by_node.iter();
-        let stored = records.filter(|(_, cells)| predicate(cells)).map(|(node, _)| *node);
+        let stored = records.filter(|record| predicate(&record.cells)).map(|record| record.holder);
         let hinted =
             self.hints.iter().filter(|hint| predicate(&hint.cells)).map(|hint| hint.holder);
         let mut nodes: Vec<NodeId> = stored.chain(hinted).collect();
@@ -277,7 +302,7 @@ impl KeyState {
 
     /// Treats a value that was loaded before the run started as acknowledged by all replicas.
     pub(super) fn register_preloaded(&mut self, replicas: &Rc<[NodeId]>, cells: &Cells) {
-        let [(dot, cell)] = cells.values() else { return };
+        let [Sibling { dot, value: cell }] = cells.values() else { return };
         if dot.actor != PRELOAD_ACTOR || is_tombstone(cells) {
             return;
         }
@@ -307,8 +332,8 @@ impl KeyState {
 
     /// The recent writes, followed by all that the replicas store, however old.
     pub(super) fn known_writes(&self) -> impl Iterator<Item = KnownWrite> {
-        let stored = self.records_by_node.iter().flat_map(|(_, cells)| cells.values());
-        let stored = stored.map(|(dot, cell)| KnownWrite {
+        let stored = self.stored_cells().flat_map(Cells::values);
+        let stored = stored.map(|Sibling { dot, value: cell }| KnownWrite {
             version: cell.version,
             dot: *dot,
             is_delete: cell.value == Value::Tombstone,
@@ -322,16 +347,17 @@ impl KeyState {
     pub(super) fn is_only_in_memory(&self, acked: &AckedWrite) -> bool {
         let contains_write = |cells: &Cells| has_acked_write(cells, acked, &self.superseded_dots);
         let mut intact =
-            self.records_by_node.iter().filter(|(node, _)| !self.corrupt_on.contains(node));
+            self.records_by_node.iter().filter(|record| !self.corrupt_on.contains(&record.holder));
         !self.corrupt_on.is_empty()
-            && !intact.any(|(_, cells)| contains_write(cells))
+            && !intact.any(|record| contains_write(&record.cells))
             && !self.hints.iter().any(|hint| contains_write(&hint.cells))
     }
 
+    /// Whether an acknowledged value is on no disk, or the loss of a delete exposes an older value.
     fn has_lost_write(&self) -> bool {
         let is_still_lost = |lost: &AckedWrite| !is_on_any_disk(self, lost);
         let leaves_older_value = |delete: &AckedWrite| {
-            let mut stored = self.records_by_node.iter().filter_map(|(_, cells)| newest(cells));
+            let mut stored = self.stored_cells().filter_map(newest);
             stored.any(|cell| cell.value != Value::Tombstone && cell.version < delete.version)
         };
         let has_lost_value = self.lost_write.as_ref().is_some_and(is_still_lost);
@@ -350,7 +376,7 @@ impl KeyState {
             return SiblingStatus::Lost;
         }
         let is_missing_behind_higher_version = |acked: &AckedWrite| {
-            self.records_by_node.iter().any(|(_, cells)| {
+            self.stored_cells().any(|cells| {
                 newest(cells).is_some_and(|cell| cell.version > acked.version)
                     && !has_acked_write(cells, acked, &self.superseded_dots)
             })
@@ -419,6 +445,6 @@ pub(super) fn record_losses(lost: &mut Vec<NodeId>, before: &[NodeId], after: &[
 
 pub(super) fn is_on_any_disk(state: &KeyState, acked: &AckedWrite) -> bool {
     let contains_write = |cells: &Cells| has_acked_write(cells, acked, &state.superseded_dots);
-    let stored = state.records_by_node.iter().any(|(_, cells)| contains_write(cells));
+    let stored = state.stored_cells().any(contains_write);
     stored || state.hints.iter().any(|hint| contains_write(&hint.cells))
 }

@@ -54,6 +54,12 @@ struct HintPlacement {
     target: NodeId,
 }
 
+/// A record that hinted handoff is to bring to the replica `target`.
+pub(crate) struct HintDelivery<'n> {
+    pub(crate) target: NodeId,
+    pub(crate) record: &'n Record,
+}
+
 /// A write that some replica has yet to acknowledge.
 #[derive(Clone, Debug)]
 pub(super) struct PendingPut {
@@ -315,11 +321,18 @@ impl Node {
         }
     }
 
-    /// The replicas that have yet to acknowledge a write, each with the record that a hint will
-    /// bring them if they stay silent.
-    pub(crate) fn future_hints(&self) -> impl Iterator<Item = (NodeId, &Record)> {
-        let puts = self.puts.values().filter(|_| self.config.spec.hinted_handoff);
-        puts.flat_map(|put| put.unacked_replicas.iter().map(move |replica| (*replica, &put.record)))
+    /// The hints that pending writes will leave if their unacknowledged replicas stay silent.
+    pub(crate) fn future_hints(&self) -> Vec<HintDelivery<'_>> {
+        if !self.config.spec.hinted_handoff {
+            return Vec::new();
+        }
+        let mut hints = Vec::new();
+        for put in self.puts.values() {
+            for &target in &put.unacked_replicas {
+                hints.push(HintDelivery { target, record: &put.record });
+            }
+        }
+        hints
     }
 
     /// Marks a node as probably down. Sloppy writes then place its hints without waiting.

@@ -12,6 +12,7 @@
 use super::Node;
 use crate::bugs::Bug;
 use crate::machine::ProcessContext;
+use crate::message::KnownHeartbeat;
 use crate::{Message, QuorumEvent, Timer};
 use alloc::collections::BTreeMap;
 use shardlab_base::{Duration, NodeId};
@@ -47,7 +48,9 @@ impl Node {
         self.gossip.heartbeat += 1;
         for (node, peer) in &mut self.gossip.peers {
             peer.silent_rounds = peer.silent_rounds.saturating_add(1);
+            // Equality marks a peer down only once per silence.
             if peer.silent_rounds == self.config.spec.suspect_rounds() {
+                // A timeout may have made the peer a suspect already.
                 self.suspects.retain(|suspect| suspect != node);
                 self.suspects.push(*node);
                 ctx.trace(QuorumEvent::PeerMarked { peer: *node, is_down: true });
@@ -62,18 +65,23 @@ impl Node {
 
     /// A message that is not a reply asks the receiver for its own heartbeats.
     pub(super) fn send_heartbeats(&self, to: NodeId, is_reply: bool, ctx: &mut ProcessContext<'_>) {
-        let peers = self.gossip.peers.iter().map(|(node, peer)| (*node, peer.heartbeat));
-        let heartbeats = peers.chain([(ctx.id, self.gossip.heartbeat)]).collect();
+        let peers = self
+            .gossip
+            .peers
+            .iter()
+            .map(|(&node, peer)| KnownHeartbeat { node, heartbeat: peer.heartbeat });
+        let own = KnownHeartbeat { node: ctx.id, heartbeat: self.gossip.heartbeat };
+        let heartbeats = peers.chain([own]).collect();
         ctx.send(to, Message::Gossip { heartbeats, is_reply });
     }
 
     pub(super) fn merge_heartbeats(
         &mut self,
-        heartbeats: &[(NodeId, u64)],
+        heartbeats: &[KnownHeartbeat],
         ctx: &mut ProcessContext<'_>,
     ) {
         let accepts_stale = self.has_bug(Bug::StaleGossip);
-        for &(node, heartbeat) in heartbeats {
+        for &KnownHeartbeat { node, heartbeat } in heartbeats {
             if node == ctx.id && heartbeat > self.gossip.heartbeat {
                 // Heartbeats are not durable, so a restarted node must overtake its old one.
                 self.gossip.heartbeat = heartbeat + 1;

@@ -87,9 +87,21 @@ impl Node {
         ctx.send(from, reply);
     }
 
+    /// Removes the expired hints from memory and disk. This must precede any `HintStore` method
+    /// that takes the time, which would drop them from memory only.
     fn expire_hints(&mut self, ctx: &mut ProcessContext<'_>) {
         let (ttl, now) = (self.config.spec.effective_hint_ttl(), ctx.now);
-        self.drop_hints(|hint| now.since(hint.ttl_start) > ttl, ctx);
+        let expired = self.hints.iter().filter(|hint| now.since(hint.ttl_start) > ttl);
+        let hint_ids: Vec<u64> = expired.map(|hint| hint.id).collect();
+        if hint_ids.is_empty() {
+            return;
+        }
+        self.in_flight_hints.retain(|_, hint_id| !hint_ids.contains(hint_id));
+        for hint_id in &hint_ids {
+            self.hints.remove(*hint_id);
+            self.persist(Write::RemoveHint { hint_id: *hint_id }, ctx);
+        }
+        ctx.trace(QuorumEvent::HintsExpired { hint_ids: hint_ids.into() });
     }
 
     /// Replaces the hints that `tombstone` shadows. Returns whether this node allows the tombstone
@@ -128,24 +140,6 @@ impl Node {
         can_purge
     }
 
-    fn drop_hints(
-        &mut self,
-        predicate: impl Fn(&Hint<Record>) -> bool,
-        ctx: &mut ProcessContext<'_>,
-    ) {
-        let dropped = self.hints.iter().filter(|hint| predicate(hint));
-        let hint_ids: Vec<u64> = dropped.map(|hint| hint.id).collect();
-        if hint_ids.is_empty() {
-            return;
-        }
-        self.in_flight_hints.retain(|_, hint_id| !hint_ids.contains(hint_id));
-        for hint_id in &hint_ids {
-            self.hints.remove(*hint_id);
-            self.persist(Write::RemoveHint { hint_id: *hint_id }, ctx);
-        }
-        ctx.trace(QuorumEvent::HintsExpired { hint_ids: hint_ids.into() });
-    }
-
     /// Sends each replica a batch of its hints, or just one hint if it is suspected to be down.
     pub(super) fn deliver_hints(&mut self, ctx: &mut ProcessContext<'_>) {
         self.expire_hints(ctx);
@@ -154,19 +148,10 @@ impl Node {
         replicas.dedup();
         for replica in replicas {
             let limit = if self.suspects.contains(&replica) { 1 } else { HANDOFF_BATCH_SIZE };
-            let due: Vec<(u64, Record)> = self
-                .hints
-                .pending_for(replica, limit, ctx.now)
-                .map(|hint| (hint.id, hint.payload.clone()))
-                .collect();
-            for (hint_id, record) in due {
-                // A resent hint keeps its token, so that a late acknowledgement still counts.
-                let in_flight =
-                    self.in_flight_hints.iter().find(|(_, sent_id)| **sent_id == hint_id);
-                let token = match in_flight.map(|(token, _)| *token) {
-                    Some(token) => token,
-                    None => self.next_token(),
-                };
+            let due: Vec<Hint<Record>> =
+                self.hints.pending_for(replica, limit, ctx.now).cloned().collect();
+            for Hint { id: hint_id, payload: record, .. } in due {
+                let token = self.delivery_token(hint_id);
                 self.in_flight_hints.insert(token, hint_id);
                 if !is_tombstone(&record.cells) {
                     self.value_forwarded_at.insert(record.key.position(), ctx.now);
@@ -177,13 +162,21 @@ impl Node {
         self.schedule_handoff(ctx);
     }
 
+    /// A resent hint keeps its token, so that a late acknowledgement still counts.
+    fn delivery_token(&mut self, hint_id: u64) -> u32 {
+        for (&token, &sent_id) in &self.in_flight_hints {
+            if sent_id == hint_id {
+                return token;
+            }
+        }
+        self.next_token()
+    }
+
     pub(super) fn on_hint_delivered(&mut self, token: u32, ctx: &mut ProcessContext<'_>) {
         let Some(hint_id) = self.in_flight_hints.remove(&token) else { return };
-        let delivered = self.hints.iter().find(|hint| hint.id == hint_id);
-        let Some((replica, key)) = delivered.map(|hint| (hint.target, hint.payload.key.clone()))
-        else {
-            return;
-        };
+        let Some(hint) = self.hints.iter().find(|hint| hint.id == hint_id) else { return };
+        let replica = hint.target;
+        let key = hint.payload.key.clone();
         self.hints.remove(hint_id);
         self.persist(Write::RemoveHint { hint_id }, ctx);
         ctx.trace(QuorumEvent::HintDelivered { hint_id, replica, key });

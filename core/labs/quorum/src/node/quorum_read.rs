@@ -45,8 +45,9 @@ impl PendingGet {
         let mut stale = self.quorum.stale_replicas();
         if is_expired_tombstone {
             // A replica without the key does not need an expired tombstone.
-            for (node, _) in self.quorum.responses().filter(|(_, cells)| cells.is_empty()) {
-                stale.retain(|replica| *replica != node);
+            for response in self.quorum.responses().filter(|response| response.siblings.is_empty())
+            {
+                stale.retain(|replica| *replica != response.node);
             }
         }
         stale
@@ -146,8 +147,7 @@ impl Node {
         }
         // The reply may include a local version that a crash could still lose.
         self.fence_if_unsynced(&key, ctx);
-        let live_count =
-            cells.values().iter().filter(|(_, cell)| cell.value != Value::Tombstone).count();
+        let live_count = cells.iter().filter(|cell| cell.value != Value::Tombstone).count();
         if live_count > 1 {
             ctx.trace(QuorumEvent::Siblings { key, count: live_count as u32 });
         }
@@ -186,8 +186,9 @@ impl Node {
         }
         let record = Record { key: pending.key.clone(), cells: Rc::new(cells) };
         let outdated_replicas: Vec<NodeId> = if has_blind_repair_bug {
-            let differs = |(_, response): &(NodeId, &Cells)| **response != *record.cells;
-            pending.quorum.responses().filter(differs).map(|(node, _)| node).collect()
+            let responses = pending.quorum.responses();
+            let differing = responses.filter(|response| *response.siblings != *record.cells);
+            differing.map(|response| response.node).collect()
         } else {
             pending.stale_replicas(record.is_expired_tombstone(spec.gc_grace, ctx.wall))
         };

@@ -31,6 +31,13 @@ pub struct QuorumTracker<V> {
     replicas: BTreeMap<NodeId, Response<V>>,
 }
 
+/// The state that one replica returned for the key.
+#[derive(Debug)]
+pub struct ReplicaResponse<'t, V> {
+    pub node: NodeId,
+    pub siblings: &'t Siblings<V>,
+}
+
 #[derive(Clone, Debug)]
 enum Response<V> {
     Pending,
@@ -89,8 +96,8 @@ impl<V: Clone> QuorumTracker<V> {
     #[must_use]
     pub fn merged(&self) -> Siblings<V> {
         let mut merged = Siblings::default();
-        for (_, siblings) in self.responses() {
-            merged.merge(siblings);
+        for response in self.responses() {
+            merged.merge(response.siblings);
         }
         merged
     }
@@ -101,13 +108,14 @@ impl<V: Clone> QuorumTracker<V> {
         let merged = self.merged();
         // `merge` returns whether it changed anything.
         let is_stale = |siblings: &Siblings<V>| siblings.clone().merge(&merged);
-        self.responses().filter(|(_, siblings)| is_stale(siblings)).map(|(node, _)| node).collect()
+        let stale = self.responses().filter(|response| is_stale(response.siblings));
+        stale.map(|response| response.node).collect()
     }
 
     /// The successful responses.
-    pub fn responses(&self) -> impl Iterator<Item = (NodeId, &Siblings<V>)> {
+    pub fn responses(&self) -> impl Iterator<Item = ReplicaResponse<'_, V>> {
         self.replicas.iter().filter_map(|(node, response)| match response {
-            Response::Value(siblings) => Some((*node, siblings)),
+            Response::Value(siblings) => Some(ReplicaResponse { node: *node, siblings }),
             Response::Pending | Response::Failed => None,
         })
     }

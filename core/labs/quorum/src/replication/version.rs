@@ -84,12 +84,19 @@ impl VersionVector {
     }
 }
 
+/// One of a key's concurrent values, with the dot of the write that produced it.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Sibling<V> {
+    pub dot: Dot,
+    pub value: V,
+}
+
 /// One replica's state for a key: concurrent values and their causal context.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Siblings<V> {
     context: VersionVector,
     /// Sorted by dot.
-    values: Vec<(Dot, V)>,
+    values: Vec<Sibling<V>>,
 }
 
 impl<V> Default for Siblings<V> {
@@ -105,10 +112,15 @@ impl<V: Clone> Siblings<V> {
         &self.context
     }
 
-    /// The values, sorted by dot.
+    /// The values with their dots, sorted by dot.
     #[must_use]
-    pub fn values(&self) -> &[(Dot, V)] {
+    pub fn values(&self) -> &[Sibling<V>] {
         &self.values
+    }
+
+    /// The values without their dots, in the same order.
+    pub fn iter(&self) -> impl Iterator<Item = &V> {
+        self.values.iter().map(|sibling| &sibling.value)
     }
 
     #[must_use]
@@ -133,7 +145,7 @@ impl<V: Clone> Siblings<V> {
         // The write is merged like the state of a replica that holds nothing else.
         let mut write = Self::default();
         write.context.join(context);
-        write.context.observe(Dot { counter: dot.counter - 1, ..dot });
+        // Observing the dot also covers its actor's earlier dots, and so supersedes them.
         write.context.observe(dot);
         write.put(dot, value);
         self.merge(&write)
@@ -145,10 +157,11 @@ impl<V: Clone> Siblings<V> {
         // equal. A delete supersedes the values that its coordinator has seen, so a retry at
         // another coordinator can remove different values under the same dot.
         let before = self.values.len();
-        self.values.retain(|(dot, _)| other.contains(*dot) || !other.context.covers(*dot));
+        self.values
+            .retain(|Sibling { dot, .. }| other.contains(*dot) || !other.context.covers(*dot));
         let mut changed = self.values.len() < before || !self.context.includes(&other.context);
         // Adopt the values that are new here. One that is covered but absent has been superseded.
-        for (dot, value) in &other.values {
+        for Sibling { dot, value } in &other.values {
             if !self.context.covers(*dot) {
                 self.put(*dot, value.clone());
                 changed = true;
@@ -166,19 +179,19 @@ impl<V: Clone> Siblings<V> {
     /// rank 7 is concurrent. A replica that has already discarded 7 in favor of 9 ends up with 5,
     /// while the others keep 7.
     pub fn resolve_lww<K: Ord>(&mut self, rank: impl Fn(&V) -> K) {
-        let ranked = self.values.iter().map(|(dot, value)| (rank(value), *dot));
+        let ranked = self.values.iter().map(|sibling| (rank(&sibling.value), sibling.dot));
         let Some((_, winner)) = ranked.max() else { return };
-        self.values.retain(|(dot, _)| *dot == winner);
+        self.values.retain(|sibling| sibling.dot == winner);
     }
 
     #[must_use]
     pub fn contains(&self, dot: Dot) -> bool {
-        self.values.binary_search_by(|(stored, _)| stored.cmp(&dot)).is_ok()
+        self.values.binary_search_by_key(&dot, |sibling| sibling.dot).is_ok()
     }
 
     fn put(&mut self, dot: Dot, value: V) {
-        if let Err(index) = self.values.binary_search_by(|(stored, _)| stored.cmp(&dot)) {
-            self.values.insert(index, (dot, value));
+        if let Err(index) = self.values.binary_search_by_key(&dot, |sibling| sibling.dot) {
+            self.values.insert(index, Sibling { dot, value });
         }
     }
 
@@ -188,7 +201,7 @@ impl<V: Clone> Siblings<V> {
     where
         V: Ord,
     {
-        let mut values: Vec<V> = self.values.iter().map(|(_, value)| value.clone()).collect();
+        let mut values: Vec<V> = self.iter().cloned().collect();
         values.sort();
         values
     }
@@ -409,7 +422,8 @@ mod tests {
                 }
                 replicas[index].resolve_lww(rank);
                 let expected = received_writes[index].iter().map(|(dot, rank)| (*rank, *dot)).max();
-                let stored = replicas[index].values().iter().map(|(dot, value)| (value.0, *dot));
+                let stored =
+                    replicas[index].values().iter().map(|Sibling { dot, value }| (value.0, *dot));
                 assert!(stored.eq(expected), "seed {seed}");
             }
         }

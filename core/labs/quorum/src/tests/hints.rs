@@ -201,7 +201,7 @@ fn write_is_hinted_once() {
     let mut hinted: Vec<Version> = Vec::new();
     for event in &cluster.events {
         if let QuorumEvent::HintStored { record, .. } = event {
-            hinted.extend(record.cells.values().iter().map(|(_, cell)| cell.version));
+            hinted.extend(record.cells.iter().map(|cell| cell.version));
         }
     }
     let count = hinted.len();

@@ -227,7 +227,7 @@ impl TestCluster {
         let (_, reply) = self.execute(coordinator, message);
         match reply {
             Message::GetReply { cells, .. } => {
-                cells.values().iter().map(|(_, cell)| cell.version.0).max().unwrap_or(0)
+                cells.iter().map(|cell| cell.version.0).max().unwrap_or(0)
             }
             other => panic!("{other:?}"),
         }

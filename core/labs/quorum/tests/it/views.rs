@@ -77,7 +77,7 @@ fn key_view_shows_stale_replica_and_hint_holder() {
         .iter()
         .find(|copy| !copy.hints.is_empty())
         .expect("a node should hold a hint");
-    let (hint_target, ..) = &hint_holder.hints[0];
+    let hint_target = &hint_holder.hints[0].target;
     assert_eq!(*hint_target, "n2");
     assert!(
         key_view.summary.starts_with("2 of 3 replicas are up to date; stale: n2."),
