@@ -15,7 +15,7 @@
 //! The [crate documentation](crate) defines the terms.
 
 use super::Process;
-use super::map::ClusterMap;
+use super::map::{ClusterMap, OwnershipMap};
 use super::storage::Storage;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -31,51 +31,19 @@ pub(super) fn outage(
 ) -> Option<&'static str> {
     let newest = &newest_map(cluster)?.ownership;
     let network = Reachability::new(cluster);
-    let members: Vec<NodeId> = newest.serving_members().collect();
-    // This check runs often, so it looks at the keys only if it must. A key has several owners, so
-    // a few impaired members cannot make it unavailable.
-    let unimpaired = members.iter().filter(|node| network.can_coordinate(**node, &members));
-    let impaired_count = newest.members().len() - unimpaired.count();
-    // A node that holds keys but is in no map may have their only copies.
-    let is_forgotten = |node: NodeId| match cluster.running_machine(node) {
-        Some(Process::Storage(storage)) => {
-            newest.member(node).is_none() && storage.awaits_map(node) && storage.key_count() > 0
-        }
-        _ => false,
-    };
-    if impaired_count < newest.owners_per_key()
-        && !newest.may_have_stranded_keys()
-        && !cluster.nodes().any(is_forgotten)
-    {
+    // This check runs often, so it looks at the keys only if it must.
+    if network.serves_every_key(newest) {
         return None;
     }
-    let is_served = |key: &Key, version: Version| {
-        let holds = |node: &NodeId| {
-            network.ready.get(node).is_some_and(|storage| storage.holds(key, version))
-        };
-        let owners = newest.serving_owners(key);
-        let owners = owners.as_slice();
-        let has_owner =
-            owners.iter().any(|node| holds(node) && network.can_coordinate(*node, owners));
-        if has_owner && !newest.is_stranded(key) {
-            return true;
-        }
-        // A node may still serve the key under the older map that it has.
-        network.ready.iter().any(|(node, storage)| {
-            if !storage.serves(key, *node) || !holds(node) {
-                return false;
-            }
-            let known_owners = storage.cluster_map().ownership.serving_owners(key);
-            network.can_coordinate(*node, known_owners.as_slice())
-        })
-    };
-    let is_outage = ledger.live_versions().any(|(key, version)| !is_served(key, version));
+    let is_outage =
+        ledger.live_versions().any(|(key, version)| !network.is_served(key, version, newest));
     is_outage.then_some("some key has no owner in service that can reach the other owners")
 }
 
 /// The storage nodes that accept requests, and the links between them.
 struct Reachability<'w> {
     cluster: ClusterView<'w, Process>,
+    /// The running storage nodes, except those that ignore clients until they have a new map.
     ready: BTreeMap<NodeId, &'w Storage>,
     /// The ready nodes that exchange heartbeats with a running controller.
     supervised: BTreeSet<NodeId>,
@@ -99,6 +67,44 @@ impl<'w> Reachability<'w> {
         let supervised = ready.keys().copied().filter(is_supervised).collect();
         let is_healthy = controller.is_some() && cluster.is_fully_connected();
         Self { cluster, ready, supervised, is_healthy }
+    }
+
+    /// Whether every key is served, whichever members own it. A key has several owners, so a few
+    /// impaired members cannot make it unavailable.
+    fn serves_every_key(&self, newest: &OwnershipMap) -> bool {
+        let members: Vec<NodeId> = newest.serving_members().collect();
+        let unimpaired = members.iter().filter(|node| self.can_coordinate(**node, &members));
+        let impaired_count = newest.members().len() - unimpaired.count();
+        // A node that holds keys but is in no map may have their only copies.
+        let is_forgotten = |node: NodeId| match self.cluster.running_machine(node) {
+            Some(Process::Storage(storage)) => {
+                newest.member(node).is_none() && storage.awaits_map(node) && storage.key_count() > 0
+            }
+            _ => false,
+        };
+        impaired_count < newest.owners_per_key()
+            && !newest.may_have_stranded_keys()
+            && !self.cluster.nodes().any(is_forgotten)
+    }
+
+    /// Whether some node that holds `version` of `key`, or a newer one, can serve the key.
+    fn is_served(&self, key: &Key, version: Version, newest: &OwnershipMap) -> bool {
+        let holds =
+            |node: &NodeId| self.ready.get(node).is_some_and(|storage| storage.holds(key, version));
+        let owners = newest.serving_owners(key);
+        let owners = owners.as_slice();
+        let has_owner = owners.iter().any(|node| holds(node) && self.can_coordinate(*node, owners));
+        if has_owner && !newest.is_stranded(key) {
+            return true;
+        }
+        // A node may still serve the key under the older map that it has.
+        self.ready.iter().any(|(node, storage)| {
+            if !storage.serves(key, *node) || !holds(node) {
+                return false;
+            }
+            let known_owners = storage.cluster_map().ownership.serving_owners(key);
+            self.can_coordinate(*node, known_owners.as_slice())
+        })
     }
 
     /// Whether `node` can complete a write, for which each of the other `owners` must either answer

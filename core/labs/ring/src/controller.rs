@@ -114,9 +114,10 @@ impl ControllerState {
 
     /// Whether a join of the node is queued or is still streaming.
     fn is_joining(&self, node: NodeId) -> bool {
-        let running = self.cluster_map.task.iter();
-        let running = running.filter(|_| self.cluster_map.phase == MigrationPhase::Streaming);
-        running.chain(&self.tasks).any(|task| task.is_join_of(node))
+        let is_join = |task: &TopologyTask| task.is_join_of(node);
+        let is_streaming = self.cluster_map.phase == MigrationPhase::Streaming;
+        (is_streaming && self.cluster_map.task.as_ref().is_some_and(is_join))
+            || self.tasks.iter().any(is_join)
     }
 
     /// An explicit join lets a retired node return.
@@ -259,6 +260,7 @@ impl Controller {
     }
 
     pub fn step(&mut self, input: Input<Process>, ctx: &mut ProcessContext<'_>) {
+        // Heartbeats precede the fence, so that a slow disk does not delay them.
         if let Input::Timer(_) = input {
             ctx.set_timer(Timer::Heartbeat, self.config.heartbeat_interval);
             self.send_heartbeats(ctx);
@@ -276,21 +278,7 @@ impl Controller {
             Input::Message { from, message } => self.on_message(from, message, ctx),
             Input::Request { id, request } => {
                 ctx.reply(id, Reply::Accepted);
-                let task = match request {
-                    Request::Edit(edit) => TopologyTask::Edit(edit),
-                    Request::ChangeTopology(task) => {
-                        self.persistent.readmit(&task);
-                        task
-                    }
-                    Request::Get(_)
-                    | Request::Scan { .. }
-                    | Request::Put(..)
-                    | Request::SetWorkload(_)
-                    | Request::Leave
-                    | Request::Weight(_) => return,
-                };
-                self.enqueue_command(task, ctx.now);
-                self.advance(ctx);
+                self.on_request(request, ctx);
             }
         }
         // Publishing a map saves the queue too. A task that has to wait must also survive a crash.
@@ -298,6 +286,25 @@ impl Controller {
         if !has_published && self.persistent.tasks.len() > queue_len_before {
             self.save(ctx);
         }
+    }
+
+    /// Queues the topology change that an operator has ordered.
+    fn on_request(&mut self, request: Request, ctx: &mut ProcessContext<'_>) {
+        match request {
+            Request::Edit(edit) => self.enqueue_command(TopologyTask::Edit(edit), ctx.now),
+            Request::ChangeTopology(task) => {
+                self.persistent.readmit(&task);
+                self.enqueue_command(task, ctx.now);
+            }
+            // Addressed to clients and storage nodes.
+            Request::Get(_)
+            | Request::Scan { .. }
+            | Request::Put(..)
+            | Request::SetWorkload(_)
+            | Request::Leave
+            | Request::Weight(_) => return,
+        }
+        self.advance(ctx);
     }
 
     fn save(&self, ctx: &mut ProcessContext<'_>) {
@@ -369,6 +376,7 @@ impl Controller {
             Message::MapAdopted { epoch } => {
                 self.on_phase_done(from, epoch, MigrationPhase::Draining);
             }
+            // The other messages are addressed to storage nodes and clients.
             _ => {}
         }
         self.advance(ctx);

@@ -32,7 +32,7 @@ pub fn describe_topology_change(cluster_map: &ClusterMap, nodes: &NodeTable) -> 
 fn running_task(cluster_map: &ClusterMap) -> Option<&TopologyTask> {
     let is_moving_keys =
         matches!(cluster_map.phase, MigrationPhase::Streaming | MigrationPhase::Draining);
-    cluster_map.task.as_ref().filter(|_| is_moving_keys)
+    if is_moving_keys { cluster_map.task.as_ref() } else { None }
 }
 
 /// Label-value pairs for the node inspector.

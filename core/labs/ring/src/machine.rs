@@ -43,13 +43,16 @@ pub enum Config {
 pub struct Disk {
     pub items: CowMap<Item>,
     pub(crate) recent_writes: RecentWrites,
-    /// Chosen at random on formatting; 0 if unformatted, `INITIAL_DISK_ID` for an initial member.
+    /// Chosen at random on formatting, unless it is `UNFORMATTED_DISK_ID` or `INITIAL_DISK_ID`.
     pub id: u64,
     /// Whether a node has booted from this disk.
     pub has_booted: bool,
     /// Whether a record fails its checksum.
     pub corrupted: bool,
 }
+
+/// The ID of a new or wiped disk, which is that of `Disk::default()`.
+pub const UNFORMATTED_DISK_ID: u64 = 0;
 
 /// The disk ID of every member of the initial map, which is made before any node has booted.
 pub const INITIAL_DISK_ID: u64 = 1;
@@ -106,10 +109,10 @@ impl Machine for Process {
 
     fn apply_write(durable: &mut Durable, write: Write) {
         match write {
-            // Written on the first boot or after damage. It sets the disk's ID and erases no items.
             Write::Format(id) => {
                 durable.disk.id = id;
-                (durable.disk.has_booted, durable.disk.corrupted) = (true, false);
+                durable.disk.has_booted = true;
+                durable.disk.corrupted = false;
             }
             Write::Item { item, records } => {
                 for record in records {

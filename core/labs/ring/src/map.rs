@@ -215,25 +215,34 @@ impl OwnershipMap {
         let mut map = self.clone();
         map.history_hash = StableHasher::of(&(self.history_hash, "edited", edit));
         let placement = Rc::make_mut(&mut map.placement);
-        let applied = match (edit, &mut *placement) {
+        match (edit, placement) {
             (TableEdit::Split(key), PlacementMap::Range(range)) => {
-                let applied = range.split(key.as_bytes());
-                // Assign the new range to the node with the fewest ranges.
-                if let Some(node) = range.least_loaded().filter(|_| applied) {
+                if !range.split(key.as_bytes()) {
+                    return None;
+                }
+                // A split spreads no load unless the new range moves, so it goes to the node with
+                // the fewest ranges.
+                if let Some(node) = range.least_loaded() {
                     range.assign(key.as_bytes(), node);
                 }
-                applied
             }
-            (TableEdit::Merge(key), PlacementMap::Range(range)) => range.merge(key.as_bytes()),
+            (TableEdit::Merge(key), PlacementMap::Range(range)) => {
+                if !range.merge(key.as_bytes()) {
+                    return None;
+                }
+            }
             (TableEdit::Assign { key, node }, placement) => {
-                let is_member = self.member(*node).is_some();
-                is_member
-                    && placement.assign(key.as_bytes(), *node)
-                    && *placement != *self.placement
+                if self.member(*node).is_none() || !placement.assign(key.as_bytes(), *node) {
+                    return None;
+                }
+                if *placement == *self.placement {
+                    return None;
+                }
             }
-            (TableEdit::Split(_) | TableEdit::Merge(_), _) => false,
-        };
-        applied.then_some(map)
+            // Only ranges can be split or merged.
+            (TableEdit::Split(_) | TableEdit::Merge(_), _) => return None,
+        }
+        Some(map)
     }
 
     #[must_use]

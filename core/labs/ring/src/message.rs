@@ -57,6 +57,13 @@ pub struct WriteRecord {
     pub expires_at: Time,
 }
 
+/// A key in an offer, with the version that the sender holds.
+#[derive(Clone, Debug, Hash)]
+pub struct OfferedKey {
+    pub key: Key,
+    pub version: Version,
+}
+
 /// Everything that clients, storage nodes and the controller send to each other.
 #[derive(Clone, Debug)]
 pub enum Message {
@@ -104,7 +111,7 @@ pub enum Message {
         request_id: u32,
         epoch: u32,
         batch: Rc<Batch>,
-        /// The recent writes to these keys. Like a `WriteId`, they add nothing to the simulated size.
+        /// The recent writes to these keys. Like a `WriteId`, they have no simulated size.
         records: Rc<Vec<WriteRecord>>,
     },
     /// The batch is durable.
@@ -170,7 +177,7 @@ pub enum Message {
     Offer {
         request_id: u32,
         epoch: u32,
-        keys: Rc<Vec<(Key, Version)>>,
+        keys: Rc<Vec<OfferedKey>>,
     },
     /// All offered versions are durable, except `missing`.
     OfferReply {
@@ -245,7 +252,7 @@ impl Message {
                 }
                 Self::Batch { batch, .. } => batch.bytes(),
                 Self::Offer { keys, .. } => {
-                    keys.iter().map(|(key, _)| VERSION_BYTES + key.text().len() as u64).sum()
+                    keys.iter().map(|offered| VERSION_BYTES + offered.key.text().len() as u64).sum()
                 }
                 Self::OfferReply { missing, .. } => {
                     FIXED_FIELDS_BYTES + INDEX_BYTES * missing.len() as u64
@@ -452,7 +459,7 @@ tagged!(RingEvent {
 /// A write to the disk of a storage node or the controller.
 #[derive(Clone, Debug)]
 pub enum Write {
-    /// Initializes an empty disk with this `disk_id`.
+    /// Gives the disk this ID, on the first boot or after damage. It erases no items.
     Format(u64),
     Item {
         item: Rc<Item>,

@@ -88,18 +88,19 @@ impl RingRouter {
             self.cluster_map.ownership.serving_owners(&operation.first_op()?.key).as_slice().len();
         let route = &mut operation.route_state;
         let is_newer_epoch = self.cluster_map.epoch > route.last_epoch;
-        let retry_now = if route.scan.is_some() {
-            // A scan has no other owner to try, so only a newer map can help.
-            is_newer_epoch
-        } else if route.last_target == Some(from) {
+        let is_scan = route.scan.is_some();
+        if !is_scan {
+            if route.last_target != Some(from) {
+                return None;
+            }
             route.failed_attempts += 1;
             route.rejections = if is_newer_epoch { 0 } else { route.rejections + 1 };
             // Forget the target, so that a duplicate of this rejection is ignored.
             route.last_target = None;
-            is_newer_epoch || route.rejections < owner_count
-        } else {
-            return None;
-        };
+        }
+        // A scan has no other owner to try, so only a newer map can help it.
+        let has_untried_owner = !is_scan && route.rejections < owner_count;
+        let retry_now = is_newer_epoch || has_untried_owner;
         let backoff =
             if retry_now { None } else { Some(self.config.timeout.min(REJECTION_BACKOFF)) };
         Some(ResponseAction::Redirect(backoff))
@@ -214,7 +215,8 @@ impl Router for RingRouter {
             }
         };
         ctx.send(to, message);
-        (route.last_target, route.last_epoch) = (Some(to), self.cluster_map.epoch);
+        route.last_target = Some(to);
+        route.last_epoch = self.cluster_map.epoch;
     }
 
     fn handle_message(
@@ -238,7 +240,11 @@ impl Router for RingRouter {
             }
             Message::ScanReply { op, epoch, rows } => {
                 let route = &mut in_flight.get_mut(&op)?.route_state;
-                let scan = route.scan.as_mut().filter(|_| epoch == route.last_epoch)?;
+                if epoch != route.last_epoch {
+                    // The reply belongs to a round that was discarded.
+                    return None;
+                }
+                let scan = route.scan.as_mut()?;
                 if epoch != self.cluster_map.epoch {
                     // The map changed during this round, so repeat the round without delay.
                     return Some((op, ResponseAction::Redirect(/* backoff */ None)));
@@ -257,6 +263,7 @@ impl Router for RingRouter {
                 self.adopt_if_newer(cluster_map);
                 None
             }
+            // The other messages are addressed to storage nodes and the controller.
             _ => None,
         }
     }

@@ -1,5 +1,14 @@
 //! A storage node, which serves keys and replicates writes to their other owners.
 //!
+//! A node acts on its own copy of the cluster map, which may be outdated. Requests between nodes
+//! therefore carry the sender's epoch. When a node adopts a newer map, it restarts its unfinished
+//! reads and writes under that map, and does what the map's migration phase asks of it.
+//!
+//! The map is not stored on disk. A node that restarts sends `Hello` to the controller, and serves
+//! no client until it has a map that lists its new incarnation. For example, n2 crashes and is back
+//! before it is suspected. Its `Hello` reveals the restart, so the controller keeps it out of
+//! service until it has caught up.
+//!
 //! This file holds the node's state, dispatches its inputs, registers it with the controller and
 //! adopts new maps. `reads` decides whether the node may answer a request, `writes` replicates
 //! writes, `migration` streams keys to their next owners, and `cleanup` drops those that moved. The
@@ -17,7 +26,7 @@ mod unsynced;
 mod window;
 mod writes;
 
-use super::machine::{Disk, INITIAL_DISK_ID, Process, ProcessContext};
+use super::machine::{Disk, INITIAL_DISK_ID, Process, ProcessContext, UNFORMATTED_DISK_ID};
 use super::map::{
     ClusterMap, Member, MigrationPhase, RingMemberStatus, SharedClusterMap, TopologyTask,
 };
@@ -67,7 +76,8 @@ impl StorageConfig {
         self.suspect_after.scaled(90)
     }
 
-    /// The queueing delay that bulk transfers may cause without endangering heartbeats.
+    /// The queueing delay that bulk transfers may cause without endangering heartbeats. A window
+    /// shrinks above twice this target, which is still only a quarter of `suspect_after`.
     fn target_queueing_delay(&self) -> Duration {
         Duration(self.suspect_after.0 / 8)
     }
@@ -178,9 +188,9 @@ const MAX_HEARTBEAT_SILENCE: Duration = Duration::seconds(1);
 impl Storage {
     pub fn boot(config: &Rc<StorageConfig>, disk: &Disk, ctx: &mut ProcessContext<'_>) -> Self {
         let first_boot = disk.id == INITIAL_DISK_ID && !disk.has_booted;
-        // An unformatted disk has ID 0, and a founding member's disk has `INITIAL_DISK_ID`.
-        let intact = disk.id != 0 && !disk.corrupted;
+        let intact = disk.id != UNFORMATTED_DISK_ID && !disk.corrupted;
         let incarnation = incarnation::generate(ctx.now, ctx.rng);
+        // A new ID tells the controller that data may be missing. It avoids the two reserved IDs.
         let disk_id = if intact { disk.id } else { ctx.rng.next_u64().max(INITIAL_DISK_ID + 1) };
         let mut storage = Self {
             config: config.clone(),
@@ -270,7 +280,8 @@ impl Storage {
             Input::Message { from, message } => self.on_message(me, from, message, ctx),
             Input::Timer(Timer::Hello) => self.on_hello_timer(me, ctx),
             Input::Timer(Timer::Retransmit) => self.retransmit(me, ctx),
-            Input::Timer(_) => {}
+            // Only the controller and clients set these timers.
+            Input::Timer(Timer::Heartbeat | Timer::NextOp | Timer::Timeout(_)) => {}
             Input::WriteFailed(_) => ctx.halt(),
             Input::Request { id, request } => {
                 let task = match request {
@@ -319,6 +330,7 @@ impl Storage {
                 }
                 self.on_epoch_confirmed(from, request_id, ctx);
             }
+            // The client has given up, and the record that would expose a duplicate may be gone.
             Message::Put { id, .. }
                 if self.recent_writes.is_expired(id, self.config.client_deadline) => {}
             Message::Put { id, epoch, item, is_retry } => {
@@ -349,8 +361,8 @@ impl Storage {
             }
             Message::BatchAck { request_id, epoch, received_at } => {
                 let target_delay = self.config.target_queueing_delay();
-                if let Some(stream) =
-                    self.streams.get_mut(&from).filter(|_| epoch <= self.cluster_map.epoch)
+                if epoch <= self.cluster_map.epoch
+                    && let Some(stream) = self.streams.get_mut(&from)
                     && stream.acknowledge(from, request_id, received_at, target_delay)
                 {
                     self.fill_window(me, from, ctx);
@@ -374,6 +386,7 @@ impl Storage {
                 self.acknowledge_heartbeat(from, epoch, ctx);
                 self.resend_phase_report(me, epoch, ctx);
             }
+            // The other messages are addressed to the controller and clients.
             _ => {}
         }
     }
@@ -386,12 +399,22 @@ impl Storage {
         records: &[WriteRecord],
         ctx: &mut ProcessContext<'_>,
     ) {
-        let new_records: Vec<WriteRecord> =
-            records.iter().copied().filter(|record| self.recent_writes.insert(*record)).collect();
-        let newer_items: Vec<Item> =
-            batch.items.iter().filter(|item| self.put_if_newer(item)).cloned().collect();
+        let mut new_records = Vec::new();
+        for &record in records {
+            if self.recent_writes.insert(record) {
+                new_records.push(record);
+            }
+        }
+        let mut newer_items = Vec::new();
+        for item in &batch.items {
+            if self.put_if_newer(item) {
+                newer_items.push(item.clone());
+            }
+        }
         if newer_items.is_empty() && new_records.is_empty() {
-            return ctx.fence();
+            // The batch adds nothing, but the earlier writes of its keys may still be pending.
+            ctx.fence();
+            return;
         }
         let stored = if newer_items.len() == batch.items.len() {
             batch
@@ -562,29 +585,8 @@ impl Storage {
 
     /// Resends the writes, batches and offers that have timed out.
     fn retransmit(&mut self, me: NodeId, ctx: &mut ProcessContext<'_>) {
-        let epoch = self.cluster_map.epoch;
-        for (request_id, write) in self.pending_writes.iter_mut() {
-            if ctx.now.since(write.sent_at) >= RETRANSMIT_INTERVAL {
-                write.sent_at = ctx.now;
-                for &node in write.awaiting_acks.iter().filter(|node| **node != me) {
-                    ctx.send(node, write.replicate_message(*request_id, epoch));
-                }
-            }
-        }
-        for (to, stream) in self.streams.iter_mut() {
-            for (request_id, in_flight) in stream.in_flight.iter_mut() {
-                if ctx.now.since(in_flight.sent_at) >= in_flight.timeout {
-                    in_flight.sent_at = ctx.now;
-                    in_flight.timeout = in_flight.timeout + in_flight.timeout;
-                    let batch = in_flight.batch.clone();
-                    let records = self.recent_writes.records_for(&batch);
-                    ctx.send(
-                        *to,
-                        Message::Batch { request_id: *request_id, epoch, batch, records },
-                    );
-                }
-            }
-        }
+        self.retransmit_writes(me, ctx);
+        self.retransmit_batches(ctx);
         self.retransmit_offers(ctx);
         let has_open_streams = self.streams.values().any(|stream| !stream.is_complete());
         if !self.pending_writes.is_empty()

@@ -16,8 +16,15 @@ pub struct Transfers {
     pub cluster: String,
     /// Node names in display order.
     pub nodes: Vec<String>,
-    /// Source node, destination node and key count.
-    pub key_counts: Vec<(String, String, u32)>,
+    pub key_counts: Vec<KeyTransfer>,
+}
+
+/// The number of keys that one node has streamed to another. Both are given by name.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct KeyTransfer {
+    pub source: String,
+    pub destination: String,
+    pub count: u32,
 }
 
 /// Each cluster's key transfers between nodes over the whole run, as far as it has been simulated.
@@ -31,9 +38,14 @@ fn transfers(view: LabView<'_, Process>) -> Option<Transfers> {
         String::from(view.cluster.node_table().get(node).map_or("", |entry| &*entry.short_name))
     };
     let streamed = view.lab_metrics()?.streamed_keys.iter();
+    let key_counts = streamed.map(|(&(from, to), &count)| KeyTransfer {
+        source: name(from),
+        destination: name(to),
+        count,
+    });
     Some(Transfers {
         cluster: view.cluster.name().into(),
         nodes: view.cluster.nodes().map(name).collect(),
-        key_counts: streamed.map(|(&(from, to), &keys)| (name(from), name(to), keys)).collect(),
+        key_counts: key_counts.collect(),
     })
 }

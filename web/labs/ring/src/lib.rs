@@ -35,9 +35,13 @@ fn Transfers(player: Player) -> impl IntoView {
     let transfers = player.watch_whole_run(view_model::final_transfers);
     let to_matrix = |transfers: &view_model::Transfers| {
         let node_order: Vec<&str> = transfers.nodes.iter().map(String::as_str).collect();
-        let counts = transfers.key_counts.iter().map(|(source, destination, count)| {
-            matrix::TransferCount { source, destination, count: *count }
-        });
+        let counts = transfers.key_counts.iter().map(
+            |view_model::KeyTransfer { source, destination, count }| matrix::TransferCount {
+                source,
+                destination,
+                count: *count,
+            },
+        );
         matrix::titled_matrix(&transfers.cluster, &counts.collect::<Vec<_>>(), &node_order)
     };
     matrix::matrices(Memo::new(move |_| transfers.read().iter().filter_map(to_matrix).collect()))

@@ -32,6 +32,18 @@ struct ReadyTask {
     next_ownership: OwnershipMap,
 }
 
+/// Whether a queued task can start.
+enum TaskStatus {
+    /// The task can start, and leads to this ownership.
+    Ready(OwnershipMap),
+    /// A joining node has not sent `Hello` yet, but has not timed out either.
+    AwaitingRegistration,
+    /// The task waits for these nodes. There are none if it would remove the last member.
+    Blocked(Vec<NodeId>),
+    /// The task is already done or no longer applies.
+    Obsolete,
+}
+
 /// The ownership after a task.
 struct TargetMap {
     ownership: OwnershipMap,
@@ -53,7 +65,10 @@ impl Controller {
         let follows_other_change =
             task.node().is_some() && latest_change.is_some_and(|change| *change != task);
         let is_pending = self.persistent.changes().any(|change| *change == task);
-        if !(is_pending && follows_other_change) {
+        // With weights 2 and 1 queued for n1, a command for weight 2 looks like a duplicate to
+        // `enqueue`, but dropping it would leave n1 at weight 1.
+        let restores_undone_change = is_pending && follows_other_change;
+        if !restores_undone_change {
             self.enqueue(task);
         } else if self.persistent.tasks.len() < MAX_TASKS {
             self.persistent.tasks.push_back(task);
@@ -159,37 +174,46 @@ impl Controller {
                 self.persistent.tasks.remove(index);
                 continue;
             };
-            let absent_joiners: Vec<NodeId> =
-                task.joiners().filter(|node| !self.can_join(*node, ctx.now)).collect();
-            let blockers = if !absent_joiners.is_empty() {
-                if !absent_joiners.iter().any(|node| self.is_unresponsive(*node, ctx.now)) {
-                    // Their registrations are probably on the way. A later leave must not overtake
-                    // the join, because it may remove the nodes that the joiners replace.
-                    return None;
-                }
-                absent_joiners
-            } else {
-                let Some(TargetMap { ownership: next, lost }) =
-                    self.target_map(&task, &cluster_map.ownership)
-                else {
-                    // The task is already done or no longer applies.
+            match self.task_status(&task, &cluster_map.ownership, ctx.now) {
+                TaskStatus::Ready(next_ownership) => {
                     self.persistent.tasks.remove(index);
-                    continue;
-                };
-                let blockers = readiness::blocking_nodes(&cluster_map.ownership, &next, &lost);
-                // The last member cannot leave, because no node would remain to hold the keys.
-                if blockers.is_empty() && !next.members().is_empty() {
-                    self.persistent.tasks.remove(index);
-                    // A non-serving member may gain keys whose old writes it never had, so its
-                    // `synced_until` is reset to make its catch-up copy everything.
-                    return Some(ReadyTask { task, next_ownership: next.with_sync_points_reset() });
+                    return Some(ReadyTask { task, next_ownership });
                 }
-                blockers
-            };
-            self.report_blocked(&task, &blockers, ctx);
-            index += 1;
+                // The registration is probably on the way. A later leave must not overtake the
+                // join, because it may remove the nodes that the joiners replace.
+                TaskStatus::AwaitingRegistration => return None,
+                TaskStatus::Blocked(blockers) => {
+                    self.report_blocked(&task, &blockers, ctx);
+                    index += 1;
+                }
+                TaskStatus::Obsolete => {
+                    self.persistent.tasks.remove(index);
+                }
+            }
         }
         None
+    }
+
+    fn task_status(&self, task: &TopologyTask, map: &OwnershipMap, now: Time) -> TaskStatus {
+        let absent_joiners: Vec<NodeId> =
+            task.joiners().filter(|node| !self.can_join(*node, now)).collect();
+        if absent_joiners.iter().any(|node| self.is_unresponsive(*node, now)) {
+            return TaskStatus::Blocked(absent_joiners);
+        }
+        if !absent_joiners.is_empty() {
+            return TaskStatus::AwaitingRegistration;
+        }
+        let Some(TargetMap { ownership: next, lost }) = self.target_map(task, map) else {
+            return TaskStatus::Obsolete;
+        };
+        let blockers = readiness::blocking_nodes(map, &next, &lost);
+        // The last member cannot leave, because no node would remain to hold the keys.
+        if !blockers.is_empty() || next.members().is_empty() {
+            return TaskStatus::Blocked(blockers);
+        }
+        // A non-serving member may gain keys whose old writes it never had, so its `synced_until`
+        // is reset to make its catch-up copy everything.
+        TaskStatus::Ready(next.with_sync_points_reset())
     }
 
     fn can_join(&self, node: NodeId, now: Time) -> bool {
@@ -210,9 +234,7 @@ impl Controller {
             TopologyTask::Weight { node, weight } => {
                 map.with_member(Member { weight: *weight, ..map.member(*node)?.clone() })
             }
-            TopologyTask::Leave(node) => {
-                map.member(*node).map(|member| map.without_member(member.node))?
-            }
+            TopologyTask::Leave(node) => map.without_member(map.member(*node)?.node),
             TopologyTask::RemoveFailed(node) => {
                 let target = alloc::vec![map.member(*node)?.node];
                 let next = map.without_failed_members(&target);

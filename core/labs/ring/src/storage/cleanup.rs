@@ -1,5 +1,8 @@
 //! Drops keys that moved away, and reconciles with the other owners after an outage.
 //!
+//! A node must not delete a copy that the owners lack, and after an outage it may hold versions
+//! that never reached them. Both cases use the same exchange.
+//!
 //! The node sends each owner an `Offer` of keys and versions, transfers those that the `OfferReply`
 //! lists as missing, and offers again until none are.
 //!
@@ -18,7 +21,7 @@ use super::{BATCH_TIMEOUT, RETRANSMIT_INTERVAL, Storage};
 use crate::bugs::Bug;
 use crate::machine::ProcessContext;
 use crate::map::MigrationPhase;
-use crate::message::{Batch, Message, Timer};
+use crate::message::{Batch, Message, OfferedKey, Timer};
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -33,20 +36,17 @@ const OFFERED_KEY_BYTES: u64 = 20;
 /// Caps the exponential backoff.
 const MAX_OFFER_TIMEOUT: Duration = Duration::seconds(8);
 
-/// The version of each key that this node holds.
-type KeyVersions = Vec<(Key, Version)>;
-
 /// An offer that waits for room in the window.
 #[derive(Clone, Debug)]
 struct QueuedOffer {
     owners: Vec<NodeId>,
-    keys: KeyVersions,
+    keys: Vec<OfferedKey>,
 }
 
 /// A batch of keys with the same owners, which has been sent to them.
 #[derive(Clone, Debug)]
 struct Offer {
-    keys: Rc<KeyVersions>,
+    keys: Rc<Vec<OfferedKey>>,
     /// Owners that have not yet confirmed every key.
     unconfirmed_owners: Vec<NodeId>,
     sent_at: Time,
@@ -93,7 +93,7 @@ impl Storage {
         // offered even for keys that this node still owns.
         let min_version_to_reconcile =
             self.reconcile_from.filter(|_| self.is_serving_incarnation(me)).map(Version::min_at);
-        let mut by_owners: BTreeMap<Vec<NodeId>, KeyVersions> = BTreeMap::new();
+        let mut by_owners: BTreeMap<Vec<NodeId>, Vec<OfferedKey>> = BTreeMap::new();
         for item in self.items.iter() {
             let owners = map.owners(&item.key);
             let all_serving = || owners.as_slice().iter().all(|node| map.serves(*node));
@@ -107,7 +107,8 @@ impl Storage {
                 continue;
             }
             if all_serving() {
-                by_owners.entry(others).or_default().push((item.key.clone(), item.version));
+                let offered = OfferedKey { key: item.key.clone(), version: item.version };
+                by_owners.entry(others).or_default().push(offered);
             } else {
                 self.cleanup.incomplete = true;
             }
@@ -176,7 +177,7 @@ impl Storage {
         from: NodeId,
         request_id: u32,
         epoch: u32,
-        keys: &[(Key, Version)],
+        keys: &[OfferedKey],
         ctx: &mut ProcessContext<'_>,
     ) {
         if epoch < self.cluster_map.epoch {
@@ -190,18 +191,18 @@ impl Storage {
         // This planted bug skips forwarding writes during a migration. Comparing versions here
         // would repair the damage and hide the bug.
         let ignore_versions = self.config.bugs.contains(&Bug::NoForward);
-        let is_missing = |key: &Key, version: Version| {
-            let existing = self.items.get(key);
-            existing.is_none_or(|existing| existing.version < version && !ignore_versions)
+        let is_missing = |offered: &OfferedKey| {
+            let existing = self.items.get(&offered.key);
+            existing.is_none_or(|existing| existing.version < offered.version && !ignore_versions)
         };
         let missing: Rc<[u32]> = (0..)
             .zip(keys)
-            .filter(|(_, (key, version))| is_missing(key, *version))
+            .filter(|(_, offered)| is_missing(offered))
             .map(|(index, _)| index)
             .collect();
         // The reply promises durability. If any of these keys has an unsynced write (tracked by
         // ring position), `fence` holds the reply back until the disk writes complete.
-        if keys.iter().any(|(key, _)| self.unsynced.contains(key.position())) {
+        if keys.iter().any(|offered| self.unsynced.contains(offered.key.position())) {
             ctx.fence();
         }
         ctx.send(from, Message::OfferReply { request_id, missing });
@@ -235,8 +236,8 @@ impl Storage {
         // Send one message's worth. The repeated offer will reveal the rest as still missing.
         let (mut items, mut bytes) = (Vec::new(), 0);
         for index in missing {
-            let Some((key, _)) = offer.keys.get(*index as usize) else { continue };
-            let Some(item) = self.items.get(key) else { continue };
+            let Some(offered) = offer.keys.get(*index as usize) else { continue };
+            let Some(item) = self.items.get(&offered.key) else { continue };
             if bytes < self.cleanup.window.message_bytes() {
                 bytes += item.bytes();
                 items.push(item.clone());
@@ -264,7 +265,8 @@ impl Storage {
             && offer.unconfirmed_owners.contains(&from)
         {
             // The exchange is making progress, so a retransmission would only duplicate it.
-            (offer.sent_at, offer.was_repeated) = (ctx.now, true);
+            offer.sent_at = ctx.now;
+            offer.was_repeated = true;
             ctx.send(from, Message::Offer { request_id, epoch, keys: offer.keys.clone() });
         }
     }
@@ -272,13 +274,14 @@ impl Storage {
     /// Drops the confirmed keys, unless this node owns them or has since stored a newer version.
     fn complete_offer(&mut self, request_id: u32, ctx: &mut ProcessContext<'_>) {
         let Some(offer) = self.cleanup.in_flight.remove(&request_id) else { return };
-        let can_drop = |(key, version): &&(Key, Version)| {
-            let existing = self.items.get(key);
-            let not_owner = !self.cluster_map.ownership.owners(key).contains(ctx.id);
-            not_owner && existing.is_some_and(|existing| existing.version <= *version)
+        let can_drop = |offered: &&OfferedKey| {
+            let existing = self.items.get(&offered.key);
+            let not_owner = !self.cluster_map.ownership.owners(&offered.key).contains(ctx.id);
+            not_owner && existing.is_some_and(|existing| existing.version <= offered.version)
         };
         let dropped: Vec<Key> =
-            offer.keys.iter().filter(can_drop).map(|(key, _)| key.clone()).collect();
+            offer.keys.iter().filter(can_drop).map(|offered| offered.key.clone()).collect();
+        // The next offers go first, because messages that follow a disk write wait for it.
         self.send_offers(ctx);
         if !dropped.is_empty() {
             self.drop_keys(dropped, ctx);

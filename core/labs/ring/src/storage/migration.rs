@@ -174,8 +174,12 @@ impl Storage {
             // `next_request_id` cannot be called while `stream` is borrowed.
             self.last_request_id = self.last_request_id.wrapping_add(1);
             let request_id = self.last_request_id;
-            let in_flight =
-                InFlightBatch { batch: batch.clone(), sent_at: ctx.now, timeout: BATCH_TIMEOUT };
+            let in_flight = InFlightBatch {
+                batch: batch.clone(),
+                sent_at: ctx.now,
+                timeout: BATCH_TIMEOUT,
+                was_retransmitted: false,
+            };
             stream.in_flight.insert(request_id, in_flight);
             let records = self.recent_writes.records_for(&batch);
             ctx.send(to, Message::Batch { request_id, epoch, batch, records });
@@ -184,6 +188,23 @@ impl Storage {
         }
         if !dropped.is_empty() {
             self.drop_keys(dropped, ctx);
+        }
+    }
+
+    /// Resends the batches that have timed out, and doubles their timeouts.
+    pub(super) fn retransmit_batches(&mut self, ctx: &mut ProcessContext<'_>) {
+        let epoch = self.cluster_map.epoch;
+        for (&to, stream) in &mut self.streams {
+            for (&request_id, in_flight) in &mut stream.in_flight {
+                if ctx.now.since(in_flight.sent_at) >= in_flight.timeout {
+                    in_flight.sent_at = ctx.now;
+                    in_flight.timeout = in_flight.timeout + in_flight.timeout;
+                    in_flight.was_retransmitted = true;
+                    let batch = in_flight.batch.clone();
+                    let records = self.recent_writes.records_for(&batch);
+                    ctx.send(to, Message::Batch { request_id, epoch, batch, records });
+                }
+            }
         }
     }
 

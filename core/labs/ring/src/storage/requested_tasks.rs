@@ -42,8 +42,9 @@ impl RequestedTasks {
 
     /// The tasks to request now.
     pub(super) fn due(&self) -> impl Iterator<Item = TopologyTask> {
-        let own_change = self.own_changes.front().filter(|_| !self.awaits_membership);
-        own_change.cloned().into_iter().chain(self.split.clone().map(TopologyTask::Edit))
+        let own_change = if self.awaits_membership { None } else { self.own_changes.front() };
+        let split = self.split.clone().map(TopologyTask::Edit);
+        own_change.cloned().into_iter().chain(split)
     }
 
     /// Drops the completed tasks, so that a node that rejoins does not ask to leave again.

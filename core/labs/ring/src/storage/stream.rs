@@ -3,7 +3,6 @@
 //! `migration` takes items from the stream while its window has room. A batch stays in flight until
 //! the receiver has stored it, and each acknowledgement adjusts the window (see `window`).
 
-use super::BATCH_TIMEOUT;
 use super::window::{DelaySample, MAX_IN_FLIGHT_MESSAGES, SendWindow};
 use crate::message::Batch;
 use alloc::collections::BTreeMap;
@@ -32,6 +31,7 @@ pub(super) struct InFlightBatch {
     pub(super) sent_at: Time,
     /// Starts at `BATCH_TIMEOUT`, and doubles with each retransmission.
     pub(super) timeout: Duration,
+    pub(super) was_retransmitted: bool,
 }
 
 impl Stream {
@@ -75,8 +75,7 @@ impl Stream {
         self.acked_bytes += bytes;
         // After a retransmission, it is unknown which copy arrived (Karn's algorithm). The delay is
         // measured one way, because a round trip would include the receiver's disk.
-        let was_retransmitted = sent.timeout != BATCH_TIMEOUT;
-        if !was_retransmitted {
+        if !sent.was_retransmitted {
             let delay_micros = received_at.0 as i64 - sent.sent_at.0 as i64;
             self.window.adjust(DelaySample { peer, delay_micros, bytes }, target_delay);
         }

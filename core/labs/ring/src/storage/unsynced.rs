@@ -67,8 +67,9 @@ impl UnsyncedWrites {
 }
 
 impl Storage {
-    /// Issues a disk write. Call this at most once per step (the handling of one input). Anything
-    /// that the step sends afterwards is held until the write is durable.
+    /// Issues a disk write. Whatever the step does afterwards waits until the write is durable.
+    /// That includes a second write, which a later step's write could then overtake, so items that
+    /// change together should be written as one batch.
     pub(super) fn persist(&mut self, write: Write, ctx: &mut ProcessContext<'_>) {
         self.unsynced.record(&write);
         ctx.persist(write);
