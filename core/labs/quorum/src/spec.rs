@@ -267,6 +267,12 @@ impl Spec {
                  value",
             ));
         }
+        if self.sloppy && self.hint_ttl.is_some() {
+            return reader.fail(String::from(
+                "`hints keep` does not apply to `sloppy`, whose hints count toward the write \
+                 quorum and therefore never expire",
+            ));
+        }
         if self.gc_grace < Duration(self.quorum_timeout.0.saturating_mul(MIN_GRACE_TIMEOUTS)) {
             return reader.fail(format!(
                 "tombstones must be kept for at least {MIN_GRACE_TIMEOUTS} coordinator timeouts \
@@ -353,6 +359,7 @@ mod tests {
         assert!(error("2 nodes").contains("exceeds the node count"));
         assert!(error("read 4").contains("exceeds the replication factor"));
         assert!(error("hints keep 10s").contains("before tombstones"));
+        assert!(error("sloppy, hints keep 1s").contains("never expire"));
         assert!(error("tombstones keep 300ms").contains("8 coordinator timeouts"));
         assert!(error("no election").contains("expected one of `read-repair`"));
         assert!(error("5 vnodes").contains("unknown quorum option `vnodes`"));
