@@ -97,6 +97,12 @@ struct Entry {
     error: Option<String>,
 }
 
+/// An entry as its section lists it.
+struct ListedEntry<'r> {
+    text: &'r str,
+    entry: &'r Entry,
+}
+
 /// The distinct statements of a transaction, normalized and in order.
 #[derive(Default)]
 pub(crate) struct TransactionLog {
@@ -206,11 +212,12 @@ impl Report {
         entry
     }
 
-    /// The entries of one kind by their text, with the most frequent first.
-    fn section(&self, kind: Kind) -> Vec<(&str, &Entry)> {
+    /// The entries of one kind, with the most frequent first.
+    fn section(&self, kind: Kind) -> Vec<ListedEntry<'_>> {
         let entries = self.entries.iter().filter(|(key, _)| key.kind == kind);
-        let mut entries: Vec<_> = entries.map(|(key, entry)| (&*key.text, entry)).collect();
-        entries.sort_by_key(|(_, entry)| Reverse(entry.calls));
+        let mut entries: Vec<_> =
+            entries.map(|(key, entry)| ListedEntry { text: &key.text, entry }).collect();
+        entries.sort_by_key(|listed| Reverse(listed.entry.calls));
         entries
     }
 
@@ -221,7 +228,7 @@ impl Report {
         }
         let mut rows = Vec::new();
         for kind in Kind::ALL {
-            rows.extend(self.section(kind).into_iter().map(|(text, entry)| {
+            rows.extend(self.section(kind).into_iter().map(|ListedEntry { text, entry }| {
                 Row::from([
                     Value::text(kind.name()),
                     Value::Integer(entry.calls as i64),
@@ -241,11 +248,12 @@ impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for kind in Kind::ALL {
             let entries = self.section(kind);
-            let calls: u64 = entries.iter().map(|(_, entry)| entry.calls).sum();
+            let calls: u64 = entries.iter().map(|listed| listed.entry.calls).sum();
             let is_transaction = matches!(kind, Kind::CrossShardWrite | Kind::CrossShardRead);
             let total = if is_transaction { self.transactions } else { self.statements };
             writeln!(f, "{}: {calls} of {total}", kind.heading())?;
-            for (text, Entry { calls, max_shards, error }) in entries {
+            for ListedEntry { text, entry } in entries {
+                let Entry { calls, max_shards, error } = entry;
                 let detail = error.clone().unwrap_or_else(|| format!("up to {max_shards} shards"));
                 let noun = if *calls == 1 { "call" } else { "calls" };
                 writeln!(f, "  {calls} {noun}, {detail}")?;

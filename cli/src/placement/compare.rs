@@ -29,7 +29,7 @@ use shardlab::session::{Diagnostic, Session};
 use shardlab_cli_support::terminal::MAX_COLUMN_WIDTH;
 
 use crate::fs;
-use crate::scenario::diagnostic::SourceDiagnostic;
+use crate::scenario::diagnostic::{Severity, SourceDiagnostic};
 
 /// Keys could not be placed.
 #[derive(Debug, thiserror::Error)]
@@ -182,7 +182,7 @@ fn analyze(
     let render = |diagnostic: &Diagnostic| {
         let span = diagnostic.start as usize..diagnostic.end as usize;
         let (file, message) = ("<options>", diagnostic.message.as_str());
-        SourceDiagnostic { file, text: &text, span, severity: "error", message }.render()
+        SourceDiagnostic { file, text: &text, span, severity: Severity::Error, message }.render()
     };
     let diagnostics: String = session.diagnostics().iter().map(render).collect();
     if !diagnostics.is_empty() {

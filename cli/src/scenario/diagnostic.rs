@@ -8,6 +8,13 @@
 
 use std::ops::Range;
 
+/// An error prevents a scenario from running, and a warning does not.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Severity {
+    Warning,
+    Error,
+}
+
 /// A message about a part of a source file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SourceDiagnostic<'a> {
@@ -16,8 +23,7 @@ pub struct SourceDiagnostic<'a> {
     pub text: &'a str,
     /// The bytes of `text` that the message is about.
     pub span: Range<usize>,
-    /// `error` or `warning`.
-    pub severity: &'a str,
+    pub severity: Severity,
     pub message: &'a str,
 }
 
@@ -35,7 +41,11 @@ impl SourceDiagnostic<'_> {
         let column = self.text[line_start..start].chars().count();
         let width = self.text[start..end.min(line_end).max(start)].chars().count().max(1);
         let margin = " ".repeat(line_number.to_string().len());
-        let Self { file, severity, message, .. } = self;
+        let Self { file, message, .. } = self;
+        let severity = match self.severity {
+            Severity::Warning => "warning",
+            Severity::Error => "error",
+        };
         let carets = format!("{}{}", " ".repeat(column), "^".repeat(width));
         format!(
             "{file}:{line_number}:{}: {severity}: {message}\n {line_number} | {line}\n {margin} | {carets}\n",
@@ -56,7 +66,7 @@ mod tests {
     fn carets_underline_span() {
         let text = "title x\nat 1s crsh n3\n";
         let message = "unknown command `crsh`; did you mean `crash`?";
-        let severity = "error";
+        let severity = Severity::Error;
         let diagnostic = SourceDiagnostic { file: "a.lab", text, span: 14..18, severity, message };
         let expected =
             format!("a.lab:2:7: error: {message}\n 2 | at 1s crsh n3\n   |       ^^^^\n");
@@ -66,7 +76,7 @@ mod tests {
     #[test]
     fn clamps_span_to_char_boundaries() {
         let render = |span| {
-            let (severity, message) = ("error", "m");
+            let (severity, message) = (Severity::Error, "m");
             SourceDiagnostic { file: "a", text: "ä", span, severity, message }.render()
         };
         assert!(render(2..2).contains("|  ^"));

@@ -13,7 +13,7 @@ use shardlab::session::{Diagnostic, MetricView, Session, Verdict};
 
 use super::ScenarioError;
 use super::load::open;
-use crate::scenario::diagnostic::SourceDiagnostic;
+use crate::scenario::diagnostic::{Severity, SourceDiagnostic};
 use crate::terminal::{self, format_table};
 
 /// The text report lists only the first entries of the timeline.
@@ -325,15 +325,8 @@ pub const UNDECIDED: &str = "open";
 /// The run never exercised the invariant.
 pub const UNTESTED: &str = "untested";
 
-#[derive(Clone, Copy, PartialEq)]
-enum Severity {
-    Warning,
-    Error,
-}
-
 fn render_diagnostics(file: &str, text: &str, session: &Session, severity: Severity) -> String {
     let is_warning = severity == Severity::Warning;
-    let severity = if is_warning { "warning" } else { "error" };
     let render = |diagnostic: &Diagnostic| {
         let span = diagnostic.start as usize..diagnostic.end as usize;
         SourceDiagnostic { file, text, span, severity, message: &diagnostic.message }.render()

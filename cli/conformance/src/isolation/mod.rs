@@ -79,21 +79,28 @@ pub struct SpecResults {
     pub extra_abort: usize,
     /// A description of each permutation with a wrong result.
     pub mismatches: Vec<String>,
-    /// Reasons for skipping, with counts.
-    pub unsupported: Vec<(String, usize)>,
+    /// The skipped permutations, in the order in which their reasons first occurred.
+    pub unsupported: Vec<Skipped>,
+}
+
+/// The permutations that were skipped for the same reason.
+#[derive(Debug)]
+pub struct Skipped {
+    pub reason: String,
+    pub count: usize,
 }
 
 impl SpecResults {
     /// The number of permutations that use SQL that we do not support.
     #[must_use]
     pub fn skipped(&self) -> usize {
-        self.unsupported.iter().map(|(_, count)| count).sum()
+        self.unsupported.iter().map(|skipped| skipped.count).sum()
     }
 
     fn skip(&mut self, reason: String) {
-        match self.unsupported.iter_mut().find(|(known, _)| *known == reason) {
-            Some((_, total)) => *total += 1,
-            None => self.unsupported.push((reason, 1)),
+        match self.unsupported.iter_mut().find(|skipped| skipped.reason == reason) {
+            Some(skipped) => skipped.count += 1,
+            None => self.unsupported.push(Skipped { reason, count: 1 }),
         }
     }
 }
@@ -170,7 +177,7 @@ fn summary_line(name: &str, shards: usize, permutations: usize, results: &SpecRe
              serializable"
         );
     }
-    for (reason, count) in &results.unsupported {
+    for Skipped { reason, count } in &results.unsupported {
         line += &format!("; {count} skipped: {reason}");
     }
     line

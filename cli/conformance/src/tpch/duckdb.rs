@@ -50,7 +50,8 @@ pub fn run_queries(tables: &Tables) -> std::io::Result<Vec<QueryResult>> {
     python.args(["-c", SCRIPT, SCHEMA]).args(super::queries());
     let mut python = python.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
     if let Some(mut input) = python.stdin.take() {
-        input.write_all(&serde_json::to_vec(tables)?)?;
+        let names_and_rows = tables.each_ref().map(|table| [table.name, table.csv.as_str()]);
+        input.write_all(&serde_json::to_vec(&names_and_rows)?)?;
     }
     let results: Vec<(f64, Vec<String>)> =
         serde_json::from_slice(&python.wait_with_output()?.stdout)?;

@@ -35,8 +35,16 @@ pub enum TpchError {
     DuckDb(#[source] std::io::Error),
 }
 
-/// The name of each table, and its rows as CSV.
-pub type Tables = [(&'static str, String); 8];
+/// The generated contents of one table.
+#[derive(Debug)]
+pub struct Table {
+    name: &'static str,
+    /// The rows, without a header.
+    csv: String,
+}
+
+/// All the tables of the benchmark.
+pub type Tables = [Table; 8];
 
 /// The shard key of the large tables.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
@@ -84,14 +92,14 @@ pub fn generate(scale: f64) -> Result<Tables, TpchError> {
         };
     }
     Ok([
-        ("region", rows!(RegionGenerator, RegionCsv)),
-        ("nation", rows!(NationGenerator, NationCsv)),
-        ("supplier", rows!(SupplierGenerator, SupplierCsv)),
-        ("customer", rows!(CustomerGenerator, CustomerCsv)),
-        ("part", rows!(PartGenerator, PartCsv)),
-        ("partsupp", rows!(PartSuppGenerator, PartSuppCsv)),
-        ("orders", rows!(OrderGenerator, OrderCsv)),
-        ("lineitem", rows!(LineItemGenerator, LineItemCsv)),
+        Table { name: "region", csv: rows!(RegionGenerator, RegionCsv) },
+        Table { name: "nation", csv: rows!(NationGenerator, NationCsv) },
+        Table { name: "supplier", csv: rows!(SupplierGenerator, SupplierCsv) },
+        Table { name: "customer", csv: rows!(CustomerGenerator, CustomerCsv) },
+        Table { name: "part", csv: rows!(PartGenerator, PartCsv) },
+        Table { name: "partsupp", csv: rows!(PartSuppGenerator, PartSuppCsv) },
+        Table { name: "orders", csv: rows!(OrderGenerator, OrderCsv) },
+        Table { name: "lineitem", csv: rows!(LineItemGenerator, LineItemCsv) },
     ])
 }
 
@@ -110,8 +118,8 @@ fn load_without_limit(
     key: ShardKey,
 ) -> Result<(), TpchError> {
     run_query(cluster, SCHEMA)?;
-    for (name, text) in tables {
-        copy(cluster, name, /* columns */ &[], text.clone())
+    for Table { name, csv } in tables {
+        copy(cluster, name, /* columns */ &[], csv.clone())
             .map_err(|error| TpchError::Load { table: name, error })?;
     }
     let reshard = match key {
@@ -156,12 +164,14 @@ fn value_matches(actual: &Value, expected: &str) -> bool {
 
 /// Returns `false` if a result differs from DuckDB's.
 pub fn tpch(args: &TpchArgs) -> Result<bool, TpchError> {
-    let (tables, mut duckdb_results, mut passed) = (generate(args.scale)?, Vec::new(), true);
-    if duckdb::is_installed() {
-        duckdb_results = duckdb::run_queries(&tables).map_err(TpchError::DuckDb)?;
+    let tables = generate(args.scale)?;
+    let duckdb_results = if duckdb::is_installed() {
+        duckdb::run_queries(&tables).map_err(TpchError::DuckDb)?
     } else {
         eprintln!("skipped the comparison: the Python module `duckdb` is not installed");
-    }
+        Vec::new()
+    };
+    let mut passed = true;
     for key in &args.key {
         // `Placement::Key` shards tables without a SHARD BY clause by their primary key.
         let mut cluster =
