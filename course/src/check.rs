@@ -36,11 +36,14 @@ enum Grade {
 #[must_use]
 pub fn check(labs: Registry, section: &Section) -> Report {
     let mut report = Report::default();
-    let results = [
-        report.check_run(labs, section),
-        section.switch().map_or(Ok(()), |switch| report.check_switch(labs, switch)),
-        section.task().map_or(Ok(()), |task| report.check_task(labs, task)),
-    ];
+    // An error ends the check of one part, but the other parts are still checked.
+    let mut results = vec![report.check_run(labs, section)];
+    if let Some(switch) = section.switch() {
+        results.push(report.check_switch(labs, switch));
+    }
+    if let Some(task) = section.task() {
+        results.push(report.check_task(labs, task));
+    }
     report.problems.extend(results.into_iter().filter_map(Result::err));
     report
 }
@@ -70,7 +73,9 @@ impl Report {
             text.push_str(&format!("expect {proof}\n"));
         }
         let session = scenario.map(|text| run(labs, &text)).transpose()?;
-        session.iter().for_each(|session| self.check_verdicts(session));
+        if let Some(session) = &session {
+            self.check_verdicts(session);
+        }
         // The substitution only serves to visit each figure; its output is discarded.
         figure::substitute(&String::from_iter(section.prose()), |name| {
             match session.as_ref().and_then(|session| figure::measure(session, name)) {

@@ -61,7 +61,7 @@ impl Engine {
             }
             Self::WebKit => {
                 // WebKitGTK has no headless mode, so it also needs Xvfb, a virtual X display.
-                which("Xvfb")?;
+                let _display_server = which("Xvfb")?;
                 let driver = which("WebKitWebDriver")?;
                 Some(Browser { engine: self, driver, binary: find_mini_browser()? })
             }

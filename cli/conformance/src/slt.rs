@@ -120,7 +120,9 @@ pub struct Case {
 pub fn parse(path: &Path, script: &str, engine_label: &str) -> Result<Vec<Case>, ScriptError> {
     let file = path.display().to_string();
     let script: String = script.lines().flat_map(|line| [strip_comment(line), "\n"]).collect();
-    let (mut cases, mut applies) = (Vec::new(), true);
+    let mut cases = Vec::new();
+    // Whether the conditions since the previous record admit the next one.
+    let mut applies = true;
     for mut record in sqllogictest::parse_with_name(&script, file.as_str())? {
         let expects_row_count =
             matches!(record, Record::Statement { expected: StatementExpect::Count(_), .. });
@@ -148,7 +150,10 @@ pub fn parse(path: &Path, script: &str, engine_label: &str) -> Result<Vec<Case>,
 /// Removes a trailing comment from a condition, where the crate's parser allows none.
 fn strip_comment(line: &str) -> &str {
     let is_condition = line.starts_with("skipif ") || line.starts_with("onlyif ");
-    line.split_once('#').filter(|_| is_condition).map_or(line, |(condition, _)| condition)
+    match line.split_once('#') {
+        Some((condition, _comment)) if is_condition => condition,
+        _ => line,
+    }
 }
 
 /// The result of one record, in the form that the runner compares.

@@ -138,8 +138,9 @@ impl<'e> Connection<'e> {
     /// `idle_in_transaction_session_timeout`.
     pub(crate) async fn receive(&mut self) -> SqlResult<Request> {
         self.flush_if_full().await;
+        let is_in_block = self.block().is_some();
         let deadline =
-            self.block().and_then(|_| self.deadline("idle_in_transaction_session_timeout"));
+            if is_in_block { self.deadline("idle_in_transaction_session_timeout") } else { None };
         // Otherwise a client with a long pipeline could starve the others.
         yield_once().await;
         let request = wait_for(|| match self.transport.input.try_recv() {
@@ -226,17 +227,24 @@ impl<'e> Connection<'e> {
 
     /// Ends a simple query or a pipeline, and tells the client to send the next.
     async fn finish_cycle(&mut self, result: SqlResult<()>) {
-        result.unwrap_or_else(|error| self.fail(&error));
-        self.end_implicit_block().await.unwrap_or_else(|error| self.fail(&error));
+        // Failing first makes an implicit block roll back instead of committing.
+        if let Err(error) = result {
+            self.fail(&error);
+        }
+        if let Err(error) = self.end_implicit_block().await {
+            self.fail(&error);
+        }
         let status = match self.block() {
             Some(block) if block.has_failed => TransactionStatus::Error,
             Some(_) => TransactionStatus::Transaction,
-            None => {
-                self.portals.clear();
-                TransactionStatus::Idle
-            }
+            None => TransactionStatus::Idle,
         };
-        (self.awaits_sync, self.batch_has_ddl) = (false, false);
+        // A portal lasts only as long as its transaction.
+        if self.block().is_none() {
+            self.portals.clear();
+        }
+        self.awaits_sync = false;
+        self.batch_has_ddl = false;
         self.report_variables();
         self.send(&ReadyForQuery::new(status));
         self.flush().await;

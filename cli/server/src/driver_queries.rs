@@ -32,6 +32,7 @@ const NAME_QUERIES: [&str; 3] = [
     "SELECT pg_catalog.pg_type.typname FROM pg_catalog.pg_type JOIN pg_catalog.pg_namespace",
 ];
 /// Text replacements that remove the `pg_catalog` schema and its functions from `NAME_QUERIES`.
+/// The schema is removed first, so the other patterns do not include it.
 const NAME_QUERY_EDITS: [(&str, &str); 5] = [
     ("pg_catalog.", ""),
     ("pg_table_is_visible(c.oid)", "true"),
@@ -61,8 +62,11 @@ pub(crate) fn substitute(text: &str, catalog: &Catalog) -> Option<String> {
     } else if starts_with(PSYCOPG2_HSTORE) {
         Some("SELECT 0 AS oid, 0 AS typarray WHERE false".into())
     } else if NAME_QUERIES.into_iter().any(starts_with) {
-        let edit = |query: String, (from, to)| query.replace(from, to);
-        Some(with_names(&NAME_QUERY_EDITS.into_iter().fold(text.into(), edit), catalog))
+        let mut query = text.to_owned();
+        for (from, to) in NAME_QUERY_EDITS {
+            query = query.replace(from, to);
+        }
+        Some(with_names(&query, catalog))
     } else {
         None
     }

@@ -226,7 +226,8 @@ impl Connection<'_> {
         }
         // A finished portal stays until its transaction ends, but no longer needs its rows.
         reply.rows = Vec::new();
-        (portal.rows_sent, portal.suspended_bytes) = (0, 0);
+        portal.rows_sent = 0;
+        portal.suspended_bytes = 0;
         Ok(())
     }
 

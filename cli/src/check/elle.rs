@@ -72,7 +72,9 @@ impl ElleReport {
     /// Whether the history satisfies `level`; `None` if that is unknown.
     pub(crate) fn allows(&self, level: &str) -> Option<bool> {
         let level = LEVELS.iter().find(|known| **known == level)?;
-        self.analysis.verdict(level).filter(|holds| !holds || self.has_evidence)
+        let holds = self.analysis.verdict(level)?;
+        let is_vacuous_pass = holds && !self.has_evidence;
+        if is_vacuous_pass { None } else { Some(holds) }
     }
 
     /// The verdict in a few words.

@@ -43,8 +43,9 @@ pub(crate) fn run(dist: &Path) -> Result<()> {
     }
 
     // List the files. `fingerprint` covers them all, so the build ID changes whenever one does.
-    let (mut urls, mut wasm_attributes, mut fingerprint) =
-        (Vec::new(), String::new(), html.clone());
+    let mut urls = Vec::new();
+    let mut wasm_attributes = String::new();
+    let mut fingerprint = html.clone();
     for file in shell::files(dist)?.iter().filter(|file| **file != index) {
         let url = format!("./{}", file.strip_prefix(dist)?.display());
         let size = fs::metadata(file)?.len();

@@ -19,11 +19,10 @@ pub struct Backend {
 impl Backend {
     /// Creates an empty database.
     pub(super) fn open(self) -> Box<dyn Database> {
-        match self.replicated {
-            true => Box::new(ReplicatedCluster::new(self.shards)),
-            false => {
-                Box::new(Cluster::new(Settings { shards: self.shards, ..Settings::default() }))
-            }
+        if self.replicated {
+            Box::new(ReplicatedCluster::new(self.shards))
+        } else {
+            Box::new(Cluster::new(Settings { shards: self.shards, ..Settings::default() }))
         }
     }
 }

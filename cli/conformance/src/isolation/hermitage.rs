@@ -43,32 +43,45 @@ pub fn run_scenario(text: &str) -> Option<DatabaseView> {
     let events_per_call = 100_000;
     while !session.compute(events_per_call) {}
     session.seek(session.end());
+    if !session.diagnostics().is_empty() {
+        return None;
+    }
     // `Process` is the transactions lab's node type, so this finds that lab's first database.
-    let view = session.lab_views::<Process>().find_map(database);
-    view.filter(|_| session.diagnostics().is_empty())
+    let mut views = session.lab_views::<Process>();
+    views.find_map(database)
 }
 
 /// The README's marks (prevented or not, one per anomaly) for one DBMS and isolation level.
 fn published_row(table: &str, dbms: &str, level: &str) -> Option<Vec<String>> {
     let (product, _) = PRODUCT_KEYWORDS.iter().find(|(_, keyword)| *keyword == dbms)?;
     let mut current_product = "";
-    table.lines().filter(|line| line.starts_with("| ")).find_map(|line| {
+    for line in table.lines().filter(|line| line.starts_with("| ")) {
         let cells: Vec<&str> = line.trim_matches('|').split('|').map(str::trim).collect();
         // Columns: the product (on its first row only), the level's quoted name, the level that it
         // actually provides, and the marks.
-        let [name, level_cell, _, marks @ ..] = cells.as_slice() else { return None };
-        current_product = if name.is_empty() { current_product } else { name };
-        let (_, rest) = level_cell.split_once('"')?;
-        let (level_name, rest) = rest.split_once('"')?;
-        // SQL Server has a locking and a snapshot variant of "read committed".
-        let suffix = if rest.contains("(snapshot)") { "-snapshot" } else { "" };
-        let level_keyword = level_name.trim_end_matches(" isolation").replace(' ', "-") + suffix;
-        let is_match = current_product == *product && level_keyword == level;
-        // `R/O` means prevented only in read-only transactions, which our matrix marks as `some`.
-        let mark =
-            |mark: &&str| if *mark == "R/O" { "some".to_owned() } else { (*mark).to_owned() };
-        is_match.then(|| marks.iter().map(mark).collect())
-    })
+        let [name, level_cell, _, marks @ ..] = cells.as_slice() else { continue };
+        if !name.is_empty() {
+            current_product = *name;
+        }
+        if current_product == *product && parse_level(level_cell).as_deref() == Some(level) {
+            return Some(marks.iter().copied().map(translate_mark).collect());
+        }
+    }
+    None
+}
+
+/// The scenario keyword for a cell of the README, such as `read-committed` for `"read committed"`.
+fn parse_level(level_cell: &str) -> Option<String> {
+    let (_, rest) = level_cell.split_once('"')?;
+    let (level_name, rest) = rest.split_once('"')?;
+    // SQL Server has a locking and a snapshot variant of "read committed".
+    let suffix = if rest.contains("(snapshot)") { "-snapshot" } else { "" };
+    Some(level_name.trim_end_matches(" isolation").replace(' ', "-") + suffix)
+}
+
+/// `R/O` means prevented only in read-only transactions, which our matrix marks as `some`.
+fn translate_mark(mark: &str) -> String {
+    if mark == "R/O" { "some".to_owned() } else { mark.to_owned() }
 }
 
 /// A difference from the published results.
@@ -81,7 +94,8 @@ struct Difference {
 /// Computes and prints our matrix, and adds the cells that differ from the README's.
 fn print_matrix(readme: &str, differences: &mut Vec<Difference>) -> Result<(), IsolationError> {
     let header = ["", "level"].into_iter().chain(ANOMALIES).map(str::to_owned).collect();
-    let (mut lines, mut compared): (Vec<Vec<String>>, _) = (vec![header], 0);
+    let mut lines: Vec<Vec<String>> = vec![header];
+    let mut compared = 0;
     for (dbms, level, (level_keyword, _)) in LEVELS {
         let expected = published_row(readme, dbms.keyword(), level_keyword).unwrap_or_default();
         let mut line = vec![dbms.keyword().to_owned(), (*level_keyword).to_owned()];
@@ -97,14 +111,16 @@ fn print_matrix(readme: &str, differences: &mut Vec<Difference>) -> Result<(), I
                     format!("{name}: our copy of the published result is out of date");
                 differences.push(Difference { description, explanation: None });
             }
-            line.push(match expected.filter(|expected| *expected != our_cell.prevented.symbol()) {
-                Some(expected) => {
-                    let explanation = known_difference(*level, anomaly);
-                    differences.push(Difference { description: name, explanation });
-                    format!("{} ({expected})", our_cell.prevented.symbol())
-                }
-                None => our_cell.prevented.symbol().to_owned(),
-            });
+            let our_mark = our_cell.prevented.symbol();
+            if let Some(expected) = expected
+                && expected != our_mark
+            {
+                let explanation = known_difference(*level, anomaly);
+                differences.push(Difference { description: name, explanation });
+                line.push(format!("{our_mark} ({expected})"));
+            } else {
+                line.push(our_mark.to_owned());
+            }
         }
         lines.push(line);
     }

@@ -103,8 +103,11 @@ pub fn node(args: &NodeArgs) -> Result<bool, NodeError> {
             return Err(NodeError::UnknownMigration(args.strategy.clone()));
         };
         let mut spec = Spec::default();
-        (spec.shards, spec.groups, spec.max_log_bytes) = (shards, args.groups, args.snapshot_bytes);
-        (spec.strategy, spec.verify_checksums) = (*strategy, true);
+        spec.shards = shards;
+        spec.groups = args.groups;
+        spec.max_log_bytes = args.snapshot_bytes;
+        spec.strategy = *strategy;
+        spec.verify_checksums = true;
         return serve(Sharded { spec });
     }
     let Some(read_mode) = ReadMode::from_keyword(&args.reads) else {
@@ -226,15 +229,7 @@ impl<S: Service> MaelstromNode<S> {
         let msg_id = body["msg_id"].clone();
         match body["type"].as_str().unwrap_or_default() {
             "init" => self.init(&from, body),
-            // A message between state machines; see `wire`.
-            "internal" => {
-                let node = |json: &Json| json.as_u64().map(|node| NodeId(node as u32));
-                let envelope =
-                    (node(&body["from"]), node(&body["to"]), wire::decode(&body["payload"]));
-                if let (Some(from), Some(to), Some(payload)) = envelope {
-                    self.host.deliver(from, to, payload);
-                }
-            }
+            "internal" => self.handle_internal(body),
             _ if self.node_names.is_empty() => {
                 self.reply_error(&from, &msg_id, UNAVAILABLE, "not initialized");
             }
@@ -271,6 +266,18 @@ impl<S: Service> MaelstromNode<S> {
         self.reply(from, &body["msg_id"].clone(), json!({ "type": "init_ok" }));
     }
 
+    /// Delivers a message between state machines (see `wire`). A malformed one is dropped, which
+    /// the protocols tolerate as they do any lost message.
+    fn handle_internal(&mut self, body: &Json) {
+        let node = |json: &Json| json.as_u64().map(|id| NodeId(id as u32));
+        if let Some(from) = node(&body["from"])
+            && let Some(to) = node(&body["to"])
+            && let Some(message) = wire::decode(&body["payload"])
+        {
+            self.host.deliver(from, to, message);
+        }
+    }
+
     fn handle_move(&mut self, from: &str, msg_id: &Json, body: &Json) {
         let [Some(command_id), Some(shard), Some(group)] =
             [msg_id, &body["shard"], &body["group"]].map(Json::as_u64)
@@ -288,7 +295,8 @@ impl<S: Service> MaelstromNode<S> {
     /// Submits operations as one atomic request.
     fn submit(&mut self, ops: Vec<Op>, pending: PendingRequest) {
         let is_supported = S::SUPPORTS_TXNS || !matches!(pending.kind, RequestKind::Txn(_));
-        let Some(request) = S::request(ops).filter(|_| is_supported) else {
+        let request = if is_supported { S::request(ops) } else { None };
+        let Some(request) = request else {
             let text = "transactions are not supported with --shards";
             return self.reply_error(&pending.client, &pending.msg_id, NOT_SUPPORTED, text);
         };

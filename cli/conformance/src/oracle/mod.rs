@@ -92,19 +92,31 @@ fn evaluate(header: &Value, vector: &TestVector<'_>) -> Result<ComputedFields, V
     }
     let has = |field: &str| vector.has(field);
     // Vectors do not name their algorithm uniformly, so recognize each by a characteristic field.
-    match () {
-        () if has("kind") => ids::evaluate(vector),
-        () if has("root") => hash::merkle(vector),
-        () if has("servers") => placement::ketama(vector),
-        () if has("offset_skip") => placement::maglev(vector),
-        () if has("buckets") => placement::jump(vector),
-        () if has("slot") => placement::redis(vector),
-        () if has("algo") => hash::xxhash(vector),
-        () if has("sip24") || has("sip13") => hash::siphash(vector),
-        () if has("h1") || has("h2") => hash::murmur3(vector),
-        () if has("fnv1a32") || has("fnv1a64") => hash::fnv(vector),
-        () if has("md5") || has("mod_2_32") => hash::md5_ring(vector),
-        () if has("token") => hash::token(header, vector),
-        () => Err(VectorError::UnknownFields),
+    if has("kind") {
+        ids::evaluate(vector)
+    } else if has("root") {
+        hash::merkle(vector)
+    } else if has("servers") {
+        placement::ketama(vector)
+    } else if has("offset_skip") {
+        placement::maglev(vector)
+    } else if has("buckets") {
+        placement::jump(vector)
+    } else if has("slot") {
+        placement::redis(vector)
+    } else if has("algo") {
+        hash::xxhash(vector)
+    } else if has("sip24") || has("sip13") {
+        hash::siphash(vector)
+    } else if has("h1") || has("h2") {
+        hash::murmur3(vector)
+    } else if has("fnv1a32") || has("fnv1a64") {
+        hash::fnv(vector)
+    } else if has("md5") || has("mod_2_32") {
+        hash::md5_ring(vector)
+    } else if has("token") {
+        hash::token(header, vector)
+    } else {
+        Err(VectorError::UnknownFields)
     }
 }
