@@ -122,6 +122,9 @@ impl SweepSummary {
         let string_field = |name: &str| value[name].as_str().unwrap_or_default().to_owned();
         let range =
             SeedRange { start: number(&value["range"][0])?, end: number(&value["range"][1])? };
+        if range.start >= range.end {
+            return Err(invalid());
+        }
         let (title, scenario_hash) = (string_field("title"), string_field("text"));
         let records_by_seed = BTreeMap::from([(number(&value["seed"])?, value)]);
         Ok(Self { title, scenario_hash, range, records_by_seed, duplicates: 0 })
@@ -391,6 +394,13 @@ pub(super) mod tests {
         assert!(formatted.contains("1 truncated: 3"), "{formatted}");
         assert!(formatted.contains("undecided seeds: 3"), "{formatted}");
         assert!(formatted.contains("1 of 2  expect lost = 0 (1 undecided)"), "{formatted}");
+    }
+
+    #[test]
+    fn rejects_a_reversed_seed_range() {
+        let record = seed_record(1, true).replace("[1,5]", "[5,1]");
+        let result = SweepSummary::from_lines([record.as_str()]);
+        assert!(matches!(result, Err(SummaryError::InvalidLine(_))), "{result:?}");
     }
 
     #[test]
