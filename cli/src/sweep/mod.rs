@@ -41,6 +41,8 @@ pub enum SweepError {
     JobArray(#[from] job_array::JobArrayError),
     #[error(transparent)]
     Summary(#[from] summary::SummaryError),
+    #[error("more than {MAX_SEEDS_PER_PART} seeds to run; divide the sweep with --part K/N")]
+    TooManySeeds,
 }
 
 /// Arguments of `shardlab sweep`.
@@ -66,6 +68,8 @@ pub struct SweepArgs {
 
 /// Limit on the failing seeds whose scenario is printed.
 const MAX_REPRODUCERS: usize = 3;
+/// A process keeps its seeds and their records in memory.
+const MAX_SEEDS_PER_PART: usize = 100_000_000;
 
 /// Returns whether all expectations hold for every seed in this process's part of the sweep.
 pub fn sweep(args: &SweepArgs) -> Result<bool, SweepError> {
@@ -73,6 +77,9 @@ pub fn sweep(args: &SweepArgs) -> Result<bool, SweepError> {
     let text = fs::read(&args.file)?;
     let session = open_validated(&name, &text)?;
     let part = resolve_part(args.part)?;
+    if part.seeds(args.seeds).nth(MAX_SEEDS_PER_PART).is_some() {
+        return Err(SweepError::TooManySeeds);
+    }
     let seeds: Vec<u64> = part.seeds(args.seeds).collect();
     if seeds.is_empty() {
         // Standard output is reserved for the records that `merge` reads.

@@ -6,8 +6,9 @@ use std::process::Command;
 fn invalid_input_is_reported_with_its_cause() {
     let dir = tempfile::tempdir().unwrap();
     std::fs::write(dir.path().join("bad"), "nonsense\n").unwrap();
-    // In the arguments, `bad` is the file just written, and `missing` is a file that does not
-    // exist.
+    std::fs::write(dir.path().join("good"), "ring 3 nodes\n").unwrap();
+    // In the arguments, `bad` and `good` are the files just written, and `missing` is a file that
+    // does not exist.
     for (args, expected) in [
         ("run missing", "cannot read missing: No such file"),
         ("run missing bad", "bad:1:1: error:"),
@@ -17,6 +18,7 @@ fn invalid_input_is_reported_with_its_cause() {
         ("rebalance bad", "line 1: expected `group` or `shards`, found `nonsense`"),
         ("interleavings bad", "at least two sessions"),
         ("sweep bad --seeds 9..1", "expected a non-empty range"),
+        ("sweep good --seeds 0..18446744073709551615", "divide the sweep"),
         ("merge bad", "bad:1: expected a line of"),
         ("check elle-append bad", "bad:1: "),
         ("conformance isolation bad", "cannot parse bad: expected `setup`"),
