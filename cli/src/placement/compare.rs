@@ -161,8 +161,8 @@ fn scenario_source(args: &PlaceArgs, strategy: &str) -> String {
     } else {
         text.push_str("load 100000 keys \"{tenant}:{n}\"\n");
     }
-    let added: Vec<String> =
-        (1..=args.add).map(|number| format!("n{}", args.nodes + number)).collect();
+    let added_name = |number: u32| format!("n{}", u64::from(args.nodes) + u64::from(number));
+    let added: Vec<String> = (1..=args.add).map(added_name).collect();
     if !added.is_empty() {
         let _ = writeln!(text, "at 1ms join {}", added.join(" "));
     }

@@ -14,6 +14,7 @@ fn invalid_input_is_reported_with_its_cause() {
         ("run missing bad", "bad:1:1: error:"),
         ("link --decode x", "invalid link: "),
         ("place --column 0", "found `0`"),
+        ("place --nodes 4294967295 --add 1", "<options>:1:"),
         ("advise bad --shards 0", "--shards"),
         ("rebalance bad", "line 1: expected `group` or `shards`, found `nonsense`"),
         ("interleavings bad", "at least two sessions"),
