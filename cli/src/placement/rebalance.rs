@@ -135,6 +135,9 @@ impl ClusterDescription {
         if token.parse::<u64>().is_ok() && self.group_index(token).is_none() {
             return Err(SyntaxError::MissingOwner(token.into()));
         }
+        if name.is_empty() {
+            return Err(SyntaxError::MissingOwner(count.into()));
+        }
         let count: usize = parse_number(count)?;
         if self.owners.len().saturating_add(count) > MAX_SHARDS {
             return Err(SyntaxError::TooManyShards);
@@ -228,6 +231,12 @@ mod tests {
         assert_eq!(output.lines().filter(|line| line.ends_with("-> c")).count(), 3);
         assert!(output.contains("3 of 9 shards move."), "{output}");
         assert!(output.contains("c (capacity 100 %): 0 before, 3 after"), "{output}");
+    }
+
+    #[test]
+    fn rejects_an_empty_owner() {
+        let error = format_chain(&render_plan("group a\nshards *3").expect_err("no owner"));
+        assert!(error.contains("write `-*3`"), "{error}");
     }
 
     #[test]
