@@ -23,6 +23,7 @@ fn invalid_input_is_reported_with_its_cause() {
         ("merge bad", "bad:1: expected a line of"),
         ("check elle-append bad", "bad:1: "),
         ("conformance isolation bad", "cannot parse bad: expected `setup`"),
+        ("conformance isolation bad --shards 0", "--shards"),
         ("sql bad --shards 0", "expected 1 to 4096 shards, found 0"),
         ("conformance slt bad", "bad:1"),
         ("conformance slt .", "no .test or .slt files in ."),

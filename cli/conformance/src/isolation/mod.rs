@@ -55,6 +55,7 @@ pub enum IsolationError {
 pub struct IsolationArgs {
     /// Shard counts to run each specification with.
     #[arg(long, value_delimiter = ',', default_value = "1,3")]
+    #[arg(value_parser = clap::builder::RangedU64ValueParser::<usize>::new().range(1..))]
     pub shards: Vec<usize>,
     /// Run the specifications over the simulated network, with 3 replicas per shard and 2 gateways.
     #[arg(long)]
