@@ -24,6 +24,13 @@ fn golden_vectors_pass() {
 }
 
 #[test]
+fn maglev_vector_may_have_a_single_backend() {
+    let content = r#"{"vectors": [{"M": 3, "offset_skip": [[1, 2]], "table_all": [0, 0, 0]}]}"#;
+    let report = check(content).expect("a valid vector file");
+    assert!(report.failures.is_empty(), "{report:?}");
+}
+
+#[test]
 fn detects_wrong_values() {
     let golden = golden();
     // Each pair corrupts one value in the golden file, which must fail exactly one vector.

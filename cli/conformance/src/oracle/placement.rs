@@ -85,6 +85,10 @@ pub(super) fn maglev(vector: &TestVector<'_>) -> Result<ComputedFields, VectorEr
     for removed in 0..offset_skips.len() {
         let mut remaining = offset_skips.clone();
         remaining.remove(removed);
+        // Removing the only backend leaves nothing to fill a table with.
+        if remaining.is_empty() {
+            continue;
+        }
         let table = populate(size as u32, &remaining, &vec![EQUAL_WEIGHT; remaining.len()]);
         // The vector numbers the backends as before the removal, which shifted the later ones down.
         let original_index = |index: u32| index + u32::from(index as usize >= removed);
