@@ -128,21 +128,33 @@ pub fn run(args: &MaelstromArgs) -> Result<bool, MaelstromError> {
             completed_moves.len()
         );
     }
-    let format = match args.workload {
-        Workload::LinKv => {
-            // A migration test in which no shard moved fails.
-            let is_vacuous = tests_moves && completed_moves.is_empty();
-            return Ok(check_linearizability(clients, &network)? && !is_vacuous);
+    let is_valid = match args.workload {
+        Workload::LinKv => check_linearizability(clients, &network)?,
+        Workload::TxnListAppend => {
+            check_isolation(&clients, &network, ElleFormat::ListAppend, &args.level)?
         }
-        Workload::TxnListAppend => ElleFormat::ListAppend,
-        Workload::TxnRwRegister => ElleFormat::Register,
+        Workload::TxnRwRegister => {
+            check_isolation(&clients, &network, ElleFormat::Register, &args.level)?
+        }
     };
+    // A migration test in which no shard moved fails.
+    let is_vacuous = tests_moves && completed_moves.is_empty();
+    Ok(is_valid && !is_vacuous)
+}
+
+/// Prints the report on a history of transactions, and returns whether it satisfies `level`.
+fn check_isolation(
+    clients: &Clients,
+    network: &Network,
+    format: ElleFormat,
+    level: &str,
+) -> Result<bool, MaelstromError> {
     let history = clients.history_lines().join("\n");
     let report = check_history("history".to_owned(), history.as_bytes(), format)?;
     println!("{} transactions: {}", clients.completed(), clients.summary());
     println!("{}", network.summary());
     print!("{}", report.render(/* explain */ true));
-    Ok(clients.succeeded() > 0 && report.allows(&args.level) == Some(true))
+    Ok(clients.succeeded() > 0 && report.allows(level) == Some(true))
 }
 
 /// The nodes, the network and the clients of a run in progress.

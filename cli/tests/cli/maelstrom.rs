@@ -63,6 +63,14 @@ fn migration_preserves_linearizability() {
 }
 
 #[test]
+fn transactions_fail_a_migration_test_in_which_no_shard_moved() {
+    let CliRun { code, printed: stdout } =
+        run_maelstrom("--seconds 2 --workload txn-list-append --move-interval 0.5");
+    assert!(stdout.starts_with("0 shards moved"), "{stdout}");
+    assert_eq!(code, Some(1), "{stdout}");
+}
+
+#[test]
 fn sharded_store_rejects_single_op_transactions() {
     let mut node = Command::new(env!("CARGO_BIN_EXE_shardlab"));
     node.args(["conformance", "node", "--shards", "4"])
