@@ -325,7 +325,13 @@ pub const UNDECIDED: &str = "open";
 /// The run never exercised the invariant.
 pub const UNTESTED: &str = "untested";
 
-fn render_diagnostics(file: &str, text: &str, session: &Session, severity: Severity) -> String {
+/// Renders the static diagnostics of one severity. `session` must have been opened from `text`.
+pub(super) fn render_diagnostics(
+    file: &str,
+    text: &str,
+    session: &Session,
+    severity: Severity,
+) -> String {
     let is_warning = severity == Severity::Warning;
     let render = |diagnostic: &Diagnostic| {
         let span = diagnostic.start as usize..diagnostic.end as usize;

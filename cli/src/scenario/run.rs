@@ -9,8 +9,9 @@ use std::path::{Path, PathBuf};
 use shardlab::session::Session;
 
 use super::ScenarioError;
+use super::diagnostic::Severity;
 use super::load::open;
-use super::report::{RunReport, open_validated, run_scenario};
+use super::report::{RunReport, open_validated, render_diagnostics, run_scenario};
 use super::vary;
 use crate::error::{BatchError, check_all};
 use crate::fs;
@@ -54,14 +55,17 @@ pub fn run(args: &RunArgs) -> Result<bool, BatchError<ScenarioError>> {
 
 fn run_file(file: &Path, args: &RunArgs) -> Result<bool, ScenarioError> {
     let (name, text) = (file.display().to_string(), fs::read(file)?);
-    let seeded = match args.seed {
-        // Overriding the seed may add a line, so validate first to report the original positions.
-        Some(seed) => open_validated(&name, &text)?.text_with_seed(seed),
-        None => text.clone(),
-    };
+    // Overriding the seed may add a line, so errors and warnings are rendered from the original.
+    let mut original_warnings = None;
+    let mut seeded = text.clone();
+    if let Some(seed) = args.seed {
+        let original = open_validated(&name, &text)?;
+        original_warnings = Some(render_diagnostics(&name, &text, &original, Severity::Warning));
+        seeded = original.text_with_seed(seed);
+    }
     let mut report = run_scenario(&name, &seeded)?;
     report.restore_line_numbers(&text, &seeded);
-    eprint!("{}", report.rendered_warnings);
+    eprint!("{}", original_warnings.as_ref().unwrap_or(&report.rendered_warnings));
     print(&report, args);
     // A `vary` statement reruns the scenario for each value of a parameter.
     if !args.json

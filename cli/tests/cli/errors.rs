@@ -40,3 +40,14 @@ fn invalid_input_is_reported_with_its_cause() {
         assert!(stderr.contains(expected), "{args}: {stderr}");
     }
 }
+
+#[test]
+fn overriding_the_seed_keeps_the_line_numbers_of_warnings() {
+    let dir = tempfile::tempdir().unwrap();
+    let scenario = "raft 3 nodes\nend 2s\nnemesis jump, until 2s\n";
+    std::fs::write(dir.path().join("a.lab"), scenario).unwrap();
+    let mut command = Command::new(env!("CARGO_BIN_EXE_shardlab"));
+    let output = command.args(["run", "a.lab", "--seed", "3"]).current_dir(&dir).output().unwrap();
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert!(stderr.contains("a.lab:3:9: warning"), "{stderr}");
+}
