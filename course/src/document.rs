@@ -164,6 +164,13 @@ impl Section {
             ("lab", _) if self.scenario.is_some() => {
                 return Err("a section has at most one scenario".into());
             }
+            // Only a section's first switch and first task are run and checked.
+            ("switch", _) if self.switch().is_some() => {
+                return Err("a section has at most one switch".into());
+            }
+            ("task", _) if self.task().is_some() => {
+                return Err("a section has at most one task".into());
+            }
             ("lab", "") => self.scenario = Some(body.into()),
             // The body of the fence extends the named scenario.
             ("lab", name) => {
@@ -218,4 +225,16 @@ impl Section {
 pub fn slug(title: &str) -> String {
     let words = title.split(|character: char| !character.is_ascii_alphanumeric());
     Vec::from_iter(words.filter(|word| !word.is_empty())).join("-").to_lowercase()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rejects_a_second_switch_in_a_section() {
+        let switch = "```switch\nlabel = 'a'\nscenario = ''\noff = ''\non = ''\n```\n";
+        let result = Document::parse(&format!("# Title\n{switch}{switch}"), &|_| None);
+        assert_eq!(result, Err("line 8: a section has at most one switch".to_owned()));
+    }
 }
