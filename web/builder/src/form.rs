@@ -74,8 +74,9 @@ impl ControlView {
             Values::Amounts(amounts) => {
                 choices.extend(amounts.split(' ').map(|amount| Choice::new(amount, amount)));
             }
-            Values::Named(named) => {
-                choices.extend(named.iter().map(|(text, label)| Choice::new(text, label)));
+            Values::Named(alternatives) => {
+                choices
+                    .extend(alternatives.iter().map(|named| Choice::new(named.text, named.label)));
             }
         }
         if choices.iter().all(|choice| choice.value != value) {

@@ -23,8 +23,16 @@ pub struct Part {
     /// The timing and the cluster written before the keyword, such as `at 1s b`.
     pub detail: String,
     pub name: String,
-    /// Each option's first word and the rest, which is empty for a flag. Options can repeat.
-    pub options: Vec<(String, String)>,
+    /// In their written order. The same word can begin several options.
+    pub options: Vec<PartOption>,
+}
+
+/// One option of a part, such as `ttl 1s`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PartOption {
+    pub word: String,
+    /// Everything after the first word, which is empty for a flag.
+    pub value: String,
 }
 
 impl Part {
@@ -34,10 +42,7 @@ impl Part {
     /// give `[[0], [2, 3]]`. This lets the form move a saga's step together with its compensation.
     #[must_use]
     pub fn groups(&self, words: &[&str]) -> Vec<Vec<usize>> {
-        let word_at = |position: &usize| {
-            let (word, _) = &self.options[*position];
-            word.as_str()
-        };
+        let word_at = |position: &usize| self.options[*position].word.as_str();
         let positions: Vec<_> =
             (0..self.options.len()).filter(|position| words.contains(&word_at(position))).collect();
         positions.chunk_by(|_, next| word_at(next) != words[0]).map(<[usize]>::to_vec).collect()
@@ -77,7 +82,10 @@ fn find<'t>(text: &'t str, keywords: &[&str]) -> impl Iterator<Item = Statement<
 /// The commands that have one of the keywords.
 #[must_use]
 pub fn read(text: &str, keywords: &[&str]) -> Vec<Part> {
-    let option = |tokens: &[Token<'_>]| (tokens[0].raw.to_owned(), join(&tokens[1..]));
+    let option = |tokens: &[Token<'_>]| PartOption {
+        word: tokens[0].raw.to_owned(),
+        value: join(&tokens[1..]),
+    };
     let part = |statement: Statement<'_>| Part {
         keyword: statement.keyword().raw.to_owned(),
         detail: join(statement.prefix()).replace(" :", ""),

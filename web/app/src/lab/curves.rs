@@ -119,6 +119,14 @@ impl Column {
     }
 }
 
+/// A row of the table.
+#[derive(Clone, PartialEq)]
+struct Row {
+    /// The variant's position in the sweep, which identifies the row however the table is sorted.
+    position: usize,
+    variant: VariantResult,
+}
+
 /// A sortable table with one row for each variant.
 #[component]
 fn VariantTable(
@@ -141,14 +149,14 @@ fn VariantTable(
         columns
     });
     let sort = TableSort::default();
-    // Each row is keyed by the variant's position in the sweep, which sorting does not change.
     let rows = Memo::new(move |_| {
         let (variants, columns) = (variants.get(), columns.get());
         let value = |column: usize, row: usize| {
             columns.get(column).map_or(0.0, |column| column.value(&variants[row]))
         };
         let order = sort.sorted_indices(variants.len(), &value);
-        order.into_iter().map(|index| (index, variants[index].clone())).collect::<Vec<_>>()
+        let row = |position: usize| Row { position, variant: variants[position].clone() };
+        order.into_iter().map(row).collect::<Vec<_>>()
     });
     let headers = move || {
         let has_multiple_clusters = cluster_names.with(Vec::len) > 1;
@@ -170,8 +178,8 @@ fn VariantTable(
                     <table class="metrics side-by-side">
                         <thead><tr><th scope="col">{move || parameter.get()}</th>{headers}</tr></thead>
                         <tbody>
-                            <For each=move || rows.get() key=|(index, _)| *index
-                                children=move |(_, variant)| variant_row(variant, columns) />
+                            <For each=move || rows.get() key=|row| row.position
+                                children=move |row: Row| variant_row(row.variant, columns) />
                         </tbody>
                     </table>
                 </div>

@@ -95,7 +95,7 @@ impl Sweep {
     }
 }
 
-/// Classifies the outcome of a seed.
+/// A failure takes precedence over expectations that are untested or undecided.
 fn outcome(report: &SeedReport) -> SeedStatus {
     if report.holds {
         return SeedStatus::Passed;
@@ -227,6 +227,14 @@ fn undecided_summary(reports: &[SeedReport]) -> String {
     text
 }
 
+/// One cell of the grid.
+#[derive(Clone, Copy, PartialEq)]
+struct SeedCell {
+    /// The index that the seed's report has, or will have, in `Sweep::reports`.
+    index: usize,
+    status: SeedStatus,
+}
+
 /// A cell per seed, with placeholders for pending seeds.
 #[component]
 fn SeedGrid(sweep: Sweep) -> impl IntoView {
@@ -237,11 +245,11 @@ fn SeedGrid(sweep: Sweep) -> impl IntoView {
             // The grid shows the first `MAX_CELLS` seeds, and beyond those only some failed ones.
             outcomes.resize(outcomes.len().max(total.min(MAX_CELLS)), SeedStatus::Pending);
             let cells = visible_indices(&outcomes).into_iter();
-            cells.map(|index| (index, outcomes[index])).collect::<Vec<_>>()
+            cells.map(|index| SeedCell { index, status: outcomes[index] }).collect::<Vec<_>>()
         })
     });
-    let cell_view = move |(index, outcome): (usize, SeedStatus)| {
-        let (class, symbol) = (outcome.class(), outcome.symbol());
+    let cell_view = move |SeedCell { index, status }: SeedCell| {
+        let (class, symbol) = (status.class(), status.symbol());
         let report = sweep.reports.with_untracked(|seeds| seeds.get(index).cloned());
         match report {
             None => {
@@ -279,7 +287,7 @@ fn SeedGrid(sweep: Sweep) -> impl IntoView {
             on:click=move |event: web_sys::MouseEvent| ensure_link(sweep, &event)
             on:keydown=move |event: web_sys::KeyboardEvent| move_focus(sweep, &event)
         >
-            <For each=move || cells.get() key=|(index, status)| (*index, *status as u8) let:cell>
+            <For each=move || cells.get() key=|cell| (cell.index, cell.status as u8) let:cell>
                 {cell_view(cell)}
             </For>
         </ul>

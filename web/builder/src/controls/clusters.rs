@@ -3,12 +3,12 @@
 //!
 //! For example, `count("Shards", &["shard"], "1 2 4").with_default("4")` is a control labelled
 //! "Shards" that edits the number in `4 shards`, offers 1, 2 and 4, and shows 4 if the statement
-//! has no such option. A `choice` lists pairs of the scenario text to write and the label to show.
+//! has no such option. A `choice` offers named alternatives instead of amounts.
 //!
 //! The form shows a table's controls in the order given here. A default is only displayed, never
 //! written, so it must match the engine's own.
 
-use super::{Control, Words, amount, choice, count};
+use super::{Control, NamedValue, Words, amount, choice, count};
 use crate::field::Field::{After, First, Keyword, Noun, Phrase, Rate};
 
 /// The numbers of nodes or machines on offer.
@@ -23,16 +23,16 @@ const VNODES: Control = count("Virtual nodes", &["vnode"], "1 4 16 64 128 256")
         statement.has_any(&["ring", "md5ring", "bounded"]) && !statement.has_any(&["at"])
     });
 
-const STRATEGIES: &[(&str, &str)] = &[
-    ("ring", "Consistent hashing"),
-    ("modulo", "Hash modulo N"),
-    ("range", "Key ranges"),
-    ("rendezvous", "Rendezvous hashing"),
-    ("jump", "Jump hash"),
-    ("maglev", "Maglev"),
-    ("slots", "Hash slots"),
-    ("logical", "Logical shards"),
-    ("directory", "Directory"),
+const STRATEGIES: &[NamedValue] = &[
+    NamedValue { text: "ring", label: "Consistent hashing" },
+    NamedValue { text: "modulo", label: "Hash modulo N" },
+    NamedValue { text: "range", label: "Key ranges" },
+    NamedValue { text: "rendezvous", label: "Rendezvous hashing" },
+    NamedValue { text: "jump", label: "Jump hash" },
+    NamedValue { text: "maglev", label: "Maglev" },
+    NamedValue { text: "slots", label: "Hash slots" },
+    NamedValue { text: "logical", label: "Logical shards" },
+    NamedValue { text: "directory", label: "Directory" },
 ];
 /// Words of the options that belong to a particular strategy. Choosing a strategy removes these
 /// options.
@@ -50,16 +50,19 @@ pub(super) const SQL: &[Control] = &[
         "Placement",
         After("placement"),
         &[
-            ("spread", "Across regions"),
-            ("regional", "Within regions"),
-            ("pinned", "Pinned to regions"),
+            NamedValue { text: "spread", label: "Across regions" },
+            NamedValue { text: "regional", label: "Within regions" },
+            NamedValue { text: "pinned", label: "Pinned to regions" },
         ],
     )
     .with_default("spread"),
     choice(
         "Timestamps",
         After("timestamps"),
-        &[("oracle", "Central oracle"), ("local", "Local if possible")],
+        &[
+            NamedValue { text: "oracle", label: "Central oracle" },
+            NamedValue { text: "local", label: "Local if possible" },
+        ],
     )
     .with_default("oracle"),
     amount("Follower reads", After("follower-reads"), "1s 2s 5s").automatic("Off"),
@@ -69,7 +72,11 @@ pub(super) const SQL: &[Control] = &[
     choice(
         "Cold tier read",
         After("cold-read"),
-        &[("20ms", "20 ms"), ("100ms", "100 ms"), ("500ms", "500 ms")],
+        &[
+            NamedValue { text: "20ms", label: "20 ms" },
+            NamedValue { text: "100ms", label: "100 ms" },
+            NamedValue { text: "500ms", label: "500 ms" },
+        ],
     )
     .only_if(|statement| statement.has_any(&["cold-read"])),
     amount("Memory per machine", After("memory"), "16kB 64kB 256kB 1MB").automatic("Unlimited"),
@@ -83,7 +90,10 @@ pub(super) const SHARDS: &[Control] = &[
     choice(
         "Strategy",
         Noun(&["shard", "region"], 10),
-        &[("shard", "Hash"), ("region", "Key ranges")],
+        &[
+            NamedValue { text: "shard", label: "Hash" },
+            NamedValue { text: "region", label: "Key ranges" },
+        ],
     )
     .with_default("shard")
     .removing_options(|noun| if noun == "shard" { &["split-size", "split-load"] } else { &[] }),
@@ -91,11 +101,11 @@ pub(super) const SHARDS: &[Control] = &[
         "Migration",
         After("moves"),
         &[
-            ("stop-copy", "Stop and copy"),
-            ("catch-up", "Copy and catch up"),
-            ("on-demand", "On demand"),
-            ("dual-write", "Dual writes"),
-            ("atomic-slot", "Atomic slot"),
+            NamedValue { text: "stop-copy", label: "Stop and copy" },
+            NamedValue { text: "catch-up", label: "Copy and catch up" },
+            NamedValue { text: "on-demand", label: "On demand" },
+            NamedValue { text: "dual-write", label: "Dual writes" },
+            NamedValue { text: "atomic-slot", label: "Atomic slot" },
         ],
     ),
 ];
@@ -115,12 +125,16 @@ pub(super) const QUORUM: &[Control] = &[
     count("Replicas (N)", &["replica"], "1 2 3 4 5").with_default("3"),
     amount("Read quorum (R)", After("read"), "1 2 3 4 5"),
     amount("Write quorum (W)", After("write"), "1 2 3 4 5"),
-    choice("Quorum type", Phrase(&["sloppy"]), &[("sloppy", "Sloppy")]).automatic("Strict"),
+    choice("Quorum type", Phrase(&["sloppy"]), &[NamedValue { text: "sloppy", label: "Sloppy" }])
+        .automatic("Strict"),
     amount("Gossip interval", After("gossip"), "50ms 100ms 500ms 1s").automatic("Off"),
     choice(
         "Conflicts",
         Phrase(&["siblings", "lww"]),
-        &[("siblings", "Keep siblings"), ("lww", "Last write wins")],
+        &[
+            NamedValue { text: "siblings", label: "Keep siblings" },
+            NamedValue { text: "lww", label: "Last write wins" },
+        ],
     )
     .with_default("siblings"),
 ];
@@ -132,11 +146,11 @@ pub(super) const RAFT: &[Control] = &[
         "Reads",
         Phrase(&["reads"]),
         &[
-            ("reads log", "Through the log"),
-            ("reads index", "ReadIndex"),
-            ("reads lease", "Leader lease"),
-            ("reads follower", "Follower reads"),
-            ("reads local", "Local, possibly stale"),
+            NamedValue { text: "reads log", label: "Through the log" },
+            NamedValue { text: "reads index", label: "ReadIndex" },
+            NamedValue { text: "reads lease", label: "Leader lease" },
+            NamedValue { text: "reads follower", label: "Follower reads" },
+            NamedValue { text: "reads local", label: "Local, possibly stale" },
         ],
     ),
 ];
@@ -159,14 +173,14 @@ pub(super) const TRANSACTIONS: &[Control] = &[
         "Modelled on",
         After("like"),
         &[
-            ("postgres", "PostgreSQL"),
-            ("mysql", "MySQL"),
-            ("sqlserver", "SQL Server"),
-            ("oracle", "Oracle"),
-            ("tidb", "TiDB"),
-            ("cockroachdb", "CockroachDB"),
-            ("foundationdb", "FoundationDB"),
-            ("locking", "Two-phase locking"),
+            NamedValue { text: "postgres", label: "PostgreSQL" },
+            NamedValue { text: "mysql", label: "MySQL" },
+            NamedValue { text: "sqlserver", label: "SQL Server" },
+            NamedValue { text: "oracle", label: "Oracle" },
+            NamedValue { text: "tidb", label: "TiDB" },
+            NamedValue { text: "cockroachdb", label: "CockroachDB" },
+            NamedValue { text: "foundationdb", label: "FoundationDB" },
+            NamedValue { text: "locking", label: "Two-phase locking" },
         ],
     )
     .with_default("postgres"),
@@ -174,10 +188,10 @@ pub(super) const TRANSACTIONS: &[Control] = &[
         "Isolation",
         Phrase(LEVEL_WORDS),
         &[
-            ("read-uncommitted", "Read uncommitted"),
-            ("read-committed", "Read committed"),
-            ("repeatable-read", "Repeatable read"),
-            ("serializable", "Serializable"),
+            NamedValue { text: "read-uncommitted", label: "Read uncommitted" },
+            NamedValue { text: "read-committed", label: "Read committed" },
+            NamedValue { text: "repeatable-read", label: "Repeatable read" },
+            NamedValue { text: "serializable", label: "Serializable" },
         ],
     )
     .automatic("Product default"),
@@ -198,11 +212,11 @@ pub(super) const COMMIT: &[Control] = &[
         "Protocol",
         Phrase(PROTOCOL_WORDS),
         &[
-            ("two-phase", "Two-phase commit"),
-            ("percolator", "Percolator"),
-            ("parallel", "Parallel commits"),
-            ("saga", "Saga"),
-            ("calvin", "Calvin"),
+            NamedValue { text: "two-phase", label: "Two-phase commit" },
+            NamedValue { text: "percolator", label: "Percolator" },
+            NamedValue { text: "parallel", label: "Parallel commits" },
+            NamedValue { text: "saga", label: "Saga" },
+            NamedValue { text: "calvin", label: "Calvin" },
         ],
     )
     .with_default("two-phase"),
@@ -214,7 +228,11 @@ pub(super) const STORAGE: &[Control] = &[
     choice(
         "Engine",
         First,
-        &[("lsm levelled", "LSM, levelled"), ("lsm tiered", "LSM, tiered"), ("btree", "B-tree")],
+        &[
+            NamedValue { text: "lsm levelled", label: "LSM, levelled" },
+            NamedValue { text: "lsm tiered", label: "LSM, tiered" },
+            NamedValue { text: "btree", label: "B-tree" },
+        ],
     )
     .removing_options(|engine| {
         if engine == "btree" { &["memtable", "fanout", "filter"] } else { &["page", "log"] }
@@ -233,13 +251,13 @@ pub(super) const IDS: &[Control] = &[
         "Scheme",
         First,
         &[
-            ("auto-increment", "Auto-increment"),
-            ("uuidv4", "UUIDv4"),
-            ("uuidv7", "UUIDv7"),
-            ("ulid", "ULID"),
-            ("snowflake", "Snowflake"),
-            ("instagram", "Instagram"),
-            ("composite", "Shard and counter"),
+            NamedValue { text: "auto-increment", label: "Auto-increment" },
+            NamedValue { text: "uuidv4", label: "UUIDv4" },
+            NamedValue { text: "uuidv7", label: "UUIDv7" },
+            NamedValue { text: "ulid", label: "ULID" },
+            NamedValue { text: "snowflake", label: "Snowflake" },
+            NamedValue { text: "instagram", label: "Instagram" },
+            NamedValue { text: "composite", label: "Shard and counter" },
         ],
     ),
     amount("Rate per node", Rate, "10/s 50/s 100/s 1000/s").with_default("1000/s"),

@@ -50,7 +50,9 @@ impl Kind {
             "engine" => Self::Storage,
             "place" => Self::Placement,
             "ids" => Self::Ids,
-            keyword => strategy::from_keyword(keyword).map(|_| Self::Ring)?,
+            // A placement strategy, such as `ring` or `modulo`, declares a cluster that uses it.
+            keyword if strategy::from_keyword(keyword).is_some() => Self::Ring,
+            _ => return None,
         })
     }
 
@@ -130,8 +132,15 @@ pub(crate) type Words = &'static [&'static str];
 pub(crate) enum Values {
     /// Numbers or quantities in ascending order, separated by spaces, such as `"1s 2s 5s"`.
     Amounts(&'static str),
-    /// Pairs of scenario text and label.
-    Named(&'static [(&'static str, &'static str)]),
+    Named(&'static [NamedValue]),
+}
+
+/// One of the alternatives that a control offers by name.
+pub(crate) struct NamedValue {
+    /// The scenario text to write, such as `lww`.
+    pub(crate) text: &'static str,
+    /// The entry in the menu, such as "Last write wins".
+    pub(crate) label: &'static str,
 }
 
 /// The definition of one input of the form: where its value is written in a statement, and which
@@ -196,11 +205,7 @@ const fn count(label: &'static str, nouns: Words, amounts: &'static str) -> Cont
     amount(label, Field::Count(nouns), amounts)
 }
 
-/// A control for named alternatives. `values` maps the scenario text of each to its label.
-const fn choice(
-    label: &'static str,
-    field: Field,
-    values: &'static [(&'static str, &'static str)],
-) -> Control {
+/// A control for named alternatives.
+const fn choice(label: &'static str, field: Field, values: &'static [NamedValue]) -> Control {
     Control::new(label, field, Values::Named(values))
 }

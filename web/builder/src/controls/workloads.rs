@@ -4,7 +4,7 @@
 
 use shardlab_base::text::token::TokenKind;
 
-use super::{Control, Words, amount, choice, count};
+use super::{Control, NamedValue, Words, amount, choice, count};
 use crate::field::Field::{After, First, Mix, Phrase, Rate};
 
 const RATE: Control = amount("Requests", Rate, "5/s 10/s 20/s 50/s 100/s 200/s");
@@ -23,10 +23,10 @@ pub(super) const TRAFFIC: &[Control] = &[
         "Operations",
         Mix,
         &[
-            ("100% get", "Only reads"),
-            ("80% get 20% put", "80% reads"),
-            ("50% get 50% put", "50% reads"),
-            ("100% put", "Only writes"),
+            NamedValue { text: "100% get", label: "Only reads" },
+            NamedValue { text: "80% get 20% put", label: "80% reads" },
+            NamedValue { text: "50% get 50% put", label: "50% reads" },
+            NamedValue { text: "100% put", label: "Only writes" },
         ],
     )
     .with_default("80% get 20% put"),
@@ -34,10 +34,10 @@ pub(super) const TRAFFIC: &[Control] = &[
         "Key popularity",
         Phrase(&["keys"]),
         &[
-            ("keys uniform", "Uniform"),
-            ("keys zipf 1.0", "Skewed (Zipf)"),
-            ("keys hot 1% 90%", "A few hot keys"),
-            ("keys sequential", "Sequential"),
+            NamedValue { text: "keys uniform", label: "Uniform" },
+            NamedValue { text: "keys zipf 1.0", label: "Skewed (Zipf)" },
+            NamedValue { text: "keys hot 1% 90%", label: "A few hot keys" },
+            NamedValue { text: "keys sequential", label: "Sequential" },
         ],
     )
     .with_default("keys uniform")
@@ -49,11 +49,11 @@ pub(super) const SQL: &[Control] = &[
         "Workload",
         First,
         &[
-            ("bank", "Bank transfers"),
-            ("ycsb-b", "95% reads (YCSB B)"),
-            ("ycsb-a", "50% reads (YCSB A)"),
-            ("ycsb-e", "Scans (YCSB E)"),
-            ("tpcc", "Orders (TPC-C)"),
+            NamedValue { text: "bank", label: "Bank transfers" },
+            NamedValue { text: "ycsb-b", label: "95% reads (YCSB B)" },
+            NamedValue { text: "ycsb-a", label: "50% reads (YCSB A)" },
+            NamedValue { text: "ycsb-e", label: "Scans (YCSB E)" },
+            NamedValue { text: "tpcc", label: "Orders (TPC-C)" },
         ],
     )
     // A workload that is written as quoted SQL has no name to choose.

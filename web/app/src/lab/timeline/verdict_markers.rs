@@ -16,6 +16,12 @@ use shardlab_ui::player::session::{MarkerView, Outcome, TimelineLanes};
 
 const VERDICT_MARKER_WIDTH: f64 = 10.0;
 
+/// One verdict that the user may see.
+struct RevealedVerdict {
+    mark: MarkerView,
+    outcome: Outcome,
+}
+
 /// Stands for verdicts with the same outcome at about the same time.
 struct VerdictMarker {
     x: f64,
@@ -26,14 +32,14 @@ struct VerdictMarker {
 }
 
 /// Lays out verdict markers, shifting overlapping ones to the left.
-fn verdict_markers(verdicts: &[(MarkerView, Outcome)], scale: TimeScale) -> Vec<VerdictMarker> {
+fn verdict_markers(verdicts: &[RevealedVerdict], scale: TimeScale) -> Vec<VerdictMarker> {
     let mut markers: Vec<VerdictMarker> = Vec::new();
     // The input is in the order of the `expect` lines, but layout needs time order.
     let mut verdicts: Vec<_> =
-        verdicts.iter().filter(|(mark, _)| scale.contains(mark.at.0)).collect();
-    verdicts.sort_by_key(|(mark, _)| mark.at);
-    for (mark, outcome) in verdicts {
-        let (micros, outcome) = (mark.at.0, *outcome);
+        verdicts.iter().filter(|verdict| scale.contains(verdict.mark.at.0)).collect();
+    verdicts.sort_by_key(|verdict| verdict.mark.at);
+    for &RevealedVerdict { ref mark, outcome } in verdicts {
+        let micros = mark.at.0;
         let x = scale.x(micros).min(scale.width - VERDICT_MARKER_WIDTH);
         let outcome_label = verdicts::outcome_style(outcome).label;
         let label = format!("{}: {} {outcome_label}", unit::time(micros as f64), mark.text);
@@ -62,8 +68,8 @@ pub(super) fn VerdictMarks(
 ) -> impl IntoView {
     // To avoid spoilers during playback, the player may hide the verdicts that lie ahead, or all of
     // them if the scenario is narrated by captions.
-    let (all_hidden, hidden_from) =
-        (Memo::new(move |_| player.hides_verdicts()), player.verdicts_hidden_from());
+    let all_hidden = Memo::new(move |_| player.hides_verdicts());
+    let hidden_from = player.verdicts_hidden_from();
     let marker_view = move |marker: VerdictMarker| {
         let OutcomeStyle { class, symbol, .. } = verdicts::outcome_style(marker.outcome);
         let class = format!("mark {class}");
@@ -77,10 +83,15 @@ pub(super) fn VerdictMarks(
         }
     };
     let markers = move || {
-        let mut revealed = lanes.with(|lanes| lanes.verdicts.clone());
-        let (all_hidden, hidden_from) = (all_hidden.get(), hidden_from.get());
-        revealed
-            .retain(|(marker, _)| !all_hidden && hidden_from.is_none_or(|from| marker.at < from));
+        let decided = lanes.with(|lanes| lanes.verdicts.clone());
+        let all_hidden = all_hidden.get();
+        let hidden_from = hidden_from.get();
+        let mut revealed = Vec::new();
+        for (mark, outcome) in decided {
+            if !all_hidden && hidden_from.is_none_or(|from| mark.at < from) {
+                revealed.push(RevealedVerdict { mark, outcome });
+            }
+        }
         verdict_markers(&revealed, scale.get()).into_iter().map(marker_view).collect_view()
     };
     view! {
@@ -102,10 +113,10 @@ mod tests {
             is_recovery: false,
         };
         let all = [
-            (mark(100, "d"), Outcome::Held),
-            (mark(10, "a"), Outcome::Held),
-            (mark(90, "b"), Outcome::Held),
-            (mark(98, "c"), Outcome::Failed),
+            RevealedVerdict { mark: mark(100, "d"), outcome: Outcome::Held },
+            RevealedVerdict { mark: mark(10, "a"), outcome: Outcome::Held },
+            RevealedVerdict { mark: mark(90, "b"), outcome: Outcome::Held },
+            RevealedVerdict { mark: mark(98, "c"), outcome: Outcome::Failed },
         ];
         // At 300 pixels, "d" stops at the right edge and pushes "c" to the left.
         let markers = verdict_markers(&all, TimeScale::new(0, 100, 300.0));

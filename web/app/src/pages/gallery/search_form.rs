@@ -6,13 +6,13 @@ use shardlab_ui::url;
 use web_sys::{Event, SubmitEvent};
 
 use crate::pages::scenarios::Level;
-use crate::pages::scenarios::search::{DURATION_FILTERS, GalleryFilter};
+use crate::pages::scenarios::search::{DURATION_FILTERS, FilterOption, GalleryFilter};
 use crate::pages::scenarios::topics::{self, Example};
 
-const LEVELS: [(Level, &str); 3] = [
-    (Level::Basics, "Basics"),
-    (Level::Intermediate, "Intermediate"),
-    (Level::Advanced, "Advanced"),
+const LEVELS: [FilterOption<Level>; 3] = [
+    FilterOption { value: Level::Basics, label: "Basics" },
+    FilterOption { value: Level::Intermediate, label: "Intermediate" },
+    FilterOption { value: Level::Advanced, label: "Advanced" },
 ];
 
 #[component]
@@ -61,15 +61,14 @@ fn FilterMenu<T: Copy + PartialEq + Send + Sync + 'static>(
     any: &'static str,
     /// The `data-role` attribute, for tests.
     role: &'static str,
-    /// The value and the label of each option.
-    options: &'static [(T, &'static str)],
+    options: &'static [FilterOption<T>],
     value: Signal<Option<T>>,
     set_value: SignalSetter<Option<T>>,
 ) -> impl IntoView {
     let select = move |event: Event| {
         let selected = event_target_value(&event);
-        set_value
-            .set(options.iter().find(|(_, text)| *text == selected).map(|(choice, _)| *choice));
+        let chosen = options.iter().find(|entry| entry.label == selected);
+        set_value.set(chosen.map(|entry| entry.value));
     };
     let option = move |choice: Option<T>, text: &'static str| {
         view! { <option prop:selected=move || value.get() == choice>{text}</option> }
@@ -77,7 +76,7 @@ fn FilterMenu<T: Copy + PartialEq + Send + Sync + 'static>(
     view! {
         <select class="field" aria-label=label data-role=role on:change=select>
             {option(None, any)}
-            {options.iter().map(|&(choice, text)| option(Some(choice), text)).collect_view()}
+            {options.iter().map(|entry| option(Some(entry.value), entry.label)).collect_view()}
         </select>
     }
 }

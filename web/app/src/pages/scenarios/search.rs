@@ -15,8 +15,18 @@ use super::query::{self, Term, normalize};
 use super::topics::{Example, FEATURED_PER_TOPIC, TOPICS, Topic};
 use super::{Level, ScenarioHeader};
 
-/// Maximum duration in seconds, and its label.
-pub const DURATION_FILTERS: [(u32, &str); 2] = [(35, "About 30 seconds"), (60, "Up to 1 minute")];
+/// One entry in the menu of a filter.
+#[derive(Clone, Copy)]
+pub struct FilterOption<T> {
+    pub value: T,
+    pub label: &'static str,
+}
+
+/// The choices for `GalleryFilter::max_seconds`.
+pub const DURATION_FILTERS: [FilterOption<u32>; 2] = [
+    FilterOption { value: 35, label: "About 30 seconds" },
+    FilterOption { value: 60, label: "Up to 1 minute" },
+];
 
 /// The typed word counts this many times as much as a synonym.
 const LITERAL_FACTOR: u32 = 2;
@@ -42,6 +52,13 @@ struct Rank {
     score: u32,
 }
 
+/// A scenario that matches the query, and the card that it is on.
+struct CardMatch {
+    example: &'static Example,
+    header: &'static ScenarioHeader,
+    rank: Rank,
+}
+
 /// The contents of the gallery's search form. A filter that is `None` admits every scenario.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct GalleryFilter {
@@ -61,18 +78,22 @@ impl GalleryFilter {
     #[must_use]
     pub fn search(&self) -> Vec<Example> {
         let sides = query::parse(&self.query);
-        // `Reverse` sorts the best first, while ties keep the order of the gallery.
-        let best_match = |IndexedCard { example, documents }: &IndexedCard| {
-            let (rank, header) = documents
-                .iter()
-                .filter(|document| self.admits(document.header))
-                .filter_map(|document| Some((Reverse(document.rank(&sides)?), document.header)))
-                .min_by_key(|(rank, _)| *rank)?;
-            Some((rank, example.with_main(header)))
-        };
-        let mut matches: Vec<_> = INDEX.iter().filter_map(best_match).collect();
-        matches.sort_by_key(|(rank, _)| *rank);
-        matches.into_iter().map(|(_, example)| example).collect()
+        let mut matches: Vec<CardMatch> =
+            INDEX.iter().filter_map(|card| self.best_match(card, &sides)).collect();
+        // The sort is stable, so ties keep the order of the gallery.
+        matches.sort_by_key(|found| Reverse(found.rank));
+        matches.iter().map(|found| found.example.with_main(found.header)).collect()
+    }
+
+    /// The card's best scenario among those that the filters admit, if any of them matches.
+    fn best_match(&self, card: &IndexedCard, sides: &[Vec<Term>]) -> Option<CardMatch> {
+        let admitted = card.documents.iter().filter(|document| self.admits(document.header));
+        let matches = admitted.filter_map(|document| {
+            let rank = document.rank(sides)?;
+            Some(CardMatch { example: card.example, header: document.header, rank })
+        });
+        // A tie should go to the card's first scenario, but `max_by_key` would return the last.
+        matches.min_by_key(|found| Reverse(found.rank))
     }
 
     fn admits(&self, header: &ScenarioHeader) -> bool {
@@ -215,7 +236,7 @@ mod tests {
             let found = GalleryFilter { level: Some(level), ..GalleryFilter::default() }.search();
             assert!(found.len() >= 15 && found.iter().all(|card| card.main.level() == level));
         }
-        let [short, medium] = DURATION_FILTERS.map(|(seconds, _)| {
+        let [short, medium] = DURATION_FILTERS.map(|FilterOption { value: seconds, .. }| {
             GalleryFilter { max_seconds: Some(seconds), ..GalleryFilter::default() }.search().len()
         });
         assert!((15..medium).contains(&short), "{short} and {medium} matches");

@@ -15,6 +15,7 @@ pub use finding::{Announcement, Finding, announcement, findings, highlights};
 pub use shardlab_ui::player::stage_mode::is_design;
 
 use leptos::prelude::*;
+use serde::Serialize;
 
 use shardlab_layout::unit;
 use shardlab_ui::player::session::{
@@ -103,21 +104,45 @@ fn errors_notice(error_count: usize) -> Option<String> {
     }
 }
 
+/// The contents of one row of the panel.
+#[derive(Clone, PartialEq, Serialize)]
+struct ListedFinding {
+    finding: Finding,
+    /// Names the parts of the finding's invariant that the run did not exercise.
+    untested_note: Option<String>,
+}
+
+fn listed_findings(session: &Session) -> Vec<ListedFinding> {
+    let mut listed = Vec::new();
+    for (index, finding) in findings(session).into_iter().enumerate() {
+        let untested_note = untested_notice(&session.untested_conjuncts(index));
+        listed.push(ListedFinding { finding, untested_note });
+    }
+    listed
+}
+
 #[component]
 pub fn Verdicts(player: Player) -> impl IntoView {
-    // Each finding, with a note on the parts of its invariant that the run did not exercise.
-    let verdicts = player.watch_whole_run(|session| {
-        let numbered = findings(session).into_iter().enumerate();
-        let all = numbered
-            .map(|(index, finding)| (finding, untested_notice(&session.untested_conjuncts(index))));
-        all.collect::<Vec<_>>()
-    });
+    let verdicts = player.watch_whole_run(listed_findings);
     let truncation_message =
         player.watch_whole_run(|session| session.truncation().map(|truncated| truncated.message()));
     let error_count = player.watch_text(error_count);
     let suggestion = player.watch_text(|session| session.scenario().suggested_expectation());
     let all_hidden = Memo::new(move |_| player.hides_verdicts());
     let hidden_from = player.verdicts_hidden_from();
+    let row = move |ListedFinding { finding, untested_note }: ListedFinding| {
+        view! {
+            <VerdictRow player=player finding=finding hidden_from=hidden_from.get()
+                untested_note=untested_note />
+        }
+    };
+    let rows = move || {
+        let mut listed = verdicts.get();
+        if !listed.is_empty() && all_hidden.get() {
+            listed.clear();
+        }
+        listed.into_iter().map(row).collect_view()
+    };
     view! {
         <Show when=move || (all_hidden.get() || hidden_from.get().is_some()) && verdicts.with(|all| !all.is_empty())>
             <Show when=move || all_hidden.get()><p class="muted">"Verdicts are shown when playback ends."</p></Show>
@@ -130,16 +155,7 @@ pub fn Verdicts(player: Player) -> impl IntoView {
             <p class="verdict-errors" data-role="run-truncated">{text}</p>
         })}
         <ul class="verdicts" data-role="verdicts">
-            {move || {
-                verdicts
-                    .get()
-                    .into_iter()
-                    .filter(|_| !all_hidden.get())
-                    .map(|(finding, untested_note)| view! {
-                        <VerdictRow player=player finding=finding hidden_from=hidden_from.get() untested_note=untested_note />
-                    })
-                    .collect_view()
-            }}
+            {rows}
         </ul>
         <Show when=move || verdicts.with(Vec::is_empty)>
             <p class="muted">
@@ -183,7 +199,9 @@ fn VerdictRow(
     // `measured` then describes the violation, which the sentence may already quote.
     let counterexample = (is_violation && !sentence.contains(&verdict.measured))
         .then(|| format!("Found: {}.", verdict.measured));
-    let note = counterexample.or(untested_note.filter(|_| passed));
+    // A pass would overstate the result if parts of the invariant were never exercised.
+    let caveat = if passed { untested_note } else { None };
+    let note = counterexample.or(caveat);
     let evidence = evidence_link(player, &verdict);
     let assertion = format!("expect {}", verdict.text);
     view! {

@@ -99,10 +99,7 @@ impl Options {
 
     /// The position of the last option with `word`, within `group` if there is one.
     fn position(self, part: &Part, word: &str, group: Option<usize>) -> Option<usize> {
-        let has_word = |position: &usize| {
-            let (option_word, _value) = &part.options[*position];
-            option_word == word
-        };
+        let has_word = |position: &usize| part.options[*position].word == word;
         match group {
             Some(nth) => part.groups(self.group_words()).get(nth)?.iter().copied().rfind(has_word),
             None => (0..part.options.len()).rfind(has_word),
@@ -154,7 +151,7 @@ impl Options {
         let OptionHelp { keyword: word, description, example, .. } = doc;
         let current = Memo::new(move |_| {
             self.part.with(|part| {
-                let (_word, value) = &part.options[self.position(part, word, group)?];
+                let value = &part.options[self.position(part, word, group)?].value;
                 Some(value.clone())
             })
         });
