@@ -47,7 +47,8 @@ fn names(state: State) -> Vec<String> {
 }
 
 fn describe(state: State) -> String {
-    let (path, names) = (state.path.get(), names(state).join(", "));
+    let path = state.path.get();
+    let names = names(state).join(", ");
     match examples::find(&path) {
         Some(example) => format!("{} example: {names}", example.title),
         None if path.is_empty() => names,
@@ -117,7 +118,8 @@ fn row(state: State, name: String) -> AnyView {
         .into_any(),
         (None, None) => view! { <p class="muted">"Waiting"</p> }.into_any(),
     };
-    let (title, label) = (name.clone(), format!("Remove {name}"));
+    let title = name.clone();
+    let label = format!("Remove {name}");
     view! {
         <li>
             <code>{title}</code>

@@ -160,7 +160,9 @@ impl PinEditor {
         let on_change = move |event: web_sys::Event| {
             let mut columns = self.global_indexes();
             columns.retain(|other| *other != column.get_value());
-            columns.extend(event_target_checked(&event).then(|| column.get_value()));
+            if event_target_checked(&event) {
+                columns.push(column.get_value());
+            }
             self.set_pin(Pin { global_indexes: Some(columns), ..self.pin() });
         };
         view! {
@@ -176,7 +178,9 @@ impl PinEditor {
 /// The cells after the key, in the order of `KEY_HEADERS`.
 fn metric_cells(candidate: &KeyCandidate) -> [String; 4] {
     let mut drawbacks = candidate.risks.clone();
-    drawbacks.extend(candidate.needs_backfill.then(|| "needs a backfill".to_owned()));
+    if candidate.needs_backfill {
+        drawbacks.push("needs a backfill".to_owned());
+    }
     [
         candidate.routed_share.map(unit::percent),
         candidate.distinct.map(|distinct| unit::count(distinct.round())),

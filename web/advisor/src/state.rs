@@ -59,11 +59,14 @@ impl State {
             return self.run();
         };
         wasm_bindgen_futures::spawn_local(async move {
-            match example.fetch().await {
-                // The user has moved on during the download.
-                _ if self.path.get_untracked() != path => {}
-                // The user has left and returned, and the other download has finished first.
-                _ if !self.files.read_untracked().is_empty() => {}
+            let downloaded = example.fetch().await;
+            // During the download, the user may have moved on. Or they may have left and returned,
+            // which starts a second download that can finish first.
+            let has_moved_on = self.path.get_untracked() != path;
+            if has_moved_on || !self.files.read_untracked().is_empty() {
+                return;
+            }
+            match downloaded {
                 Some(files) => {
                     self.files.set(files);
                     self.run();
@@ -141,7 +144,8 @@ impl State {
 
     /// The cheapest source of the input; `None` if there is nothing to read.
     fn origin(self) -> Option<Origin> {
-        let (files, path) = (self.files.get_untracked(), self.path.get_untracked());
+        let files = self.files.get_untracked();
+        let path = self.path.get_untracked();
         // An example has no files either while it is being downloaded.
         let is_share_link = !path.is_empty() && examples::find(&path).is_none();
         match self.parsed.get_untracked() {

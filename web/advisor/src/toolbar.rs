@@ -68,7 +68,11 @@ fn target_field(state: State) -> AnyView {
 }
 
 fn actions(state: State) -> AnyView {
-    let link = move || state.scenario.get()?.ok().filter(|_| !state.is_stale());
+    let link = move || {
+        let scenario = state.scenario.get()?.ok()?;
+        // The scenario of a stale answer would run a design that ignores the latest choices.
+        if state.is_stale() { None } else { Some(scenario) }
+    };
     let playground = move || playground_button(link());
     let obstacle = move || {
         let reason = state.scenario.get()?.err()?;

@@ -109,7 +109,9 @@ pub fn App(
         Route::Start => {
             document()
                 .set_title("Shardlab: build, run, break and measure distributed data systems");
-            let scroll = gallery_scroll.get_value().filter(|_| !gallery::is_examples_route());
+            // A link to the examples scrolls to them instead of to the previous position.
+            let scroll =
+                if gallery::is_examples_route() { None } else { gallery_scroll.get_value() };
             if let Some(offset) = scroll {
                 request_animation_frame(move || scroll_to(offset, SCROLL_RETRIES));
             }
@@ -177,7 +179,11 @@ fn OpenScenario(url_state: ReadSignal<UrlState>, on_other_scenario: Callback<()>
         player.speed_index.set(speed::REAL_TIME_INDEX);
     }
     let ready = RwSignal::new(wall_clock_ms() - started < SLOW_OPEN_MS);
-    set_timeout(move || _ = ready.try_set(true), Duration::ZERO);
+    let show_lab = move || {
+        // The user may have left the page in the meantime, which disposes the signal.
+        ready.try_set(true);
+    };
+    set_timeout(show_lab, Duration::ZERO);
     scroll_to(0.0, /* retries */ 0);
     if !is_embedded && initial.time_micros.is_none() {
         player.play();

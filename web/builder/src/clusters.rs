@@ -64,12 +64,9 @@ fn references<'t>(statement: &Statement<'t>, names: &[&str]) -> Vec<Reference<'t
         // a colon, unless it is the name of a traffic source or of a set of nodes.
         let is_inside_token = name != token.raw;
         let previous_word = index.checked_sub(1).map_or("", word);
-        let is_reference = match previous_word {
-            _ if is_inside_token => true,
-            "on" => true,
-            "traffic" | "group" | "rack" | "region" => false,
-            _ => word(index + 1) == ":",
-        };
+        let declares_other_name = matches!(previous_word, "traffic" | "group" | "rack" | "region");
+        let is_subject = word(index + 1) == ":" && !declares_other_name;
+        let is_reference = is_inside_token || previous_word == "on" || is_subject;
         let start = token.start as usize + offset;
         (token.kind == TokenKind::Word && is_reference && names.contains(&name))
             .then_some(Reference { name, bytes: start..start + name.len(), token: *token })

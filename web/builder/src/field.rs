@@ -47,7 +47,8 @@ impl Field {
             Self::Count(nouns) | Self::Noun(nouns, _) => {
                 option.get(..2).filter(|pair| nouns.contains(&singular(pair[1].raw)))
             }
-            Self::After(word) => option.get(1..2).filter(|_| first == word),
+            Self::After(word) if first == word => option.get(1..2),
+            Self::After(_) => None,
             Self::Phrase(words) => {
                 // Other controls own `like mysql` before a phrase and `of 100` after it.
                 let rest = if first == "like" { option.get(2..)? } else { option };
@@ -71,10 +72,12 @@ impl Field {
     /// Returns the splices that give the field a new value. An empty value removes the option.
     pub(crate) fn write(self, text: &str, statement: &Statement<'_>, value: &str) -> Vec<Splice> {
         let Some(tokens) = self.find(statement) else {
-            return Vec::from_iter((!value.is_empty()).then(|| self.insert(statement, value)));
+            return if value.is_empty() { Vec::new() } else { vec![self.insert(statement, value)] };
         };
+        if value.is_empty() {
+            return statement.remove(text, tokens);
+        }
         let new_text = match self {
-            _ if value.is_empty() => return statement.remove(text, tokens),
             Self::Count(_) => counted(value, singular(tokens[1].raw)),
             Self::Noun(..) => counted(tokens[0].raw, value),
             _ => value.to_owned(),

@@ -67,7 +67,10 @@ impl<'t> Statement<'t> {
 
     /// The time in a valid `after` clause.
     pub(crate) fn delay(&self) -> Option<Duration> {
-        let words = self.starts_with("after").then(|| &self.timing()[1..])?;
+        if !self.starts_with("after") {
+            return None;
+        }
+        let words = &self.timing()[1..];
         let time: String = words.iter().map(|token| token.raw).collect();
         u64::try_from(parse_quantity(&time)?.millionths).ok().map(Duration)
     }
@@ -130,13 +133,14 @@ impl<'t> Statement<'t> {
         let after = self.body().iter().find(|token| token.start as usize >= bytes.end);
         // An option has a comma or the end of the body on each side.
         let is_whole_option = before.iter().chain(&after).all(|token| token.raw == ",");
-        let comma = before.or(after).filter(|_| is_whole_option);
         // The space before the tokens is removed with them, unless it is indentation, which marks a
         // continuation line.
         let head = &text[..bytes.start];
         let has_space = head.ends_with(' ') && !head.trim_end_matches(' ').ends_with('\n');
         let mut splices = vec![deletion(bytes.start - usize::from(has_space)..bytes.end)];
-        splices.extend(comma.map(|comma| deletion(span(&[*comma]))));
+        if is_whole_option && let Some(comma) = before.or(after) {
+            splices.push(deletion(span(&[*comma])));
+        }
         splices
     }
 

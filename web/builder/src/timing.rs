@@ -43,7 +43,9 @@ pub(crate) fn delete(
                 new_anchor = command.when.clone();
             }
         }
-        splices.extend(is_deleted.then(|| statement.delete()));
+        if is_deleted {
+            splices.push(statement.delete());
+        }
     }
     Ok(splices)
 }

@@ -26,7 +26,8 @@ pub(crate) static PROGRESS: LazyLock<ArcRwSignal<Progress>> =
 static LAST_STORED: LazyLock<ArcRwSignal<Progress>> = LazyLock::new(|| ArcRwSignal::new(load()));
 /// The storage problem to report to the learner, if there is one.
 static WARNING: LazyLock<ArcRwSignal<Option<&str>>> = LazyLock::new(|| {
-    ArcRwSignal::new(stored().filter(|json| Progress::decode(json).is_none()).map(|_| CORRUPT))
+    let is_corrupt = stored().is_some_and(|json| Progress::decode(&json).is_none());
+    ArcRwSignal::new(is_corrupt.then_some(CORRUPT))
 });
 
 fn storage() -> Option<Storage> {
@@ -74,7 +75,11 @@ pub(crate) fn export_and_import() -> impl IntoView {
     let on_file = move |event: Event| {
         let input = event_target::<HtmlInputElement>(&event);
         if let Some(file) = input.files().and_then(|files| files.get(0)) {
-            spawn_local(async move { _ = status.try_set(import(file).await) });
+            spawn_local(async move {
+                let message = import(file).await;
+                // The learner may have left the page while the file was being read.
+                status.try_set(message);
+            });
         }
         input.set_value("");
     };

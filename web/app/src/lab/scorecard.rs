@@ -150,7 +150,8 @@ fn scale_notice(session: &Session) -> Option<String> {
 
 #[component]
 pub fn Scorecard(player: Player) -> impl IntoView {
-    let (rows, notice) = (player.watch_whole_run(rows), player.watch_text(scale_notice));
+    let rows = player.watch_whole_run(rows);
+    let notice = player.watch_text(scale_notice);
     let names = player
         .watch_text(|session| Vec::from_iter(session.scenario().cluster_names().map(String::from)));
     let title = player.watch_whole_run(|session| {

@@ -95,7 +95,7 @@ fn available_series(labs: &'static Labs, session: &Session) -> Vec<SeriesId> {
         let mut clusters = clusters_by_keyword.remove(keyword).unwrap_or_default();
         clusters.sort_unstable();
         for index in clusters {
-            let name = names.get(index).filter(|_| names.len() > 1);
+            let name = if names.len() > 1 { names.get(index) } else { None };
             available.push(SeriesId { keyword, cluster: name.map(|name| (*name).to_owned()) });
         }
     }

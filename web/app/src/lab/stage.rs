@@ -32,8 +32,11 @@ impl StageLayout {
         let footer_height = Memo::new(move |_| {
             player.text.track();
             let width = size.get().width;
+            if thumbnail {
+                return 0.0;
+            }
             player.read(|session| {
-                let lab_uis = player.labs.used_by(session).filter(|_| !thumbnail);
+                let lab_uis = player.labs.used_by(session);
                 lab_uis.map(|lab_ui| (lab_ui.footer_height)(width)).fold(0.0, f64::max)
             })
         });
@@ -63,7 +66,8 @@ impl StageLayout {
             }
         });
         let sheet_margins = Memo::new(move |_| {
-            let (area, bottom) = (drawing_area.get(), footer_height.get());
+            let area = drawing_area.get();
+            let bottom = footer_height.get();
             if !is_divided.get() {
                 SheetMargins::default()
             } else if area.width < size.get().width {
@@ -119,7 +123,9 @@ pub fn Stage(
         });
         StageContext { player, thumbnail, clusters, cluster_bounds }
     };
-    let (mut backgrounds, mut drawing, mut overlays) = (Vec::new(), Vec::new(), Vec::new());
+    let mut backgrounds = Vec::new();
+    let mut drawing = Vec::new();
+    let mut overlays = Vec::new();
     for &lab_ui in player.labs.views {
         let layer = (lab_ui.stage)(stage_context(lab_ui));
         backgrounds.push(layer.background);
@@ -177,13 +183,16 @@ pub fn SimulationProgress(player: Player) -> impl IntoView {
 #[component]
 pub fn HaltNotice(player: Player) -> impl IntoView {
     let lab_index = Memo::new(move |_| {
-        player.halted_at.get()?;
         let handles_halt = |lab_ui: &&LabUi| {
             lab_ui.halted_view.is_some() && player.read(|session| lab_ui.is_used_by(session))
         };
-        player.labs.views.iter().position(handles_halt)
+        let is_halted = player.halted_at.get().is_some();
+        if is_halted { player.labs.views.iter().position(handles_halt) } else { None }
     });
-    move || player.labs.views[lab_index.get()?].halted_view.map(|view| untrack(|| view(player)))
+    move || {
+        let lab_ui = player.labs.views[lab_index.get()?];
+        lab_ui.halted_view.map(|view| untrack(|| view(player)))
+    }
 }
 
 /// SVG patterns that convey state without relying on color.

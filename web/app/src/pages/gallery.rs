@@ -63,7 +63,11 @@ pub fn Gallery(
 ) -> impl IntoView {
     // On the first visit the hero is painted before the cards are built.
     let ready = RwSignal::new(is_return_visit);
-    request_animation_frame(move || set_timeout(move || _ = ready.try_set(true), Duration::ZERO));
+    let show_cards = move || {
+        // The user may have left the page in the meantime, which disposes the signal.
+        ready.try_set(true);
+    };
+    request_animation_frame(move || set_timeout(show_cards, Duration::ZERO));
     let jump_to_gallery = move || {
         ready.set(true);
         focus_section("gallery".to_owned());

@@ -114,9 +114,9 @@ pub fn handle_key(player: Player, event: &KeyboardEvent) -> Option<PageCommand> 
         "?" => return Some(PageCommand::ToggleHelp),
         "Escape" => {
             // Cancel a seek in progress, but not the initial setup of the run.
-            if player
-                .read(|session| session.startup_progress().is_none() && session.has_pending_work())
-            {
+            let is_seeking = player
+                .read(|session| session.startup_progress().is_none() && session.has_pending_work());
+            if is_seeking {
                 player.cancel_pending_work();
             }
             player.clear_selection();

@@ -9,6 +9,7 @@ use shardlab_ui::widgets::preferences::use_preference;
 #[derive(Clone, Copy)]
 pub(super) struct PanelState {
     pub(super) is_open: RwSignal<bool>,
+    /// The user's last choice, `yes` for open or `no`. Empty if they have made none.
     preference: Signal<String>,
     set_preference: WriteSignal<String>,
 }

@@ -84,8 +84,8 @@ pub fn CaptionSteps(
     });
     let at_end = Memo::new(move |_| steps_reached.get() == count() && ended.get());
     let at_start = Memo::new(move |_| {
-        player.clock.get() == 0
-            || times.with(|times| times.first().is_none_or(|first| player.clock.get() <= *first))
+        let now = player.clock.get();
+        now == 0 || times.with(|times| times.first().is_none_or(|first| now <= *first))
     });
     view! {
         <Show when=move || times.with(|times| !times.is_empty())>

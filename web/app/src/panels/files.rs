@@ -107,6 +107,7 @@ impl KeyImport {
                 Some(column) => self.read_column(column),
                 // Wait for the user to choose a column.
                 None if has_multiple => {}
+                // Select the only column by its position.
                 None => self.read_column("1".to_owned()),
             }
         });
@@ -344,11 +345,11 @@ fn missing_inputs(session: &Session) -> Vec<String> {
 
 fn missing_reason(session: &Session, name: &str) -> String {
     let is_attached = !session.missing_files().iter().any(|missing| missing == name);
-    match session.requested_column(name).filter(|_| is_attached) {
-        Some(column) => {
+    match session.requested_column(name) {
+        Some(column) if is_attached => {
             format!("Column {column} of {name} has not been imported. Choose the file again.")
         }
-        None => format!("This scenario loads keys from {name}, which is not included in the link."),
+        _ => format!("This scenario loads keys from {name}, which is not included in the link."),
     }
 }
 

@@ -103,9 +103,11 @@ pub fn Nemesis(player: Player) -> impl IntoView {
         current.get().description().to_owned()
     };
     let options = move || {
-        let (current, has_consensus_group) = (current.get(), targets.get().has_consensus_group);
+        let current = current.get();
+        let has_consensus_group = targets.get().has_consensus_group;
         let option = |choice: MixChoice, name: &'static str, disabled: bool| {
-            let (value, selected) = (choice.option_value(), choice == current);
+            let value = choice.option_value();
+            let selected = choice == current;
             view! { <option value=value prop:selected=selected disabled=disabled>{name}</option> }
         };
         let mut options = vec![option(

@@ -10,6 +10,7 @@ use leptos::html;
 use leptos::prelude::*;
 
 use self::diagram::Diagram;
+use super::caption::Direction;
 use shardlab_layout::point::format_px;
 use shardlab_layout::space_time::{Endpoint, MessageSegment, lifeline_y, message_segment};
 use shardlab_layout::timeline::{TimeScale, ticks};
@@ -53,14 +54,14 @@ pub fn SpaceTime(player: Player) -> impl IntoView {
     let plot_height = move || (height() - AXIS_HEIGHT - BOTTOM_MARGIN).max(MIN_PLOT_SIDE);
     // The left and right arrows are reserved for the timeline.
     let on_keydown = move |event: web_sys::KeyboardEvent| {
-        let is_backward = match event.key().as_str() {
-            "ArrowUp" => true,
-            "ArrowDown" => false,
+        let direction = match event.key().as_str() {
+            "ArrowUp" => Direction::Backward,
+            "ArrowDown" => Direction::Forward,
             _ => return,
         };
         event.prevent_default();
         event.stop_propagation();
-        let next = diagram.with_untracked(|diagram| diagram.adjacent_message(player, is_backward));
+        let next = diagram.with_untracked(|diagram| diagram.adjacent_message(player, direction));
         if let Some(seq) = next {
             select(player, SelectedItem::Event(seq));
         }

@@ -45,7 +45,7 @@ fn events(markdown: &str) -> impl Iterator<Item = Event<'_>> {
 fn nodes<'a>(events: &mut impl Iterator<Item = Event<'a>>, cell: &'static str) -> Vec<Node> {
     let mut siblings = Vec::new();
     loop {
-        siblings.push(match events.next() {
+        let node = match events.next() {
             None | Some(Event::End(_)) => return siblings,
             Some(Event::Start(Tag::TableHead)) => Node::Element("tr", nodes(events, "th")),
             Some(Event::Start(Tag::TableCell)) => {
@@ -56,8 +56,10 @@ fn nodes<'a>(events: &mut impl Iterator<Item = Event<'a>>, cell: &'static str) -
             Some(Event::Start(tag)) => element(&tag, nodes(events, cell)),
             Some(Event::Text(text)) => Node::Text(text.into_string()),
             Some(Event::Code(text)) => Node::Element("code", vec![Node::Text(text.into_string())]),
+            // The tree has no node for the remaining events, such as a horizontal rule.
             Some(_) => continue,
-        });
+        };
+        siblings.push(node);
     }
 }
 

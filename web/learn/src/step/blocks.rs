@@ -1,6 +1,6 @@
 //! The small interactive blocks within a step's prose: predictions, the button that reveals an
-//! interview answer, and mistake switches. The first two report to the step through `on_answer`,
-//! which uncovers the text that follows.
+//! interview answer, and switches that add a design mistake to the scenario. The first two report
+//! to the step through `on_answer`, which uncovers the text that follows.
 
 use leptos::prelude::*;
 use shardlab_app::panels::verdicts::Verdicts;
@@ -29,9 +29,10 @@ pub(super) fn prediction(
         };
         // Once a choice is made, the correct one is marked, and so is the chosen one if it is
         // wrong.
-        let result = move || match (chosen.get()?, &choice.expect) {
-            (_, Some(_)) => Some("correct"),
-            (chosen, None) => (chosen == choice).then_some("wrong"),
+        let result = move || {
+            let chosen = chosen.get()?;
+            let is_correct = choice.expect.is_some();
+            if is_correct { Some("correct") } else { (chosen == choice).then_some("wrong") }
         };
         view! {
             <button type="button" class="learn-choice" data-result=result aria-disabled=move || chosen.get().map(|_| "true") on:click=choose>{inline(&choice.text)}</button>

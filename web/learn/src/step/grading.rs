@@ -100,7 +100,9 @@ impl Grading {
     fn record(self, result: SeedResult) {
         self.results.write().push(result);
         if self.has_passed() {
-            store::update(|progress| _ = progress.done.insert(self.step.path()));
+            store::update(|progress| {
+                progress.done.insert(self.step.path());
+            });
         }
         if self.is_finished() {
             self.worker.stop();
@@ -119,7 +121,8 @@ impl Grading {
 
     /// Returns `None` while grading is unfinished and has met no error.
     fn outcome(self) -> Option<Outcome> {
-        let (results, total) = (self.results.get(), Task::SEEDS.count());
+        let results = self.results.get();
+        let total = Task::SEEDS.count();
         let run_error = results.iter().find_map(|run| run.goals.clone().err());
         let worker_error = self.worker.error().map(|error| error.to_string());
         if let Some(error) = run_error.or(worker_error) {
@@ -148,7 +151,8 @@ impl Grading {
         let label = Signal::derive(move || {
             if self.worker.is_running() { "Cancel" } else { "Check" }.to_owned()
         });
-        let (finished, total) = (move || self.results.read().len(), Task::SEEDS.count());
+        let finished = move || self.results.read().len();
+        let total = Task::SEEDS.count();
         let outcome = move || {
             let Outcome { class, markdown } = self.outcome()?;
             Some(view! {
@@ -173,8 +177,10 @@ impl Grading {
     /// The seed and the result to show for a goal once grading has finished: the first seed that
     /// misses the goal, or else the first seed.
     fn deciding_result(self, goal: usize) -> Option<GradedGoal> {
-        let results = self.is_finished().then(|| self.results.get())?;
-        let by_seed = results.into_iter().filter_map(|run| {
+        if !self.is_finished() {
+            return None;
+        }
+        let by_seed = self.results.get().into_iter().filter_map(|run| {
             let result = run.goals.ok()?.get(goal)?.clone();
             Some(GradedGoal { seed: run.seed, result })
         });

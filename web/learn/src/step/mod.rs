@@ -39,14 +39,16 @@ impl Questions {
     /// Records one answer, and starts the run if that was the last question.
     fn answer(self, run: Option<Run>) {
         *self.answered.write() += 1;
-        if let Some(run) = run.filter(|_| self.answered.get_untracked() == self.total) {
+        let was_last = self.answered.get_untracked() == self.total;
+        if was_last && let Some(run) = run {
             run.player.play();
         }
     }
 }
 
 pub(crate) fn page(step: Step) -> AnyView {
-    let (section, run) = (step.section(), Run::open(step));
+    let section = step.section();
+    let run = Run::open(step);
     let total = section.predictions().count() + usize::from(is_interview(step));
     let questions = Questions { total, answered: RwSignal::new(0) };
     Effect::new(move || record_visit(step, !questions.are_pending()));
@@ -119,7 +121,9 @@ fn body(step: Step, run: Option<Run>, questions: Questions) -> Vec<AnyView> {
         };
         let is_hidden = move || questions.answered.get() < earlier_questions;
         views.push(view! { <div hidden=is_hidden>{content}</div> }.into_any());
-        earlier_questions += usize::from(matches!(block, Block::Prediction(_)));
+        if matches!(block, Block::Prediction(_)) {
+            earlier_questions += 1;
+        }
     }
     views
 }

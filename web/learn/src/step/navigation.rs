@@ -60,7 +60,7 @@ pub(super) fn footer(step: Step, run: Option<Run>, questions: Questions) -> impl
         view! { <span hidden=is_pending>{watch_button(run, is_unwatched)}</span> }
     });
     let is_last_step = next.is_none();
-    let source_path = step.document.intro.meta.source.as_deref().filter(|_| is_last_step);
+    let source_path = if is_last_step { step.document.intro.meta.source.as_deref() } else { None };
     view! {
         <nav class="learn-footer" aria-label="Steps">
             <div class="button-row">
@@ -98,9 +98,9 @@ fn watch_button(run: Run, is_primary: Memo<bool>) -> impl IntoView {
 /// lesson.
 fn next_lesson(step: Step) -> impl IntoView {
     let library = step.library;
-    let mut sequence = library.lessons().into_iter().chain(library.ids_in("challenges/"));
-    // `find` leaves the iterator just after the current document.
-    let next_id = sequence.find(|id| id == step.id).and_then(|_| sequence.next());
+    let sequence = library.lessons().into_iter().chain(library.ids_in("challenges/"));
+    let mut from_current = sequence.skip_while(|id| id != step.id);
+    let next_id = from_current.nth(1);
     let (path, label) = match next_id {
         Some(id) => (href(&id), format!("Next: {}", library.title(&id))),
         None => (href(""), "Return to the course".to_owned()),

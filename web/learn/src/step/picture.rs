@@ -91,8 +91,8 @@ fn held(step: Step, player: Player) -> AnyView {
 /// `moved(a) < 30%`.
 fn reveals_answer(session: &Session, section: &Section) -> bool {
     let choices = section.predictions().flat_map(|prediction| &prediction.choices);
-    let proofs = choices.filter_map(|choice| choice.expect.as_ref());
-    let words = Vec::from_iter(proofs.flat_map(|proof| proof.split([' ', '('])));
+    let expectations = choices.filter_map(|choice| choice.expect.as_ref());
+    let words = Vec::from_iter(expectations.flat_map(|text| text.split([' ', '('])));
     // The picture shows each node's `share`, which the list of metrics omits.
     words.contains(&"share")
         || session
@@ -133,7 +133,8 @@ fn live(run: Run) -> AnyView {
 }
 
 fn stage(player: Player) -> AnyView {
-    let (mode, variance) = (player.stage_mode, SeedVariance::new(player));
+    let mode = player.stage_mode;
+    let variance = SeedVariance::new(player);
     let has_machines = player.watch_text(|session| {
         session.scenario().key_holding_clusters().any(|spec| spec.lab_spec.lab().simulates_nodes())
     });

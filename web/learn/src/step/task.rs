@@ -22,7 +22,9 @@ pub(super) fn form(step: Step, task: &'static Task, run: Run, prose: &mut Prose)
         run.player.seek(0);
         run.load(&task.scenario(answer, *Task::SEEDS.start()));
         run.replay();
-        store::update(|progress| _ = progress.answers.insert(step.path(), answer.clone()));
+        store::update(|progress| {
+            progress.answers.insert(step.path(), answer.clone());
+        });
     };
     Effect::watch(
         move || answer.get(),
@@ -57,8 +59,9 @@ fn radio_group(
     let has_costs = task.budget.is_some() && control.options.iter().any(|setting| setting.cost > 0);
     let radio = |setting: &'static Setting| {
         let is_chosen = move || control.chosen(&answer.read()) == setting;
-        let choose =
-            move |_| _ = answer.write().insert(control.name.clone(), setting.label.clone());
+        let choose = move |_| {
+            answer.write().insert(control.name.clone(), setting.label.clone());
+        };
         view! {
             <label class="learn-choice">
                 <input type="radio" name=control.name.as_str() value=setting.label.as_str() prop:checked=is_chosen on:change=choose />

@@ -32,7 +32,10 @@ fn scaling_summary(
     if parameter == VNODES_PARAMETER {
         return vnode_summary(variants, cluster_name);
     }
-    let ("clients" | "nodes") = parameter else { return None };
+    // Only these parameters measure concurrency, against which scalability is defined.
+    if !matches!(parameter, "clients" | "nodes") {
+        return None;
+    }
     let point = |variant: &VariantResult| {
         let throughput = variant.metric("throughput", cluster_name)?.value;
         Some(scaling::Sample { n: variant.numeric_value?, throughput })

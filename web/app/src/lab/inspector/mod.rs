@@ -86,6 +86,7 @@ fn event_panel(player: Player, seq: u32, event: Option<EventView>) -> impl IntoV
     let delivery_or_loss = event
         .as_ref()
         .filter(|event| matches!(event.category, EventCategory::Delivered | EventCategory::Lost));
+    // The cause of a delivery or a loss is the sending of the message.
     let send_event = player.read(|session| session.event(delivery_or_loss?.cause?));
     // An `Explained` event holds a multi-line query plan, which is shown preformatted.
     let explained = event.as_ref().filter(|event| event.category == EventCategory::Explained);

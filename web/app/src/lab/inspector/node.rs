@@ -66,9 +66,8 @@ pub fn NodePanel(player: Player, name: String) -> impl IntoView {
         id.map_or_else(Vec::new, |id| player.read(|session| recent_events_of(session, id)))
     });
     let explained_seq = Memo::new(move |_| {
-        recent_events
-            .with(|recent_events| event_to_explain(recent_events))
-            .filter(|_| show_causes.get())
+        let seq = recent_events.with(|recent_events| event_to_explain(recent_events))?;
+        show_causes.get().then_some(seq)
     });
     view! {
         <article class="panel-section" data-role="node-panel" data-node=name.clone()>

@@ -58,11 +58,11 @@ pub(super) fn Headline(results: RunResults) -> impl IntoView {
     let is_design = player.watch_text(is_design);
     // The last caption explains an expected violation.
     let conclusion = Memo::new(move |_| {
-        last_caption(player).filter(|_| {
-            status.is_complete.get()
-                && status.expected_violation.with(Option::is_some)
-                && cluster_names.with(Vec::len) == 1
-        })
+        let caption = last_caption(player)?;
+        let explains_violation = status.is_complete.get()
+            && status.expected_violation.with(Option::is_some)
+            && cluster_names.with(Vec::len) == 1;
+        explains_violation.then_some(caption)
     });
     let partial_notice = player.watch_whole_run(partial_notice);
     view! {

@@ -51,7 +51,8 @@ impl RunResults {
         let final_metrics = player.final_metrics();
         let expected_metrics = player.watch_text(|session| session.scenario().expected_metrics());
         let primary = Memo::new(move |_| {
-            let (metrics, names) = (final_metrics.get(), cluster_names.get());
+            let metrics = final_metrics.get();
+            let names = cluster_names.get();
             let expected = expected_metrics.get();
             compare_metrics(&metrics, &names, comparison_spec.get(), &expected).primary
         });

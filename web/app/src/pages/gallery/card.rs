@@ -50,8 +50,8 @@ fn Card(example: Example, previews: LoadedPreviews) -> impl IntoView {
     let preview: Signal<Option<&'static Preview>> =
         Signal::derive(move || previews.get()?.get(header.name));
     let verdict = move || preview.get()?.verdict.as_ref();
-    let (question, answer) =
-        header.summary.split_at(header.summary.find("? ").map_or(0, |index| index + 1));
+    let question_len = header.summary.find("? ").map_or(0, |index| index + 1);
+    let (question, answer) = header.summary.split_at(question_len);
     view! {
         <li class="card" data-scenario=header.name>
             <a class="card-link" href=url::gallery_fragment(header.name)>
@@ -89,13 +89,13 @@ fn bug_label(header: &'static ScenarioHeader) -> impl IntoView {
 }
 
 fn variants_label(variants: usize, bugs: usize) -> String {
-    let counted = |(count, noun)| match count {
+    let counted = |count: usize, noun: &str| match count {
         0 => None,
         1 => Some(format!("1 {noun}")),
         _ => Some(format!("{count} {noun}s")),
     };
-    let parts = [(variants, "variant"), (bugs, "planted bug")];
-    parts.into_iter().filter_map(counted).collect::<Vec<_>>().join(" and ")
+    let parts = [counted(variants, "variant"), counted(bugs, "planted bug")];
+    parts.into_iter().flatten().collect::<Vec<_>>().join(" and ")
 }
 
 #[cfg(test)]

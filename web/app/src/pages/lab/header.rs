@@ -104,8 +104,12 @@ fn Toolbar(page: PageState) -> impl IntoView {
 fn Question(player: Player) -> impl IntoView {
     let summary = player.watch_text(Session::summary);
     move || {
-        let mut question = Some(summary.get()).filter(|text| !text.is_empty())?;
-        let explanation = question.split_off(question.find('?').map_or(0, |index| index + 1));
+        let mut question = summary.get();
+        if question.is_empty() {
+            return None;
+        }
+        let question_len = question.find('?').map_or(0, |index| index + 1);
+        let explanation = question.split_off(question_len);
         Some(view! {
             <p class="question" data-role="question"><strong>{question}</strong>{explanation}</p>
         })

@@ -20,7 +20,8 @@ pub(super) fn view(plan: &Plan) -> AnyView {
                 .into_any();
         }
     };
-    let (worker, inputs) = (Worker::default(), plan.inputs);
+    let worker = Worker::default();
+    let inputs = plan.inputs;
     let status = RwSignal::new(LoadTestResponse::Progress(0.0));
     let toggle = move |()| {
         if untrack(|| worker.is_running()) {
@@ -37,7 +38,8 @@ pub(super) fn view(plan: &Plan) -> AnyView {
     let label: Signal<String> = Signal::derive(move || {
         String::from(if worker.is_running() { "Cancel" } else { "Run this plan" })
     });
-    let (description, link) = (test.description(), format!("#{}", encode_link(&test.scenario())));
+    let description = test.description();
+    let link = format!("#{}", encode_link(&test.scenario()));
     view! {
         <div class="button-row">
             <Button label=label class="main" data_role="plan-run" on_press=toggle />

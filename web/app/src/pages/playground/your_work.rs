@@ -29,9 +29,11 @@ pub fn YourWork() -> impl IntoView {
 
 /// A deleted row stays until the page is left, so that it can be restored.
 fn row(saved: SavedScenario) -> impl IntoView {
-    let (link, edited_at) = (builder_link(&saved.text), format_date(saved.edited_at_ms));
+    let link = builder_link(&saved.text);
+    let edited_at = format_date(saved.edited_at_ms);
     let saved = RwSignal::new(saved);
-    let (is_deleted, has_failed) = (RwSignal::new(false), RwSignal::new(false));
+    let is_deleted = RwSignal::new(false);
+    let has_failed = RwSignal::new(false);
     let name = move || saved.read().name.clone();
     // Another tab may have edited the scenario since this page was opened.
     let latest = move || {

@@ -87,7 +87,8 @@ fn singular(word: &str) -> &str {
 /// The terms on each side of a comparison. An ordinary query has one side.
 pub(super) fn parse(query: &str) -> Vec<Vec<Term>> {
     let [query, stop_words, separators] = [query, STOP_WORDS, SEPARATORS].map(normalize);
-    let (mut sides, mut terms) = (Vec::new(), Vec::new());
+    let mut sides = Vec::new();
+    let mut terms = Vec::new();
     let mut rest = query.as_str();
     while let Some(word) = rest.split_whitespace().next() {
         let term = known_phrase(rest).unwrap_or_else(|| plain_word(word));

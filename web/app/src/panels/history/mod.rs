@@ -28,6 +28,13 @@ use shardlab_worker::history::{ImportError, Selection, to_history_report};
 #[derive(Clone, Copy)]
 pub struct OpenHistoryImport(pub RwSignal<bool>);
 
+impl OpenHistoryImport {
+    /// Returns whether the form was requested, and clears the request.
+    fn take(self) -> bool {
+        std::mem::take(&mut *self.0.write())
+    }
+}
+
 /// Which history the view shows, and which part of it.
 #[derive(Clone, Copy)]
 struct HistoryState {
@@ -91,8 +98,7 @@ pub fn HistoryView(player: Player) -> impl IntoView {
     // The check runs incrementally in the player's frame loop, so wake that loop.
     player.mutate_untracked(Session::request_history_check);
     player.request_frames();
-    let open_import = use_context::<OpenHistoryImport>()
-        .is_some_and(|OpenHistoryImport(requested)| std::mem::take(&mut *requested.write()));
+    let open_import = use_context::<OpenHistoryImport>().is_some_and(OpenHistoryImport::take);
     let state = HistoryState {
         player,
         import: Import::default(),
@@ -120,7 +126,8 @@ pub fn HistoryView(player: Player) -> impl IntoView {
             return None;
         }
         player.run_revision.track();
-        let (key, counterexample_only) = (state.key.get(), state.counterexample_only.get());
+        let key = state.key.get();
+        let counterexample_only = state.counterexample_only.get();
         let cluster = state.cluster.get();
         player
             .read(|session| session.history(cluster, key.as_deref(), counterexample_only))

@@ -5,6 +5,7 @@
 //! the cause of its arrival. The window starts at the earliest of those sends. Background messages,
 //! such as an idle cluster's heartbeats, are left out.
 
+use crate::panels::caption::Direction;
 use shardlab_ui::player::session::{
     EventCategory, EventView, NodeId, Role, Session, Snapshot, TimelineLane,
 };
@@ -172,13 +173,16 @@ impl Diagram {
 
     /// The sequence number of the message before or after the selected one. Without a selection,
     /// this is the last or the first message.
-    pub(super) fn adjacent_message(&self, player: Player, is_backward: bool) -> Option<u32> {
+    pub(super) fn adjacent_message(&self, player: Player, direction: Direction) -> Option<u32> {
         let current = self.selected_message(player).map(|arrow| arrow.seq);
         let seqs = self.messages.iter().map(|arrow| arrow.seq);
-        if is_backward {
-            seqs.filter(|seq| current.is_none_or(|current| *seq < current)).max()
-        } else {
-            seqs.filter(|seq| current.is_none_or(|current| *seq > current)).min()
+        match direction {
+            Direction::Backward => {
+                seqs.filter(|seq| current.is_none_or(|current| *seq < current)).max()
+            }
+            Direction::Forward => {
+                seqs.filter(|seq| current.is_none_or(|current| *seq > current)).min()
+            }
         }
     }
 }

@@ -35,11 +35,16 @@ pub fn Answer(player: Player, #[prop(into)] on_details: Callback<()>) -> impl In
     };
     // One button serves both purposes, so that revealing the result keeps the keyboard focus.
     let role = move || if is_masked.get() { "answer-reveal" } else { "answer-details" };
-    let label = move || match all.with(Vec::len) {
-        _ if is_masked.get() => "Show the result".to_owned(),
-        1 => "Details".to_owned(),
-        2 => "Both checks".to_owned(),
-        count => format!("All {count} checks"),
+    let label = move || {
+        let count = all.with(Vec::len);
+        if is_masked.get() {
+            return "Show the result".to_owned();
+        }
+        match count {
+            1 => "Details".to_owned(),
+            2 => "Both checks".to_owned(),
+            _ => format!("All {count} checks"),
+        }
     };
     let press = move |_| {
         if is_masked.get_untracked() {
@@ -63,8 +68,9 @@ pub fn Answer(player: Player, #[prop(into)] on_details: Callback<()>) -> impl In
     }
 }
 
-/// The headline of a scenario that compares system designs: its problem, cure and cost. It waits
-/// for the whole run, since the alternatives look alike until the load or the fault arrives.
+/// The headline of a scenario that compares system designs: its problem, cure and cost, which the
+/// `finding` module defines. It waits for the whole run, since the alternatives look alike until
+/// the load or the fault arrives.
 #[component]
 pub fn DesignHeadline(player: Player) -> impl IntoView {
     let selected = player.watch_whole_run(|session| {

@@ -7,6 +7,11 @@
 //! finding gets a `Priority`, and the best ones that do not repeat each other are taken while they
 //! fit. For example, a failed `lost = 1` is shown first, then `keys(a) = 10`, then the invariant
 //! `durable`. `keys(b) = 10` is skipped, since it reports the same value as `keys(a)`.
+//!
+//! A scenario with the tag `design` compares ways to build a system, and its first three
+//! expectations have fixed *roles*. The *problem* is what goes wrong in the naive design, the
+//! *cure* shows that another design avoids it, and the *cost* is the price of that design. If all
+//! three hold and nothing else fails, they are the highlights.
 
 use serde::Serialize;
 use shardlab_layout::verdict::subject::Clusters;
@@ -67,7 +72,7 @@ pub fn findings(session: &Session) -> Vec<Finding> {
             verdict: verdict.clone(),
             sentence: check.sentence(),
             is_invariant: check.condition.is_none(),
-            role: DESIGN_ROLES.get(index).copied().filter(|_| has_roles),
+            role: if has_roles { DESIGN_ROLES.get(index).copied() } else { None },
             keyword: check.operand.keyword.to_owned(),
             priority: priority(&check, expectation.is_none()),
             masked_sentence: Check { status: Status::Undecided, ..check }.sentence(),
