@@ -15,6 +15,7 @@ mod comparison;
 pub mod contention;
 pub mod controls;
 pub mod cycle;
+mod graph;
 pub mod interleavings;
 pub mod labels;
 pub mod levels;
