@@ -175,7 +175,9 @@ fn declare_all_strategies(player: Player) {
 
 fn csv(lines: &[Vec<String>]) -> String {
     let mut table = Vec::new();
-    lines.iter().for_each(|line| csv::push_row(&mut table, line));
+    for line in lines {
+        csv::push_row(&mut table, line);
+    }
     String::from_utf8_lossy(&table).into_owned()
 }
 
@@ -244,16 +246,20 @@ pub fn Compare(player: Player) -> impl IntoView {
 /// A click sorts by the column in ascending order, and a second click reverses the order.
 fn sortable_header(table: Comparison, column: Column, heading: Heading) -> impl IntoView {
     let Heading { name, tooltip } = heading;
-    let order = move || {
-        let sort = table.sort.get().filter(|sort| sort.column == column)?;
-        Some(if sort.descending { "descending" } else { "ascending" })
+    let own_sort = move || table.sort.get().filter(|sort| sort.column == column);
+    let aria_sort =
+        move || own_sort().map(|sort| if sort.descending { "descending" } else { "ascending" });
+    let arrow = move || match own_sort() {
+        Some(sort) if sort.descending => " ↓",
+        Some(_) => " ↑",
+        None => "",
     };
     view! {
-        <th scope="col" aria-sort=order>
+        <th scope="col" aria-sort=aria_sort>
             <button type="button" title=tooltip data-role="compare-sort" on:click=move |_| {
                 let was_ascending = table.sort.get_untracked() == Some(SortOrder { column, descending: false });
                 table.sort.set(Some(SortOrder { column, descending: was_ascending }));
-            }>{name}{move || match order() { Some("descending") => " ↓", Some(_) => " ↑", None => "" }}</button>
+            }>{name}{arrow}</button>
         </th>
     }
 }

@@ -31,7 +31,7 @@ struct NodeDetails {
 /// `None` if the node is not a member at the playback position.
 fn find_node(player: Player, qualified_name: &str) -> Option<NodeDetails> {
     placements(player).with(|placements| {
-        placements.iter().find_map(|(_, placement)| {
+        placements.values().find_map(|placement| {
             let node = placement
                 .nodes
                 .iter()
@@ -52,9 +52,8 @@ fn find_node(player: Player, qualified_name: &str) -> Option<NodeDetails> {
 #[must_use]
 pub fn is_placement_node(player: Player, qualified_name: &str) -> bool {
     let cluster = qualified_name.split_once('.').map_or("", |(cluster, _)| cluster);
-    placements(player).with_untracked(|placements| {
-        placements.iter().any(|(_, placement)| placement.name == cluster)
-    })
+    placements(player)
+        .with_untracked(|placements| placements.values().any(|placement| placement.name == cluster))
 }
 
 #[component]

@@ -32,6 +32,7 @@ mod tables;
 pub mod toolbar;
 
 use leptos::prelude::*;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -88,7 +89,7 @@ pub const UI: LabUi = LabUi {
 };
 
 /// The placements at the current time, keyed by cluster index. All callers share one memo.
-fn placements(player: Player) -> Memo<Vec<(usize, Arc<AnalysisView>)>> {
+fn placements(player: Player) -> Memo<BTreeMap<usize, Arc<AnalysisView>>> {
     player.shared_memo(|player| {
         // Building the views is expensive, so do it only when the scenario text or a placement's
         // fingerprint (a cheap hash of its state) changes.
@@ -109,12 +110,11 @@ fn placements(player: Player) -> Memo<Vec<(usize, Arc<AnalysisView>)>> {
 fn SortedLoad(player: Player) -> impl IntoView {
     let sorted = Memo::new(move |_| {
         placements(player).with(|all_placements| {
-            let loads =
-                all_placements.iter().map(|(_, placement)| load_distribution::PlacementLoad {
-                    name: display_name(placement).to_owned(),
-                    key_counts: placement.nodes.iter().map(|node| node.keys).collect(),
-                    node_capacity: placement.max_keys_per_node,
-                });
+            let loads = all_placements.values().map(|placement| load_distribution::PlacementLoad {
+                name: display_name(placement).to_owned(),
+                key_counts: placement.nodes.iter().map(|node| node.keys).collect(),
+                node_capacity: placement.max_keys_per_node,
+            });
             load_distribution::plot(&loads.collect::<Vec<_>>())
         })
     });
@@ -185,7 +185,7 @@ impl StageState {
 
     /// Whether a placement has too many nodes to draw individually.
     fn has_too_many_nodes(self, placement: &AnalysisView) -> bool {
-        let placement_count = placements(self.player).with_untracked(Vec::len).max(1);
+        let placement_count = placements(self.player).with_untracked(BTreeMap::len).max(1);
         placement.nodes.len() > MAX_NODES_PER_PLACEMENT.min(MAX_NODES_PER_STAGE / placement_count)
     }
 }
@@ -233,25 +233,25 @@ pub fn PlacementDiagram(
 ) -> impl IntoView {
     let all_placements = placements(stage_state.player);
     let current = Memo::new(move |_| {
-        all_placements.with(|all_placements| {
-            all_placements
-                .iter()
-                .find(|(index, _)| *index == cluster)
-                .map(|(_, placement)| Arc::clone(placement))
-        })
+        all_placements.with(|all_placements| all_placements.get(&cluster).cloned())
     });
     // With many placements, draw each in its own task to keep the page responsive.
-    let is_deferred = Memo::new(move |_| all_placements.with(Vec::len) > MAX_SYNC_REDRAWS);
-    let deferred = RwSignal::new(None);
+    let is_deferred = Memo::new(move |_| all_placements.with(BTreeMap::len) > MAX_SYNC_REDRAWS);
+    let deferred = RwSignal::new(None::<Arc<AnalysisView>>);
     Effect::new(move || {
-        let placement = current.get().filter(|_| is_deferred.get());
+        let placement = match current.get() {
+            Some(placement) if is_deferred.get() => Some(placement),
+            _ => None,
+        };
         // `try_set` does nothing if the diagram is removed before the timeout fires.
         set_timeout(move || drop(deferred.try_set(placement)), Duration::ZERO);
     });
     let layout = Memo::new(move |_| {
-        let placement = if is_deferred.get() { deferred.get() } else { current.get() };
+        let placement = if is_deferred.get() { deferred.get()? } else { current.get()? };
         // The deferred copy lags behind, so it may belong to a placement that no longer exists.
-        let placement = placement.filter(|_| current.with_untracked(Option::is_some))?;
+        if current.with_untracked(Option::is_none) {
+            return None;
+        }
         let geometry = Geometry::new(
             &placement,
             frame.get(),

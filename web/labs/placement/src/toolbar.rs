@@ -23,7 +23,7 @@ pub fn PlacementToolbar(stage_state: StageState) -> impl IntoView {
     let new_node_name = player.watch_text(|session| session.next_node_name(None));
     let has_rings = Memo::new(move |_| {
         placements(player).with(|placements| {
-            placements.iter().any(|(_, placement)| !placement.ring_tokens.is_empty())
+            placements.values().any(|placement| !placement.ring_tokens.is_empty())
         })
     });
     let vnodes = player.watch_text(|session| session.option_value("place", "vnodes"));

@@ -5,6 +5,7 @@
 //! which they are meant. The crate root defines the terms.
 
 use leptos::prelude::*;
+use serde::Serialize;
 
 use shardlab_lab_quorum::view_model::{self, HintView};
 use shardlab_layout::chord::Chord;
@@ -17,6 +18,22 @@ const KEY_RADIUS: f64 = 4.0;
 /// A negative bend curves a line toward the ring's center, and a positive one away from it.
 const HINT_BEND: f64 = -0.3;
 const PREFERENCE_BEND: f64 = 0.2;
+
+/// The hints that one node holds for another.
+#[derive(Clone, PartialEq, Serialize)]
+struct PendingHints {
+    hint: HintView,
+    tooltip: String,
+}
+
+/// The selected key and the nodes that should store it.
+#[derive(Clone, PartialEq, Serialize)]
+struct PreferenceList {
+    key: String,
+    key_hash: u64,
+    /// Node IDs, in order of rank.
+    replica_ids: Vec<u32>,
+}
 
 /// A line from the node that holds hints to their target replica.
 #[derive(Clone, Debug, PartialEq)]
@@ -45,7 +62,8 @@ struct PreferenceLines {
 }
 
 /// `None` if either node is not drawn.
-fn hint_line(layout: &ClusterLayout, hint: &HintView, tooltip: String) -> Option<HintLine> {
+fn hint_line(layout: &ClusterLayout, pending: PendingHints) -> Option<HintLine> {
+    let PendingHints { hint, tooltip } = pending;
     let center = layout.geometry.center;
     let from = layout.node_circles.get(&hint.holder.0)?;
     let to = layout.node_circles.get(&hint.target.0)?;
@@ -77,16 +95,16 @@ fn preference_line(
 #[component]
 pub fn RingOverlay(player: Player, cluster: usize, layout: Memo<ClusterLayout>) -> impl IntoView {
     let pending_hints = player.watch(move |session| {
-        let with_title = |hint: HintView| {
+        let with_tooltip = |hint: HintView| {
             let (holder, target) = (session.node_name(hint.holder), session.node_name(hint.target));
-            let title = format!("{holder} stores {} hints for {target}", hint.count);
-            (hint, title)
+            let tooltip = format!("{holder} stores {} hints for {target}", hint.count);
+            PendingHints { hint, tooltip }
         };
-        view_model::hints(session, cluster).into_iter().map(with_title).collect::<Vec<_>>()
+        view_model::hints(session, cluster).into_iter().map(with_tooltip).collect::<Vec<_>>()
     });
     let hint_lines = Memo::new(move |_| {
         layout.with(|layout| {
-            let line = |(hint, tooltip): (HintView, String)| hint_line(layout, &hint, tooltip);
+            let line = |pending: PendingHints| hint_line(layout, pending);
             pending_hints.get().into_iter().filter_map(line).collect::<Vec<_>>()
         })
     });
@@ -101,10 +119,10 @@ pub fn RingOverlay(player: Player, cluster: usize, layout: Memo<ClusterLayout>) 
         // A copy without a rank is on a node outside the key's preference list.
         let replicas = key_state.copies.iter().filter(|replica| replica.preference_rank.is_some());
         let replica_ids: Vec<u32> = replicas.map(|replica| replica.node.0).collect();
-        Some((key, key_state.position, replica_ids))
+        Some(PreferenceList { key, key_hash: key_state.position, replica_ids })
     });
     let preference_lines = Memo::new(move |_| {
-        let (key, key_hash, replica_ids) = preference_list.get()?;
+        let PreferenceList { key, key_hash, replica_ids } = preference_list.get()?;
         layout.with(|layout| {
             let key_position =
                 layout.geometry.center.polar(ring_angle(key_hash), layout.geometry.radius);

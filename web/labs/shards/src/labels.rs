@@ -220,21 +220,28 @@ fn longest_unavailability(store: &ShardedStoreView) -> Option<u64> {
     unavailability.max()
 }
 
+/// A store and its `longest_unavailability`.
+struct Downtime<'a> {
+    store: &'a ShardedStoreView,
+    micros: u64,
+}
+
 /// Explains which store had the shortest unavailability. Returns `None` if all stores use the same
 /// strategy, or if one has not yet handed a shard over to its target.
 #[must_use]
 pub fn compare_strategies(stores: &[ShardedStoreView]) -> Option<String> {
-    let mut times: Vec<(u64, &ShardedStoreView)> = Vec::new();
+    let mut downtimes = Vec::new();
     for store in stores {
-        times.push((longest_unavailability(store)?, store));
+        downtimes.push(Downtime { store, micros: longest_unavailability(store)? });
     }
-    let (shortest, best) = times.iter().min_by_key(|(time, _)| *time)?;
+    let shortest = downtimes.iter().min_by_key(|downtime| downtime.micros)?;
+    let best = shortest.store;
     if stores.iter().all(|store| store.strategy == best.strategy) {
         return None;
     }
-    let others = times.iter().filter(|(_, store)| store.name != best.name);
+    let others = downtimes.iter().filter(|downtime| downtime.store.name != best.name);
     let others: Vec<String> = others
-        .map(|(time, store)| format!("{} with {}", store.name, unit::time(*time as f64)))
+        .map(|other| format!("{} with {}", other.store.name, unit::time(other.micros as f64)))
         .collect();
     let reason = match best.strategy {
         MigrationStrategy::StopCopy => {
@@ -253,7 +260,7 @@ pub fn compare_strategies(stores: &[ShardedStoreView]) -> Option<String> {
             "writes were paused only while the replication stream drained"
         }
     };
-    let time = unit::time(*shortest as f64);
+    let time = unit::time(shortest.micros as f64);
     Some(format!(
         "Shortest downtime: {} with {time}, because {reason}. Others: {}.",
         best.name,

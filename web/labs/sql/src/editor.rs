@@ -79,8 +79,13 @@ fn utf16_len(text: &str) -> u32 {
     text.encode_utf16().count() as u32
 }
 
-/// The text of the text area before and after the caret.
-fn split_at_caret(textarea: &HtmlTextAreaElement) -> (String, String) {
+/// The text of a text area, on either side of the caret.
+struct TextAroundCaret {
+    before: String,
+    after: String,
+}
+
+fn split_at_caret(textarea: &HtmlTextAreaElement) -> TextAroundCaret {
     let mut text = textarea.value();
     // The browser counts UTF-16 code units, whereas a `String` is indexed by byte.
     let mut remaining_units = textarea.selection_start().ok().flatten().unwrap_or(0) as usize;
@@ -91,7 +96,7 @@ fn split_at_caret(textarea: &HtmlTextAreaElement) -> (String, String) {
         byte_offset += character.len_utf8();
     }
     let after = text.split_off(byte_offset);
-    (text, after)
+    TextAroundCaret { before: text, after }
 }
 
 /// A handle to the editor's text area, through which other views can put a statement into it.
@@ -235,7 +240,7 @@ impl FormState {
     fn on_input(self, cluster_view: Memo<SqlClusterView>) {
         let Some(textarea) = self.editor.textarea.get_untracked() else { return };
         self.editor.draft.set(textarea.value());
-        let (before, _) = split_at_caret(&textarea);
+        let before = split_at_caret(&textarea).before;
         cluster_view.with(|cluster_view| {
             let candidates = command::completions(&before, &cluster_view.tables).candidates;
             self.completions.set(candidates);
@@ -245,7 +250,7 @@ impl FormState {
     /// Replaces the partial word before the caret with `word`.
     fn insert_completion(self, word: &str) {
         let Some(textarea) = self.editor.textarea.get_untracked() else { return };
-        let (mut before, after) = split_at_caret(&textarea);
+        let TextAroundCaret { mut before, after } = split_at_caret(&textarea);
         let partial_word = command::completions(&before, /* tables */ &[]).prefix;
         let word_start = before.len() - partial_word.len();
         before.truncate(word_start);

@@ -14,6 +14,35 @@ use super::chart::hue;
 const SETTLE_MICROS: u64 = 100_000;
 const DEFAULT_VALUE_TO_WRITE: i32 = 42;
 
+/// The kind of step that a button adds.
+#[derive(Clone, Copy)]
+enum StepKind {
+    Begin,
+    Read,
+    Write,
+    Commit,
+    Abort,
+}
+
+impl StepKind {
+    const ALL: [Self; 5] = [Self::Begin, Self::Read, Self::Write, Self::Commit, Self::Abort];
+
+    fn label(self) -> &'static str {
+        match self {
+            Self::Begin => "Begin",
+            Self::Read => "Read",
+            Self::Write => "Write",
+            Self::Commit => "Commit",
+            Self::Abort => "Abort",
+        }
+    }
+
+    /// The word with which the step starts in a scenario.
+    fn keyword(self) -> String {
+        self.label().to_lowercase()
+    }
+}
+
 /// A row of buttons for each session, and the fields that choose the row and the value to write.
 #[component]
 pub(crate) fn SessionControls(
@@ -37,20 +66,20 @@ pub(crate) fn SessionControls(
         if rows.contains(&chosen) { Some(chosen) } else { rows.into_iter().next() }
     };
     // The step that a button stands for; `None` disables the button.
-    let command = move |label: &str| match label {
-        "Read" => Some(format!("read {}", row()?)),
-        "Write" => Some(format!("write {} = {}", row()?, value.get()?)),
-        _ => Some(label.to_lowercase()),
+    let command = move |kind: StepKind| match kind {
+        StepKind::Read => Some(format!("read {}", row()?)),
+        StepKind::Write => Some(format!("write {} = {}", row()?, value.get()?)),
+        StepKind::Begin | StepKind::Commit | StepKind::Abort => Some(kind.keyword()),
     };
     let session_buttons = move |(index, name): (usize, String)| {
-        let buttons = ["Begin", "Read", "Write", "Commit", "Abort"].map(|label| {
+        let buttons = StepKind::ALL.map(|kind| {
             let name = name.clone();
             let on_click = move |_| {
-                if let Some(command) = command(label) {
+                if let Some(command) = command(kind) {
                     run(player, &format!("{name}: {command}"));
                 }
             };
-            view! { <button type="button" class="button small" data-role=format!("txn-{}", label.to_lowercase()) disabled=move || command(label).is_none() on:click=on_click>{label}</button> }
+            view! { <button type="button" class="button small" data-role=format!("txn-{}", kind.keyword()) disabled=move || command(kind).is_none() on:click=on_click>{kind.label()}</button> }
         });
         let (label, title) = (format!("Session {name}"), name.clone());
         view! { <div role="group" aria-label=label data-session=name><b class="snapshot-tag" style=("--hue", hue(index))>{title}</b>{buttons}</div> }
