@@ -42,7 +42,11 @@ pub fn Page() -> impl IntoView {
     let status = StoredValue::new_local(document().query_selector(".shell-load").ok().flatten());
     let loading = move || {
         let main = NodeRef::<html::Main>::new();
-        main.on_load(move |main| _ = status.get_value().map(|status| main.append_child(&status)));
+        main.on_load(move |main| {
+            if let Some(status) = status.get_value() {
+                let _ = main.append_child(&status);
+            }
+        });
         view! { <main class="shell-body" node_ref=main></main> }
     };
     view! { <App start_page_labs=&labs::START_PAGE all_labs=all_labs learn_page=learn_page advisor_page=advisor_page loading=loading /> }

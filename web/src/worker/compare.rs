@@ -46,9 +46,14 @@ pub(super) fn run(job: CompareJob) {
         });
         let lookup_ns = elapsed_ms * NANOS_PER_MS / TIMED_LOOKUPS as f64;
         // Each cell has a text to display and a number to sort by. The last is the lookup time.
-        let columns = row.cells.iter().map(|cell| (cell.format(), cell.millionths as f64));
-        let lookup = (format!("{} ns", unit::significant(lookup_ns)), lookup_ns);
-        let (cells, values) = columns.chain([lookup]).unzip();
+        let mut cells = Vec::new();
+        let mut values = Vec::new();
+        for cell in &row.cells {
+            cells.push(cell.format());
+            values.push(cell.millionths as f64);
+        }
+        cells.push(format!("{} ns", unit::significant(lookup_ns)));
+        values.push(lookup_ns);
         let row = Row { name: row.name, strategy: row.strategy.into(), cells, values };
         respond::<CompareJob>(CompareResponse::Row(row));
     }

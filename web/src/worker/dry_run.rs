@@ -40,10 +40,11 @@ static UNLIMITED: ExecutionBudget = ExecutionBudget::new(|rows| {
 
 pub(super) fn run(job: &DryRunJob) {
     let at = Time(job.at_micros);
-    report(Some(match &job.statement {
+    let outcome = match &job.statement {
         Some(statement) => run_statement(&job.scenario, at, statement),
         None => run_scenario(&job.scenario, at),
-    }));
+    };
+    report(Some(outcome));
 }
 
 /// Runs the statement on a copy of each SQL cluster as of `at`, and returns the last result.
@@ -53,8 +54,10 @@ fn run_statement(scenario: &str, at: Time, statement: &Statement) -> Outcome {
     start_progress();
     let mut last = None;
     for cluster in session.lab_views::<Process>() {
-        last =
-            dry_run::run_on_copy(cluster, &statement.client, &statement.sql, &UNLIMITED).or(last);
+        let result = dry_run::run_on_copy(cluster, &statement.client, &statement.sql, &UNLIMITED);
+        if result.is_some() {
+            last = result;
+        }
     }
     match last {
         Some(result @ Ok(_)) => Outcome::Succeeded(dry_run::summarize(&result)),
@@ -67,7 +70,8 @@ fn run_statement(scenario: &str, at: Time, statement: &Statement) -> Outcome {
 fn run_scenario(scenario: &str, at: Time) -> Outcome {
     start_progress();
     let mut session = Session::open_with_budget(LABS, scenario, &UNLIMITED);
-    let (mut summary, mut finished) = (None, false);
+    let mut summary = None;
+    let mut finished = false;
     while !finished {
         finished = session.compute(EVENTS_PER_STEP);
         // Until the run finishes, the "final" views show the latest state computed so far.

@@ -79,6 +79,7 @@ pub mod workload_metrics;
 pub use machine::Process;
 pub use message::{DatabaseEvent, Message, Request, Timer};
 pub use shardlab_check::isolation::{DependencyEdge, DependencyKind};
+pub use shardlab_isolation::IsolationLevel;
 pub use spec::Spec;
 
 use shardlab_runtime::lab::{Formatters, Lab, LabInfo, Registration};

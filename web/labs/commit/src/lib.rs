@@ -73,10 +73,14 @@ fn Overview(
     bank: Memo<Option<BankView>>,
     is_thumbnail: bool,
 ) -> impl IntoView {
+    let status_lines = move || {
+        let bank = bank.read();
+        if is_thumbnail { None } else { bank.as_ref().map(status) }
+    };
     view! {
         <h3>{move || bank.read().as_ref().map(title)}</h3>
         <picture::BankPicture player cluster bank is_thumbnail />
-        {move || bank.read().as_ref().filter(|_| !is_thumbnail).map(status)}
+        {status_lines}
     }
 }
 

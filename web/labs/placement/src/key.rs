@@ -69,7 +69,9 @@ pub(super) fn highlight(
         let index = placement.nodes.iter().position(|node| node.name == name)?;
         geometry.node_bounds.get(index).copied()
     };
-    let owner = node_bounds(&location.owner);
+    // Nodes are highlighted only while the diagram is not zoomed in.
+    let show_owners = geometry.zoom <= 1.0;
+    let owner = if show_owners { node_bounds(&location.owner) } else { None };
     let key_point = marker_point(placement, geometry, location.position);
     let is_ring = matches!(geometry.diagram, DiagramKind::Ring(_));
     let outline = |class: &'static str, frame: Rect| {
@@ -81,8 +83,6 @@ pub(super) fn highlight(
                 width=format_px(frame.width + padding * 2.0) height=format_px(frame.height + padding * 2.0) rx=format_px(corner_radius)></rect>
         }
     };
-    // Nodes are highlighted only while the diagram is not zoomed in.
-    let show_owners = geometry.zoom <= 1.0;
     let center = geometry.frame.center().x;
     let caption = if location.owner.is_empty() {
         key
@@ -94,8 +94,8 @@ pub(super) fn highlight(
     Some(view! {
         <g class="key-mark" data-role="key-mark" data-owner=location.owner.clone()>
             {show_owners.then(|| location.other_replicas.iter().filter_map(|name| node_bounds(name)).map(|frame| outline("key-replica", frame)).collect_view())}
-            {owner.filter(|_| show_owners).map(|frame| outline("key-owner", frame))}
-            {key_point.zip(owner).filter(|_| show_owners).map(|(from, frame)| {
+            {owner.map(|frame| outline("key-owner", frame))}
+            {key_point.zip(owner).map(|(from, frame)| {
                 let to = if is_ring { frame.center() } else { Point::new(frame.center().x, frame.y) };
                 view! { <path class="key-path" d=format!("M{} {}L{} {}", format_px(from.x), format_px(from.y), format_px(to.x), format_px(to.y))></path> }
             })}

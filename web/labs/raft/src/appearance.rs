@@ -138,7 +138,8 @@ pub fn appearance(
             source.voters.iter().chain(&source.outgoing_voters).chain(&source.learners);
         !members.any(|member| *member == replica.id)
     });
-    let election_timer = replica.election_timer.filter(|_| node.power == PowerState::Up);
+    let election_timer = if node.power == PowerState::Up { replica.election_timer } else { None };
+    let lease = if state == ReplicaState::Leader { replica.lease } else { None };
     let countdown = |(start, end): (Time, Time)| Countdown { start: start.0, end: end.0 };
     let mut status = status_text(state, replica);
     if removed && state != ReplicaState::NonMember {
@@ -156,7 +157,7 @@ pub fn appearance(
         fault_labels: node.fault_labels.join(", "),
         removed,
         election_timer: election_timer.map(countdown),
-        lease: replica.lease.filter(|_| state == ReplicaState::Leader).map(countdown),
+        lease: lease.map(countdown),
         clock_offset: node.clock_error_micros,
     }
 }

@@ -115,9 +115,10 @@ fn clients(session: &Session) -> Vec<String> {
         let has_multiple_clusters = session.scenario().clusters.len() > 1;
         let first = session.clusters_of::<raft::Process>().into_iter().next();
         let cluster = first.and_then(|index| session.scenario().clusters.get(index));
-        let prefix =
-            cluster.filter(|_| has_multiple_clusters).map(|spec| format!("{}.", spec.name));
-        names.push(format!("{}c1", prefix.unwrap_or_default()));
+        names.push(match cluster {
+            Some(spec) if has_multiple_clusters => format!("{}.c1", spec.name),
+            _ => "c1".to_owned(),
+        });
     }
     names
 }

@@ -44,9 +44,11 @@ pub(crate) fn model(store: &ShardedStoreView, usage: &UsageView) -> ClusterModel
 /// A group that has left the store and handed off all its shards gets no members or leader.
 fn group(group: &ShardGroupView, usage: &UsageView) -> Group {
     let is_in_use = group.is_member || !group.tiles.is_empty();
-    let mut members =
-        usage.members.get(&group.name).filter(|_| is_in_use).cloned().unwrap_or_default();
-    let leader = usage.leaders.get(&group.name).filter(|_| is_in_use).cloned();
+    if !is_in_use {
+        return Group { name: group.name.clone(), members: Vec::new(), leader: None };
+    }
+    let mut members = usage.members.get(&group.name).cloned().unwrap_or_default();
+    let leader = usage.leaders.get(&group.name).cloned();
     // A drained machine keeps leading until its replacement has caught up.
     let departing = leader.clone().filter(|leader| !members.contains(leader));
     members.extend(departing);

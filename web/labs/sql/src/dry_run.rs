@@ -119,32 +119,38 @@ pub fn panel(
             Some(latest.get().and_then(describe_outcome).unwrap_or_else(cancelled))
         }
     });
-    let halted_at = player.halted_at.get_untracked().filter(|_| statement.is_none());
-    let (running_text, confirm_label) = match halted_at {
-        Some(_) => (
+    // Whether the slow statement is the scenario's own, before which the simulation has halted.
+    let is_in_scenario = statement.is_none() && player.halted_at.get_untracked().is_some();
+    let (running_text, confirm_label) = if is_in_scenario {
+        (
             "A dry run of the scenario is in progress. Running it here will block the page until \
              it finishes.",
             "Run anyway",
-        ),
-        None => (
+        )
+    } else {
+        (
             "This statement is slow. A dry run on a copy of the shards is in progress.",
             "Add to scenario",
-        ),
+        )
     };
     // For a halted scenario, `Withdraw` undoes the last edit. That has its own button, so
     // Cancel only stops the worker.
-    let cancel = move |_| match halted_at {
-        Some(_) => worker.stop(),
-        None => on_decision.run(Decision::Withdraw),
+    let cancel = move |_| {
+        if is_in_scenario {
+            worker.stop();
+        } else {
+            on_decision.run(Decision::Withdraw);
+        }
     };
-    let can_undo = halted_at.is_some() && player.read(Session::can_undo);
+    let cancel_tooltip = (!is_in_scenario).then_some("Cancel (Escape)");
+    let can_undo = is_in_scenario && player.read(Session::can_undo);
     view! {
         <div class="sql-long-running" data-role="sql-long-running">
             <p role="status">{move || final_message.get().unwrap_or_else(|| running_text.to_owned())}</p>
             {move || worker.is_running().then(|| progress(latest.read().as_ref()))}
             <div class="button-row">
-                <button type="button" class="button small" title=halted_at.is_none().then_some("Cancel (Escape)") data-role="sql-cancel"
-                    aria-disabled=move || (halted_at.is_some() && final_message.with(Option::is_some)).then_some("true") on:click=cancel>"Cancel"</button>
+                <button type="button" class="button small" title=cancel_tooltip data-role="sql-cancel"
+                    aria-disabled=move || (is_in_scenario && final_message.with(Option::is_some)).then_some("true") on:click=cancel>"Cancel"</button>
                 {can_undo.then(|| view! { <button type="button" class="button small" data-role="sql-undo" on:click=move |_| on_decision.run(Decision::Withdraw)>"Undo the last edit"</button> })}
                 <button type="button" class="button small" data-role="sql-run-anyway" on:click=move |_| on_decision.run(Decision::Run)>{confirm_label}</button>
             </div>

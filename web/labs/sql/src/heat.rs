@@ -80,7 +80,9 @@ impl Heat {
         let player = self.cluster.player;
         let name = self.cluster.view.with_untracked(|view| view.name.clone());
         // The button is about to be removed, so the map takes over its focus.
-        let _ = self.frame.get_untracked().map(|frame| frame.focus());
+        if let Some(frame) = self.frame.get_untracked() {
+            let _ = frame.focus();
+        }
         self.selected.set(None);
         self.notice.set(format!(
             "Added at {}: {}",

@@ -150,7 +150,8 @@ fn plan_rows(
         } else {
             Either::Right(text)
         };
-        let forceable_strategy = line.rejected_join_strategy.filter(|_| statement.is_rerunnable);
+        let forceable_strategy =
+            if statement.is_rerunnable { line.rejected_join_strategy } else { None };
         let button =
             forceable_strategy.map(|strategy| force_button(player, strategy, &statement.text));
         let depth = line.depth.min(MAX_INDENT_DEPTH).to_string();

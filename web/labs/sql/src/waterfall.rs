@@ -76,12 +76,13 @@ fn row(selection: Selection, axis: Axis, span: Span, cursor: Memo<Option<Time>>)
         selection.player.pause();
         selection.player.seek(start.0.midpoint(end.0));
     };
-    let is_current = move || cursor.get().filter(|now| (start..=end).contains(now)).map(|_| "step");
+    let is_current = move || cursor.get().is_some_and(|now| (start..=end).contains(&now));
+    let aria_current = move || is_current().then_some("step");
     let offset = move |time: Time| axis.percent(time.since(axis.start).0);
     let micros = end.since(start).0;
     view! {
         <li>
-            <button type="button" data-span=kind_name(kind) data-depth=depth aria-current=is_current on:click=seek>
+            <button type="button" data-span=kind_name(kind) data-depth=depth aria-current=aria_current on:click=seek>
                 <span>{label}</span>
                 <span class="waterfall-track">
                     <i style:left=offset(start) style:width=axis.percent(micros)></i>

@@ -65,10 +65,11 @@ pub(super) fn graph(
             <text class="symbol" x=center_x(index) y="24">{unit::truncate((*name).to_owned(), MAX_NAME_CHARS)}</text>
         }
     });
-    // Drawing the arrows advances `detour_y` and adds each edge to the text alternative.
+    // The depth of the lowest detour so far.
     let mut detour_y = NODE_BOTTOM + 3;
     let mut description = title.to_owned();
-    let arrows = edges.iter().map(|edge| {
+    let mut arrows = Vec::new();
+    for edge in edges {
         let (from, to) = (center_x(edge.from), center_x(edge.to));
         let (path, label_y) = if edge.to == edge.from + 1 {
             let (start_x, tip_x) = (from + NODE_WIDTH / 2, to - NODE_WIDTH / 2);
@@ -86,9 +87,8 @@ pub(super) fn graph(
         let class = if edge.highlighted { "dependency highlighted" } else { "dependency" };
         let x = from.min(to) + NODE_PITCH / 2;
         let label = unit::truncate(edge.label.clone(), MAX_LABEL_CHARS);
-        view! { <path class=class d=path></path><text text-anchor="middle" x=x y=label_y>{label}</text> }
-    });
-    let arrows = arrows.collect_view();
+        arrows.push(view! { <path class=class d=path></path><text text-anchor="middle" x=x y=label_y>{label}</text> });
+    }
     let width = nodes.len().saturating_sub(1) * NODE_PITCH + NODE_WIDTH + 2;
     view! {
         <svg width=width height=detour_y + 4 role="img" aria-label=description data-role="cycle">{arrows}{boxes.collect_view()}</svg>

@@ -9,12 +9,11 @@
 
 use leptos::html;
 use leptos::prelude::*;
-use shardlab_lab_transactions::columns;
 use shardlab_lab_transactions::hermitage::{self, ANOMALIES};
 use shardlab_lab_transactions::inspect::DatabaseView;
 use shardlab_lab_transactions::level::LEVELS;
 use shardlab_lab_transactions::outcome::InterleavingOutcome;
-use shardlab_lab_transactions::view_model;
+use shardlab_lab_transactions::{IsolationLevel, columns, view_model};
 use shardlab_runtime::lab::Registry;
 use shardlab_ui::player::encode_link;
 use shardlab_ui::player::session::Session;
@@ -54,55 +53,93 @@ fn run_scenario(labs: Registry, text: &str) -> Option<DatabaseView> {
     view_model::databases(&session).pop()
 }
 
-impl Table {
-    /// Computes the next level's row; `None` when finished or on failure.
-    fn compute_next_row(&mut self, labs: Registry) -> Option<()> {
-        let (_product, level, _keyword_doc) = *LEVELS.get(self.rows.len())?;
-        let href = |text: &str| format!("#{}", encode_link(text));
-        if let Some(pasted_sessions) = &self.pasted_sessions {
-            let columns::Schedule { initial_rows, steps } = columns::parse(pasted_sessions);
-            let text = hermitage::scenario(level, initial_rows, &steps);
-            if let Some(diagnostic) = Session::open(labs, &text).diagnostics().first() {
-                self.error = diagnostic.message.clone();
-                return None;
-            }
-            if steps.is_empty() {
-                self.error = "expected at least one step, such as `read x`".to_owned();
-                return None;
-            }
-            let db = run_scenario(labs, &text)?;
-            let outcome = InterleavingOutcome::new(&db);
-            self.rows.push(vec![Cell {
-                class: OutcomeKind::new(&outcome).css_class(),
-                label: outcome.text(),
-                note: labels::contention_summary(&db),
-                href: href(&text),
-            }]);
-            return Some(());
-        }
-        let cells = (0..ANOMALIES.len()).map(|column| {
-            let cell = hermitage::cell(level, column, |text| run_scenario(labs, text))?;
-            let class = match cell.prevented {
-                hermitage::Prevented::Always => "good",
-                hermitage::Prevented::Sometimes => "waiting",
-                hermitage::Prevented::Never => "fault",
-            };
-            let note = cell.published.map(|mark| format!("({mark})")).unwrap_or_default();
-            Some(Cell {
-                class,
-                label: cell.prevented.symbol().to_owned(),
-                note,
-                href: href(&cell.scenario_text),
-            })
+fn link_to(scenario: &str) -> String {
+    format!("#{}", encode_link(scenario))
+}
+
+/// The reason why a level's row could not be computed.
+enum RowError {
+    /// The pasted sessions are at fault, and this message says why.
+    InvalidSessions(String),
+    /// A run ended without a database to inspect.
+    NoDatabase,
+}
+
+/// The single cell that shows the outcome of the pasted sessions at one level.
+fn pasted_row(
+    labs: Registry,
+    level: IsolationLevel,
+    pasted_sessions: &str,
+) -> Result<Vec<Cell>, RowError> {
+    let columns::Schedule { initial_rows, steps } = columns::parse(pasted_sessions);
+    let text = hermitage::scenario(level, initial_rows, &steps);
+    if let Some(diagnostic) = Session::open(labs, &text).diagnostics().first() {
+        return Err(RowError::InvalidSessions(diagnostic.message.clone()));
+    }
+    if steps.is_empty() {
+        let message = "expected at least one step, such as `read x`";
+        return Err(RowError::InvalidSessions(message.to_owned()));
+    }
+    let db = run_scenario(labs, &text).ok_or(RowError::NoDatabase)?;
+    let outcome = InterleavingOutcome::new(&db);
+    Ok(vec![Cell {
+        class: OutcomeKind::new(&outcome).css_class(),
+        label: outcome.text(),
+        note: labels::contention_summary(&db),
+        href: link_to(&text),
+    }])
+}
+
+/// A cell for each of Hermitage's anomalies, which says whether the level prevents it.
+fn hermitage_row(labs: Registry, level: IsolationLevel) -> Result<Vec<Cell>, RowError> {
+    let mut cells = Vec::new();
+    for column in 0..ANOMALIES.len() {
+        let result = hermitage::cell(level, column, |text| run_scenario(labs, text))
+            .ok_or(RowError::NoDatabase)?;
+        let class = match result.prevented {
+            hermitage::Prevented::Always => "good",
+            hermitage::Prevented::Sometimes => "waiting",
+            hermitage::Prevented::Never => "fault",
+        };
+        cells.push(Cell {
+            class,
+            label: result.prevented.symbol().to_owned(),
+            note: result.published.map(|mark| format!("({mark})")).unwrap_or_default(),
+            href: link_to(&result.scenario_text),
         });
-        self.rows.push(cells.collect::<Option<_>>()?);
-        Some(())
+    }
+    Ok(cells)
+}
+
+impl Table {
+    /// Appends the next level's row. Returns false if the table is complete or the row failed.
+    fn add_next_row(&mut self, labs: Registry) -> bool {
+        let Some(&(_product, level, _keyword_doc)) = LEVELS.get(self.rows.len()) else {
+            return false;
+        };
+        let row = match &self.pasted_sessions {
+            Some(pasted_sessions) => pasted_row(labs, level, pasted_sessions),
+            None => hermitage_row(labs, level),
+        };
+        match row {
+            Ok(cells) => {
+                self.rows.push(cells);
+                true
+            }
+            Err(RowError::InvalidSessions(message)) => {
+                self.error = message;
+                false
+            }
+            Err(RowError::NoDatabase) => false,
+        }
     }
 }
 
 /// Computes one row per frame until the table is complete or unmounted.
 fn compute_rows(labs: Registry, table: RwSignal<Table>) {
-    if table.try_update(|table| table.compute_next_row(labs)).flatten().is_some() {
+    // `try_update` returns `None` once the table is unmounted.
+    let has_grown = table.try_update(|table| table.add_next_row(labs)).unwrap_or(false);
+    if has_grown {
         request_animation_frame(move || compute_rows(labs, table));
     }
 }

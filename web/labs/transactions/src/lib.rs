@@ -80,11 +80,12 @@ fn DatabasePanel(player: Player, cluster: usize, is_thumbnail: bool) -> impl Int
 /// replicas exist.
 fn overview(player: Player, db: &DatabaseView, is_thumbnail: bool) -> impl IntoView + use<> {
     let labels::StyledText { class, text: label } = labels::verdict(db);
+    let last_abort = if is_thumbnail { None } else { db.latest_conflict_description.as_ref() };
     view! {
         <h3>{labels::title(db)}</h3>
         <p class=format!("state {class}") data-role="database-verdict">{label}</p>
         {(!is_thumbnail && !db.weakest_violated_levels.is_empty()).then(|| view! { <p data-role="ruled-out"><small>{format!("Violates {} and all stronger levels, as formally defined.", db.weakest_violated_levels.join(", "))}</small></p> })}
-        {db.latest_conflict_description.as_ref().filter(|_| !is_thumbnail).map(|conflict| view! { <p class="conflict" data-role="conflict"><small>{format!("Last abort: {conflict}")}</small></p> })}
+        {last_abort.map(|conflict| view! { <p class="conflict" data-role="conflict"><small>{format!("Last abort: {conflict}")}</small></p> })}
         {(!db.replicas.is_empty()).then(|| replica_list(player, &db.replicas))}
     }
 }
@@ -119,7 +120,7 @@ fn lock_list(db: &DatabaseView) -> impl IntoView + use<> {
         view! { <li class=class>{format!("{} {verb} {}", lock.session, lock.target)}<small>{lock.mode}</small></li> }
     });
     let watermark = db.watermark.as_ref().map(|watermark| {
-let session = &watermark.session;
+        let session = &watermark.session;
         view! { <li>{format!("{session} holds back the GC watermark")}<small>"versions superseded before the watermark can be garbage-collected"</small></li> }
     });
     view! { <ul class="machines" aria-label="Locks and watermark" data-role="locks">{locks.collect_view()}{watermark}</ul> }

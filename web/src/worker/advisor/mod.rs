@@ -29,10 +29,10 @@ struct Problem {
 }
 
 pub(super) async fn run(job: AdviseJob) {
-    send(match advise(job).await {
-        Ok(()) => AdviseResponse::Done,
-        Err(failure) => AdviseResponse::Failed(failure),
-    });
+    match advise(job).await {
+        Ok(()) => send(AdviseResponse::Done),
+        Err(failure) => send(AdviseResponse::Failed(failure)),
+    }
 }
 
 async fn advise(job: AdviseJob) -> Result<(), Failure> {

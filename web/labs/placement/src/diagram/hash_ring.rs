@@ -172,7 +172,7 @@ fn arcs(
     let class = if is_dense { "arc dense" } else { "arc" };
     let arc = |(index, path): (usize, String)| {
         // A merged path has no single owner, so it has no tooltip and its index selects the hue.
-        let owner = placement.nodes.get(index).filter(|_| !merge_by_hue);
+        let owner = if merge_by_hue { None } else { placement.nodes.get(index) };
         let hue = owner.map_or(NodeId(index as u32), |owner| owner.node);
         let title = owner.map(|owner| {
             let share = unit::percent(f64::from(owner.key_space_ppm) / 1e6);

@@ -40,9 +40,10 @@ pub(super) fn track_pinch(
     event: &PointerEvent,
     phase: TouchPhase,
 ) {
-    let Some(point) = pointer_position(event).filter(|_| event.pointer_type() == "touch") else {
+    if event.pointer_type() != "touch" {
         return;
-    };
+    }
+    let Some(point) = pointer_position(event) else { return };
     let mut touches = stage_state.touches.get_untracked();
     let old_distance = match &touches[..] {
         [first, second] => Some(first.position.distance(second.position)),

@@ -93,6 +93,9 @@ fn section(editor: Editor, index: usize, kind: &'static PartKind, part: Memo<Par
             focus(KIND_MENU_ID);
         }
     };
+    let rename = move |event: web_sys::Event| {
+        editor.change(index, PartChange::Rename(&event_target_value(&event)));
+    };
     let options = Options { player: editor.player, index, kind, part };
     view! {
         <div class="builder-section" role="group" aria-label=move || format!("{} {}", kind.title, part.read().name) data-section=kind.title>
@@ -104,8 +107,7 @@ fn section(editor: Editor, index: usize, kind: &'static PartKind, part: Memo<Par
             {editor.feedback()}
             <label class="builder-control part-option">
                 <span>{if is_named_after_table(kind) { "Table" } else { "Name" }}</span>
-                <input class="field" prop:value=move || part.get().name
-                    on:change=move |event| _ = editor.change(index, PartChange::Rename(&event_target_value(&event))) />
+                <input class="field" prop:value=move || part.get().name on:change=rename />
             </label>
             {options.fields()}
         </div>

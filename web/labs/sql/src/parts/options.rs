@@ -69,9 +69,14 @@ impl Options {
             let docs = self.kind.options.iter().filter(|doc| words.contains(&doc.keyword));
             Vec::from_iter(docs.map(|doc| self.field(*doc, Some(nth))))
         };
-        let move_up =
-            move |()| _ = self.regroup(editor, |groups| groups.swap(nth.saturating_sub(1), nth));
-        let remove = move |()| _ = self.regroup(editor, |groups| drop(groups.remove(nth)));
+        let move_up = move |()| {
+            self.regroup(editor, |groups| groups.swap(nth.saturating_sub(1), nth));
+        };
+        let remove = move |()| {
+            self.regroup(editor, |groups| {
+                groups.remove(nth);
+            });
+        };
         let exists = move || nth < count.get();
         let is_first = nth == 0;
         view! {
@@ -158,7 +163,9 @@ impl Options {
                 Some(value.clone())
             })
         });
-        let label = move || match group.filter(|_| self.group_words()[0] == word) {
+        // The group that this option starts, if it is a head.
+        let headed_group = if self.group_words().first() == Some(&word) { group } else { None };
+        let label = move || match headed_group {
             Some(_) if current.read().is_none() => format!("add “{word}”"),
             Some(nth) => format!("{word} #{}", nth + 1),
             None => word.replace('-', " ").replace("ttl", "TTL"),
