@@ -11,6 +11,7 @@ mod heat_map;
 mod labels;
 
 use std::fmt::Write as _;
+use std::ops::Range;
 
 pub use heat_map::{SHADES, heat_map_paths};
 pub use labels::{place_scatter_labels, spread_labels};
@@ -175,28 +176,44 @@ impl AxisSpec {
     }
 }
 
+/// A data point, in the data's own units.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct PlotPoint {
+    pub x: f64,
+    /// `None` marks a gap in the data, such as a period without responses.
+    pub y: Option<f64>,
+}
+
+impl PlotPoint {
+    /// A point that has a value.
+    #[must_use]
+    pub const fn new(x: f64, y: f64) -> Self {
+        Self { x, y: Some(y) }
+    }
+}
+
 /// One line of a plot, or one point of a scatter plot.
 #[derive(Clone, Debug, PartialEq)]
 pub struct PlotSeries {
     pub name: String,
     /// Selects the color. Indexes beyond the palette reuse its colors with a dashed line.
     pub palette_index: usize,
-    /// The (x, y) coordinates, sorted by x. A y of `None` marks a gap in the data.
-    pub points: Vec<(f64, Option<f64>)>,
+    /// Sorted by x.
+    pub points: Vec<PlotPoint>,
 }
 
 impl PlotSeries {
     /// The value of the last point at or before `x`, or else of the first point.
     #[must_use]
     pub fn value_at(&self, x: f64) -> Option<f64> {
-        let after = self.points.partition_point(|(point_x, _)| *point_x <= x);
-        self.points.get(after.saturating_sub(1)).and_then(|(_, y)| *y)
+        let after = self.points.partition_point(|point| point.x <= x);
+        self.points.get(after.saturating_sub(1)).and_then(|point| point.y)
     }
 
     /// Whether two consecutive points of this series coincide with those of `other`.
     fn shares_segment_with(&self, other: &Self) -> bool {
         let mut segments = self.points.windows(2).zip(other.points.windows(2));
-        segments.any(|(own, others)| own == others && own.iter().all(|(_, y)| y.is_some()))
+        segments.any(|(own, others)| own == others && own.iter().all(|point| point.y.is_some()))
     }
 }
 
@@ -208,7 +225,7 @@ pub struct Plot {
     pub y_axis: AxisSpec,
     pub lines: Vec<PlotSeries>,
     /// The x ranges during which faults are active.
-    pub shaded_ranges: Vec<(f64, f64)>,
+    pub shaded_ranges: Vec<Range<f64>>,
     pub bands: Vec<ExpectedBand>,
 }
 
@@ -253,13 +270,13 @@ impl Plot {
     #[must_use]
     pub fn axes(&self, left: f64, right: f64, top: f64, bottom: f64) -> Axes {
         let points = || self.lines.iter().flat_map(|line| &line.points);
-        let mut x_axis = Axis::fit(points().map(|(x, _)| *x), self.x_axis.log, left, right);
+        let mut x_axis = Axis::fit(points().map(|point| point.x), self.x_axis.log, left, right);
         // End the x axis at the last point instead of rounding up. Positions are divided by the
         // axis's extent, which must therefore not be empty: a logarithmic axis spans at least a
         // factor of two, and a linear one, whose `low` is zero, at least a tiny amount.
-        let last_x = points().map(|(x, _)| *x).fold(0.0, f64::max);
+        let last_x = points().map(|point| point.x).fold(0.0, f64::max);
         x_axis.high = last_x.max(x_axis.low * 2.0).max(f64::MIN_POSITIVE);
-        let y_axis = Axis::fit(points().filter_map(|(_, y)| *y), self.y_axis.log, bottom, top);
+        let y_axis = Axis::fit(points().filter_map(|point| point.y), self.y_axis.log, bottom, top);
         Axes { x: x_axis, y: y_axis }
     }
 
@@ -272,8 +289,10 @@ impl Plot {
     /// The last point of each series, in pixels, or the bottom right corner if it has no data.
     #[must_use]
     pub fn last_points(&self, x_axis: Axis, y_axis: Axis) -> Vec<Point> {
-        let end = |line: &PlotSeries| match line.points.iter().rfind(|(_, y)| y.is_some()) {
-            Some(&(x, Some(y))) => Point::new(x_axis.to_pixel(x), y_axis.to_pixel(y)),
+        let end = |line: &PlotSeries| match line.points.iter().rfind(|point| point.y.is_some()) {
+            Some(&PlotPoint { x, y: Some(y) }) => {
+                Point::new(x_axis.to_pixel(x), y_axis.to_pixel(y))
+            }
             _ => Point::new(x_axis.end_px, y_axis.start_px),
         };
         self.lines.iter().map(end).collect()
@@ -293,13 +312,10 @@ impl Plot {
         let format_value =
             |y: Option<f64>| y.map_or_else(|| "–".to_owned(), |y| self.y_axis.format_value(y));
         if self.is_scatter() {
-            let distance = |line: &&PlotSeries| {
-                let (x, _) = line.points[0];
-                (x - cursor_x).abs()
-            };
+            let distance = |line: &&PlotSeries| (line.points[0].x - cursor_x).abs();
             let nearest = self.lines.iter().min_by(|a, b| distance(a).total_cmp(&distance(b)));
             return nearest.map_or_else(String::new, |line| {
-                let (x, y) = line.points[0];
+                let PlotPoint { x, y } = line.points[0];
                 let (x_axis, y_axis) = (self.x_axis, self.y_axis);
                 format!(
                     "{}: {} {}, {} {}",
@@ -325,7 +341,7 @@ impl Plot {
         let cell = |y: Option<f64>| y.map_or_else(String::new, |y| y_axis.csv_cell(y));
         if self.is_scatter() {
             let row = |line: &PlotSeries| {
-                let (x, y) = line.points[0];
+                let PlotPoint { x, y } = line.points[0];
                 vec![line.name.clone(), x_axis.csv_cell(x), cell(y)]
             };
             let header = vec!["name".to_owned(), x_axis.csv_header(), y_axis.csv_header()];
@@ -338,7 +354,7 @@ impl Plot {
         // The series need not share their x values, so collect the sorted union of them.
         let mut positions: Vec<f64> = Vec::new();
         for line in &self.lines {
-            for (x, _) in &line.points {
+            for PlotPoint { x, .. } in &line.points {
                 if let Err(index) = positions.binary_search_by(|position| position.total_cmp(x)) {
                     positions.insert(index, *x);
                 }
@@ -346,7 +362,7 @@ impl Plot {
         }
         let row = |x: f64| {
             let cell_of = |line: &PlotSeries| {
-                cell(line.points.iter().rfind(|(point_x, _)| *point_x == x).and_then(|(_, y)| *y))
+                cell(line.points.iter().rfind(|point| point.x == x).and_then(|point| point.y))
             };
             core::iter::once(x_axis.csv_cell(x)).chain(self.lines.iter().map(cell_of)).collect()
         };
@@ -356,10 +372,10 @@ impl Plot {
 
 /// An SVG path with gaps for missing data and dots for isolated points.
 #[must_use]
-pub fn line_path(points: &[(f64, Option<f64>)], x_axis: Axis, y_axis: Axis) -> String {
+pub fn line_path(points: &[PlotPoint], x_axis: Axis, y_axis: Axis) -> String {
     let mut path = String::new();
     let mut command = 'M';
-    for (x, y) in points {
+    for PlotPoint { x, y } in points {
         let Some(y) = y.filter(|y| y.is_finite()) else {
             command = 'M';
             continue;
@@ -449,7 +465,8 @@ mod tests {
     #[test]
     fn line_path_has_gaps_for_missing_data() {
         let axis = Axis { low: 0.0, high: 10.0, log: false, start_px: 0.0, end_px: 10.0 };
-        let points = [(0.0, Some(1.0)), (1.0, Some(2.0)), (2.0, None), (3.0, Some(4.0))];
+        let points = [(0.0, Some(1.0)), (1.0, Some(2.0)), (2.0, None), (3.0, Some(4.0))]
+            .map(|(x, y)| PlotPoint { x, y });
         assert_eq!(line_path(&points, axis, axis), "M0 1h0L1 2M3 4h0");
     }
 
@@ -495,7 +512,9 @@ mod tests {
         let line = |values: [f64; 4]| PlotSeries {
             name: String::new(),
             palette_index: 0,
-            points: (0..4).map(|index| (f64::from(index), Some(values[index as usize]))).collect(),
+            points: (0..4)
+                .map(|index| PlotPoint::new(f64::from(index), values[index as usize]))
+                .collect(),
         };
         let lines = vec![
             line([9.0, 9.0, 9.0, 4.0]),
@@ -518,8 +537,8 @@ mod tests {
             x_axis: AxisSpec { title: "time", unit: "us", log: false },
             y_axis: AxisSpec { title: "p99", unit: "us", log: false },
             lines: vec![
-                line("a", vec![(0.0, Some(1.5)), (2.0, None)]),
-                line("b", vec![(1.0, Some(7.0))]),
+                line("a", vec![PlotPoint::new(0.0, 1.5), PlotPoint { x: 2.0, y: None }]),
+                line("b", vec![PlotPoint::new(1.0, 7.0)]),
             ],
             shaded_ranges: Vec::new(),
             bands: Vec::new(),
@@ -537,8 +556,8 @@ mod tests {
             x_axis: AxisSpec { title: "keys moved", unit: "%", log: false },
             y_axis: AxisSpec { title: "load", unit: "", log: false },
             lines: vec![
-                line("ring", vec![(0.10558, Some(1.1))]),
-                line("modulo", vec![(0.89, Some(1.0))]),
+                line("ring", vec![PlotPoint::new(0.10558, 1.1)]),
+                line("modulo", vec![PlotPoint::new(0.89, 1.0)]),
             ],
             ..plot
         };

@@ -82,7 +82,7 @@ pub fn compare_clusters<'m>(
 ) -> ClusterComparison {
     let mut remaining = group_by_metric(metrics, cluster_count, spec);
     let mut primary_names: Vec<&str> = asserted_metrics.iter().map(String::as_str).collect();
-    primary_names.extend(spec.primary_metrics.iter().map(|(name, _)| *name));
+    primary_names.extend(spec.primary_metrics.iter().map(|column| column.metric));
     let mut primary = Vec::new();
     for name in primary_names {
         // An all-zero metric, such as latency without a workload, is usually uninformative.
@@ -112,10 +112,10 @@ fn group_by_metric<'m>(
         let index =
             compared.iter().position(|metric| metric.name == name).unwrap_or(compared.len());
         if index == compared.len() {
-            let listed = spec.primary_metrics.iter().find(|(metric, _)| *metric == name);
+            let listed = spec.primary_metrics.iter().find(|column| column.metric == name);
             compared.push(ComparedMetric {
                 name: name.to_owned(),
-                header: listed.map_or("", |(_, header)| *header),
+                header: listed.map_or("", |column| column.header),
                 description,
                 cells: vec![absent.clone(); cluster_count],
             });

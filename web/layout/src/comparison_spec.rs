@@ -6,9 +6,9 @@ use super::comparison::ComparedMetric;
 /// Chooses the metrics, curves and summary sentence with which a kind of cluster is compared.
 #[derive(Debug)]
 pub struct ComparisonSpec {
-    /// Name and column header of each metric in the main table, which should show speed, cost and
-    /// correctness without scrolling.
-    pub primary_metrics: &'static [(&'static str, &'static str)],
+    /// The columns of the main table, which should show speed, cost and correctness without
+    /// scrolling.
+    pub primary_metrics: &'static [MetricColumn],
     /// Whether to show a primary metric even if it is zero for every cluster.
     pub keeps_zeros: bool,
     /// Whether a lab's spec is used even if the scenario generates no client load.
@@ -24,6 +24,13 @@ impl PartialEq for ComparisonSpec {
     fn eq(&self, other: &Self) -> bool {
         self.primary_metrics == other.primary_metrics
     }
+}
+
+/// A metric of the main table, with the header of its column.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct MetricColumn {
+    pub metric: &'static str,
+    pub header: &'static str,
 }
 
 /// A metric to plot against the swept parameter.
@@ -55,12 +62,12 @@ pub struct SummaryInput<'a> {
 /// Compares clusters by the throughput and latency of all client requests.
 pub const REQUEST_COMPARISON: ComparisonSpec = ComparisonSpec {
     primary_metrics: &[
-        ("throughput", "throughput"),
-        ("p50", "p50"),
-        ("p99", "p99"),
-        ("p999", "p99.9"),
-        ("messages", "messages"),
-        ("stale-reads", "stale reads"),
+        MetricColumn { metric: "throughput", header: "throughput" },
+        MetricColumn { metric: "p50", header: "p50" },
+        MetricColumn { metric: "p99", header: "p99" },
+        MetricColumn { metric: "p999", header: "p99.9" },
+        MetricColumn { metric: "messages", header: "messages" },
+        MetricColumn { metric: "stale-reads", header: "stale reads" },
     ],
     keeps_zeros: false,
     applies_without_workload: false,
@@ -75,13 +82,13 @@ pub const REQUEST_COMPARISON: ComparisonSpec = ComparisonSpec {
 /// Compares clusters by the latency, message cost and staleness of their reads.
 pub const READ_COMPARISON: ComparisonSpec = ComparisonSpec {
     primary_metrics: &[
-        ("throughput", "throughput"),
-        ("read-p50", "p50"),
-        ("messages-per-read", "messages"),
-        ("staleness-max", "max staleness"),
-        ("stale-reads", "stale reads"),
-        ("read-p99", "p99"),
-        ("read-p999", "p99.9"),
+        MetricColumn { metric: "throughput", header: "throughput" },
+        MetricColumn { metric: "read-p50", header: "p50" },
+        MetricColumn { metric: "messages-per-read", header: "messages" },
+        MetricColumn { metric: "staleness-max", header: "max staleness" },
+        MetricColumn { metric: "stale-reads", header: "stale reads" },
+        MetricColumn { metric: "read-p99", header: "p99" },
+        MetricColumn { metric: "read-p999", header: "p99.9" },
     ],
     keeps_zeros: true,
     ..REQUEST_COMPARISON

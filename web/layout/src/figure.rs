@@ -25,11 +25,18 @@ pub enum Shape {
     },
 }
 
+/// A shape with the CSS classes that style it.
+#[derive(Clone, Debug, PartialEq)]
+pub struct StyledShape {
+    pub class: &'static str,
+    pub shape: Shape,
+}
+
 /// A diagram that is ready to render. Its width is that of the area for which it was laid out.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Figure {
-    /// Shapes with their classes, back to front.
-    pub shapes: Vec<(&'static str, Shape)>,
+    /// Back to front.
+    pub shapes: Vec<StyledShape>,
     pub height: f64,
     /// The text alternative, for screen readers.
     pub description: String,
@@ -37,11 +44,11 @@ pub struct Figure {
 
 impl Figure {
     pub fn rect(&mut self, class: &'static str, bounds: Rect, corner_radius: f64) {
-        self.shapes.push((class, Shape::Rect { bounds, corner_radius }));
+        self.shapes.push(StyledShape { class, shape: Shape::Rect { bounds, corner_radius } });
     }
 
     pub fn path(&mut self, class: &'static str, path: String) {
-        self.shapes.push((class, Shape::Path(path)));
+        self.shapes.push(StyledShape { class, shape: Shape::Path(path) });
     }
 
     pub fn line(&mut self, class: &'static str, from: Point, to: Point) {
@@ -49,7 +56,7 @@ impl Figure {
     }
 
     pub fn text(&mut self, class: &'static str, x: f64, y: f64, text: impl Into<String>) {
-        self.shapes.push((class, Shape::Text { x, y, text: text.into() }));
+        self.shapes.push(StyledShape { class, shape: Shape::Text { x, y, text: text.into() } });
     }
 }
 

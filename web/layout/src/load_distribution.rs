@@ -4,7 +4,7 @@
 //! perfect balance is a horizontal line at 1. For example, nodes with 10, 60 and 20 keys give a
 //! line through 2, 0.67 and 0.33.
 
-use super::chart::{AxisSpec, Plot, PlotSeries};
+use super::chart::{AxisSpec, Plot, PlotPoint, PlotSeries};
 
 /// The number of keys that one placement assigns to each node.
 pub struct PlacementLoad {
@@ -38,14 +38,15 @@ pub fn plot(placements: &[PlacementLoad]) -> Option<Plot> {
         let relative = |keys: u32| f64::from(keys) / mean.max(f64::MIN_POSITIVE);
         let mut keys = placement.key_counts.clone();
         keys.sort_by(|a, b| b.cmp(a));
-        let points = (1..).zip(&keys).map(|(rank, keys)| (f64::from(rank), Some(relative(*keys))));
+        let points =
+            (1..).zip(&keys).map(|(rank, keys)| PlotPoint::new(f64::from(rank), relative(*keys)));
         lines.push(PlotSeries {
             name: placement.name.clone(),
             palette_index,
             points: points.collect(),
         });
         if let Some(bound) = placement.node_capacity {
-            let points = [1.0, keys.len() as f64].map(|rank| (rank, Some(relative(bound))));
+            let points = [1.0, keys.len() as f64].map(|rank| PlotPoint::new(rank, relative(bound)));
             let name = format!("{} max", placement.name);
             lines.push(PlotSeries {
                 name,
@@ -82,7 +83,7 @@ mod tests {
         let bounded = placement("bounded", &[33, 24, 33], Some(33));
         let plot = plot(&[ring, bounded]).expect("three loaded nodes should produce a plot");
         let loads = |line: &PlotSeries| -> Vec<f64> {
-            line.points.iter().map(|(_, load)| load.unwrap_or(0.0)).collect()
+            line.points.iter().map(|point| point.y.unwrap_or(0.0)).collect()
         };
         let [ring, bounded, bound] = &plot.lines[..] else { panic!("expected three lines") };
         assert_eq!(loads(ring), [2.0, 20.0 / 30.0, 10.0 / 30.0]);

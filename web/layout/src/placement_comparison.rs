@@ -9,22 +9,23 @@
 //!
 //! `primary` holds the metrics of the main table, as [`super::comparison`] describes.
 
-use super::chart::{AxisSpec, Plot, PlotSeries};
+use super::chart::{AxisSpec, Plot, PlotPoint, PlotSeries};
 use super::comparison::{ComparedMetric, MetricCell, Rank, find_cells, rank_cells};
-use super::comparison_spec::{ComparisonSpec, CurveSpec, REQUEST_COMPARISON, SummaryInput};
+use super::comparison_spec::{
+    ComparisonSpec, CurveSpec, MetricColumn, REQUEST_COMPARISON, SummaryInput,
+};
 use super::summary::{join_names, summarize_metrics_in_expectations};
 
 /// Compares clusters that differ in how they assign keys to nodes.
 pub const PLACEMENT_COMPARISON: ComparisonSpec = ComparisonSpec {
-    // Each metric's name and its heading.
     primary_metrics: &[
-        ("balance", "max/mean load"),
-        ("moved", "keys moved"),
-        ("moved-bytes", "data moved"),
-        ("load-cv", "load stddev/mean"),
-        ("fan-out", "nodes per query"),
-        ("unavailable", "unavailable"),
-        ("memory", "memory"),
+        MetricColumn { metric: "balance", header: "max/mean load" },
+        MetricColumn { metric: "moved", header: "keys moved" },
+        MetricColumn { metric: "moved-bytes", header: "data moved" },
+        MetricColumn { metric: "load-cv", header: "load stddev/mean" },
+        MetricColumn { metric: "fan-out", header: "nodes per query" },
+        MetricColumn { metric: "unavailable", header: "unavailable" },
+        MetricColumn { metric: "memory", header: "memory" },
     ],
     sweep_curves: [
         CurveSpec { metric: "balance", title: "max/mean load", unit: "", scale: 1.0 },
@@ -145,7 +146,7 @@ pub fn movement_plot(primary: &[ComparedMetric], names: &[String]) -> Option<Plo
     let coordinates = moved.cells.iter().zip(&balance.cells);
     let mut lines = Vec::new();
     for (palette_index, (name, (x, y))) in names.iter().zip(coordinates).enumerate() {
-        let points = vec![(x.in_base_units(), Some(y.in_base_units()))];
+        let points = vec![PlotPoint::new(x.in_base_units(), y.in_base_units())];
         lines.push(PlotSeries { name: name.clone(), palette_index, points });
     }
     Some(Plot {

@@ -50,14 +50,21 @@ pub fn visible_indices(statuses: &[SeedStatus]) -> Vec<usize> {
     (0..statuses.len().min(MAX_CELLS)).chain(extra_failures).collect()
 }
 
+/// The number of seeds under which one expectation failed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FailureCount {
+    pub expectation: String,
+    pub count: usize,
+}
+
 /// Failure counts per expectation, in order of first occurrence.
 #[must_use]
-pub fn count_failures<'a>(failures: impl Iterator<Item = &'a String>) -> Vec<(String, usize)> {
-    let mut counts: Vec<(String, usize)> = Vec::new();
+pub fn count_failures<'a>(failures: impl Iterator<Item = &'a String>) -> Vec<FailureCount> {
+    let mut counts: Vec<FailureCount> = Vec::new();
     for expectation in failures {
-        match counts.iter_mut().find(|(known, _)| known == expectation) {
-            Some((_, count)) => *count += 1,
-            None => counts.push((expectation.clone(), 1)),
+        match counts.iter_mut().find(|known| known.expectation == *expectation) {
+            Some(known) => known.count += 1,
+            None => counts.push(FailureCount { expectation: expectation.clone(), count: 1 }),
         }
     }
     counts
@@ -83,7 +90,10 @@ mod tests {
         let failures = ["a = 0", "b = 0", "a = 0"].map(String::from);
         assert_eq!(
             count_failures(failures.iter()),
-            [("a = 0".to_owned(), 2), ("b = 0".to_owned(), 1)]
+            [
+                FailureCount { expectation: "a = 0".to_owned(), count: 2 },
+                FailureCount { expectation: "b = 0".to_owned(), count: 1 }
+            ]
         );
     }
 }

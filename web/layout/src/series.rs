@@ -1,7 +1,7 @@
 //! SVG step and area paths for the small time series charts beside a running simulation.
 //!
-//! A series is a list of `(time, value)` entries, sorted by time, and each value holds until the
-//! next entry. A series may have far more entries than the chart has pixels. Those in one pixel
+//! A series is a list of [`SeriesPoint`]s, sorted by time, and each value holds until the next
+//! point. A series may have far more points than the chart has pixels. Those in one pixel
 //! column are therefore drawn as a single vertical stroke over their range, which keeps the path
 //! short without hiding a spike.
 
@@ -9,6 +9,13 @@ use std::fmt::Write as _;
 
 use super::point::format_px;
 use super::timeline::TimeScale;
+
+/// The value that a metric has from `time` on, in simulated microseconds.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct SeriesPoint {
+    pub time: u64,
+    pub value: f64,
+}
 
 /// Maps `low..=high` upward over `height` pixels.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -53,16 +60,15 @@ pub fn nice_upper_bound(value: f64) -> f64 {
 /// A step line, without interpolation. Points in one pixel column are reduced to their maximum,
 /// minimum and last value.
 #[must_use]
-pub fn step_path(points: &[(u64, f64)], scale: TimeScale, y_scale: ValueScale) -> String {
+pub fn step_path(points: &[SeriesPoint], scale: TimeScale, y_scale: ValueScale) -> String {
     let mut path = String::new();
     let column_of = |time: u64| scale.x(time).floor();
-    for column in points.chunk_by(|(a, _), (b, _)| column_of(*a) == column_of(*b)) {
-        let (first_time, _) = column[0];
-        let (_, last) = column[column.len() - 1];
-        let values = || column.iter().map(|(_, value)| *value);
+    for column in points.chunk_by(|a, b| column_of(a.time) == column_of(b.time)) {
+        let last = column[column.len() - 1].value;
+        let values = || column.iter().map(|point| point.value);
         let low = values().fold(f64::INFINITY, f64::min);
         let high = values().fold(f64::NEG_INFINITY, f64::max);
-        let x = scale.x(first_time);
+        let x = scale.x(column[0].time);
         if x < -1.0 || x > scale.width + 1.0 || !last.is_finite() {
             continue;
         }
@@ -81,36 +87,40 @@ pub fn step_path(points: &[(u64, f64)], scale: TimeScale, y_scale: ValueScale) -
 
 /// The area between `step_path` and zero.
 #[must_use]
-pub fn area_path(points: &[(u64, f64)], scale: TimeScale, y_scale: ValueScale) -> String {
+pub fn area_path(points: &[SeriesPoint], scale: TimeScale, y_scale: ValueScale) -> String {
     let line = step_path(points, scale, y_scale);
-    let (Some(&(first_time, _)), Some(&(last_time, _))) = (points.first(), points.last()) else {
+    let (Some(first), Some(last)) = (points.first(), points.last()) else {
         return String::new();
     };
     if line.is_empty() {
         return line;
     }
     let base = y_scale.y(0.0);
-    let (left, right) = (scale.x(first_time).max(0.0), scale.x(last_time).min(scale.width));
+    let (left, right) = (scale.x(first.time).max(0.0), scale.x(last.time).min(scale.width));
     format!("{line}H{}V{}H{}Z", format_px(right), format_px(base), format_px(left))
 }
 
 /// The value of the last point at or before `time`.
 #[must_use]
-pub fn value_at(points: &[(u64, f64)], time: u64) -> Option<f64> {
-    let after = points.partition_point(|(point_time, _)| *point_time <= time);
-    points[..after].last().map(|(_, value)| *value)
+pub fn value_at(points: &[SeriesPoint], time: u64) -> Option<f64> {
+    let after = points.partition_point(|point| point.time <= time);
+    points[..after].last().map(|point| point.value)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    const POINTS: [(u64, f64); 3] = [(0, 0.0), (500, 10.0), (1000, 5.0)];
+    const POINTS: [SeriesPoint; 3] = [
+        SeriesPoint { time: 0, value: 0.0 },
+        SeriesPoint { time: 500, value: 10.0 },
+        SeriesPoint { time: 1000, value: 5.0 },
+    ];
 
     #[test]
     fn step_path_does_not_interpolate() {
         let scale = TimeScale::new(0, 1000, 100.0);
-        let y_scale = ValueScale::fit(POINTS.iter().map(|(_, value)| *value), 50.0);
+        let y_scale = ValueScale::fit(POINTS.iter().map(|point| point.value), 50.0);
         assert_eq!(y_scale.high, 10.0);
         assert_eq!(step_path(&POINTS, scale, y_scale), "M0 50V50H50V0H100V25");
         assert!(area_path(&POINTS, scale, y_scale).ends_with('Z'));
@@ -119,8 +129,8 @@ mod tests {
 
     #[test]
     fn downsampling_keeps_min_and_max() {
-        let points: Vec<(u64, f64)> =
-            (0..1000).map(|index| (index, f64::from(index as u32 % 7))).collect();
+        let points: Vec<SeriesPoint> =
+            (0..1000).map(|time| SeriesPoint { time, value: f64::from(time as u32 % 7) }).collect();
         let path = step_path(
             &points,
             TimeScale::new(0, 1000, 10.0),

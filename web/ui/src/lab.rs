@@ -54,7 +54,7 @@ pub struct LabUi {
     /// A line that declares a cluster of this lab, offered when the scenario has none.
     pub starter_declaration: &'static str,
     /// The lab's label for each class of message drawn on the stage.
-    pub legend: &'static [(MessageClass, &'static str)],
+    pub legend: &'static [LegendEntry],
     /// Metrics plotted over time, default first. Empty if the lab does not simulate time.
     pub time_series_metrics: &'static [&'static str],
     /// Panels in the inspector.
@@ -134,6 +134,13 @@ impl LabUi {
     pub fn is_used_by(&self, session: &Session) -> bool {
         !(self.clusters)(session).is_empty()
     }
+}
+
+/// The meaning that a class of message, and hence its glyph, has in one lab.
+#[derive(Clone, Copy, Debug)]
+pub struct LegendEntry {
+    pub class: MessageClass,
+    pub label: &'static str,
 }
 
 /// Lab-specific additions to the node inspector.

@@ -198,7 +198,9 @@ impl Database {
     /// The final value of each row that the transaction wrote.
     pub(super) fn write_set(&self, id: TransactionId) -> RowWrites {
         let written = self.engine.write_set(id).into_iter();
-        written.map(|WrittenKey { key, value }| RowWrite { row: self.row_name(key), value }).collect()
+        written
+            .map(|WrittenKey { key, value }| RowWrite { row: self.row_name(key), value })
+            .collect()
     }
 
     pub(super) fn row_name(&self, key: Key) -> Arc<str> {

@@ -2,6 +2,7 @@
 
 use leptos::prelude::*;
 
+use shardlab_ui::lab::LegendEntry;
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::MessageClass;
 use shardlab_ui::views::glyph::glyph_path;
@@ -11,7 +12,8 @@ pub fn Legend(player: Player) -> impl IntoView {
     // A shape that several labs use lists all of its meanings.
     let entries = player.watch_text(move |session| {
         let mut entries: Vec<(MessageClass, Vec<&'static str>)> = Vec::new();
-        for (message_class, label) in player.labs.used_by(session).flat_map(|lab_ui| lab_ui.legend)
+        for LegendEntry { class: message_class, label } in
+            player.labs.used_by(session).flat_map(|lab_ui| lab_ui.legend)
         {
             match entries.iter_mut().find(|(existing, _)| existing == message_class) {
                 Some((_, labels)) if labels.contains(label) => {}

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use leptos::prelude::*;
 
 use shardlab_layout::point::format_px;
-use shardlab_layout::series::{ValueScale, area_path, step_path};
+use shardlab_layout::series::{SeriesPoint, ValueScale, area_path, step_path};
 use shardlab_layout::timeline::TimeScale;
 use shardlab_layout::unit;
 use shardlab_ui::lab::Labs;
@@ -33,11 +33,11 @@ impl SeriesId {
     }
 }
 
-/// The points of a series as (microseconds, value), one at the end of each time bucket.
+/// The points of a series, one at the end of each time bucket.
 #[must_use]
-pub fn points(series: &SeriesView) -> Vec<(u64, f64)> {
+pub fn points(series: &SeriesView) -> Vec<SeriesPoint> {
     let bucket_ends = (1_u64..).map(|count| count * series.bucket_width.0);
-    bucket_ends.zip(series.values.iter().copied()).collect()
+    bucket_ends.zip(&series.values).map(|(time, &value)| SeriesPoint { time, value }).collect()
 }
 
 /// Names of the metrics that have a time series, in menu order.

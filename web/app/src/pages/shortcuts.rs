@@ -10,34 +10,35 @@ use web_sys::KeyboardEvent;
 use crate::panels::caption::{Direction, seek_adjacent_caption};
 use shardlab_ui::player::session::{PowerState, Role};
 use shardlab_ui::player::{Player, SelectedItem};
+use shardlab_ui::widgets::keyboard::Shortcut;
 
 /// The keys and the description of each shortcut, for the help dialog.
 #[must_use]
-pub fn help_entries() -> Vec<(&'static str, &'static str)> {
+pub fn help_entries() -> Vec<Shortcut> {
     vec![
-        ("Space", "Play or pause"),
-        (". ,", "Step one event forward or back"),
-        ("M", "Step to the next message"),
-        ("→ ←", "Seek by 1% of the run; with Shift, by 10%"),
-        ("N P", "Next or previous timeline marker"),
-        ("< >", "Previous or next caption"),
-        ("Home End", "Go to the start or end"),
-        ("[ ]", "Slower, faster"),
-        ("1 … 9", "Select a node"),
-        ("C", "Crash or restart the selected node"),
-        ("X", "Isolate the selected node"),
-        ("H", "Heal the network"),
-        ("L", "Decommission the selected node"),
-        ("Ctrl+Z Ctrl+Y", "Undo or redo an edit"),
-        ("B", "Fork this run"),
-        ("E", "Focus the editor"),
-        ("S", "Copy a link to this moment"),
-        ("Tab Enter", "Move the focus on the stage; inspect the focused item"),
-        ("T", "Toggle the message diagram"),
-        ("V", "Toggle the client history"),
-        ("R", "Toggle the results"),
-        ("Esc", "Deselect, close, or cancel a seek"),
-        ("?", "Show keyboard shortcuts"),
+        Shortcut::new("Space", "Play or pause"),
+        Shortcut::new(". ,", "Step one event forward or back"),
+        Shortcut::new("M", "Step to the next message"),
+        Shortcut::new("→ ←", "Seek by 1% of the run; with Shift, by 10%"),
+        Shortcut::new("N P", "Next or previous timeline marker"),
+        Shortcut::new("< >", "Previous or next caption"),
+        Shortcut::new("Home End", "Go to the start or end"),
+        Shortcut::new("[ ]", "Slower, faster"),
+        Shortcut::new("1 … 9", "Select a node"),
+        Shortcut::new("C", "Crash or restart the selected node"),
+        Shortcut::new("X", "Isolate the selected node"),
+        Shortcut::new("H", "Heal the network"),
+        Shortcut::new("L", "Decommission the selected node"),
+        Shortcut::new("Ctrl+Z Ctrl+Y", "Undo or redo an edit"),
+        Shortcut::new("B", "Fork this run"),
+        Shortcut::new("E", "Focus the editor"),
+        Shortcut::new("S", "Copy a link to this moment"),
+        Shortcut::new("Tab Enter", "Move the focus on the stage; inspect the focused item"),
+        Shortcut::new("T", "Toggle the message diagram"),
+        Shortcut::new("V", "Toggle the client history"),
+        Shortcut::new("R", "Toggle the results"),
+        Shortcut::new("Esc", "Deselect, close, or cancel a seek"),
+        Shortcut::new("?", "Show keyboard shortcuts"),
     ]
 }
 

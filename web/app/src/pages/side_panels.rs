@@ -3,7 +3,7 @@
 use leptos::prelude::*;
 
 use shardlab_ui::player::Player;
-use shardlab_ui::widgets::preferences::use_preference;
+use shardlab_ui::widgets::preferences::{Preference, use_preference};
 
 /// A panel that remembers being toggled by the user, but not being opened by the page.
 #[derive(Clone, Copy)]
@@ -16,7 +16,7 @@ pub(super) struct PanelState {
 impl PanelState {
     /// A panel whose state is kept in local storage under `name`.
     pub(super) fn stored(name: &str) -> Self {
-        let (preference, set_preference) = use_preference(name);
+        let Preference { value: preference, set_value: set_preference } = use_preference(name);
         Self {
             is_open: RwSignal::new(preference.get_untracked() == "yes"),
             preference,

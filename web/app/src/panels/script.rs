@@ -5,7 +5,9 @@ use leptos::prelude::*;
 
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::MAX_SOURCE_BYTES;
-use shardlab_ui::widgets::editor::{CompletionItem, Editor, EditorDiagnostic, HighlightSpan};
+use shardlab_ui::widgets::editor::{
+    CompletionItem, CompletionRequest, Editor, EditorDiagnostic, HighlightSpan, HistoryStep,
+};
 
 #[component]
 pub fn Script(player: Player) -> impl IntoView {
@@ -45,10 +47,10 @@ pub fn Script(player: Player) -> impl IntoView {
                 .collect::<Vec<_>>()
         })
     });
-    let completions = Callback::new(move |(text, cursor): (String, usize)| {
+    let completions = Callback::new(move |CompletionRequest { text, caret }: CompletionRequest| {
         player.read(|session| {
             session
-                .complete(&text, cursor as u32)
+                .complete(&text, caret as u32)
                 .into_iter()
                 .map(|completion| CompletionItem {
                     text: completion.word,
@@ -61,6 +63,10 @@ pub fn Script(player: Player) -> impl IntoView {
     });
     let last_executed_line =
         player.watch(|session| session.current_line().map(|line| line as usize));
+    let step_history = Callback::new(move |step: HistoryStep| match step {
+        HistoryStep::Undo => player.undo(),
+        HistoryStep::Redo => player.redo(),
+    });
     view! {
         <Editor
             text=player.text
@@ -70,7 +76,7 @@ pub fn Script(player: Player) -> impl IntoView {
             current_line=last_executed_line
             max_bytes=MAX_SOURCE_BYTES
             on_edit=move |text: String| player.replace_scenario(&text)
-            on_undo=move |is_undo: bool| if is_undo { player.undo() } else { player.redo() }
+            on_history_step=step_history
         />
     }
 }

@@ -16,7 +16,9 @@ use web_sys::{Element, HtmlElement, HtmlInputElement};
 use super::nemesis::Nemesis;
 use super::shrink::{Shrink, ShrinkPanel};
 use super::worker_boundary::WorkerBoundary;
-use shardlab_layout::seed_grid::{MAX_CELLS, SeedStatus, count_failures, visible_indices};
+use shardlab_layout::seed_grid::{
+    FailureCount, MAX_CELLS, SeedStatus, count_failures, visible_indices,
+};
 use shardlab_layout::unit;
 use shardlab_ui::player::session::key_source::Files;
 use shardlab_ui::player::session::{Session, with_seed};
@@ -379,7 +381,7 @@ fn Failures(sweep: Sweep) -> impl IntoView {
     view! {
         <Show when=move || counts.with(|counts| !counts.is_empty())>
             <ul class="tally" aria-label="Failures per expectation" data-role="sweep-tally">
-                {move || counts.get().into_iter().map(|(expectation, count)| view! {
+                {move || counts.get().into_iter().map(|FailureCount { expectation, count }| view! {
                     <li><code>{expectation}</code>{format!(" failing seeds: {}", unit::with_commas(count as u64))}</li>
                 }).collect_view()}
             </ul>

@@ -5,18 +5,20 @@
 //! metric `inconsistent-time` is the time during which the total was wrong.
 
 use shardlab_layout::comparison::{ComparedMetric, find_cells};
-use shardlab_layout::comparison_spec::{ComparisonSpec, REQUEST_COMPARISON, SummaryInput};
+use shardlab_layout::comparison_spec::{
+    ComparisonSpec, MetricColumn, REQUEST_COMPARISON, SummaryInput,
+};
 
 pub(super) const TRANSFER_COMPARISON: ComparisonSpec = ComparisonSpec {
     // The main table's metrics, each with its column header.
     primary_metrics: &[
-        ("throughput", "commits"),
-        ("p50", "p50"),
-        ("p99", "p99"),
-        ("transfer-messages", "messages"),
-        ("transfer-writes", "writes"),
-        ("lock-time", "lock time"),
-        ("inconsistent-time", "time inconsistent"),
+        MetricColumn { metric: "throughput", header: "commits" },
+        MetricColumn { metric: "p50", header: "p50" },
+        MetricColumn { metric: "p99", header: "p99" },
+        MetricColumn { metric: "transfer-messages", header: "messages" },
+        MetricColumn { metric: "transfer-writes", header: "writes" },
+        MetricColumn { metric: "lock-time", header: "lock time" },
+        MetricColumn { metric: "inconsistent-time", header: "time inconsistent" },
     ],
     summarize,
     ..REQUEST_COMPARISON

@@ -18,7 +18,7 @@ mod sequence;
 use leptos::prelude::*;
 use shardlab_lab_commit::inspect::BankView;
 use shardlab_lab_commit::{Process, view_model};
-use shardlab_ui::lab::LabUi;
+use shardlab_ui::lab::{LabUi, LegendEntry};
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::{MessageClass, Session};
 
@@ -46,12 +46,12 @@ pub const UI: LabUi = LabUi {
     ..LabUi::DEFAULT
 };
 
-const LEGEND: [(MessageClass, &str); 5] = [
-    (MessageClass::Request, "request"),
-    (MessageClass::Data, "shard operation"),
-    (MessageClass::Accept, "yes vote"),
-    (MessageClass::Reject, "no vote or abort"),
-    (MessageClass::Control, "commit"),
+const LEGEND: [LegendEntry; 5] = [
+    LegendEntry { class: MessageClass::Request, label: "request" },
+    LegendEntry { class: MessageClass::Data, label: "shard operation" },
+    LegendEntry { class: MessageClass::Accept, label: "yes vote" },
+    LegendEntry { class: MessageClass::Reject, label: "no vote or abort" },
+    LegendEntry { class: MessageClass::Control, label: "commit" },
 ];
 
 /// Everything that the stage shows of one bank. A thumbnail has only the title and the picture.

@@ -5,7 +5,7 @@
 
 use leptos::prelude::*;
 use shardlab_lab_commit::inspect::{AccountView, BankNodeView, BankShardView, BankView};
-use shardlab_layout::picture::model::{ClusterModel, Group, Service, Shard, Tone};
+use shardlab_layout::picture::model::{ClusterModel, Group, Note, Service, Shard, Tone};
 use shardlab_ui::picture::{ClusterPicture, Picture};
 use shardlab_ui::player::Player;
 use shardlab_ui::views::display::short_name;
@@ -17,9 +17,6 @@ const MAX_LISTED_ACCOUNTS: usize = 6;
 const MAX_LISTED_ACCOUNTS_IN_THUMBNAIL: usize = 4;
 /// The room for a line such as `#100 in doubt`.
 const ACCOUNT_LINE_CHARS: usize = 13;
-
-/// One colored line of text below a shard's name.
-type DetailLine = (Tone, String);
 
 /// The picture, with buttons that resolve each shard that is in doubt.
 #[component]
@@ -84,7 +81,7 @@ fn model(bank: &BankView, is_thumbnail: bool) -> ClusterModel {
         };
         // Only Calvin queues transfers for their locks.
         if bank.protocol == "calvin" {
-            details.push((Tone::Neutral, format!("{} queued", shard.queued_transfers)));
+            details.push(Note::new(Tone::Neutral, format!("{} queued", shard.queued_transfers)));
         }
         Shard { name: format!("s{}", group + 1), group, details, ..Shard::default() }
     };
@@ -110,28 +107,28 @@ fn services(replicas: &[BankNodeView]) -> impl Iterator<Item = Service> {
     })
 }
 
-fn account_line(account: &AccountView) -> DetailLine {
+fn account_line(account: &AccountView) -> Note {
     let AccountView { number, balance, .. } = account;
     if account.in_doubt {
-        (Tone::Fault, format!("#{number} in doubt"))
+        Note::new(Tone::Fault, format!("#{number} in doubt"))
     } else if account.locked_for.is_some() {
-        (Tone::Waiting, format!("#{number} locked"))
+        Note::new(Tone::Waiting, format!("#{number} locked"))
     } else {
-        (Tone::Neutral, format!("#{number}: ${balance}"))
+        Note::new(Tone::Neutral, format!("#{number}: ${balance}"))
     }
 }
 
 /// Two lines that stand in for a long list: the number of accounts, and the state of their locks.
-fn account_counts(accounts: &[AccountView]) -> Vec<DetailLine> {
+fn account_counts(accounts: &[AccountView]) -> Vec<Note> {
     let in_doubt = accounts.iter().filter(|account| account.in_doubt).count();
     let locked = accounts.iter().filter(|account| account.locked_for.is_some()).count();
     let locks = if in_doubt > 0 {
-        (Tone::Fault, format!("{in_doubt} in doubt"))
+        Note::new(Tone::Fault, format!("{in_doubt} in doubt"))
     } else if locked > 0 {
-        (Tone::Waiting, format!("{locked} locked"))
+        Note::new(Tone::Waiting, format!("{locked} locked"))
     } else {
-        (Tone::Neutral, "no locks".to_owned())
+        Note::new(Tone::Neutral, "no locks".to_owned())
     };
     let count = shardlab_layout::unit::format_value(accounts.len() as f64, "accounts");
-    vec![(Tone::Neutral, count), locks]
+    vec![Note::new(Tone::Neutral, count), locks]
 }

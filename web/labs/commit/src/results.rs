@@ -6,7 +6,7 @@
 use leptos::prelude::*;
 use shardlab_lab_commit::cost::{SPANNER_LATENCIES, TransferCost};
 use shardlab_lab_commit::view_model::{self, Imbalance};
-use shardlab_layout::chart::{AxisSpec, Plot, PlotSeries};
+use shardlab_layout::chart::{AxisSpec, Plot, PlotPoint, PlotSeries};
 use shardlab_layout::unit;
 use shardlab_ui::player::Player;
 use shardlab_ui::views::chart::{Chart, Tables};
@@ -15,7 +15,7 @@ fn imbalance_plot(banks: &[Imbalance]) -> Plot {
     let lines = banks.iter().enumerate().map(|(palette_index, bank)| {
         // `peaks` holds the largest imbalance in each time bucket of `bucket_width` microseconds.
         let point = |(bucket, peak): (usize, &u64)| {
-            (bucket as f64 * bank.bucket_width.0 as f64, Some(*peak as f64))
+            PlotPoint::new(bucket as f64 * bank.bucket_width.0 as f64, *peak as f64)
         };
         PlotSeries {
             name: bank.name.clone(),

@@ -13,7 +13,7 @@ use shardlab_lab_placement::view_model::NodeLoadView;
 use shardlab_layout::unit;
 use shardlab_ui::player::Player;
 use shardlab_ui::views::action::{Actions, action};
-use shardlab_ui::views::row::Rows;
+use shardlab_ui::views::row::{Field, Rows};
 
 /// The view model stores weights in hundredths.
 const WEIGHT_SCALE: f64 = 100.0;
@@ -72,17 +72,17 @@ pub fn PlacementNodePanel(
             return Vec::new();
         };
         let mut rows = vec![
-            ("Keys".to_owned(), unit::with_commas(u64::from(node.keys))),
-            ("Share of key space".to_owned(), unit::percent(f64::from(node.key_space_ppm) / 1e6)),
-            ("Weight".to_owned(), unit::significant(f64::from(node.weight) / WEIGHT_SCALE)),
+            Field::new("Keys", unit::with_commas(u64::from(node.keys))),
+            Field::new("Share of key space", unit::percent(f64::from(node.key_space_ppm) / 1e6)),
+            Field::new("Weight", unit::significant(f64::from(node.weight) / WEIGHT_SCALE)),
         ];
         if keys_gained + keys_handed_off > 0 {
-            rows.push((
-                "Gained in last change".to_owned(),
+            rows.push(Field::new(
+                "Gained in last change",
                 format!("{} keys", unit::with_commas(keys_gained)),
             ));
-            rows.push((
-                "Lost in last change".to_owned(),
+            rows.push(Field::new(
+                "Lost in last change",
                 format!("{} keys", unit::with_commas(keys_handed_off)),
             ));
         }

@@ -24,7 +24,7 @@ use overlay::RingOverlay;
 use shardlab_lab_quorum as quorum;
 use shardlab_lab_quorum::view_model::{self, KeyReplicaView};
 use shardlab_ui::cluster;
-use shardlab_ui::lab::{LabUi, Panel, StageContext, StageLayers};
+use shardlab_ui::lab::{LabUi, LegendEntry, Panel, StageContext, StageLayers};
 use shardlab_ui::player::session::{MessageClass, Session};
 use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::views::chart::Tables;
@@ -81,12 +81,12 @@ fn stage(context: StageContext) -> StageLayers {
     StageLayers { overlay: diagrams.into_any(), ..rings }
 }
 
-const LEGEND: [(MessageClass, &str); 5] = [
-    (MessageClass::Request, "request"),
-    (MessageClass::Response, "response"),
-    (MessageClass::Data, "replica data"),
-    (MessageClass::Control, "Merkle hashes"),
-    (MessageClass::Bulk, "bulk transfer"),
+const LEGEND: [LegendEntry; 5] = [
+    LegendEntry { class: MessageClass::Request, label: "request" },
+    LegendEntry { class: MessageClass::Response, label: "response" },
+    LegendEntry { class: MessageClass::Data, label: "replica data" },
+    LegendEntry { class: MessageClass::Control, label: "Merkle hashes" },
+    LegendEntry { class: MessageClass::Bulk, label: "bulk transfer" },
 ];
 
 /// Shows what each replica stores for the selected key. If none is selected, shows the key on which

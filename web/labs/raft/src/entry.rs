@@ -9,7 +9,7 @@ use super::replicas;
 use shardlab_lab_raft::view_model::{self, ReplicaView};
 use shardlab_ui::player::Player;
 use shardlab_ui::views::event::EventList;
-use shardlab_ui::views::row::Rows;
+use shardlab_ui::views::row::{Field, Rows};
 
 /// Together with an index, this identifies an entry on all replicas (Raft's Log Matching property).
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -68,9 +68,9 @@ pub fn EntryPanel(
 }
 
 /// The panel's table, as labels and values.
-fn rows(replica: Option<&ReplicaView>, index: u64) -> Vec<(String, String)> {
+fn rows(replica: Option<&ReplicaView>, index: u64) -> Vec<Field> {
     let mut rows = Vec::new();
-    let mut add = |label: &str, value: String| rows.push((label.to_owned(), value));
+    let mut add = |label: &str, value: String| rows.push(Field::new(label, value));
     let Some(replica) = replica else { return rows };
     match replica.entries.iter().find(|entry| entry.index == index) {
         Some(entry) => {

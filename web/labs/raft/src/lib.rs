@@ -33,7 +33,7 @@ use shardlab_ui::cluster::layout::{COMPACT_HEIGHT, ClusterLayout};
 use shardlab_ui::cluster::messages::MessageMarks;
 use shardlab_ui::cluster::partitions::PartitionLines;
 use shardlab_ui::cluster::trail_canvases;
-use shardlab_ui::lab::{LabUi, Panel, StageContext, StageLayers, TimelineLane};
+use shardlab_ui::lab::{LabUi, LegendEntry, Panel, StageContext, StageLayers, TimelineLane};
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::{MessageClass, Session};
 use shardlab_ui::views::display;
@@ -103,13 +103,13 @@ const NARROW_WIDTH: f64 = 300.0;
 const MIN_WIDTH_FOR_TERM: f64 = 200.0;
 const TITLE_CHAR_WIDTH: f64 = 9.6;
 
-const LEGEND: [(MessageClass, &str); 6] = [
-    (MessageClass::Request, "request"),
-    (MessageClass::Response, "response"),
-    (MessageClass::Data, "entries"),
-    (MessageClass::Election, "vote request"),
-    (MessageClass::Accept, "vote"),
-    (MessageClass::Heartbeat, "heartbeat"),
+const LEGEND: [LegendEntry; 6] = [
+    LegendEntry { class: MessageClass::Request, label: "request" },
+    LegendEntry { class: MessageClass::Response, label: "response" },
+    LegendEntry { class: MessageClass::Data, label: "entries" },
+    LegendEntry { class: MessageClass::Election, label: "vote request" },
+    LegendEntry { class: MessageClass::Accept, label: "vote" },
+    LegendEntry { class: MessageClass::Heartbeat, label: "heartbeat" },
 ];
 
 /// The replicas of all clusters. The memo is created once and shared by all callers.

@@ -7,7 +7,7 @@
 use leptos::prelude::*;
 use shardlab_lab_ring::{self as ring, view_model};
 use shardlab_ui::cluster::{TIME_SERIES_METRICS, ring_layers};
-use shardlab_ui::lab::LabUi;
+use shardlab_ui::lab::{LabUi, LegendEntry};
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::{MessageClass, Session};
 use shardlab_ui::views::matrix;
@@ -43,10 +43,10 @@ fn Transfers(player: Player) -> impl IntoView {
     matrix::matrices(Memo::new(move |_| transfers.read().iter().filter_map(to_matrix).collect()))
 }
 
-const LEGEND: [(MessageClass, &str); 5] = [
-    (MessageClass::Request, "request"),
-    (MessageClass::Response, "response"),
-    (MessageClass::Data, "data transfer"),
-    (MessageClass::Control, "metadata"),
-    (MessageClass::Heartbeat, "heartbeat"),
+const LEGEND: [LegendEntry; 5] = [
+    LegendEntry { class: MessageClass::Request, label: "request" },
+    LegendEntry { class: MessageClass::Response, label: "response" },
+    LegendEntry { class: MessageClass::Data, label: "data transfer" },
+    LegendEntry { class: MessageClass::Control, label: "metadata" },
+    LegendEntry { class: MessageClass::Heartbeat, label: "heartbeat" },
 ];

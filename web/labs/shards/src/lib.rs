@@ -26,8 +26,8 @@ pub mod selection;
 use leptos::prelude::*;
 use shardlab_lab_shards::usage::usage_view;
 use shardlab_lab_shards::{Process, view_model};
-use shardlab_layout::comparison_spec::{ComparisonSpec, REQUEST_COMPARISON};
-use shardlab_ui::lab::{LabUi, Panel};
+use shardlab_layout::comparison_spec::{ComparisonSpec, MetricColumn, REQUEST_COMPARISON};
+use shardlab_ui::lab::{LabUi, LegendEntry, Panel};
 use shardlab_ui::picture::{ClusterPicture, Picture};
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::{MessageClass, Session};
@@ -86,26 +86,26 @@ pub const UI: LabUi = LabUi {
 /// The metrics shown when clusters are compared side by side.
 const MIGRATION_METRICS: ComparisonSpec = ComparisonSpec {
     primary_metrics: &[
-        // Each entry is a metric name and its label. Shard downtime is the longest time that a
-        // migrating shard was unavailable; key downtime counts from a key's first blocked request.
-        ("shard-downtime", "shard downtime"),
-        ("key-downtime", "key downtime"),
-        ("p99", "p99"),
-        ("throughput", "throughput"),
-        ("shard-bytes", "copied"),
-        ("wrong-shard-errors", "rejected"),
+        // Shard downtime is the longest time that a migrating shard was unavailable; key downtime
+        // counts from a key's first blocked request.
+        MetricColumn { metric: "shard-downtime", header: "shard downtime" },
+        MetricColumn { metric: "key-downtime", header: "key downtime" },
+        MetricColumn { metric: "p99", header: "p99" },
+        MetricColumn { metric: "throughput", header: "throughput" },
+        MetricColumn { metric: "shard-bytes", header: "copied" },
+        MetricColumn { metric: "wrong-shard-errors", header: "rejected" },
     ],
     // Migrations can be compared even without client traffic.
     applies_without_workload: true,
     ..REQUEST_COMPARISON
 };
 
-const LEGEND: [(MessageClass, &str); 5] = [
-    (MessageClass::Request, "request"),
-    (MessageClass::Response, "response"),
-    (MessageClass::Data, "entries"),
-    (MessageClass::Control, "configuration"),
-    (MessageClass::Bulk, "shard data"),
+const LEGEND: [LegendEntry; 5] = [
+    LegendEntry { class: MessageClass::Request, label: "request" },
+    LegendEntry { class: MessageClass::Response, label: "response" },
+    LegendEntry { class: MessageClass::Data, label: "entries" },
+    LegendEntry { class: MessageClass::Control, label: "configuration" },
+    LegendEntry { class: MessageClass::Bulk, label: "shard data" },
 ];
 
 const MAX_PICTURE_HEIGHT: f64 = 440.0;

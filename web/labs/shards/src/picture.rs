@@ -9,16 +9,13 @@ use shardlab_lab_shards::inspect::{
     ShardedStoreView,
 };
 use shardlab_lab_shards::usage::UsageView;
-use shardlab_layout::picture::model::{ClusterModel, Group, Service, Shard, Tone, Transfer};
+use shardlab_layout::picture::model::{ClusterModel, Group, Note, Service, Shard, Tone, Transfer};
 use shardlab_layout::unit;
 
 use crate::labels;
 
 /// The room for a region's key range, which is the longest line below its name.
 const KEY_RANGE_CHARS: usize = 21;
-
-/// One colored line of text below a shard's name.
-type DetailLine = (Tone, String);
 
 pub(crate) fn model(store: &ShardedStoreView, usage: &UsageView) -> ClusterModel {
     let groups: Vec<_> = store.groups.iter().map(|view| group(view, usage)).collect();
@@ -92,17 +89,17 @@ fn shards(store: &ShardedStoreView, usage: &UsageView) -> Vec<Shard> {
 }
 
 /// The state of the tile's migration or else its size, followed by the key range of a region.
-fn details(tile: &ShardTile, usage: &UsageView) -> Vec<DetailLine> {
+fn details(tile: &ShardTile, usage: &UsageView) -> Vec<Note> {
     let status = match (tile.role, tile.migration_progress) {
-        (ShardRole::HandedOff, _) => (Tone::Moved, "handed off".to_owned()),
-        (ShardRole::Awaited, None) => (Tone::Moved, "pending".to_owned()),
-        (_, Some((phase, percent))) => (Tone::Moved, labels::phase(phase, percent)),
-        _ => (Tone::Neutral, size(tile, usage)),
+        (ShardRole::HandedOff, _) => Note::new(Tone::Moved, "handed off".to_owned()),
+        (ShardRole::Awaited, None) => Note::new(Tone::Moved, "pending".to_owned()),
+        (_, Some((phase, percent))) => Note::new(Tone::Moved, labels::phase(phase, percent)),
+        _ => Note::new(Tone::Neutral, size(tile, usage)),
     };
     let mut lines = vec![status];
     if usage.is_range_sharded {
         let key_range = tile.region.as_ref().map(labels::key_range).unwrap_or_default();
-        lines.push((Tone::Neutral, key_range));
+        lines.push(Note::new(Tone::Neutral, key_range));
     }
     lines
 }

@@ -9,7 +9,7 @@ use shardlab_lab_sql::command::scanner::scan;
 use shardlab_lab_sql::inspect::{
     ActivityView, GroupView, MoveView, NodeView, RowCopyView, SqlClusterView, activity_view,
 };
-use shardlab_layout::picture::model::{ClusterModel, Group, Service, Shard, Tone, Transfer};
+use shardlab_layout::picture::model::{ClusterModel, Group, Note, Service, Shard, Tone, Transfer};
 use shardlab_layout::unit;
 use shardlab_ui::picture::{ClusterPicture, Picture, label_by_kind};
 use shardlab_ui::player::session::InFlightMessageView;
@@ -89,8 +89,8 @@ fn group(group: &GroupView) -> Group {
 
 fn shard(view: &SqlClusterView, activity: &ActivityView, id: usize) -> Option<Shard> {
     let size = match view.shards[id].rows {
-        Some(rows) => (Tone::Neutral, unit::format_value(rows as f64, "rows")),
-        None => (Tone::Waiting, "offline".to_owned()),
+        Some(rows) => Note::new(Tone::Neutral, unit::format_value(rows as f64, "rows")),
+        None => Note::new(Tone::Waiting, "offline".to_owned()),
     };
     Some(Shard {
         name: format!("s{id}"),
@@ -104,7 +104,7 @@ fn shard(view: &SqlClusterView, activity: &ActivityView, id: usize) -> Option<Sh
 /// Adds the copy of shard `id` that is being filled in `group`, unless the model already has it.
 fn add_incoming(model: &mut ClusterModel, id: usize, group: &str, progress: String) {
     let Some(group) = model.groups.iter().position(|other| other.name == group) else { return };
-    let (name, details) = (format!("s{id}"), vec![(Tone::Moved, progress)]);
+    let (name, details) = (format!("s{id}"), vec![Note::new(Tone::Moved, progress)]);
     let shard = Shard { name, group, details, requests_per_second: 0, is_incoming: true };
     if !model.shards.contains(&shard) {
         model.shards.push(shard);

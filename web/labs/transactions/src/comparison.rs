@@ -4,20 +4,22 @@
 //! names the best throughput only among the databases that lost none.
 
 use shardlab_layout::comparison::{self, ComparedMetric};
-use shardlab_layout::comparison_spec::{ComparisonSpec, CurveSpec, REQUEST_COMPARISON};
+use shardlab_layout::comparison_spec::{
+    ComparisonSpec, CurveSpec, MetricColumn, REQUEST_COMPARISON,
+};
 use shardlab_layout::summary::join_names;
 
-/// `primary_metrics` lists the headline (metric, label) pairs. The metric `drift` is the difference
+/// `primary_metrics` lists the columns of the main table. The metric `drift` is the difference
 /// between the actual and expected sum of all rows, which reveals lost updates. `sweep_curves` are
 /// plotted against a swept parameter; `scale` converts a value to `unit`.
 pub(super) const DATABASE_COMPARISON: ComparisonSpec = ComparisonSpec {
     primary_metrics: &[
-        ("throughput", "commits"),
-        ("drift", "lost updates"),
-        ("abort-rate", "abort rate"),
-        ("p50", "p50"),
-        ("p99", "p99"),
-        ("wasted", "wasted work"),
+        MetricColumn { metric: "throughput", header: "commits" },
+        MetricColumn { metric: "drift", header: "lost updates" },
+        MetricColumn { metric: "abort-rate", header: "abort rate" },
+        MetricColumn { metric: "p50", header: "p50" },
+        MetricColumn { metric: "p99", header: "p99" },
+        MetricColumn { metric: "wasted", header: "wasted work" },
     ],
     sweep_curves: [
         CurveSpec { metric: "throughput", title: "commits", unit: "/s", scale: 1.0 },

@@ -65,8 +65,8 @@ pub struct Shard {
     pub name: String,
     /// Index into `ClusterModel::groups`.
     pub group: usize,
-    /// The color and text of each line below the name, such as the size.
-    pub details: Vec<(Tone, String)>,
+    /// The lines below the name, such as the size.
+    pub details: Vec<Note>,
     pub requests_per_second: u64,
     /// Marks the copy that a migration is filling; the source's copy is listed too.
     pub is_incoming: bool,
@@ -78,8 +78,22 @@ impl Shard {
     pub fn summary(&self) -> String {
         let rate = self.requests_per_second;
         let load = (rate > 0).then(|| format!("{rate} requests/s"));
-        let details = self.details.iter().map(|(_, text)| text.clone());
+        let details = self.details.iter().map(|note| note.text.clone());
         details.filter(|text| !text.is_empty()).chain(load).collect::<Vec<_>>().join(", ")
+    }
+}
+
+/// A short text whose color shows its severity.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Note {
+    pub tone: Tone,
+    pub text: String,
+}
+
+impl Note {
+    #[must_use]
+    pub const fn new(tone: Tone, text: String) -> Self {
+        Self { tone, text }
     }
 }
 

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use super::CHAR_WIDTH;
 use super::grid::{Demand, Detail, Grid, HEADER_HEIGHT, MARGIN, front_rows};
-use super::model::{ClusterModel, Group, Node, Shard, Tone};
+use super::model::{ClusterModel, Group, Node, Note, Shard, Tone};
 use super::route::Port;
 use crate::point::{Rect, Size, format_px};
 use crate::unit;
@@ -24,8 +24,8 @@ const MIN_FULL_LOAD: u64 = 20;
 pub struct Scene {
     pub width: f64,
     pub height: f64,
-    /// The name and frame of each zone; empty if the scenario declares no locations.
-    pub zones: Vec<(String, Rect)>,
+    /// Empty if the scenario declares no locations.
+    pub zones: Vec<Zone>,
     pub nodes: Vec<NodeBox>,
     pub tiles: Vec<Tile>,
     /// Path data of the replicas that are too small to label, combined by style.
@@ -34,11 +34,11 @@ pub struct Scene {
     pub load_bars: String,
 }
 
-/// A short text whose color shows its severity.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub struct Note {
-    pub tone: Tone,
-    pub text: String,
+/// The labelled frame around the machines that share a region and rack.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Zone {
+    pub name: String,
+    pub frame: Rect,
 }
 
 /// The box of a front node or machine.
@@ -100,7 +100,7 @@ pub struct Tile {
     pub heading: String,
     /// The request rate; empty on a follower or if it does not fit.
     pub load: String,
-    pub details: Vec<(Tone, String)>,
+    pub details: Vec<Note>,
     /// The tooltip.
     pub description: String,
 }
@@ -162,7 +162,7 @@ impl<'m> Machine<'m> {
             ReplicaRole::Follower
         };
         // The replica takes its most severe tone. A group without a leader is waiting.
-        let tones = shard.details.iter().map(|(tone, _)| *tone);
+        let tones = shard.details.iter().map(|note| note.tone);
         let tone = tones.chain(group.leader.is_none().then_some(Tone::Waiting)).max();
         ReplicaStyle {
             hue: shard.group % HUE_COUNT + 1,
@@ -203,12 +203,13 @@ impl Tile {
     fn add_details(&mut self, shard: &Shard, group: &Group) {
         let max_chars = (self.frame.width - 6.0) / CHAR_WIDTH;
         let details = shard.details.iter().cloned();
-        self.details =
-            details.map(|(tone, text)| (tone, unit::truncate(text, max_chars))).collect();
+        self.details = details
+            .map(|note| Note::new(note.tone, unit::truncate(note.text, max_chars)))
+            .collect();
         // The tile has no line to spare, so this notice replaces the first detail.
         let awaits_leader = group.leader.is_none() && self.style.role == ReplicaRole::Follower;
         if awaits_leader && let Some(line) = self.details.first_mut() {
-            *line = (Tone::Waiting, "no leader".to_owned());
+            *line = Note::new(Tone::Waiting, "no leader".to_owned());
         }
         // The rate shares the heading's line. Only the leader shows it, so that it appears once.
         let load = format!("{}/s", shard.requests_per_second);
@@ -248,7 +249,8 @@ impl Scene {
         let grid = Grid::fit(&demand, area);
         scene.height = grid.bottom.max(y) + MARGIN;
         let names = zones.iter().map(|zone| zone[0].node.zone.clone());
-        scene.zones = names.zip(grid.zones.clone()).filter(|(name, _)| !name.is_empty()).collect();
+        let placed = names.zip(&grid.zones).map(|(name, &frame)| Zone { name, frame });
+        scene.zones = placed.filter(|zone| !zone.name.is_empty()).collect();
         // Dots are too small for load bars, so each machine then gets one for its total.
         let peak_load = match grid.detail {
             Detail::Dots => machines.iter().map(Machine::load).max(),
@@ -324,11 +326,11 @@ fn demand(model: &ClusterModel, zones: &[&[Machine<'_>]]) -> Demand {
 /// The node's most severe fault, if it has any.
 fn fault_note(node: &Node) -> Option<Note> {
     if node.is_down {
-        Some(Note { tone: Tone::Fault, text: "down".to_owned() })
+        Some(Note::new(Tone::Fault, "down".to_owned()))
     } else if node.is_cut_off {
-        Some(Note { tone: Tone::Fault, text: "cut off".to_owned() })
+        Some(Note::new(Tone::Fault, "cut off".to_owned()))
     } else {
-        node.warning.clone().map(|text| Note { tone: Tone::Waiting, text })
+        node.warning.clone().map(|text| Note::new(Tone::Waiting, text))
     }
 }
 
@@ -355,15 +357,15 @@ fn front_boxes(model: &ClusterModel, nodes: &[Node], width: f64) -> Vec<NodeBox>
 fn front_box(node: &Node, role: &'static str) -> NodeBox {
     // A name such as `gateway2` already tells the role.
     let caption = if node.name.contains(role) { node.zone.as_str() } else { role };
-    let note = fault_note(node).unwrap_or(Note { tone: Tone::Neutral, text: caption.to_owned() });
+    let note = fault_note(node).unwrap_or(Note::new(Tone::Neutral, caption.to_owned()));
     NodeBox { node: node.clone(), role, note, ..NodeBox::default() }
 }
 
 fn machine_box(model: &ClusterModel, machine: &Machine<'_>, frame: Rect) -> NodeBox {
     let note = if model.draining_nodes.contains(&machine.node.name) {
-        Note { tone: Tone::Waiting, text: "drain".to_owned() }
+        Note::new(Tone::Waiting, "drain".to_owned())
     } else {
-        Note { tone: Tone::Neutral, text: machine.groups.join(" ") }
+        Note::new(Tone::Neutral, machine.groups.join(" "))
     };
     NodeBox {
         node: machine.node.clone(),

@@ -7,8 +7,8 @@
 use leptos::prelude::*;
 use shardlab_layout::picture::CHAR_WIDTH;
 use shardlab_layout::picture::grid::{HEADER_HEIGHT, LINE_HEIGHT, MARGIN};
-use shardlab_layout::picture::model::Tone;
-use shardlab_layout::picture::scene::{NodeBox, Note, ReplicaStyle, Scene, Tile, TileKey};
+use shardlab_layout::picture::model::{Note, Tone};
+use shardlab_layout::picture::scene::{NodeBox, ReplicaStyle, Scene, Tile, TileKey, Zone};
 use shardlab_layout::point::{Rect, format_px};
 use shardlab_layout::unit;
 use web_sys::{KeyboardEvent, MouseEvent};
@@ -38,7 +38,7 @@ fn tooltip(content: String) -> AnyView {
 
 pub(super) fn zones(scene: Memo<Scene>) -> AnyView {
     let zones = Memo::new(move |_| scene.read().zones.clone());
-    let zone = |(name, frame): (String, Rect)| {
+    let zone = |Zone { name, frame }: Zone| {
         let name = unit::truncate(name, frame.width / CHAR_WIDTH);
         [
             rect("picture-zone", frame),
@@ -184,8 +184,8 @@ fn tile_shapes(Tile { frame, heading, load, details, description, .. }: Tile) ->
         text("strong", x, y, heading),
         text("trailing", frame.x + frame.width - TEXT_INSET, y, load),
     ];
-    for (line, (tone, content)) in (1..).zip(details) {
-        shapes.push(text(tone.class(), x, y + f64::from(line) * LINE_HEIGHT, content));
+    for (line, note) in (1..).zip(details) {
+        shapes.push(text(note.tone.class(), x, y + f64::from(line) * LINE_HEIGHT, note.text));
     }
     shapes
 }

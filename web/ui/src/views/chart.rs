@@ -234,8 +234,8 @@ fn plot_body(plot: &Plot, axes: Axes) -> impl IntoView + use<> {
 /// Shades the periods of active faults.
 fn fault_shading(plot: &Plot, axes: Axes) -> impl IntoView + use<> {
     let height = axes.y.start_px - MARGIN_TOP;
-    let rectangles = plot.shaded_ranges.iter().map(|(from, to)| {
-        let (x, end) = (axes.x.to_pixel(*from), axes.x.to_pixel(*to));
+    let rectangles = plot.shaded_ranges.iter().map(|fault| {
+        let (x, end) = (axes.x.to_pixel(fault.start), axes.x.to_pixel(fault.end));
         let width = (end - x).max(1.0);
         view! { <rect class="chart-shade" x=format_px(x) width=format_px(width) y=format_px(MARGIN_TOP) height=format_px(height)></rect> }
     });

@@ -2,7 +2,7 @@
 
 use leptos::html;
 use leptos::prelude::*;
-use shardlab_layout::figure::{Figure, Shape};
+use shardlab_layout::figure::{Figure, Shape, StyledShape};
 use shardlab_layout::point::format_px;
 
 use crate::widgets::measure::use_element_size;
@@ -32,7 +32,7 @@ pub fn responsive(
 
 /// The figure as a group within an existing drawing.
 pub fn shapes(figure: Figure) -> AnyView {
-    let shapes = figure.shapes.into_iter().map(|(class, shape)| match shape {
+    let shapes = figure.shapes.into_iter().map(|StyledShape { class, shape }| match shape {
         Shape::Rect { bounds, corner_radius } => view! {
             <rect class=class x=format_px(bounds.x) y=format_px(bounds.y) rx=format_px(corner_radius)
                 width=format_px(bounds.width.max(0.0)) height=format_px(bounds.height.max(0.0))></rect>

@@ -2,12 +2,14 @@
 
 use leptos::prelude::*;
 
-/// A description list of (label, value) entries.
+pub use crate::player::session::Field;
+
+/// A description list with one entry per field.
 #[component]
-pub fn Rows(#[prop(into)] rows: Signal<Vec<(String, String)>>) -> impl IntoView {
+pub fn Rows(#[prop(into)] rows: Signal<Vec<Field>>) -> impl IntoView {
     view! {
         <dl class="rows">
-            {move || rows.get().into_iter().map(|(label, value)| view! { <div><dt>{label}</dt><dd>{value}</dd></div> }).collect_view()}
+            {move || rows.get().into_iter().map(|Field { label, value }| view! { <div><dt>{label}</dt><dd>{value}</dd></div> }).collect_view()}
         </dl>
     }
 }

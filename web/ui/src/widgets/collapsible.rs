@@ -2,7 +2,7 @@
 
 use leptos::prelude::*;
 
-use super::preferences::use_preference;
+use super::preferences::{Preference, use_preference};
 
 #[component]
 pub fn Collapsible(
@@ -17,7 +17,7 @@ pub fn Collapsible(
     open: bool,
     children: ChildrenFn,
 ) -> impl IntoView {
-    let (state, set_state) = use_preference(&format!("fold.{name}"));
+    let Preference { value: state, set_value: set_state } = use_preference(&format!("fold.{name}"));
     let open = Memo::new(move |_| {
         state.with(|state| if state.is_empty() { open } else { state == "open" })
     });

@@ -5,12 +5,24 @@ use web_sys::KeyboardEvent;
 
 use super::icon::Icon;
 
+/// One entry of the shortcut panel.
+#[derive(Clone, Copy, Debug)]
+pub struct Shortcut {
+    /// Separated by spaces, as in `Home End`.
+    keys: &'static str,
+    description: &'static str,
+}
+
+impl Shortcut {
+    #[must_use]
+    pub const fn new(keys: &'static str, description: &'static str) -> Self {
+        Self { keys, description }
+    }
+}
+
+/// Lists the shortcuts while `open` is set. The caller binds their keys.
 #[component]
-pub fn ShortcutHelp(
-    open: RwSignal<bool>,
-    /// Each shortcut's keys, separated by spaces, and its description.
-    shortcuts: Vec<(&'static str, &'static str)>,
-) -> impl IntoView {
+pub fn ShortcutHelp(open: RwSignal<bool>, shortcuts: Vec<Shortcut>) -> impl IntoView {
     view! {
         <Show when=move || open.get()>
             <aside class="shortcuts" aria-label="Keyboard shortcuts" data-role="shortcuts">
@@ -28,11 +40,11 @@ pub fn ShortcutHelp(
                 <dl>
                     {shortcuts
                         .iter()
-                        .map(|(key, description)| {
+                        .map(|&Shortcut { keys, description }| {
                             view! {
                                 <div>
-                                    <dt>{key.split(' ').map(|key_name| view! { <kbd>{key_name}</kbd> " " }).collect_view()}</dt>
-                                    <dd>{*description}</dd>
+                                    <dt>{keys.split(' ').map(|key_name| view! { <kbd>{key_name}</kbd> " " }).collect_view()}</dt>
+                                    <dd>{description}</dd>
                                 </div>
                             }
                         })

@@ -8,7 +8,7 @@ use leptos::prelude::*;
 use leptos_use_event_listener::use_event_listener;
 use web_sys::{KeyboardEvent, PointerEvent};
 
-use super::preferences::use_preference;
+use super::preferences::{Preference, use_preference};
 
 /// The width of the window for which the default widths of panels are chosen.
 const FULL_WINDOW_WIDTH: f64 = 1440.0;
@@ -36,7 +36,7 @@ impl PanelWidth {
     #[must_use]
     pub fn stored(name: &str, default: f64, limits: RangeInclusive<f64>) -> Self {
         let (min, max) = limits.into_inner();
-        let (stored, set_saved_width) = use_preference(name);
+        let Preference { value: stored, set_value: set_saved_width } = use_preference(name);
         let resized = Trigger::new();
         let _ = use_event_listener(window(), ev::resize, move |_| resized.notify());
         let pixels = Memo::new(move |_| {

@@ -6,15 +6,22 @@ use web_sys::KeyboardEvent;
 
 use super::focus::focus;
 
+/// One tab of a [`Tabs`] row.
+#[derive(Clone, Copy, Debug)]
+pub struct Tab {
+    /// Identifies the tab in the selection and in element IDs.
+    pub name: &'static str,
+    pub title: &'static str,
+}
+
 /// A row of tabs. The panels themselves belong to the caller and carry the id `panel-<name>`.
 #[component]
 pub fn Tabs(
     label: &'static str,
-    /// Name and label of each tab.
-    tabs: Vec<(&'static str, &'static str)>,
+    tabs: Vec<Tab>,
     selected: RwSignal<&'static str>,
 ) -> impl IntoView {
-    let names: Vec<&'static str> = tabs.iter().map(|(name, _)| *name).collect();
+    let names: Vec<&'static str> = tabs.iter().map(|tab| tab.name).collect();
     let on_keydown = move |event: KeyboardEvent| {
         let count = names.len();
         let Some(index) = names.iter().position(|name| *name == selected.get_untracked()) else {
@@ -36,7 +43,7 @@ pub fn Tabs(
         <div class="tabs" role="tablist" aria-label=label on:keydown=on_keydown>
             {tabs
                 .into_iter()
-                .map(|(name, text)| {
+                .map(|Tab { name, title }| {
                     view! {
                         <button
                             type="button"
@@ -48,7 +55,7 @@ pub fn Tabs(
                             tabindex=move || if selected.get() == name { "0" } else { "-1" }
                             on:click=move |_| { selected.set(name); scroll_panel_into_view(name); }
                         >
-                            {text}
+                            {title}
                         </button>
                     }
                 })
@@ -58,10 +65,14 @@ pub fn Tabs(
 }
 
 /// The panel of a tab near the bottom of the viewport would otherwise open off screen.
-fn scroll_panel_into_view(name: &str) -> Option<()> {
-    let top =
-        document().get_element_by_id(&format!("tab-{name}"))?.get_bounding_client_rect().top();
-    let height = window().inner_height().ok()?.as_f64()?;
+fn scroll_panel_into_view(name: &str) {
+    let Some(tab) = document().get_element_by_id(&format!("tab-{name}")) else { return };
+    let Some(height) = window().inner_height().ok().and_then(|height| height.as_f64()) else {
+        return;
+    };
     // A tab in the bottom 30 % of the viewport moves up to 40 % from the top.
-    (top > height * 0.7).then(|| window().scroll_by_with_x_and_y(0.0, top - height * 0.4))
+    let top = tab.get_bounding_client_rect().top();
+    if top > height * 0.7 {
+        window().scroll_by_with_x_and_y(0.0, top - height * 0.4);
+    }
 }

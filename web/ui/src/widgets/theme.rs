@@ -4,12 +4,12 @@
 use leptos::prelude::*;
 
 use super::button::Button;
-use super::preferences::use_preference;
+use super::preferences::{Preference, use_preference};
 
 /// Cycles through the system, light and dark themes.
 #[component]
 pub fn ThemeSwitch() -> impl IntoView {
-    let (stored, set_stored) = use_preference("theme");
+    let Preference { value: stored, set_value: set_stored } = use_preference("theme");
     let theme_index = Memo::new(move |_| {
         THEMES.iter().position(|theme| theme.name == *stored.read()).unwrap_or(0)
     });

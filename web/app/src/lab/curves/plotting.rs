@@ -7,7 +7,7 @@
 use std::ops::RangeInclusive;
 
 use crate::capitalize;
-use shardlab_layout::chart::{AxisSpec, Plot, PlotSeries};
+use shardlab_layout::chart::{AxisSpec, Plot, PlotPoint, PlotSeries};
 use shardlab_layout::comparison_spec::CurveSpec;
 use shardlab_layout::placement_comparison::{VARIATION_CURVE, VNODES_PARAMETER};
 use shardlab_layout::scaling::{self, fit};
@@ -78,7 +78,7 @@ pub(super) fn plot(
 
 /// Whether the positive values differ so much that a linear axis would flatten the small ones.
 fn has_wide_y_range(lines: &[PlotSeries]) -> bool {
-    let y_values = || lines.iter().flat_map(|line| &line.points).filter_map(|(_, y)| *y);
+    let y_values = || lines.iter().flat_map(|line| &line.points).filter_map(|point| point.y);
     let max = y_values().fold(0.0, f64::max);
     let min = y_values().filter(|value| *value > 0.0).fold(f64::MAX, f64::min);
     max > min * Y_LOG_SCALE_RATIO
@@ -109,7 +109,7 @@ fn measured_lines(
     let line = |(palette_index, name): (usize, &String)| {
         let point = |sample: &Sample<'_>| {
             let metric = sample.variant.metric(curve.metric, name);
-            (sample.x, metric.map(|metric| metric.value * curve.scale))
+            PlotPoint { x: sample.x, y: metric.map(|metric| metric.value * curve.scale) }
         };
         let points = samples.iter().map(point).collect();
         // A scenario need not name its cluster.
@@ -117,7 +117,7 @@ fn measured_lines(
         PlotSeries { name, palette_index, points }
     };
     let mut lines: Vec<PlotSeries> = cluster_names.iter().enumerate().map(line).collect();
-    lines.retain(|line| line.points.iter().any(|(_, y)| y.is_some()));
+    lines.retain(|line| line.points.iter().any(|point| point.y.is_some()));
     lines
 }
 
@@ -130,13 +130,13 @@ fn usl_line(
     let known: Vec<_> = measured
         .points
         .iter()
-        .filter_map(|(x, y)| y.map(|throughput| scaling::Sample { n: *x, throughput }))
+        .filter_map(|point| point.y.map(|throughput| scaling::Sample { n: point.x, throughput }))
         .collect();
     let model = fit(&known)?;
     let (low, high) = (*x_range.start(), *x_range.end());
     let point = |step: u32| {
         let x = low + (high - low) * f64::from(step) / f64::from(FIT_SAMPLES);
-        (x, Some(model.throughput(x)))
+        PlotPoint::new(x, model.throughput(x))
     };
     let name = if has_multiple_clusters {
         format!("{}, USL fit", measured.name)
@@ -154,11 +154,11 @@ fn usl_line(
 /// on log-log axes.
 fn vnode_theory_line(samples: &[Sample<'_>]) -> PlotSeries {
     let vnode_counts = samples.iter().map(|sample| sample.x).filter(|vnodes| *vnodes > 0.0);
-    let points = vnode_counts.map(|vnodes| (vnodes, Some(1.0 / vnodes.sqrt()))).collect();
+    let points = vnode_counts.map(|vnodes| PlotPoint::new(vnodes, 1.0 / vnodes.sqrt())).collect();
     PlotSeries { name: "theory".to_owned(), palette_index: DASHED_COLOR_OFFSET, points }
 }
 
 pub(super) fn has_nonzero(plot: &Plot) -> bool {
     let mut points = plot.lines.iter().flat_map(|line| &line.points);
-    points.any(|(_, value)| value.is_some_and(|value| value != 0.0))
+    points.any(|point| point.y.is_some_and(|value| value != 0.0))
 }

@@ -6,7 +6,7 @@ use leptos::prelude::*;
 use shardlab_layout::unit;
 use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::views::action::{Actions, action};
-use shardlab_ui::views::row::Rows;
+use shardlab_ui::views::row::{Field, Rows};
 
 /// `from` and `to` are node names.
 #[component]
@@ -22,11 +22,11 @@ pub fn LinkPanel(player: Player, from: String, to: String) -> impl IntoView {
         if let Some(stream) =
             snapshot.streams.iter().find(|stream| stream.from == from && stream.to == to)
         {
-            rows.push(("Keys transferred".to_owned(), unit::count(stream.keys as f64)));
-            rows.push(("Keys remaining".to_owned(), unit::count(stream.unsent_keys as f64)));
-            rows.push(("Bytes transferred".to_owned(), unit::bytes(stream.bytes as f64)));
-            rows.push((
-                "Rate".to_owned(),
+            rows.push(Field::new("Keys transferred", unit::count(stream.keys as f64)));
+            rows.push(Field::new("Keys remaining", unit::count(stream.unsent_keys as f64)));
+            rows.push(Field::new("Bytes transferred", unit::bytes(stream.bytes as f64)));
+            rows.push(Field::new(
+                "Rate",
                 format!("{}/s", unit::bytes(stream.bytes_per_second as f64)),
             ));
         }
@@ -35,7 +35,7 @@ pub fn LinkPanel(player: Player, from: String, to: String) -> impl IntoView {
             .iter()
             .filter(|message| message.from == from && message.to == to)
             .count();
-        rows.push(("Messages in flight".to_owned(), in_flight.to_string()));
+        rows.push(Field::new("Messages in flight", in_flight.to_string()));
         rows
     });
     // Each action has a button label, an icon name and the scenario statement that it runs.

@@ -10,7 +10,7 @@ use shardlab_ui::player::Player;
 use shardlab_ui::player::session::{InFlightMessageView, NodeId, Snapshot};
 use shardlab_ui::views::action::{Actions, ScenarioAction, action, crash_buttons};
 use shardlab_ui::views::event::CausalChain;
-use shardlab_ui::views::row::Rows;
+use shardlab_ui::views::row::{Field, Rows};
 
 /// The label and the edit of each way to forge a message. 99 is an arbitrary high Raft term.
 const FORGERIES: [(&str, &str); 2] =
@@ -43,13 +43,13 @@ impl Message {
     }
 
     /// The label and value of each property to list.
-    fn rows(&self) -> Vec<(String, String)> {
+    fn rows(&self) -> Vec<Field> {
         vec![
-            ("From".to_owned(), self.sender.clone()),
-            ("To".to_owned(), self.receiver.clone()),
-            ("Size".to_owned(), unit::bytes(f64::from(self.details.bytes))),
-            ("Sent at".to_owned(), unit::precise_timestamp(self.details.sent_at.0)),
-            ("Arrives at".to_owned(), unit::precise_timestamp(self.details.due.0)),
+            Field::new("From", self.sender.clone()),
+            Field::new("To", self.receiver.clone()),
+            Field::new("Size", unit::bytes(f64::from(self.details.bytes))),
+            Field::new("Sent at", unit::precise_timestamp(self.details.sent_at.0)),
+            Field::new("Arrives at", unit::precise_timestamp(self.details.due.0)),
         ]
     }
 

@@ -12,7 +12,7 @@ use shardlab_ui::player::session::{
 use shardlab_ui::views::action::{Actions, action, node_actions};
 use shardlab_ui::views::display;
 use shardlab_ui::views::event::{CausalChain, EventList};
-use shardlab_ui::views::row::Rows;
+use shardlab_ui::views::row::{Field, Rows};
 
 /// How many of the latest events, of all nodes, are searched for those of the selected node.
 const LOOKBACK_EVENTS: u32 = 600;
@@ -29,10 +29,7 @@ pub fn NodePanel(player: Player, name: String) -> impl IntoView {
             .with(|node_snapshot| node_snapshot.as_ref().map(node_metric_rows).unwrap_or_default())
     });
     let state_rows = Memo::new(move |_| {
-        node_snapshot.with(|node_snapshot| {
-            let fields = node_snapshot.iter().flat_map(|node| &node.state);
-            fields.map(|field| (field.label.clone(), field.value.clone())).collect::<Vec<_>>()
-        })
+        node_snapshot.with(|node| node.as_ref().map(|node| node.state.clone()).unwrap_or_default())
     });
     let lab_details = Memo::new(move |_| {
         node_snapshot.with(|node_snapshot| {
@@ -127,9 +124,9 @@ fn event_to_explain(events: &[EventView]) -> Option<u32> {
 }
 
 /// The label and value of each measurement that applies to the node.
-fn node_metric_rows(node: &NodeSnapshot) -> Vec<(String, String)> {
+fn node_metric_rows(node: &NodeSnapshot) -> Vec<Field> {
     let mut rows = Vec::new();
-    let mut add = |label: &str, value: String| rows.push((label.to_owned(), value));
+    let mut add = |label: &str, value: String| rows.push(Field::new(label, value));
     // `key_space_ppm` and `utilization` are in millionths, and `weight` is in hundredths.
     // Nodes of the shard and SQL labs do not report key counts.
     if node.role == Role::Storage && (node.keys > 0 || node.key_space_ppm > 0) {

@@ -9,7 +9,7 @@ use leptos::prelude::*;
 use super::model::RunResults;
 use super::stats::completed_count;
 use crate::lab::comparison::expectation_bands;
-use shardlab_layout::chart::{AxisSpec, ExpectedBand, Plot, PlotSeries};
+use shardlab_layout::chart::{AxisSpec, ExpectedBand, Plot, PlotPoint, PlotSeries};
 use shardlab_layout::summary::MIN_QUANTILE_SAMPLES;
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::{Duration, FaultInterval, LatencyView};
@@ -49,7 +49,7 @@ impl RequestPlots {
             player.read(|session| {
                 let end = session.frontier_time().0;
                 let span = |interval: &FaultInterval| {
-                    (interval.from.0 as f64, interval.until.map_or(end, |until| until.0) as f64)
+                    interval.from.0 as f64..interval.until.map_or(end, |until| until.0) as f64
                 };
                 session.fault_intervals().iter().map(span).collect::<Vec<_>>()
             })
@@ -146,11 +146,11 @@ fn bucket_midpoint(bucket_width: Duration, index: usize) -> f64 {
 
 /// One quantile of a cluster's latency in each time bucket. `quantile` indexes `QUANTILES`. A
 /// bucket without responses has no value.
-fn quantile_points(stats: &LatencyView, quantile: usize) -> Vec<(f64, Option<f64>)> {
+fn quantile_points(stats: &LatencyView, quantile: usize) -> Vec<PlotPoint> {
     let mut points = Vec::new();
     for (bucket, latencies) in stats.percentiles.iter().enumerate() {
         let latency = latencies.map(|latencies| latencies[quantile].0 as f64);
-        points.push((bucket_midpoint(stats.bucket_width, bucket), latency));
+        points.push(PlotPoint { x: bucket_midpoint(stats.bucket_width, bucket), y: latency });
     }
     points
 }
@@ -176,7 +176,7 @@ fn latency_plot(
         }
         format!("Latency, {}", QUANTILES[selected_quantile])
     };
-    let values = || lines.iter().flat_map(|line| &line.points).filter_map(|(_, y)| *y);
+    let values = || lines.iter().flat_map(|line| &line.points).filter_map(|point| point.y);
     let (min, max) = values().fold((f64::MAX, 0.0_f64), |(min, max), y| (min.min(y), max.max(y)));
     let y_axis = AxisSpec { title: "latency", unit: "us", log: max > min * LOG_SCALE_RATIO };
     Plot { title, x_axis: TIME_AXIS, y_axis, lines, shaded_ranges: Vec::new(), bands }
@@ -194,7 +194,10 @@ fn rate_plot(
         };
         let points = counts_of(stats).iter().enumerate();
         let points = points
-            .map(|(index, count)| (bucket_midpoint(stats.bucket_width, index), rate(count)))
+            .map(|(index, count)| PlotPoint {
+                x: bucket_midpoint(stats.bucket_width, index),
+                y: rate(count),
+            })
             .collect();
         PlotSeries { name: stats.name.clone(), palette_index, points }
     };
@@ -218,7 +221,7 @@ fn latency_cdf(latencies: &[LatencyView]) -> Plot {
         let points = stats
             .cdf
             .iter()
-            .map(|point| (point.latency.0.max(1) as f64, Some(point.count as f64 / total)));
+            .map(|point| PlotPoint::new(point.latency.0.max(1) as f64, point.count as f64 / total));
         PlotSeries { name: stats.name.clone(), palette_index, points: points.collect() }
     };
     Plot {

@@ -28,15 +28,14 @@ use shardlab_ui::widgets::deferred::Deferred;
 use shardlab_ui::widgets::notice::Notice;
 use shardlab_ui::widgets::seed::NewSeed;
 use shardlab_ui::widgets::splitter::Splitter;
-use shardlab_ui::widgets::tabs::Tabs;
+use shardlab_ui::widgets::tabs::{Tab, Tabs};
 
-/// The name and label of each tab.
-const TABS: [(&str, &str); 5] = [
-    ("build", "Build"),
-    ("script", "Script"),
-    ("inspect", "Inspect"),
-    ("results", "Verdicts"),
-    ("log", "Log"),
+const TABS: [Tab; 5] = [
+    Tab { name: "build", title: "Build" },
+    Tab { name: "script", title: "Script" },
+    Tab { name: "inspect", title: "Inspect" },
+    Tab { name: "results", title: "Verdicts" },
+    Tab { name: "log", title: "Log" },
 ];
 
 #[component]

@@ -4,6 +4,14 @@ use leptos::prelude::*;
 
 const MAX_VISIBLE_ITEMS: usize = 10;
 
+/// The input from which the editor's caller computes completions.
+#[derive(Clone, Debug)]
+pub struct CompletionRequest {
+    pub text: String,
+    /// A byte offset into `text`.
+    pub caret: usize,
+}
+
 /// A replacement for the byte range `start..end`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CompletionItem {
@@ -53,6 +61,7 @@ pub fn CompletionList(
                                         role="option"
                                         aria-selected=(index == selected).to_string()
                                         on:pointerdown=move |event| {
+                                            // Keep the focus in the text area.
                                             event.prevent_default();
                                             on_accept.run(accepted.clone());
                                         }

@@ -52,6 +52,14 @@ struct LineDiagnostic {
     is_warning: bool,
 }
 
+/// A line as an item of the rendered list, whose keys must be distinct even if lines are identical.
+#[derive(Clone, PartialEq, Eq, Hash)]
+struct KeyedLine {
+    line: Arc<Line>,
+    /// Counts the identical lines up to and including this one.
+    occurrence: usize,
+}
+
 /// Splits the text into lines of styled segments. `spans` must be in text order.
 fn highlight_lines(
     text: &str,
@@ -149,20 +157,19 @@ pub fn HighlightedText(
     });
     view! {
         <pre class="editor-highlight" aria-hidden="true" node_ref=node>
-            <For each=move || with_occurrence_numbers(highlighted.get()) key=Clone::clone let((line, _))>
-                {render_line(&line)}
+            <For each=move || with_occurrence_numbers(highlighted.get()) key=Clone::clone let:keyed>
+                {render_line(&keyed.line)}
             </For>
         </pre>
     }
 }
 
-/// Pairs each line with its occurrence number, so that identical lines have distinct keys.
-fn with_occurrence_numbers(lines: Vec<Arc<Line>>) -> Vec<(Arc<Line>, usize)> {
+fn with_occurrence_numbers(lines: Vec<Arc<Line>>) -> Vec<KeyedLine> {
     let mut counts = HashMap::new();
     let number = |line: Arc<Line>| {
         let count = counts.entry(line.clone()).or_insert(0);
         *count += 1;
-        (line, *count)
+        KeyedLine { line, occurrence: *count }
     };
     lines.into_iter().map(number).collect()
 }

@@ -14,7 +14,7 @@ use std::time::Duration;
 use wasm_bindgen::JsCast;
 use web_sys::{Event, InputEvent, KeyboardEvent};
 
-pub use completion::CompletionItem;
+pub use completion::{CompletionItem, CompletionRequest};
 pub use highlight::{EditorDiagnostic, HighlightSpan};
 
 use completion::{CompletionList, Completions};
@@ -23,6 +23,13 @@ use highlight::HighlightedText;
 const DEBOUNCE: Duration = Duration::from_millis(140);
 /// Keeps the completion list open after a blur, so that a click on an item still registers.
 const BLUR_CLOSE_DELAY: Duration = Duration::from_millis(180);
+
+/// A move through the history of edits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum HistoryStep {
+    Undo,
+    Redo,
+}
 
 /// The editor's state, with a method for each thing that the user can do to it.
 #[derive(Clone, Copy)]
@@ -34,9 +41,9 @@ struct EditorState {
     generation: StoredValue<u64>,
     /// The reason why the last insertion was refused.
     size_error: RwSignal<Option<String>>,
-    compute_completions: Callback<(String, usize), Vec<CompletionItem>>,
+    compute_completions: Callback<CompletionRequest, Vec<CompletionItem>>,
     on_edit: Callback<String>,
-    on_undo: Callback<bool>,
+    on_history_step: Callback<HistoryStep>,
 }
 
 #[component]
@@ -50,9 +57,9 @@ pub fn Editor(
     /// Diagnostics for the committed text.
     #[prop(into)]
     diagnostics: Signal<Vec<EditorDiagnostic>>,
-    /// Computes completions at a byte offset.
+    /// Computes the completions at the caret.
     #[prop(into)]
-    compute_completions: Callback<(String, usize), Vec<CompletionItem>>,
+    compute_completions: Callback<CompletionRequest, Vec<CompletionItem>>,
     /// Maximum bytes per insertion, checked before the browser lays the text out.
     max_bytes: usize,
     /// One-based line to mark as current.
@@ -61,9 +68,9 @@ pub fn Editor(
     /// Called with the draft once typing has paused for `DEBOUNCE`.
     #[prop(into)]
     on_edit: Callback<String>,
-    /// Called with `true` for undo and `false` for redo.
+    /// Replaces the browser's own undo and redo, which know only of typed changes.
     #[prop(into)]
-    on_undo: Callback<bool>,
+    on_history_step: Callback<HistoryStep>,
 ) -> impl IntoView {
     let editor = EditorState {
         draft: RwSignal::new(text.get_untracked()),
@@ -73,7 +80,7 @@ pub fn Editor(
         size_error: RwSignal::new(None),
         compute_completions,
         on_edit,
-        on_undo,
+        on_history_step,
     };
     let EditorState { draft, textarea: textarea_ref, completions, .. } = editor;
     Effect::new(move || editor.adopt_committed_text(text.get()));
@@ -83,7 +90,11 @@ pub fn Editor(
     });
     let accept = Callback::new(move |item: CompletionItem| editor.accept_completion(&item));
     let close_completions_later = move || {
-        set_timeout(move || _ = completions.try_set(Completions::default()), BLUR_CLOSE_DELAY);
+        // The editor may be gone by then, hence `try_set`.
+        let close = move || {
+            completions.try_set(Completions::default());
+        };
+        set_timeout(close, BLUR_CLOSE_DELAY);
     };
     view! {
         <div class="editor" data-role="editor">
@@ -168,11 +179,12 @@ impl EditorState {
         match event.key().as_str() {
             "z" | "Z" if ctrl_or_meta => {
                 event.prevent_default();
-                self.on_undo.run(/* is_undo */ !event.shift_key());
+                let step = if event.shift_key() { HistoryStep::Redo } else { HistoryStep::Undo };
+                self.on_history_step.run(step);
             }
             "y" if ctrl_or_meta => {
                 event.prevent_default();
-                self.on_undo.run(/* is_undo */ false);
+                self.on_history_step.run(HistoryStep::Redo);
             }
             " " if ctrl_or_meta => {
                 event.prevent_default();
@@ -215,7 +227,7 @@ impl EditorState {
     }
 
     fn open_completions(self, text: String, caret: usize) {
-        let items = self.compute_completions.run((text, caret));
+        let items = self.compute_completions.run(CompletionRequest { text, caret });
         self.completions.set(Completions { items, selected: 0 });
     }
 
