@@ -16,6 +16,7 @@ pub const SAMPLED_KEYS: usize = 300;
 pub const CAPTION_HEIGHT: f64 = 40.0;
 /// Room for the remainder that is printed at the top of a bucket.
 const REMAINDER_HEIGHT: f64 = 22.0;
+const MIN_WIDTH_FOR_REMAINDER: f64 = 18.0;
 const PADDING: f64 = 3.0;
 
 /// One node's bucket, with the number of sampled keys that it holds.
@@ -119,7 +120,9 @@ pub fn figure(buckets: &[Bucket], caption: Option<Point>) -> Figure {
     for bucket in buckets {
         let Rect { x, y, width, height } = bucket.bounds;
         figure.path("bucket", format!("M{x:.1} {y:.1}v{height:.1}h{width:.1}V{y:.1}"));
-        if let Some(remainder) = bucket.remainder.filter(|_| width >= 18.0) {
+        if let Some(remainder) = bucket.remainder
+            && width >= MIN_WIDTH_FOR_REMAINDER
+        {
             figure.text("strong", x + width / 2.0, y + 10.0, remainder.to_string());
         }
         let total = bucket.unmoved_keys + bucket.moved_keys;

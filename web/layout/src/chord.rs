@@ -88,7 +88,7 @@ pub fn transit_fraction(sent_at: u64, arrives_at: u64, now: u64) -> f64 {
     if now <= sent_at {
         return 0.0;
     }
-    if now >= arrives_at || arrives_at <= sent_at {
+    if now >= arrives_at {
         return 1.0;
     }
     (now - sent_at) as f64 / (arrives_at - sent_at) as f64

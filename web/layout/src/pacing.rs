@@ -66,12 +66,11 @@ impl Schedule {
                 return;
             }
             self.scanned_until = window.end;
+            let Some(period) = activity(window) else { continue };
             // Merge periods that are less than a window apart.
-            match (activity(window), self.active.last_mut()) {
-                (Some(period), Some(last)) if period.start < last.end + width => {
-                    last.end = period.end;
-                }
-                (period, _) => self.active.extend(period),
+            match self.active.last_mut() {
+                Some(last) if period.start < last.end + width => last.end = period.end,
+                _ => self.active.push(period),
             }
         }
     }

@@ -28,7 +28,7 @@ pub const PLACEMENT_COMPARISON: ComparisonSpec = ComparisonSpec {
         MetricColumn { metric: "memory", header: "memory" },
     ],
     sweep_curves: [
-        CurveSpec { metric: "balance", title: "max/mean load", unit: "", scale: 1.0 },
+        BALANCE_CURVE,
         VARIATION_CURVE,
         CurveSpec { metric: "moved", title: "keys moved", unit: "%", scale: 1.0 },
     ],
@@ -45,16 +45,18 @@ pub const PLACEMENT_COMPARISON: ComparisonSpec = ComparisonSpec {
     ..REQUEST_COMPARISON
 };
 
+const BALANCE_CURVE: CurveSpec =
+    CurveSpec { metric: "balance", title: "max/mean load", unit: "", scale: 1.0 };
 /// The curve that a sweep of [`VNODES_PARAMETER`] compares with theory.
 pub const VARIATION_CURVE: CurveSpec =
     CurveSpec { metric: "load-cv", title: "coefficient of variation", unit: "", scale: 1.0 };
 /// Virtual nodes per node. In theory, `load-cv` is inversely proportional to its square root.
 pub const VNODES_PARAMETER: &str = "vnodes";
 
-/// The standard term for `balance` and `load-cv` (the first two curves); `None` for other metrics.
+/// The standard term for `balance` and `load-cv`; `None` for other metrics.
 #[must_use]
 pub fn display_name(metric_name: &str) -> Option<&'static str> {
-    PLACEMENT_COMPARISON.sweep_curves[..2]
+    [BALANCE_CURVE, VARIATION_CURVE]
         .iter()
         .find(|curve| curve.metric == metric_name)
         .map(|curve| curve.title)

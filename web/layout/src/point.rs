@@ -135,17 +135,21 @@ pub fn format_fixed(value: f64, decimals: u32) -> String {
 /// slow.
 pub fn push_fixed(text: &mut String, value: f64, decimals: u32) {
     let scaled = (value * 10_i64.pow(decimals) as f64).round() as i64;
-    let (mut remaining, mut decimals) = (scaled.unsigned_abs(), decimals as usize);
+    let mut remaining = scaled.unsigned_abs();
+    let mut decimals = decimals as usize;
     // Drop the trailing zeros of the fraction.
     while decimals > 0 && remaining % 10 == 0 {
-        (remaining, decimals) = (remaining / 10, decimals - 1);
+        remaining /= 10;
+        decimals -= 1;
     }
     // Extract the digits, least significant first, with at least one before the decimal point.
     // A `u64` has at most 20.
-    let (mut digits, mut count) = ([0; 20], 0);
+    let mut digits = [0; 20];
+    let mut count = 0;
     while remaining > 0 || count <= decimals {
         digits[count] = b'0' + (remaining % 10) as u8;
-        (remaining, count) = (remaining / 10, count + 1);
+        remaining /= 10;
+        count += 1;
     }
     if scaled < 0 {
         text.push('-');

@@ -52,10 +52,9 @@ fn solve(mut rows: [[f64; 4]; 3]) -> Option<[f64; 3]> {
         for j in 0..3 {
             if j != i {
                 let (factor, pivot_row) = (rows[j][i] / rows[i][i], rows[i]);
-                rows[j]
-                    .iter_mut()
-                    .zip(pivot_row)
-                    .for_each(|(cell, pivot_cell)| *cell -= factor * pivot_cell);
+                for (cell, pivot_cell) in rows[j].iter_mut().zip(pivot_row) {
+                    *cell -= factor * pivot_cell;
+                }
             }
         }
     }
@@ -132,7 +131,9 @@ fn fit_terms(samples: &[Sample], costs: Costs) -> Option<UslModel> {
         }
     }
     // A disabled term gets the equation `coefficient = 0`.
-    (0..3).filter(|i| !enabled[*i]).for_each(|i| rows[i][i] = 1.0);
+    for i in (0..3).filter(|i| !enabled[*i]) {
+        rows[i][i] = 1.0;
+    }
     let [base, contention, coherency] = solve(rows)?;
     let model = UslModel { lambda: 1.0 / base, sigma: contention / base, kappa: coherency / base };
     (base > 0.0 && contention >= 0.0 && coherency >= 0.0).then_some(model)
@@ -178,7 +179,9 @@ pub fn describe(points: &[Sample], parameter: &str) -> Option<String> {
              something else, such as {limit}."
         ));
     }
-    if let Some(from) = plateau_start(points).filter(|_| !declines(points)) {
+    if !declines(points)
+        && let Some(from) = plateau_start(points)
+    {
         let (rate, from) = (unit::format_value(max_throughput, "/s"), unit::count(from));
         let model = fit(points).map_or_else(String::new, |model| {
             format!(" {}{}", model.describe(), model.fit_caveat(points))
@@ -189,8 +192,8 @@ pub fn describe(points: &[Sample], parameter: &str) -> Option<String> {
     }
     // Reject a model that already loses throughput at N = 2. It has σ + 2κ ≥ 1, so it would be
     // misleading to present σ and κ as percentages of the work.
-    let Some(model) = fit(points).filter(|model| model.throughput(2.0) > model.throughput(1.0))
-    else {
+    let gains_at_two = |model: &UslModel| model.throughput(2.0) > model.throughput(1.0);
+    let Some(model) = fit(points).filter(gains_at_two) else {
         let best_n = unit::count(n_at_max);
         let is_best_at_smallest_n = points.iter().all(|sample| n_at_max <= sample.n);
         return Some(if is_best_at_smallest_n {

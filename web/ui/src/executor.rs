@@ -26,8 +26,12 @@ impl CustomExecutor for CancelOnCleanup {
     fn spawn_local(&self, task: PinnedLocalFuture<()>) {
         let (task, handle) = futures::future::abortable(task);
         on_cleanup(move || handle.abort());
-        wasm_bindgen_futures::spawn_local(async { _ = task.await });
+        wasm_bindgen_futures::spawn_local(async {
+            // The only error is the abort above, which is a normal way for a task to end.
+            let _ = task.await;
+        });
     }
 
+    /// The browser's event loop polls the tasks.
     fn poll_local(&self) {}
 }

@@ -116,7 +116,8 @@ pub fn capture_visible_drawing(overlay_svg: impl Fn(&Element) -> String) -> Opti
         Some(format!("{page_title}, at {}", shardlab_layout::unit::timestamp(micros)))
     })?;
     // The page's legend explains the message symbols, which a chart does not have.
-    let legend = document().query_selector(".lab .legend").ok()?.filter(|_| chart.is_none());
+    let legend =
+        if chart.is_some() { None } else { document().query_selector(".lab .legend").ok()? };
     let legend_height = legend.as_ref().map_or(0.0, |legend| f64::from(legend.scroll_height()));
     let mut image = SvgImage::capture(
         &source,

@@ -29,12 +29,10 @@ impl Axis {
     /// An axis with round bounds that covers all finite positive values. If linear, it starts at 0.
     #[must_use]
     pub fn fit(values: impl Iterator<Item = f64>, log: bool, start_px: f64, end_px: f64) -> Self {
-        let valid = values.filter(|value| value.is_finite() && (!log || *value > 0.0));
-        let bounds = valid.fold(None, |bounds: Option<(f64, f64)>, value| {
-            Some(bounds.map_or((value, value), |(low, high)| (low.min(value), high.max(value))))
-        });
-        let (low, high) = bounds.unwrap_or((1.0, 1.0));
-        let high = if high > 0.0 { high } else { 1.0 };
+        let positive: Vec<f64> = values.filter(|value| value.is_finite() && *value > 0.0).collect();
+        // Without data, the axis still needs an extent by which to divide positions.
+        let low = positive.iter().copied().reduce(f64::min).unwrap_or(1.0);
+        let high = positive.iter().copied().reduce(f64::max).unwrap_or(1.0);
         let top = round_up(high);
         if log {
             // Span at least a decade, so that the axis includes a power of ten to label.

@@ -72,10 +72,12 @@ impl Clause {
 
     fn fill(template: &str, Operand { keyword, subject, .. }: &Operand<'_>, value: &str) -> Self {
         // `{subject}` names only the most specific part, so a node's cluster is left for the scope.
-        let scope = if template.contains("{subject}") {
-            subject.cluster.clone().filter(|_| subject.object.is_some())
-        } else {
+        let scope = if !template.contains("{subject}") {
             subject.full_name()
+        } else if subject.object.is_some() {
+            subject.cluster.clone()
+        } else {
+            None
         };
         // A bound such as "at most 1" is singular too.
         let is_singular = value == "1" || value.ends_with(" 1");

@@ -81,8 +81,12 @@ impl<'a> Clusters<'a> {
             parts.next();
         }
         let has_several_clusters = self.0.len() > 1;
+        let cluster = match cluster {
+            Some(cluster) if has_several_clusters => Some(self.describe(cluster)),
+            _ => None,
+        };
         Subject {
-            cluster: cluster.filter(|_| has_several_clusters).map(|cluster| self.describe(cluster)),
+            cluster,
             object: parts.next().map(object_name),
             row: parts.next().map(str::to_owned),
             has_several_clusters,

@@ -72,10 +72,12 @@ fn canvas_bounds(layout: &ClusterLayout) -> Rect {
     let extent = |point: Point| geometry.center.distance(point) + geometry.node_radius;
     let client_group = layout.client_group.iter().map(|group| group.center);
     let clients = layout.inner_nodes.iter().map(|node| node.center).chain(client_group);
+    let mut endpoints: Vec<Point> = geometry.nodes.iter().map(|node| node.center).collect();
     // Clients are drawn inside a hash ring, but beside a Raft group, which needs room.
-    let outer_clients = clients.filter(|_| layout.is_replica_group);
-    let endpoints = geometry.nodes.iter().map(|node| node.center).chain(outer_clients);
-    let radius = endpoints.map(extent).fold(geometry.radius, f64::max);
+    if layout.is_replica_group {
+        endpoints.extend(clients);
+    }
+    let radius = endpoints.into_iter().map(extent).fold(geometry.radius, f64::max);
     let side = radius * 2.0;
     Rect { x: geometry.center.x - radius, y: geometry.center.y - radius, width: side, height: side }
 }

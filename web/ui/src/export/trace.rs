@@ -10,17 +10,16 @@ const EVENTS_PER_BATCH: u32 = 4096;
 pub fn trace_json(session: &Session) -> String {
     let mut text = String::from("[\n");
     let mut from = 0;
+    let mut separator = "";
     loop {
         let events = session.events(from, EVENTS_PER_BATCH);
         let Some(last) = events.last() else { break };
-        let next = last.seq + 1;
         for event in &events {
-            if text.len() > "[\n".len() {
-                text.push_str(",\n");
-            }
+            text.push_str(separator);
             text.push_str(&event_json(event));
+            separator = ",\n";
         }
-        from = next;
+        from = last.seq + 1;
     }
     text.push_str("\n]\n");
     text

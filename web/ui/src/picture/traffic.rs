@@ -87,11 +87,8 @@ impl Network {
         let mut links = BTreeSet::new();
         let flights = messages.iter().filter_map(|message| {
             let (route, label) = (self.route(message.from.0, message.to.0)?, label(message)?);
-            links.insert((message.from, message.to)).then(|| Flight {
-                route,
-                label,
-                message: message.clone(),
-            })
+            let is_first_on_link = links.insert((message.from, message.to));
+            is_first_on_link.then(|| Flight { route, label, message: message.clone() })
         });
         flights.take(MAX_FLIGHTS).collect()
     }

@@ -356,9 +356,7 @@ impl Player {
         self.mutate(Session::redo);
         self.sync_text();
     }
-}
 
-impl Player {
     /// Whether all verdicts are hidden, even past ones, so as not to spoil a narrated scenario.
     pub fn hides_verdicts(self) -> bool {
         let has_captions = || self.timeline_lanes.with(|lanes| !lanes.captions.is_empty());

@@ -211,7 +211,10 @@ impl Player {
             while remaining > 0 {
                 let step = (micros / ADVANCE_STEPS).max(1).min(remaining);
                 session.advance(Duration(step));
-                remaining = if wall_clock_ms() < deadline { remaining - step } else { 0 };
+                remaining -= step;
+                if wall_clock_ms() >= deadline {
+                    break;
+                }
             }
             (session.now().0, session.end().0)
         });

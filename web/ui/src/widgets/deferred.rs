@@ -7,6 +7,10 @@ use std::time::Duration;
 #[component]
 pub fn Deferred(children: ChildrenFn) -> impl IntoView {
     let ready = RwSignal::new(false);
-    set_timeout(move || _ = ready.try_set(true), Duration::ZERO);
+    // The component may be gone before the timer fires, hence `try_set`.
+    let reveal = move || {
+        ready.try_set(true);
+    };
+    set_timeout(reveal, Duration::ZERO);
     view! { <Show when=move || ready.get()>{children()}</Show> }
 }

@@ -63,7 +63,9 @@ pub(super) fn ExportMenu(
 /// run go into two extra columns, which only the first data row fills.
 fn csv_with_source(mut rows: Vec<Vec<String>>, title: String, link: String) -> String {
     // Comparison tables mark their best and worst values with these symbols.
-    rows.iter_mut().flatten().for_each(|cell| cell.retain(|ch| !['★', '▼'].contains(&ch)));
+    for cell in rows.iter_mut().flatten() {
+        cell.retain(|ch| !['★', '▼'].contains(&ch));
+    }
     let width = rows.iter().map(Vec::len).max().unwrap_or(0);
     let mut extra_cells = [["title".to_owned(), "run".to_owned()], [title, link]].into_iter();
     for row in &mut rows {
@@ -71,7 +73,9 @@ fn csv_with_source(mut rows: Vec<Vec<String>>, title: String, link: String) -> S
         row.extend(extra_cells.next().unwrap_or_default());
     }
     let mut text = Vec::new();
-    rows.iter().for_each(|row| csv::push_row(&mut text, row));
+    for row in &rows {
+        csv::push_row(&mut text, row);
+    }
     String::from_utf8_lossy(&text).into_owned()
 }
 
