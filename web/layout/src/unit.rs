@@ -70,7 +70,7 @@ pub fn time(micros: f64) -> String {
         if seconds % 60 == 0 {
             format!("{} min", seconds / 60)
         } else {
-            format!("{} min {} s", seconds / 60, seconds % 60)
+            format!("{} min {} s", seconds / 60, seconds.abs() % 60)
         }
     } else {
         format!("{} h", significant(micros / 3_600e6))
@@ -177,6 +177,11 @@ mod tests {
         assert_eq!(time(12_500_000.0), "12.5 s");
         assert_eq!(time(200_000_000.0), "3 min 20 s");
         assert_eq!(time(0.0), "0 µs");
+    }
+
+    #[test]
+    fn negative_duration_has_one_sign() {
+        assert_eq!(time(-200_000_000.0), "-3 min 20 s");
     }
 
     #[test]
