@@ -273,12 +273,19 @@ fn separate_linearization_points(positions: &mut [BarLayout], top: f64, lane_cou
 struct NaturalOrder {
     prefix: String,
     number: u64,
+    /// Separates names with equal numbers, such as `c1` and `c01`, so that equal ones are adjacent.
+    digits: String,
 }
 
 impl NaturalOrder {
     fn of(name: &str) -> Self {
         let prefix = name.trim_end_matches(|ch: char| ch.is_ascii_digit());
-        Self { prefix: prefix.to_owned(), number: name[prefix.len()..].parse().unwrap_or(0) }
+        let digits = &name[prefix.len()..];
+        Self {
+            prefix: prefix.to_owned(),
+            number: digits.parse().unwrap_or(0),
+            digits: digits.to_owned(),
+        }
     }
 }
 
@@ -338,6 +345,12 @@ mod tests {
         // Labels extend to the next bar or to the edge.
         assert_eq!(second.max_chars, ((third.x - second.x - MIN_BAR_OFFSET) / CHAR_WIDTH) as usize);
         assert_eq!(third.max_chars, ((600.0 - third.x) / CHAR_WIDTH) as usize);
+    }
+
+    #[test]
+    fn clients_with_equal_numbers_get_one_row_each() {
+        let bars = ["c", "c0", "c"].map(|client| bar(client, 0, Some(10), None));
+        assert_eq!(lay_out(&bars, 600.0, 0.0).rows.len(), 2);
     }
 
     #[test]
