@@ -28,7 +28,8 @@ impl UrlState {
     /// Reads the URL's fragment (`hash`) and query string. Invalid parameters are ignored.
     #[must_use]
     pub fn parse(hash: &str, query: &str) -> Self {
-        let mut state = Self { embed: query.contains("embed=1"), ..Self::default() };
+        let embed = query.trim_start_matches('?').split('&').any(|part| part == "embed=1");
+        let mut state = Self { embed, ..Self::default() };
         for part in hash.trim_start_matches('#').split('&') {
             if let Some(value) = part.strip_prefix("at=") {
                 state.time_micros = value.parse().ok();
@@ -162,6 +163,7 @@ mod tests {
     fn missing_or_invalid_url_parameters_use_defaults() {
         assert_eq!(UrlState::parse("", ""), UrlState::default());
         assert!(UrlState::parse("#", "?embed=1").embed);
+        assert!(!UrlState::parse("#", "?noembed=1").embed);
         assert_eq!(UrlState::parse("#x&at=nonsense", "").time_micros, None);
         assert_eq!(UrlState::parse("#x&view=nonsense", "").stage_mode, None);
     }
