@@ -1,146 +1,28 @@
 //! Chart geometry: axes, line paths, label placement and heat maps.
 //!
-//! A view describes its data as a [`Plot`]. [`Plot::axes`] fits an [`Axis`] to each dimension, with
-//! bounds and ticks at *round* numbers: 1, 2 or 5 times a power of ten. For example, values up to
-//! 17 get a y axis from 0 to 20, with ticks at 0, 5, 10, 15 and 20 if there is room. The other
-//! functions turn data into SVG paths and label positions, which `web/ui` renders.
-//!
-//! Factors close to one, such as `1.000_001`, absorb floating-point rounding in comparisons.
+//! A view describes its data as a [`Plot`], and [`Plot::axes`] fits an [`Axis`] to each dimension.
+//! The other functions turn the data into SVG paths and label positions, which `web/ui` renders,
+//! and into the text of the legend, the cursor's readout and the CSV export.
 
+mod axis;
 mod heat_map;
 mod labels;
 
 use std::fmt::Write as _;
+use std::ops::Range;
 
+pub use axis::Axis;
 pub use heat_map::{SHADES, heat_map_paths};
 pub use labels::{place_scatter_labels, spread_labels};
 
 use super::point::{Point, format_px};
-use super::timeline::round_step;
 use super::unit;
-
-/// Maps values `low..=high` to pixels `start_px..=end_px`, clamping in both directions. On a y
-/// axis, `start_px` is greater than `end_px`.
-#[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub struct Axis {
-    pub low: f64,
-    pub high: f64,
-    pub log: bool,
-    pub start_px: f64,
-    pub end_px: f64,
-}
 
 /// The two axes of a plot, fitted to its data and its size on screen.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Axes {
     pub x: Axis,
     pub y: Axis,
-}
-
-/// The largest of 1, 2 or 5 times a power of ten that is not above `value`.
-fn round_down(value: f64) -> f64 {
-    let power = crate::floor_power_of_ten(value);
-    let below = [5.0, 2.0].into_iter().find(|factor| factor * power <= value * 1.000_001);
-    power * below.unwrap_or(1.0)
-}
-
-impl Axis {
-    /// An axis with round bounds that covers all finite positive values. If linear, it starts at 0.
-    #[must_use]
-    pub fn fit(values: impl Iterator<Item = f64>, log: bool, start_px: f64, end_px: f64) -> Self {
-        let valid = values.filter(|value| value.is_finite() && (!log || *value > 0.0));
-        let bounds = valid.fold(None, |bounds: Option<(f64, f64)>, value| {
-            Some(bounds.map_or((value, value), |(low, high)| (low.min(value), high.max(value))))
-        });
-        let (low, high) = bounds.unwrap_or((1.0, 1.0));
-        let high = if high > 0.0 { high } else { 1.0 };
-        let top = round_up(high);
-        if log {
-            // Span at least a decade, so that the axis includes a power of ten to label.
-            let low = round_down(low);
-            Self { low, high: top.max(low * 10.0), log, start_px, end_px }
-        } else {
-            Self { low: 0.0, high: top, log, start_px, end_px }
-        }
-    }
-
-    /// The position of `value` along the axis, from 0 at `low` to 1 at `high`.
-    fn fraction(self, value: f64) -> f64 {
-        if self.log {
-            let value = value.max(f64::MIN_POSITIVE);
-            f64::log10(value / self.low) / f64::log10(self.high / self.low)
-        } else {
-            (value - self.low) / (self.high - self.low)
-        }
-    }
-
-    #[must_use]
-    pub fn to_pixel(self, value: f64) -> f64 {
-        self.start_px
-            + self.fraction(value.min(self.high)).clamp(0.0, 1.0) * (self.end_px - self.start_px)
-    }
-
-    #[must_use]
-    pub fn to_value(self, pixel: f64) -> f64 {
-        let fraction = ((pixel - self.start_px) / (self.end_px - self.start_px)).clamp(0.0, 1.0);
-        if self.log {
-            let decades = f64::log10(self.high / self.low);
-            self.low * f64::exp(fraction * decades * core::f64::consts::LN_10)
-        } else {
-            self.low + fraction * (self.high - self.low)
-        }
-    }
-
-    /// Tick positions: round numbers that lie at least `gap` pixels apart.
-    #[must_use]
-    pub fn ticks(self, gap: f64) -> Vec<f64> {
-        let max_ticks = ((self.end_px - self.start_px).abs() / gap).max(1.0);
-        if self.log { self.log_ticks(max_ticks) } else { self.linear_ticks(max_ticks) }
-    }
-
-    fn linear_ticks(self, max_ticks: f64) -> Vec<f64> {
-        const MAX_INTERVALS: u32 = 100;
-        let step = tick_step((self.high - self.low) / max_ticks);
-        let intervals = ((self.high - self.low) / step * 1.000_001) as u32;
-        (0..=intervals.min(MAX_INTERVALS)).map(|index| self.low + f64::from(index) * step).collect()
-    }
-
-    fn log_ticks(self, max_ticks: f64) -> Vec<f64> {
-        let decades = f64::log10(self.high / self.low);
-        // Subdivide decades or skip some, depending on the space.
-        let factors: &[f64] = match max_ticks / decades {
-            ticks_per_decade if ticks_per_decade >= 3.0 => &[1.0, 2.0, 5.0],
-            ticks_per_decade if ticks_per_decade >= 2.0 => &[1.0, 3.0],
-            _ => &[1.0],
-        };
-        let stride = (decades / max_ticks).ceil().max(1.0) as i32;
-        let first = self.low.log10().floor() as i32;
-        let last = self.high.log10().ceil() as i32;
-        let powers = (first..=last).filter(|power| (power - first) % stride == 0);
-        let candidates =
-            powers.flat_map(|power| factors.iter().map(move |factor| factor * 10_f64.powi(power)));
-        candidates
-            .filter(|value| self.low * 0.999 <= *value && *value <= self.high * 1.001)
-            .collect()
-    }
-}
-
-/// The smallest of 1, 2 or 5 times a power of ten that is not below `value`.
-fn round_up(value: f64) -> f64 {
-    let below = round_down(value);
-    if below >= value * 0.999_999 {
-        return below;
-    }
-    let power = crate::floor_power_of_ten(below * 1.000_001);
-    let next =
-        [2.0, 5.0, 10.0].into_iter().map(|factor| factor * power).find(|next| *next > below * 1.01);
-    next.unwrap_or(power * 10.0)
-}
-
-/// The smallest of 1, 2 or 5 times a power of ten that is at least `min`. `round_step` rounds like
-/// `round_up`, but never returns less than one.
-fn tick_step(min: f64) -> f64 {
-    if min >= 1.0 { round_step(min) } else { round_up(min.max(1e-9)) }
 }
 
 /// Describes how an axis is labeled and scaled, independently of the data.
@@ -175,28 +57,44 @@ impl AxisSpec {
     }
 }
 
+/// A data point, in the data's own units.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct PlotPoint {
+    pub x: f64,
+    /// `None` marks a gap in the data, such as a period without responses.
+    pub y: Option<f64>,
+}
+
+impl PlotPoint {
+    /// A point that has a value.
+    #[must_use]
+    pub const fn new(x: f64, y: f64) -> Self {
+        Self { x, y: Some(y) }
+    }
+}
+
 /// One line of a plot, or one point of a scatter plot.
 #[derive(Clone, Debug, PartialEq)]
 pub struct PlotSeries {
     pub name: String,
     /// Selects the color. Indexes beyond the palette reuse its colors with a dashed line.
     pub palette_index: usize,
-    /// The (x, y) coordinates, sorted by x. A y of `None` marks a gap in the data.
-    pub points: Vec<(f64, Option<f64>)>,
+    /// Sorted by x.
+    pub points: Vec<PlotPoint>,
 }
 
 impl PlotSeries {
     /// The value of the last point at or before `x`, or else of the first point.
     #[must_use]
     pub fn value_at(&self, x: f64) -> Option<f64> {
-        let after = self.points.partition_point(|(point_x, _)| *point_x <= x);
-        self.points.get(after.saturating_sub(1)).and_then(|(_, y)| *y)
+        let after = self.points.partition_point(|point| point.x <= x);
+        self.points.get(after.saturating_sub(1)).and_then(|point| point.y)
     }
 
     /// Whether two consecutive points of this series coincide with those of `other`.
     fn shares_segment_with(&self, other: &Self) -> bool {
         let mut segments = self.points.windows(2).zip(other.points.windows(2));
-        segments.any(|(own, others)| own == others && own.iter().all(|(_, y)| y.is_some()))
+        segments.any(|(own, others)| own == others && own.iter().all(|point| point.y.is_some()))
     }
 }
 
@@ -208,7 +106,7 @@ pub struct Plot {
     pub y_axis: AxisSpec,
     pub lines: Vec<PlotSeries>,
     /// The x ranges during which faults are active.
-    pub shaded_ranges: Vec<(f64, f64)>,
+    pub shaded_ranges: Vec<Range<f64>>,
     pub bands: Vec<ExpectedBand>,
 }
 
@@ -253,13 +151,13 @@ impl Plot {
     #[must_use]
     pub fn axes(&self, left: f64, right: f64, top: f64, bottom: f64) -> Axes {
         let points = || self.lines.iter().flat_map(|line| &line.points);
-        let mut x_axis = Axis::fit(points().map(|(x, _)| *x), self.x_axis.log, left, right);
+        let mut x_axis = Axis::fit(points().map(|point| point.x), self.x_axis.log, left, right);
         // End the x axis at the last point instead of rounding up. Positions are divided by the
         // axis's extent, which must therefore not be empty: a logarithmic axis spans at least a
         // factor of two, and a linear one, whose `low` is zero, at least a tiny amount.
-        let last_x = points().map(|(x, _)| *x).fold(0.0, f64::max);
+        let last_x = points().map(|point| point.x).fold(0.0, f64::max);
         x_axis.high = last_x.max(x_axis.low * 2.0).max(f64::MIN_POSITIVE);
-        let y_axis = Axis::fit(points().filter_map(|(_, y)| *y), self.y_axis.log, bottom, top);
+        let y_axis = Axis::fit(points().filter_map(|point| point.y), self.y_axis.log, bottom, top);
         Axes { x: x_axis, y: y_axis }
     }
 
@@ -272,8 +170,10 @@ impl Plot {
     /// The last point of each series, in pixels, or the bottom right corner if it has no data.
     #[must_use]
     pub fn last_points(&self, x_axis: Axis, y_axis: Axis) -> Vec<Point> {
-        let end = |line: &PlotSeries| match line.points.iter().rfind(|(_, y)| y.is_some()) {
-            Some(&(x, Some(y))) => Point::new(x_axis.to_pixel(x), y_axis.to_pixel(y)),
+        let end = |line: &PlotSeries| match line.points.iter().rfind(|point| point.y.is_some()) {
+            Some(&PlotPoint { x, y: Some(y) }) => {
+                Point::new(x_axis.to_pixel(x), y_axis.to_pixel(y))
+            }
             _ => Point::new(x_axis.end_px, y_axis.start_px),
         };
         self.lines.iter().map(end).collect()
@@ -293,13 +193,10 @@ impl Plot {
         let format_value =
             |y: Option<f64>| y.map_or_else(|| "–".to_owned(), |y| self.y_axis.format_value(y));
         if self.is_scatter() {
-            let distance = |line: &&PlotSeries| {
-                let (x, _) = line.points[0];
-                (x - cursor_x).abs()
-            };
+            let distance = |line: &&PlotSeries| (line.points[0].x - cursor_x).abs();
             let nearest = self.lines.iter().min_by(|a, b| distance(a).total_cmp(&distance(b)));
             return nearest.map_or_else(String::new, |line| {
-                let (x, y) = line.points[0];
+                let PlotPoint { x, y } = line.points[0];
                 let (x_axis, y_axis) = (self.x_axis, self.y_axis);
                 format!(
                     "{}: {} {}, {} {}",
@@ -325,7 +222,7 @@ impl Plot {
         let cell = |y: Option<f64>| y.map_or_else(String::new, |y| y_axis.csv_cell(y));
         if self.is_scatter() {
             let row = |line: &PlotSeries| {
-                let (x, y) = line.points[0];
+                let PlotPoint { x, y } = line.points[0];
                 vec![line.name.clone(), x_axis.csv_cell(x), cell(y)]
             };
             let header = vec!["name".to_owned(), x_axis.csv_header(), y_axis.csv_header()];
@@ -338,7 +235,7 @@ impl Plot {
         // The series need not share their x values, so collect the sorted union of them.
         let mut positions: Vec<f64> = Vec::new();
         for line in &self.lines {
-            for (x, _) in &line.points {
+            for PlotPoint { x, .. } in &line.points {
                 if let Err(index) = positions.binary_search_by(|position| position.total_cmp(x)) {
                     positions.insert(index, *x);
                 }
@@ -346,7 +243,7 @@ impl Plot {
         }
         let row = |x: f64| {
             let cell_of = |line: &PlotSeries| {
-                cell(line.points.iter().rfind(|(point_x, _)| *point_x == x).and_then(|(_, y)| *y))
+                cell(line.points.iter().rfind(|point| point.x == x).and_then(|point| point.y))
             };
             core::iter::once(x_axis.csv_cell(x)).chain(self.lines.iter().map(cell_of)).collect()
         };
@@ -356,10 +253,10 @@ impl Plot {
 
 /// An SVG path with gaps for missing data and dots for isolated points.
 #[must_use]
-pub fn line_path(points: &[(f64, Option<f64>)], x_axis: Axis, y_axis: Axis) -> String {
+pub fn line_path(points: &[PlotPoint], x_axis: Axis, y_axis: Axis) -> String {
     let mut path = String::new();
     let mut command = 'M';
-    for (x, y) in points {
+    for PlotPoint { x, y } in points {
         let Some(y) = y.filter(|y| y.is_finite()) else {
             command = 'M';
             continue;
@@ -410,46 +307,10 @@ mod tests {
     }
 
     #[test]
-    fn axis_bounds_are_rounded() {
-        let axis = Axis::fit([3.0, 17.0].into_iter(), false, 0.0, 100.0);
-        assert_eq!((axis.low, axis.high), (0.0, 20.0));
-        assert_eq!(axis.ticks(24.0), [0.0, 5.0, 10.0, 15.0, 20.0]);
-        let log = Axis::fit([0.0, 300.0, 42_000.0].into_iter(), true, 200.0, 0.0);
-        assert_eq!((log.low, log.high), (200.0, 50_000.0));
-        assert_eq!(log.ticks(80.0), [1_000.0, 10_000.0]);
-        assert_eq!(Axis::fit([].into_iter(), true, 0.0, 1.0).high, 10.0);
-        assert_eq!(Axis::fit([f64::NAN, 0.0].into_iter(), false, 0.0, 1.0).high, 1.0);
-    }
-
-    #[test]
-    fn pixel_mapping_round_trips() {
-        for log in [false, true] {
-            let axis = Axis::fit([10.0, 1_000.0].into_iter(), log, 300.0, 20.0);
-            for value in [10.0, 55.0, 999.0] {
-                assert!((axis.to_value(axis.to_pixel(value)) / value - 1.0).abs() < 1e-6);
-            }
-            assert_eq!(axis.to_pixel(1e9), 20.0);
-        }
-    }
-
-    #[test]
-    fn rounds_to_one_two_or_five_times_a_power_of_ten() {
-        for (value, below, above) in [
-            (1.0, 1.0, 1.0),
-            (17.0, 10.0, 20.0),
-            (0.3, 0.2, 0.5),
-            (7.0, 5.0, 10.0),
-            (99.0, 50.0, 100.0),
-        ] {
-            assert!((round_down(value) - below).abs() < 1e-9, "{value}");
-            assert!((round_up(value) - above).abs() < 1e-9, "{value}: {}", round_up(value));
-        }
-    }
-
-    #[test]
     fn line_path_has_gaps_for_missing_data() {
         let axis = Axis { low: 0.0, high: 10.0, log: false, start_px: 0.0, end_px: 10.0 };
-        let points = [(0.0, Some(1.0)), (1.0, Some(2.0)), (2.0, None), (3.0, Some(4.0))];
+        let points = [(0.0, Some(1.0)), (1.0, Some(2.0)), (2.0, None), (3.0, Some(4.0))]
+            .map(|(x, y)| PlotPoint { x, y });
         assert_eq!(line_path(&points, axis, axis), "M0 1h0L1 2M3 4h0");
     }
 
@@ -495,7 +356,9 @@ mod tests {
         let line = |values: [f64; 4]| PlotSeries {
             name: String::new(),
             palette_index: 0,
-            points: (0..4).map(|index| (f64::from(index), Some(values[index as usize]))).collect(),
+            points: (0..4)
+                .map(|index| PlotPoint::new(f64::from(index), values[index as usize]))
+                .collect(),
         };
         let lines = vec![
             line([9.0, 9.0, 9.0, 4.0]),
@@ -518,8 +381,8 @@ mod tests {
             x_axis: AxisSpec { title: "time", unit: "us", log: false },
             y_axis: AxisSpec { title: "p99", unit: "us", log: false },
             lines: vec![
-                line("a", vec![(0.0, Some(1.5)), (2.0, None)]),
-                line("b", vec![(1.0, Some(7.0))]),
+                line("a", vec![PlotPoint::new(0.0, 1.5), PlotPoint { x: 2.0, y: None }]),
+                line("b", vec![PlotPoint::new(1.0, 7.0)]),
             ],
             shaded_ranges: Vec::new(),
             bands: Vec::new(),
@@ -537,8 +400,8 @@ mod tests {
             x_axis: AxisSpec { title: "keys moved", unit: "%", log: false },
             y_axis: AxisSpec { title: "load", unit: "", log: false },
             lines: vec![
-                line("ring", vec![(0.10558, Some(1.1))]),
-                line("modulo", vec![(0.89, Some(1.0))]),
+                line("ring", vec![PlotPoint::new(0.10558, 1.1)]),
+                line("modulo", vec![PlotPoint::new(0.89, 1.0)]),
             ],
             ..plot
         };
