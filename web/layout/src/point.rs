@@ -138,7 +138,7 @@ pub fn push_fixed(text: &mut String, value: f64, decimals: u32) {
     let mut remaining = scaled.unsigned_abs();
     let mut decimals = decimals as usize;
     // Drop the trailing zeros of the fraction.
-    while decimals > 0 && remaining % 10 == 0 {
+    while decimals > 0 && remaining.is_multiple_of(10) {
         remaining /= 10;
         decimals -= 1;
     }

@@ -8,7 +8,6 @@
 //! The `planner` module polls for the reports, and defines when a group is settled. The [crate
 //! documentation](crate) defines the other terms.
 
-use shardlab_raft::progress::Peer;
 use super::planner::REPORT_TTL;
 use super::{KvHandler, Server};
 use crate::configuration::{CONTROLLER, ConfigChange, Configuration, ShardId};
@@ -22,6 +21,7 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{NodeId, Time};
 use shardlab_raft::host::GroupId;
+use shardlab_raft::progress::Peer;
 use shardlab_sharding::server::pending_membership;
 use shardlab_storage::Key;
 
