@@ -80,12 +80,12 @@ fn invalid_clusters_are_diagnosed() {
 
 #[test]
 fn load_must_name_a_declared_cluster() {
-    let (_, diagnostics) = parse(LABS, "ring a: 3 nodes\nload b: 100 keys\n");
+    let diagnostics = parse(LABS, "ring a: 3 nodes\nload b: 100 keys\n").diagnostics;
     let is_reported = diagnostics
         .iter()
         .any(|diagnostic| !diagnostic.is_warning && diagnostic.message == "unknown cluster `b`");
     assert!(is_reported, "{diagnostics:?}");
     // The declaration may come later.
-    let (_, diagnostics) = parse(LABS, "load a: 100 keys\nring a: 3 nodes\n");
+    let diagnostics = parse(LABS, "load a: 100 keys\nring a: 3 nodes\n").diagnostics;
     assert!(diagnostics.is_empty(), "{diagnostics:?}");
 }

@@ -679,10 +679,10 @@ fn row_value_of_i64_min_is_rejected() {
 
 #[test]
 fn row_limits_apply_to_a_mix_of_generated_and_named_rows() {
-    let (_, diagnostics) = parse(LABS, "database 500 rows = 10, x = 1");
+    let diagnostics = parse(LABS, "database 500 rows = 10, x = 1").diagnostics;
     assert!(diagnostics[0].message.contains("at most 500 rows"), "{diagnostics:?}");
 
-    let (_, diagnostics) = parse(LABS, "database 64 rows = 10, x = 1");
+    let diagnostics = parse(LABS, "database 64 rows = 10, x = 1").diagnostics;
     assert!(
         diagnostics.iter().all(|diagnostic| !diagnostic.message.contains("at most")),
         "{diagnostics:?}"
