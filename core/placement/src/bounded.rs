@@ -16,7 +16,7 @@
 //! The crate's root defines *position*, *point*, *row* and *budget*.
 
 use super::keys::{KeyRows, KeySet};
-use super::ring::Ring;
+use super::ring::{Point, Ring};
 use super::{DEFAULT_WEIGHT, HashedKey, NodeSpec, Owners, Placement};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -82,7 +82,7 @@ impl Bounded {
     ) -> Option<NodeId> {
         let points = self.ring.points();
         let from = self.ring.successor_index(position).min(points.len());
-        for (_, node) in points[from..].iter().chain(&points[..from]) {
+        for Point { node, .. } in points[from..].iter().chain(&points[..from]) {
             if fits(*node, self.loads.get(node).copied().unwrap_or(0)) {
                 return Some(*node);
             }
@@ -95,7 +95,7 @@ impl Bounded {
     pub fn assign_key(&mut self, position: u64, bound: u32) -> Option<NodeId> {
         let points = self.ring.points();
         let from = self.ring.successor_index(position).min(points.len());
-        for (_, node) in points[from..].iter().chain(&points[..from]) {
+        for Point { node, .. } in points[from..].iter().chain(&points[..from]) {
             if let Some(load) = self.loads.get_mut(node).filter(|load| **load < bound) {
                 *load += 1;
                 self.placed_rows += 1;

@@ -10,7 +10,7 @@
 
 use super::keys::KeySet;
 use super::list::first_part;
-use super::ring::HashSpace;
+use super::ring::{HashSpace, Point};
 use super::{
     HashedKey, NO_OWNER, NodeSpec, Owners, Placement, Ring, WeightedNode, load_per_weight,
     total_weight,
@@ -41,25 +41,19 @@ pub struct Directory {
 }
 
 impl Directory {
-    /// The directory's entries, from a tenant's name to its node.
-    pub fn tenants(&self) -> impl Iterator<Item = (&[u8], NodeId)> {
-        self.entries.values().map(|entry| (&*entry.tenant, entry.node))
-    }
-
     /// Assigns every tenant in `keys`, largest first, to the least loaded node, if there is one.
     pub fn fit_to_keys<'k>(&mut self, keys: impl Iterator<Item = &'k [u8]>) {
-        let mut sizes: BTreeMap<u64, (u32, &[u8])> = BTreeMap::new();
+        let mut sizes: BTreeMap<u64, CountedTenant<'_>> = BTreeMap::new();
         for key in keys {
             let tenant = first_part(key);
-            let (key_count, _) =
-                sizes.entry(HashFunction::Xxh3.hash_bytes(tenant)).or_insert((0, tenant));
-            *key_count += 1;
+            let hash = HashFunction::Xxh3.hash_bytes(tenant);
+            sizes.entry(hash).or_insert(CountedTenant { tenant, key_count: 0 }).key_count += 1;
         }
-        let mut by_size: Vec<(u32, &[u8])> = sizes.into_values().collect();
+        let mut by_size: Vec<CountedTenant<'_>> = sizes.into_values().collect();
         // By descending key count, then by tenant name.
-        by_size.sort_by_key(|&(key_count, tenant)| (Reverse(key_count), tenant));
+        by_size.sort_by_key(|&CountedTenant { tenant, key_count }| (Reverse(key_count), tenant));
         let mut loads = self.loads();
-        for (key_count, tenant) in by_size {
+        for CountedTenant { tenant, key_count } in by_size {
             let Some(target) = least_loaded(&mut loads) else { return };
             target.key_count += u64::from(key_count);
             let entry = Entry { tenant: tenant.into(), node: target.node, key_count };
@@ -182,7 +176,11 @@ impl Placement for Directory {
         range: core::ops::Range<usize>,
         assignments: &mut Vec<NodeId>,
     ) {
-        let entries = self.entries.iter().map(|(hash, entry)| (*hash, entry.node)).collect();
+        let entries = self
+            .entries
+            .iter()
+            .map(|(hash, entry)| Point { position: *hash, node: entry.node })
+            .collect();
         let entries = Ring::from_points(HashSpace::Hash64(HashFunction::Xxh3), entries);
         let node = |key| {
             let hash = HashFunction::Xxh3.hash_bytes(first_part(key));
@@ -219,6 +217,12 @@ impl Placement for Directory {
         // Entries still point here only if the last node left.
         self.entries.retain(|_, entry| entry.node != node);
     }
+}
+
+/// A tenant that has no entry yet, and the number of its keys.
+struct CountedTenant<'k> {
+    tenant: &'k [u8],
+    key_count: u32,
 }
 
 struct TenantSize {

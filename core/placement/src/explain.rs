@@ -11,8 +11,19 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-/// A label and its value, such as `slot` and `5061 of 16384`.
-pub type LookupStep = (&'static str, String);
+/// One intermediate result of a lookup, such as the `slot` with the value `5061 of 16384`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LookupStep {
+    pub label: &'static str,
+    pub value: String,
+}
+
+impl LookupStep {
+    #[must_use]
+    pub fn new(label: &'static str, value: String) -> Self {
+        Self { label, value }
+    }
+}
 
 /// How a ring hashes keys, which may differ from `HashedKey::position`. `None` for other maps.
 #[must_use]
@@ -40,11 +51,11 @@ pub fn locate(map: &PlacementMap, key: HashedKey<'_>) -> u64 {
 /// The steps from a key's `position` to the next of a ring's sorted `points`.
 #[must_use]
 pub fn ring_steps(position: u64, points: &[Point]) -> Vec<LookupStep> {
-    let hash = ("hash", format!("{position:016x}"));
-    let mut steps = Vec::from([hash, ("ring position", percent(position))]);
-    let index = points.partition_point(|(point, _)| *point < position);
-    if let Some((point, _)) = points.get(index).or(points.first()) {
-        steps.push(("next point", percent(*point)));
+    let hash = LookupStep::new("hash", format!("{position:016x}"));
+    let mut steps = Vec::from([hash, LookupStep::new("ring position", percent(position))]);
+    let index = points.partition_point(|point| point.position < position);
+    if let Some(point) = points.get(index).or(points.first()) {
+        steps.push(LookupStep::new("next point", percent(point.position)));
     }
     steps
 }
@@ -65,17 +76,24 @@ pub fn lookup_steps(map: &PlacementMap, key: HashedKey<'_>) -> Vec<LookupStep> {
             return ring_steps(position, map.points());
         }
         PlacementMap::MultiProbe(probe) => {
-            steps.push(("hash", format!("{:016x}", key.position)));
-            steps.push(("nearest probe", percent(probe.best_probe(key.position))));
+            steps.push(LookupStep::new("hash", format!("{:016x}", key.position)));
+            steps.push(LookupStep::new("nearest probe", percent(probe.best_probe(key.position))));
         }
         PlacementMap::Slots(slots) => {
-            steps.push(("hashed part", String::from_utf8_lossy(hash_tag(key.key)).into_owned()));
-            steps.push(("slot", format!("{} of {}", slots.slot(key), slots.slot_owners().len())));
+            steps.push(LookupStep::new(
+                "hashed part",
+                String::from_utf8_lossy(hash_tag(key.key)).into_owned(),
+            ));
+            steps.push(LookupStep::new(
+                "slot",
+                format!("{} of {}", slots.slot(key), slots.slot_owners().len()),
+            ));
         }
         PlacementMap::Maglev(maglev) => {
             let size = maglev.table().len().max(1) as u64;
-            steps.push(("hash", format!("{:016x}", key.position)));
-            steps.push(("table entry", format!("{} of {size}", key.position % size)));
+            steps.push(LookupStep::new("hash", format!("{:016x}", key.position)));
+            steps
+                .push(LookupStep::new("table entry", format!("{} of {size}", key.position % size)));
         }
         PlacementMap::Range(range) => {
             let index = range.find(key.key);
@@ -83,11 +101,14 @@ pub fn lookup_steps(map: &PlacementMap, key: HashedKey<'_>) -> Vec<LookupStep> {
             let start = partition.map(|partition| String::from_utf8_lossy(&partition.start));
             let start = start.unwrap_or_default();
             let range_count = range.partitions().len();
-            steps.push(("range", format!("{} of {range_count}, from \"{start}\"", index + 1)));
+            steps.push(LookupStep::new(
+                "range",
+                format!("{} of {range_count}, from \"{start}\"", index + 1),
+            ));
         }
         PlacementMap::Layered(layered) => {
             let partition = layered.partition(key.key);
-            steps.push((
+            steps.push(LookupStep::new(
                 "partition",
                 format!("{} of {}", partition + 1, layered.partition_owners().len()),
             ));
@@ -95,9 +116,9 @@ pub fn lookup_steps(map: &PlacementMap, key: HashedKey<'_>) -> Vec<LookupStep> {
         PlacementMap::List(_) | PlacementMap::Directory(_) => {
             // These strategies look up the text before the key's first colon, such as a tenant.
             let part = super::list::first_part(key.key);
-            steps.push(("value", String::from_utf8_lossy(part).into_owned()));
+            steps.push(LookupStep::new("value", String::from_utf8_lossy(part).into_owned()));
         }
-        _ => steps.push(("hash", format!("{:016x}", key.position))),
+        _ => steps.push(LookupStep::new("hash", format!("{:016x}", key.position))),
     }
     steps
 }

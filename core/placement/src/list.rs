@@ -28,39 +28,43 @@ pub fn key_part(key: &[u8], index: usize) -> &[u8] {
     key_parts(key).nth(index).unwrap_or(&[])
 }
 
-/// A map from each listed value to the name of its node, in the order of the scenario.
-pub type ValueAssignments = Rc<[(Rc<str>, Rc<str>)]>;
+/// A value that a scenario assigns to a node, as in `eu on n2`.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct ConfiguredValue {
+    pub value: Rc<str>,
+    pub node_name: Rc<str>,
+}
+
+/// A listed value and its current owner.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Entry {
+    value: Rc<str>,
+    node: NodeId,
+}
 
 /// The listed values and the nodes that store them.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct List {
     /// Each entry takes effect when its node joins.
-    configured: ValueAssignments,
-    /// The current owner of each listed value.
-    values: Vec<(Rc<str>, NodeId)>,
+    configured: Rc<[ConfiguredValue]>,
+    entries: Vec<Entry>,
     /// In join order.
     nodes: Vec<NodeId>,
 }
 
 impl List {
     #[must_use]
-    pub fn new(configured: &ValueAssignments) -> Self {
-        Self { configured: configured.clone(), values: Vec::new(), nodes: Vec::new() }
-    }
-
-    /// The owner of each value that has one.
-    #[must_use]
-    pub fn values(&self) -> &[(Rc<str>, NodeId)] {
-        &self.values
+    pub fn new(configured: &Rc<[ConfiguredValue]>) -> Self {
+        Self { configured: configured.clone(), entries: Vec::new(), nodes: Vec::new() }
     }
 
     /// Moves a value to `node`, adding it to the list if necessary. Only text can be listed.
     pub fn assign(&mut self, value: &[u8], node: NodeId) {
-        match self.values.iter_mut().find(|(listed, _)| listed.as_bytes() == value) {
-            Some((_, owner)) => *owner = node,
+        match self.entries.iter_mut().find(|entry| entry.value.as_bytes() == value) {
+            Some(entry) => entry.node = node,
             None => {
                 if let Ok(text) = core::str::from_utf8(value) {
-                    self.values.push((text.into(), node));
+                    self.entries.push(Entry { value: text.into(), node });
                 }
             }
         }
@@ -79,8 +83,8 @@ impl Placement for List {
 
     fn owner(&self, key: HashedKey<'_>) -> Option<NodeId> {
         let value = first_part(key.key);
-        let listed = self.values.iter().find(|(listed, _)| listed.as_bytes() == value);
-        listed.map(|(_, node)| *node).or(self.nodes.first().copied())
+        let listed = self.entries.iter().find(|entry| entry.value.as_bytes() == value);
+        listed.map(|entry| entry.node).or(self.nodes.first().copied())
     }
 
     fn needs_key_bytes(&self) -> bool {
@@ -88,21 +92,21 @@ impl Placement for List {
     }
 
     fn share_ppm(&self, node: NodeId) -> u32 {
-        let owned = self.values.iter().filter(|(_, owner)| *owner == node).count() as u64;
-        (owned * 1_000_000 / self.values.len().max(1) as u64) as u32
+        let owned = self.entries.iter().filter(|entry| entry.node == node).count() as u64;
+        (owned * 1_000_000 / self.entries.len().max(1) as u64) as u32
     }
 
     fn memory_bytes(&self) -> u64 {
         // Each entry holds a 4-byte node ID and the value.
-        self.values.iter().map(|(value, _)| 4 + value.len() as u64).sum()
+        self.entries.iter().map(|entry| 4 + entry.value.len() as u64).sum()
     }
 
     fn join(&mut self, spec: &NodeSpec<'_>) {
         if !self.nodes.contains(&spec.node) {
             self.nodes.push(spec.node);
             let configured = self.configured.clone();
-            for (value, _) in configured.iter().filter(|(_, name)| **name == *spec.name) {
-                self.assign(value.as_bytes(), spec.node);
+            for listed in configured.iter().filter(|listed| *listed.node_name == *spec.name) {
+                self.assign(listed.value.as_bytes(), spec.node);
             }
         }
     }
@@ -110,10 +114,10 @@ impl Placement for List {
     fn leave(&mut self, node: NodeId) {
         self.nodes.retain(|other| *other != node);
         let mut successors = self.nodes.iter().cycle();
-        for (_, owner) in self.values.iter_mut().filter(|(_, owner)| *owner == node) {
-            *owner = successors.next().copied().unwrap_or(NO_OWNER);
+        for entry in self.entries.iter_mut().filter(|entry| entry.node == node) {
+            entry.node = successors.next().copied().unwrap_or(NO_OWNER);
         }
         // Values lack an owner only if the last node left.
-        self.values.retain(|(_, owner)| *owner != NO_OWNER);
+        self.entries.retain(|entry| entry.node != NO_OWNER);
     }
 }

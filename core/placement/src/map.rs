@@ -331,9 +331,9 @@ fn shares_by_count(owners: impl Iterator<Item = NodeId>, nodes: &[NodeId]) -> Ve
 
 /// The `node_count` nodes of a ring, in the order in which a walk from `position` meets them.
 fn nodes_clockwise(points: &[Point], position: u64, node_count: usize) -> Vec<NodeId> {
-    let first = points.partition_point(|(point, _)| *point < position);
+    let first = points.partition_point(|point| point.position < position);
     let mut order = Vec::new();
-    for (_, node) in points[first..].iter().chain(&points[..first]) {
+    for Point { node, .. } in points[first..].iter().chain(&points[..first]) {
         if order.len() == node_count {
             break;
         }

@@ -80,7 +80,10 @@ impl PresetRing {
     pub fn join_all(&mut self, specs: &[NodeSpec<'_>]) {
         self.nodes = specs.iter().map(OwnedNodeSpec::new).collect();
         let token = |index: usize| (((index as u128) << 64) / specs.len() as u128) as u64;
-        let evenly_spaced = specs.iter().enumerate().map(|(index, spec)| (token(index), spec.node));
+        let evenly_spaced = specs
+            .iter()
+            .enumerate()
+            .map(|(index, spec)| Point { position: token(index), node: spec.node });
         self.ring = match self.ring.space() {
             HashSpace::Ketama => self.ketama(),
             space => Ring::from_points(space, evenly_spaced.collect()),
@@ -93,8 +96,10 @@ impl PresetRing {
         for member in &self.nodes {
             servers.push(KetamaServer { address: &member.name, weight: u64::from(member.weight) });
         }
-        let scale =
-            |point: KetamaPoint| (u64::from(point.position) << 32, self.nodes[point.server].node);
+        let scale = |point: KetamaPoint| Point {
+            position: u64::from(point.position) << 32,
+            node: self.nodes[point.server].node,
+        };
         let points = ketama_points(&servers).into_iter().map(scale).collect();
         Ring::from_points(HashSpace::Ketama, points)
     }
@@ -103,12 +108,12 @@ impl PresetRing {
 /// The middle of the first widest arc between sorted `points`; 0 if there are none.
 fn widest_arc_midpoint(points: &[Point]) -> u64 {
     // A single point's arc is the whole ring, whose length of 2^64 would wrap to 0 below.
-    if let [(only, _)] = points {
-        return only.wrapping_add(1 << 63);
+    if let [only] = points {
+        return only.position.wrapping_add(1 << 63);
     }
-    let mut previous = points.last().map_or(0, |(last, _)| *last);
+    let mut previous = points.last().map_or(0, |last| last.position);
     let (mut widest_arc, mut midpoint) = (0, 0);
-    for (position, _) in points {
+    for Point { position, .. } in points {
         let arc = position.wrapping_sub(previous);
         if arc > widest_arc {
             widest_arc = arc;
@@ -153,7 +158,8 @@ impl Placement for PresetRing {
             _ if !is_new => {}
             space => {
                 let mut points = self.ring.points().to_vec();
-                points.push((widest_arc_midpoint(self.ring.points()), spec.node));
+                let position = widest_arc_midpoint(self.ring.points());
+                points.push(Point { position, node: spec.node });
                 self.ring = Ring::from_points(space, points);
             }
         }

@@ -23,8 +23,13 @@ use shardlab_base::NodeId;
 use shardlab_base::hash::tagged;
 use shardlab_base::hash::{HashFunction, md5, random_partitioner_token};
 
-/// An entry of a ring's sorted map from positions to nodes.
-pub type Point = (u64, NodeId);
+/// A position on a ring and the node to which it belongs. Points are ordered by position and then
+/// by node, so that the winner of a hash collision does not depend on join order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Point {
+    pub position: u64,
+    pub node: NodeId,
+}
 
 /// The most points that can be hashed and sorted within one frame of the page.
 const MAX_POINTS_PER_UI_FRAME: u64 = 10_000;
@@ -84,13 +89,14 @@ impl HashSpace {
         }
     }
 
-    /// The position of virtual node number `vnode` of the node called `name`.
-    fn point(self, name: &str, vnode: u32) -> u64 {
+    /// The point of a node's virtual node number `vnode`.
+    fn point(self, spec: &NodeSpec<'_>, vnode: u32) -> Point {
+        let name = spec.name;
         let text = match self {
             Self::Md5 => format!("{name}:{vnode}"),
             _ => format!("{name}#{vnode}"),
         };
-        self.position(HashedKey::new(text.as_bytes()))
+        Point { position: self.position(HashedKey::new(text.as_bytes())), node: spec.node }
     }
 }
 
@@ -159,7 +165,7 @@ impl Ring {
     #[must_use]
     pub fn from_points(space: HashSpace, mut points: Vec<Point>) -> Self {
         points.sort_unstable();
-        let mut nodes: Vec<NodeId> = points.iter().map(|(_, node)| *node).collect();
+        let mut nodes: Vec<NodeId> = points.iter().map(|point| point.node).collect();
         nodes.sort_unstable();
         nodes.dedup();
         let (vnodes, index) = (1, Vec::new());
@@ -198,8 +204,7 @@ impl Ring {
         let (index, entries) = (self.index.as_slice(), self.entries.as_slice());
         let mut entry_index = index[self.bucket(position)] as usize;
         loop {
-            let (point, _) = entries[entry_index];
-            if point >= position {
+            if entries[entry_index].position >= position {
                 return entry_index;
             }
             entry_index += 1;
@@ -210,8 +215,8 @@ impl Ring {
     #[must_use]
     pub fn node_at_point(&self, position: u64) -> Option<NodeId> {
         let entry_index = self.successor_index(position);
-        let (point, node) = self.points().get(entry_index)?;
-        (*point == position).then_some(*node)
+        let point = self.points().get(entry_index)?;
+        (point.position == position).then_some(point.node)
     }
 
     /// The node of the next point clockwise from `position`; `None` on an empty ring.
@@ -219,7 +224,7 @@ impl Ring {
     #[inline(always)]
     pub fn owner_at(&self, position: u64) -> Option<NodeId> {
         // The sentinel handles wraparound.
-        let (_, node) = self.entries.as_slice()[self.successor_index(position)];
+        let node = self.entries.as_slice()[self.successor_index(position)].node;
         (node != NO_OWNER).then_some(node)
     }
 
@@ -230,8 +235,8 @@ impl Ring {
         let entry_index = self.successor_index(position);
         let entries = self.entries.as_slice();
         let is_sentinel = entry_index + 1 == entries.len();
-        let (successor, _) = entries[if is_sentinel { 0 } else { entry_index }];
-        successor.wrapping_sub(position)
+        let successor = entries[if is_sentinel { 0 } else { entry_index }];
+        successor.position.wrapping_sub(position)
     }
 
     /// Up to `count` distinct nodes clockwise from `position`.
@@ -241,7 +246,7 @@ impl Ring {
         let wanted = count.min(self.nodes.len()).min(Owners::MAX);
         let first = self.successor_index(position);
         let points = self.points();
-        for (_, node) in points[first.min(points.len())..].iter().chain(points) {
+        for Point { node, .. } in points[first.min(points.len())..].iter().chain(points) {
             if owners.len() == wanted {
                 break;
             }
@@ -261,7 +266,7 @@ impl Ring {
         self.entries.clear();
         for spec in specs {
             let numbers = 0..point_count(self.vnodes, spec.weight);
-            self.entries.extend(numbers.map(|number| (space.point(spec.name, number), spec.node)));
+            self.entries.extend(numbers.map(|number| space.point(spec, number)));
         }
         self.entries.sort_unstable();
         self.nodes.extend(specs.iter().map(|spec| spec.node));
@@ -276,8 +281,8 @@ impl Ring {
         let bits = (len_bits + 1).clamp(self.min_index_bits, MAX_INDEX_BITS);
         self.shift = 64 - bits;
         self.index = Vec::with_capacity(1 << bits);
-        for (entry_index, (point, _)) in self.entries.iter().enumerate() {
-            let bucket = self.bucket(*point);
+        for (entry_index, point) in self.entries.iter().enumerate() {
+            let bucket = self.bucket(point.position);
             if self.index.len() <= bucket {
                 self.index.resize(bucket + 1, entry_index as u32);
             }
@@ -287,8 +292,8 @@ impl Ring {
     }
 
     fn push_sentinel(&mut self) {
-        let first_owner = self.entries.first().map_or(NO_OWNER, |(_, node)| *node);
-        self.entries.push((u64::MAX, first_owner));
+        let first_owner = self.entries.first().map_or(NO_OWNER, |first| first.node);
+        self.entries.push(Point { position: u64::MAX, node: first_owner });
     }
 
     /// Adds one node's sorted points to the ring.
@@ -332,8 +337,7 @@ impl Ring {
         let mut end = self.entries.len();
         self.entries.extend_from_slice(points);
         for (points_before, point) in points.iter().enumerate().rev() {
-            let (position, _) = *point;
-            let mut start = self.index[self.bucket(position)] as usize;
+            let mut start = self.index[self.bucket(point.position)] as usize;
             while start < end && self.entries[start] < *point {
                 start += 1;
             }
@@ -346,12 +350,12 @@ impl Ring {
 
     /// Advances each bucket's entry index by the number of new `points` in earlier buckets.
     fn patch_index(&mut self, points: &[Point]) {
-        for (point_index, (position, _)) in points.iter().enumerate() {
+        for (point_index, point) in points.iter().enumerate() {
             // The buckets after this point's, up to and including the next point's, all have the
             // same `point_index + 1` new points before them.
-            let from = self.bucket(*position) + 1;
+            let from = self.bucket(point.position) + 1;
             let to = match points.get(point_index + 1) {
-                Some((next_position, _)) => self.bucket(*next_position) + 1,
+                Some(next) => self.bucket(next.position) + 1,
                 None => self.index.len(),
             };
             for entry in &mut self.index[from..to] {
@@ -372,13 +376,13 @@ pub fn point_count(vnodes: u32, weight: u32) -> u32 {
 #[must_use]
 pub fn shares_ppm(points: &[Point], nodes: &[NodeId]) -> Vec<u32> {
     let mut arcs: BTreeMap<NodeId, u128> = BTreeMap::new();
-    let mut previous = points.last().map_or(0, |(last, _)| *last);
-    for (point, owner) in points {
+    let mut previous = points.last().map_or(0, |last| last.position);
+    for Point { position, node } in points {
         // A single point's arc is the whole ring, whose length would wrap to 0 in 64 bits.
         let arc =
-            if points.len() == 1 { 1 << 64 } else { u128::from(point.wrapping_sub(previous)) };
-        *arcs.entry(*owner).or_default() += arc;
-        previous = *point;
+            if points.len() == 1 { 1 << 64 } else { u128::from(position.wrapping_sub(previous)) };
+        *arcs.entry(*node).or_default() += arc;
+        previous = *position;
     }
     let share = |node| arcs.get(node).map_or(0, |arcs| ((arcs * 1_000_000) >> 64) as u32);
     nodes.iter().map(share).collect()
@@ -412,8 +416,7 @@ impl Placement for Ring {
         }
         let numbers = 0..point_count(self.vnodes, spec.weight);
         let space = self.space;
-        let mut points: Vec<Point> =
-            numbers.map(|number| (space.point(spec.name, number), spec.node)).collect();
+        let mut points: Vec<Point> = numbers.map(|number| space.point(spec, number)).collect();
         points.sort_unstable();
         self.nodes.push(spec.node);
         self.merge(&points);
@@ -422,7 +425,7 @@ impl Placement for Ring {
     fn leave(&mut self, node: NodeId) {
         self.nodes.retain(|other| *other != node);
         self.entries.pop();
-        self.entries.retain(|(_, owner)| *owner != node);
+        self.entries.retain(|point| point.node != node);
         self.rebuild_index();
     }
 }
@@ -479,11 +482,12 @@ mod tests {
         // Points at 0, 25, 50 and 75% of the ring; a fifth at 60% takes over only 50-60%.
         let space = HashSpace::Hash64(HashFunction::Xxh3);
         let quarter = 1_u64 << 62;
-        let points: Vec<Point> =
-            (0..4).map(|n| (quarter.wrapping_mul(n), NodeId(n as u32))).collect();
+        let points: Vec<Point> = (0..4)
+            .map(|n| Point { position: quarter.wrapping_mul(n), node: NodeId(n as u32) })
+            .collect();
         let before = Ring::from_points(space, points.clone());
         let mut with_fifth = points;
-        with_fifth.insert(3, (u64::MAX / 100 * 60, NodeId(9)));
+        with_fifth.insert(3, Point { position: u64::MAX / 100 * 60, node: NodeId(9) });
         let after = Ring::from_points(space, with_fifth);
         assert_eq!(before.owner_at(quarter * 3 + 1), Some(NodeId(0)));
         for percent in 0..100 {
@@ -509,8 +513,11 @@ mod tests {
         let mut points = Vec::new();
         for number in (0..40).filter(|number| ![17, 39].contains(number)) {
             let weight = [(3, 50), (5, 250)].iter().find(|(node, _)| *node == number);
-            for point in 0..point_count(37, weight.map_or(100, |(_, weight)| *weight)) {
-                points.push((ring.space.point(&name(number), point), NodeId(number)));
+            let weight = weight.map_or(100, |(_, weight)| *weight);
+            let node_name = name(number);
+            let spec = NodeSpec { node: NodeId(number), name: &node_name, weight };
+            for vnode in 0..point_count(37, weight) {
+                points.push(ring.space.point(&spec, vnode));
             }
         }
         points.sort_unstable();
@@ -518,11 +525,11 @@ mod tests {
         for key in 0..20_000 {
             let position = mix(key);
             let linear_scan_owner =
-                points.iter().find(|(point, _)| *point >= position).unwrap_or(&points[0]).1;
+                points.iter().find(|point| point.position >= position).unwrap_or(&points[0]).node;
             assert_eq!(ring.owner_at(position), Some(linear_scan_owner));
         }
-        for (point, node) in points {
-            assert_eq!(ring.owner_at(point), Some(node));
+        for Point { position, node } in points {
+            assert_eq!(ring.owner_at(position), Some(node));
         }
         assert!(ring.owner_at(u64::MAX).is_some() && ring.owner_at(0).is_some());
     }

@@ -5,8 +5,8 @@
 //! root compares the strategies and defines *work unit*.
 
 use super::layered::PartitionLevel;
-use super::list::ValueAssignments;
-use super::manual_ring::ConfiguredPoints;
+use super::list::ConfiguredValue;
+use super::manual_ring::ConfiguredPoint;
 use super::ring::HashSpace;
 use super::slots::SlotHash;
 use alloc::rc::Rc;
@@ -21,7 +21,7 @@ pub enum Strategy {
     /// Consistent hashing. A node of the default weight (100) gets `vnodes` points on the ring.
     Ring { vnodes: u32, space: HashSpace },
     /// A ring whose points are given explicitly instead of being hashed.
-    ManualRing { points: ConfiguredPoints },
+    ManualRing { points: Rc<[ConfiguredPoint]> },
     /// Every node scores the key, and the highest score wins.
     Rendezvous,
     /// Hierarchical rendezvous hashing.
@@ -60,7 +60,7 @@ pub enum Strategy {
     /// List partitioning on the first colon-separated part of the key.
     List {
         /// Each listed value of that part, with the name of the node that stores its keys.
-        values: ValueAssignments,
+        values: Rc<[ConfiguredValue]>,
     },
     /// Composite partitioning: each level subdivides the partitions of the previous one.
     Layered {

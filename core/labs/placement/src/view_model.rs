@@ -4,6 +4,7 @@
 //! *analysis* and *change*.
 
 use crate::{Process, views};
+use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use serde::Serialize;
@@ -25,7 +26,7 @@ pub struct KeyMovement {
 /// Every analysis, keyed by its cluster index. This may visit all keys, so callers should first
 /// compare `fingerprints`.
 #[must_use]
-pub fn analyses(session: &Session) -> Vec<(usize, AnalysisView)> {
+pub fn analyses(session: &Session) -> BTreeMap<usize, AnalysisView> {
     session
         .lab_clusters()
         .filter_map(|cluster| Some((cluster.cluster_index(), views::analysis_view(cluster)?)))

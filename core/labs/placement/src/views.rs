@@ -17,16 +17,21 @@ use shardlab_base::hash::{HashFunction, StableHasher};
 use shardlab_base::number::{DisplayUnit, Number};
 use shardlab_placement::explain::hash_space;
 use shardlab_placement::keys::{DENSITY_BUCKETS, density_bucket};
-use shardlab_placement::ring::{HashSpace, Point};
+use shardlab_placement::ring::HashSpace;
 use shardlab_placement::{Placement, PlacementMap, WeightedNode};
 use shardlab_runtime::lab::ClusterView;
+use shardlab_runtime::session::view_model::RingPointView;
 
 /// A benchmark stops once its keys total this size, so that very long keys cannot freeze the page.
 const MAX_BENCHMARK_KEY_BYTES: usize = 16 << 20;
 
-/// The source's name, the destination's name and the number of keys that moved between them. This
-/// is a cell of the page's matrix of moves, and is serialized as an array.
-pub type NamedMove = (String, String, u32);
+/// The keys that a change moved from one node to another, with the nodes given by name.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct NamedMove {
+    pub from: String,
+    pub to: String,
+    pub keys: u32,
+}
 
 /// One member of an analysis and its load.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -89,7 +94,7 @@ pub struct AnalysisView {
     /// Size of the state needed to route a key, such as a ring or a lookup table.
     pub routing_bytes: u64,
     /// Ring tokens in position order; empty for other strategies.
-    pub ring_tokens: Vec<Point>,
+    pub ring_tokens: Vec<RingPointView>,
     /// Empty unless the strategy has fixed slots.
     pub slot_owners: Vec<NodeId>,
     /// In key order; empty unless range-partitioned.
@@ -163,7 +168,11 @@ pub fn named_moves(report: &PlacementReport) -> Vec<NamedMove> {
         };
         node_name.map_or_else(String::new, ToString::to_string)
     };
-    report.moves.iter().map(|flow| (name(flow.from), name(flow.to), flow.keys)).collect()
+    report
+        .moves
+        .iter()
+        .map(|flow| NamedMove { from: name(flow.from), to: name(flow.to), keys: flow.keys })
+        .collect()
 }
 
 /// `None` if the cluster is not a placement analysis.
@@ -193,7 +202,7 @@ pub fn analysis_view(cluster: ClusterView<'_, PlacementAnalyzer>) -> Option<Anal
         moves: named_moves(report),
         fan_out_thousandths: report.range_query_fan_out(),
         routing_bytes: report.routing_bytes,
-        ring_tokens: analyzer.placement().points().to_vec(),
+        ring_tokens: ring_tokens(analyzer),
         slot_owners: analyzer.placement().partition_owners().to_vec(),
         ranges: key_ranges(analyzer),
         hash_histogram: hash_histogram(analyzer),
@@ -208,6 +217,11 @@ fn node_load_view(load: &NodeKeyLoad, member: WeightedNode) -> NodeLoadView {
         keys: load.keys,
         key_space_ppm: load.key_space_ppm,
     }
+}
+
+fn ring_tokens(analyzer: &PlacementAnalyzer) -> Vec<RingPointView> {
+    let points = analyzer.placement().points().iter();
+    points.map(|point| RingPointView { position: point.position, node: point.node }).collect()
 }
 
 /// Empty unless the analysis is range-partitioned.

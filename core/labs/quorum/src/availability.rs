@@ -153,7 +153,7 @@ impl<'w> RunningNodes<'w> {
         let lacks_quorum =
             |position: u64| !self.can_serve(class, &layout.preference_list_at(position));
         // There are usually far fewer tokens than keys, so the tokens are tried first.
-        layout.points().iter().any(|(token, _)| lacks_quorum(*token))
+        layout.points().iter().any(|point| lacks_quorum(point.position))
             && ledger.live_versions().any(|(key, _)| lacks_quorum(key.position()))
     }
 

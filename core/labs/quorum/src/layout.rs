@@ -12,7 +12,7 @@ use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
-use shardlab_placement::ring::shares_ppm;
+use shardlab_placement::ring::{Point, shares_ppm};
 use shardlab_placement::{NodeSpec, Placement, Ring};
 use shardlab_storage::Key;
 
@@ -74,7 +74,7 @@ impl Layout {
 
     /// Ring tokens, ordered by position.
     #[must_use]
-    pub fn points(&self) -> &[(u64, NodeId)] {
+    pub fn points(&self) -> &[Point] {
         self.ring.points()
     }
 
@@ -101,9 +101,9 @@ impl Layout {
     #[must_use]
     pub fn preference_list_at(&self, position: u64) -> PreferenceList {
         let points = self.ring.points();
-        let first = points.partition_point(|(token, _)| *token < position);
+        let first = points.partition_point(|point| point.position < position);
         let (before, after) = points.split_at(first);
-        let walk = after.iter().chain(before).map(|(_, node)| *node);
+        let walk = after.iter().chain(before).map(|point| point.node);
         let location = |node| self.locations.get(&node).copied().unwrap_or_default();
         PreferenceList::from_ring_walk(walk, location, &self.copies_per_region)
     }

@@ -21,6 +21,7 @@ use shardlab_base::NodeId;
 use shardlab_base::hash::tagged;
 use shardlab_base::hash::{Prehashed, StableHasher};
 use shardlab_placement::failure_domain::{FailureDomain, spread_replicas};
+use shardlab_placement::ring::Point;
 use shardlab_placement::{HashedKey, NodeSpec, Owners, Placement, PlacementMap, Strategy};
 use shardlab_storage::Key;
 use stranded::ForcedRemoval;
@@ -340,7 +341,7 @@ impl OwnershipMap {
 
     /// Ring tokens by position; empty for strategies without a ring.
     #[must_use]
-    pub fn points(&self) -> &[(u64, NodeId)] {
+    pub fn points(&self) -> &[Point] {
         self.placement.points()
     }
 

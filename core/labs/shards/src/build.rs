@@ -23,6 +23,7 @@ use shardlab_base::text::ReferenceSection;
 use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::{Duration, NodeId, Role, Time};
 use shardlab_placement::Strategy;
+use shardlab_placement::explain::LookupStep;
 use shardlab_raft::host::{self, GroupId};
 use shardlab_runtime::lab::hooks::{
     ClusterSyntax, CommandHooks, InspectionHooks, MetricHooks, ReferencedNodes,
@@ -251,9 +252,9 @@ impl InspectionHooks for Spec {
         let name = |group: GroupId| format!("g{}", group.0);
         // The stages of the lookup, as labels and values for display.
         let lookup_steps = Vec::from([
-            ("shard", format!("s{}", shard.0)),
-            ("configuration", format!("{}", latest.epoch)),
-            ("group", group.map_or_else(|| String::from("none"), name)),
+            LookupStep::new("shard", format!("s{}", shard.0)),
+            LookupStep::new("configuration", format!("{}", latest.epoch)),
+            LookupStep::new("group", group.map_or_else(|| String::from("none"), name)),
         ]);
         let owners = machines.iter().map(|node| cluster.node_table().name(*node)).collect();
         Some(KeyLocation { position: u64::from(shard.0), lookup_steps, owners })

@@ -5,6 +5,8 @@ use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
+use shardlab_placement::explain::LookupStep;
+use shardlab_placement::ring::Point;
 use shardlab_placement::{HashedKey, PlacementMap, explain};
 
 /// A node's standing in its cluster's placement map.
@@ -56,7 +58,7 @@ pub struct PlacementView {
     /// Description of the change in progress.
     pub change_description: Option<String>,
     /// Sorted tokens on the 64-bit ring; empty if the strategy has no ring.
-    pub points: Vec<(u64, NodeId)>,
+    pub points: Vec<Point>,
     /// For strategies that hash keys to a table of slots: (owner, number of consecutive slots).
     pub slot_runs: Vec<(NodeId, u32)>,
     /// Current and joining members.
@@ -71,7 +73,7 @@ pub struct KeyLocation {
     /// number of a slot, range or shard.
     pub position: u64,
     /// The lookup's steps, as labels and values.
-    pub lookup_steps: Vec<(&'static str, String)>,
+    pub lookup_steps: Vec<LookupStep>,
     /// Replicas, primary first.
     pub owners: Vec<String>,
 }

@@ -21,6 +21,8 @@ use shardlab_base::text::KeywordDoc;
 use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::text::token::TokenKind;
 use shardlab_placement::layered::{MAX_PARTITIONS, PartitionLevel, PartitionMethod};
+use shardlab_placement::list::ConfiguredValue;
+use shardlab_placement::manual_ring::ConfiguredPoint;
 use shardlab_placement::ring::HashSpace;
 use shardlab_placement::slots::SlotHash;
 use shardlab_placement::{Maglev, Strategy};
@@ -126,7 +128,8 @@ fn parse_keyword_option(
             reader.accept("at");
             let position_ppm = reader.fraction("a ring position")?;
             let mut updated = points.to_vec();
-            updated.push((name, ring_position(position_ppm)));
+            updated
+                .push(ConfiguredPoint { node_name: name, position: ring_position(position_ppm) });
             if updated.len() > MAX_VALUES {
                 return reader.fail(format!("too many ring points; the limit is {MAX_VALUES}"));
             }
@@ -181,7 +184,7 @@ fn parse_keyword_option(
             }
             let node = Rc::<str>::from(reader.word("a node name")?);
             let mut updated = values.to_vec();
-            updated.push((value, node));
+            updated.push(ConfiguredValue { value, node_name: node });
             if updated.len() > MAX_VALUES {
                 return reader.fail(format!("too many list values; the limit is {MAX_VALUES}"));
             }

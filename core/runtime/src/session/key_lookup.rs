@@ -46,7 +46,7 @@ pub(super) fn locate_key(run: &Run, script: &Script, key: &str) -> Vec<KeyLookup
             system,
             cluster: Some(index),
             position,
-            steps: lookup_steps,
+            steps: lookup_steps.into_iter().map(|step| (step.label, step.value)).collect(),
             owner,
             other_replicas: names,
         });

@@ -85,7 +85,7 @@ fn cluster_snapshot(
         moved_bytes: ledger.total_transferred().bytes,
         ring_points: points
             .iter()
-            .map(|(position, node)| RingPointView { position: *position, node: *node })
+            .map(|point| RingPointView { position: point.position, node: point.node })
             .collect(),
         slot_runs: placement.map_or_else(Vec::new, |placement| placement.slot_runs.clone()),
     }

@@ -21,8 +21,8 @@ pub(super) fn draw(
     let scale = (SAMPLED_KEYS as f64 / f64::from(placement.keys.max(1))).min(1.0);
     let marks = |keys: u32| (f64::from(keys) * scale).round() as usize;
     let contents = placement.nodes.iter().zip(&geometry.node_bounds).map(|(owner, bounds)| {
-        let arrivals = placement.moves.iter().filter(|(_, to, _)| *to == owner.name);
-        let moved_keys = marks(arrivals.map(|(_, _, count)| *count).sum());
+        let arrivals = placement.moves.iter().filter(|flow| flow.to == owner.name);
+        let moved_keys = marks(arrivals.map(|flow| flow.keys).sum());
         // Remainders are assigned in order of node ID.
         let remainder = placement.nodes.iter().filter(|other| other.node < owner.node).count();
         Bucket {

@@ -123,9 +123,9 @@ impl Geometry {
         // With one token per node, draw each node at its token. Otherwise space them evenly.
         let mut angles = ring::even_angles(drawn_nodes);
         if placement.ring_tokens.len() == drawn_nodes {
-            for (position, node) in &placement.ring_tokens {
-                if let Some(index) = index_of(placement, *node) {
-                    angles[index] = ring_angle(*position);
+            for token in &placement.ring_tokens {
+                if let Some(index) = index_of(placement, token.node) {
+                    angles[index] = ring_angle(token.position);
                 }
             }
         }

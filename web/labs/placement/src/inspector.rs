@@ -36,13 +36,13 @@ fn find_node(player: Player, qualified_name: &str) -> Option<NodeDetails> {
                 .nodes
                 .iter()
                 .find(|node| qualified_node_name(placement, &node.name) == qualified_name)?;
-            let incoming = placement.moves.iter().filter(|(_, to, _)| *to == node.name);
-            let outgoing = placement.moves.iter().filter(|(from, ..)| *from == node.name);
+            let incoming = placement.moves.iter().filter(|flow| flow.to == node.name);
+            let outgoing = placement.moves.iter().filter(|flow| flow.from == node.name);
             Some(NodeDetails {
                 placement_name: placement.name.clone(),
                 node: node.clone(),
-                keys_gained: incoming.map(|(.., keys)| u64::from(*keys)).sum(),
-                keys_handed_off: outgoing.map(|(.., keys)| u64::from(*keys)).sum(),
+                keys_gained: incoming.map(|flow| u64::from(flow.keys)).sum(),
+                keys_handed_off: outgoing.map(|flow| u64::from(flow.keys)).sum(),
             })
         })
     })

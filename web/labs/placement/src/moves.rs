@@ -12,10 +12,10 @@ use shardlab_ui::views::matrix::{self, TitledMatrix, TransferCount, matrices};
 fn to_matrices(moves: Memo<Vec<view_model::KeyMovement>>) -> Memo<Vec<TitledMatrix>> {
     let to_matrix = |moves: &view_model::KeyMovement| {
         let node_order: Vec<&str> = moves.nodes.iter().map(String::as_str).collect();
-        let counts = moves.moves.iter().map(|(source, destination, count)| TransferCount {
-            source,
-            destination,
-            count: *count,
+        let counts = moves.moves.iter().map(|flow| TransferCount {
+            source: &flow.from,
+            destination: &flow.to,
+            count: flow.keys,
         });
         matrix::titled_matrix(&moves.label, &counts.collect::<Vec<_>>(), &node_order)
     };

@@ -67,7 +67,7 @@ impl NodeAppearance {
             hue: node_color(node.node),
             summary: format!("{keys} keys, {share} of the key space"),
             highlighted: bounds.width > MIN_HIGHLIGHT_WIDTH_PX
-                && placement.moves.iter().any(|(_, to, _)| *to == node.name),
+                && placement.moves.iter().any(|flow| flow.to == node.name),
         })
     }
 

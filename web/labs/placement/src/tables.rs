@@ -24,7 +24,7 @@ pub(crate) fn sheets(player: Player, thumbnail: bool) -> AnyView {
 fn column_layout_sheet(layout: ColumnLayoutView, thumbnail: bool) -> impl IntoView {
     // The first column is the key, which every group stores. The first group is the unpartitioned
     // table and is not listed.
-    let key_column = layout.columns.first().map(|(name, _)| name.clone()).unwrap_or_default();
+    let key_column = layout.columns.first().map(|column| column.name.clone()).unwrap_or_default();
     let group = move |group: &ColumnGroupView| {
         let names = [std::slice::from_ref(&key_column), &group.columns].concat().join(" ");
         let page_density = match group.rows_per_page {
@@ -38,12 +38,11 @@ fn column_layout_sheet(layout: ColumnLayoutView, thumbnail: bool) -> impl IntoVi
         let size = format!("{page_density}, {pages} {noun}");
         view! { <li><code>{names}</code><span>{size}</span></li> }
     };
-    // These are means over the table's queries.
-    let (bytes_before, bytes_after) = layout.bytes_read;
+    // The sizes are means over the table's queries.
     let summary = format!(
         "{} before partitioning, {} after",
-        format_bytes(bytes_before),
-        format_bytes(bytes_after)
+        format_bytes(layout.bytes_read.before),
+        format_bytes(layout.bytes_read.after)
     );
     view! {
         <section class="sheet" data-sheet="columns">
@@ -70,12 +69,11 @@ fn query_row(query: &QueryCostView) -> impl IntoView + use<> {
     // The query's share of the workload is stored in millionths.
     let share = unit::percent(f64::from(query.share) / 1e6);
     let label = format!("{share} {}{scan_suffix}", query.columns.join(" "));
-    let (bytes_before, bytes_after) = query.bytes_read;
     view! {
         <tr>
             <th scope="row">{label}</th>
-            <td>{format_bytes(bytes_before)}</td>
-            <td>{format_bytes(bytes_after)}</td>
+            <td>{format_bytes(query.bytes_read.before)}</td>
+            <td>{format_bytes(query.bytes_read.after)}</td>
         </tr>
     }
 }

@@ -7,17 +7,28 @@ use alloc::vec::Vec;
 use shardlab_placement::column::{AccessPattern, Query};
 use shardlab_runtime::scenario::Scenario;
 
-/// A byte count before and after the split, which is serialized as an array of two.
-pub type BeforeAndAfter = (u64, u64);
+/// A byte count before and after a table is split into column groups.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
+pub struct BeforeAndAfter {
+    pub before: u64,
+    pub after: u64,
+}
+
+/// One column of a table.
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
+pub struct ColumnView {
+    pub name: String,
+    pub width_bytes: u64,
+}
 
 /// A table's estimated costs.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
 pub struct ColumnLayoutView {
     pub name: String,
-    /// Name and width in bytes. The first column is the key, which every group stores.
-    pub columns: Vec<(String, u64)>,
-    /// Row count and page size in bytes.
-    pub rows_and_page_bytes: (u64, u64),
+    /// The first column is the key, which every group stores.
+    pub columns: Vec<ColumnView>,
+    pub rows: u64,
+    pub page_bytes: u64,
     /// The unsplit layout, followed by the groups after the split.
     pub groups: Vec<ColumnGroupView>,
     pub queries: Vec<QueryCostView>,
@@ -82,21 +93,28 @@ fn layout_view(spec: &TableSpec) -> ColumnLayoutView {
             columns: names(&query.columns),
             is_full_scan: query.access == AccessPattern::Scan,
             share: query.share_ppm,
-            bytes_read: (
-                spec.table.bytes_read(&before, query),
-                spec.table.bytes_read(&after, query),
-            ),
+            bytes_read: BeforeAndAfter {
+                before: spec.table.bytes_read(&before, query),
+                after: spec.table.bytes_read(&after, query),
+            },
             groups: groups_read.into_iter().map(|index| index as u32).collect(),
         }
     };
-    let column_widths = spec.table.column_bytes.iter().copied();
+    let columns = spec.column_names.iter().cloned().zip(spec.table.column_bytes.iter().copied());
     ColumnLayoutView {
         name: spec.name.clone(),
-        columns: spec.column_names.iter().cloned().zip(column_widths).collect(),
-        rows_and_page_bytes: (spec.table.rows, spec.table.page_bytes),
+        columns: columns.map(|(name, width_bytes)| ColumnView { name, width_bytes }).collect(),
+        rows: spec.table.rows,
+        page_bytes: spec.table.page_bytes,
         groups: before.iter().chain(&after).map(group_view).collect(),
         queries: spec.queries.iter().map(query_view).collect(),
-        bytes_read: (spec.mean_bytes_read_before(), spec.mean_bytes_read_after()),
-        bytes_stored: (spec.bytes_stored_before(), spec.bytes_stored_after()),
+        bytes_read: BeforeAndAfter {
+            before: spec.mean_bytes_read_before(),
+            after: spec.mean_bytes_read_after(),
+        },
+        bytes_stored: BeforeAndAfter {
+            before: spec.bytes_stored_before(),
+            after: spec.bytes_stored_after(),
+        },
     }
 }

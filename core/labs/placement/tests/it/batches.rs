@@ -14,6 +14,6 @@ fn moves_name_each_removed_node() {
     while !session.compute(1_000) {}
     let movements = final_moves(&session);
     let sources: BTreeSet<&str> =
-        movements[0].moves.iter().map(|(source, _, _)| source.as_str()).collect();
+        movements[0].moves.iter().map(|flow| flow.from.as_str()).collect();
     assert_eq!(sources, BTreeSet::from(["n1", "n3"]));
 }

@@ -6,7 +6,7 @@
 use std::cmp::Reverse;
 
 use leptos::prelude::*;
-use shardlab_lab_placement::view_model::AnalysisView;
+use shardlab_lab_placement::view_model::{AnalysisView, NamedMove};
 use shardlab_layout::chord::Chord;
 use shardlab_layout::point::{Point, format_px};
 use shardlab_layout::unit;
@@ -34,9 +34,9 @@ pub(super) fn key_flows(
     center: Point,
 ) -> impl IntoView + use<> {
     let mut flows: Vec<_> = placement.moves.iter().collect();
-    flows.sort_by_key(|(_, _, count)| Reverse(*count));
+    flows.sort_by_key(|flow| Reverse(flow.keys));
     flows.truncate(MAX_FLOWS);
-    let max_count = flows.first().map_or(0, |(_, _, count)| *count).max(1);
+    let max_count = flows.first().map_or(0, |flow| flow.keys).max(1);
     let has_labels = geometry.has_labels
         && flows.len() <= MAX_FLOWS_WITH_LABELS
         && geometry.ring.radius > MIN_RADIUS_FOR_LABELS;
@@ -51,7 +51,7 @@ pub(super) fn key_flows(
     flows
         .into_iter()
         .enumerate()
-        .filter_map(|(rank, (from, to, count))| {
+        .filter_map(|(rank, NamedMove { from, to, keys: count })| {
             // The keys of a removed node start at the center.
             let start = node_center(from).unwrap_or(center);
             let end = node_center(to).unwrap_or(center);

@@ -69,15 +69,15 @@ pub(super) fn ring_diagram(
     let tokens: Vec<ring::Token> = placement
         .ring_tokens
         .iter()
-        .filter_map(|(position, node)| {
-            Some(ring::Token { position: *position, owner: index_of(placement, *node)? })
+        .filter_map(|token| {
+            Some(ring::Token { position: token.position, owner: index_of(placement, token.node)? })
         })
         .collect();
     let slices = ring::token_slices(&tokens);
     // Arcs need a path per node only if the nodes are drawn individually.
     let merge_by_hue = geometry.node_bounds.is_empty() || stage_state.has_too_many_nodes(placement);
     let has_thin_arcs = slices.len() > THIN_SLICE_COUNT;
-    let positions: Vec<u64> = placement.ring_tokens.iter().map(|(position, _)| *position).collect();
+    let positions: Vec<u64> = placement.ring_tokens.iter().map(|token| token.position).collect();
     let has_ticks = positions.len() <= MAX_TOKEN_TICKS || geometry.zoom > ZOOM_FOR_TICKS;
 
     // The keys.
@@ -224,7 +224,7 @@ fn token_labels(
     let visible: Vec<_> = placement
         .ring_tokens
         .iter()
-        .map(|(position, node)| (center.polar(ring_angle(*position), radius), *node))
+        .map(|token| (center.polar(ring_angle(token.position), radius), token.node))
         .filter(|(point, _)| geometry.contains(*point))
         .take(MAX_TOKEN_LABELS + 1)
         .collect();
