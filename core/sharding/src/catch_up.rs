@@ -10,7 +10,7 @@
 //!
 //! The [crate documentation](crate) defines cursors and handoffs.
 
-use crate::service::Service;
+use crate::service::{NextBatch, Service};
 use alloc::rc::Rc;
 
 /// Approximate size limit of one copy batch, to bound head-of-line blocking.
@@ -51,14 +51,14 @@ impl<S: Service> CopyStep<S> {
         stopped: bool,
         max_bytes: u64,
     ) -> Option<Self> {
-        let (batch, end) = S::next_batch(data, cursor, max_bytes)?;
+        let NextBatch { batch, end } = S::next_batch(data, cursor, max_bytes)?;
         Some(Self::new(data, batch, end, stopped))
     }
 }
 
 /// Whether one more batch of about `max_bytes` would complete the copy.
 pub fn lag_within<S: Service>(data: &S::Shard, cursor: &S::Cursor, max_bytes: u64) -> bool {
-    S::next_batch(data, cursor, max_bytes).is_some_and(|(_, end)| S::is_caught_up(data, &end))
+    S::next_batch(data, cursor, max_bytes).is_some_and(|next| S::is_caught_up(data, &next.end))
 }
 
 /// Whether the copy is far enough for the source to stop serving.

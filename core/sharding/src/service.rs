@@ -20,6 +20,14 @@ use shardlab_base::description::EventDescription;
 use shardlab_raft::Index;
 use shardlab_raft::host::GroupId;
 
+/// The part of a shard that follows a cursor.
+#[derive(Clone, Debug)]
+pub struct NextBatch<S: Service> {
+    pub batch: S::Batch,
+    /// The cursor after this batch.
+    pub end: S::Cursor,
+}
+
 /// Defines a shard's contents, how they are copied, and the log commands that change them.
 /// Implemented by a unit type. All functions must be deterministic, and all sizes are simulated.
 pub trait Service: Clone + Debug + Default + Eq + Hash + 'static {
@@ -54,13 +62,12 @@ pub trait Service: Clone + Debug + Default + Eq + Hash + 'static {
     /// A hash of the data that batches carry. The target compares it before `apply_handoff`.
     fn checksum(shard: &Self::Shard) -> u64;
 
-    /// About `max_bytes` of data and the advanced cursor; `None` if the cursor is ahead of this
-    /// replica.
+    /// About `max_bytes` of the data after `cursor`; `None` if the cursor is ahead of this replica.
     fn next_batch(
         shard: &Self::Shard,
         cursor: &Self::Cursor,
         max_bytes: u64,
-    ) -> Option<(Self::Batch, Self::Cursor)>;
+    ) -> Option<NextBatch<Self>>;
     fn completed_rounds(cursor: &Self::Cursor) -> u32;
     /// Whether a copy that has reached `cursor` has everything in `shard`.
     fn is_caught_up(shard: &Self::Shard, cursor: &Self::Cursor) -> bool;

@@ -22,7 +22,7 @@ use shardlab_base::hash::{StableHasher, tagged};
 use shardlab_raft::Index;
 use shardlab_raft::host::GroupId;
 use shardlab_runtime::client::Outcome;
-use shardlab_sharding::service::{SerializableService, Service};
+use shardlab_sharding::service::{NextBatch, SerializableService, Service};
 
 /// The effect of a log entry in this lab.
 pub type ApplyResult = shardlab_sharding::app::ApplyResult<KvService>;
@@ -135,9 +135,9 @@ impl Service for KvService {
         shard: &ShardData,
         cursor: &CopyCursor,
         max_bytes: u64,
-    ) -> Option<(KvBatch, CopyCursor)> {
+    ) -> Option<NextBatch<Self>> {
         let (items, end) = shard.next_batch(cursor, max_bytes)?;
-        Some((KvBatch::new(items), end))
+        Some(NextBatch { batch: KvBatch::new(items), end })
     }
 
     fn completed_rounds(cursor: &CopyCursor) -> u32 {

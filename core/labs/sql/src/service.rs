@@ -30,6 +30,7 @@ use shardlab_raft::host::GroupId;
 use shardlab_sharding::Service;
 use shardlab_sharding::app::{ApplyResult, ReplicaState};
 use shardlab_sharding::configuration::ShardId;
+use shardlab_sharding::service::NextBatch;
 use shardlab_sharding::store::GroupStore;
 use shardlab_sql::metadata::Metadata;
 use shardlab_sql::shard::{
@@ -238,8 +239,9 @@ impl Service for SqlService {
         shard: &ShardStore,
         cursor: &TransferCursor,
         max_bytes: u64,
-    ) -> Option<(TransferBatch, TransferCursor)> {
-        shard.next_transfer_batch(cursor, max_bytes).map(|step| (step.batch, step.cursor))
+    ) -> Option<NextBatch<Self>> {
+        let step = shard.next_transfer_batch(cursor, max_bytes)?;
+        Some(NextBatch { batch: step.batch, end: step.cursor })
     }
 
     fn completed_rounds(cursor: &TransferCursor) -> u32 {

@@ -12,6 +12,7 @@ use shardlab_sharding::configuration::ShardId;
 use shardlab_sharding::controller::ControllerCommand;
 use shardlab_sharding::message::{ShardingEvent, ShardingMessage, ShardingTimer};
 use shardlab_sharding::server::ProposalError;
+use shardlab_sharding::service::NextBatch;
 use shardlab_sharding::{Handler, Server, Service};
 use std::rc::Rc;
 
@@ -59,9 +60,9 @@ impl Service for List {
         StableHasher::of(list)
     }
 
-    fn next_batch(list: &Vec<u8>, cursor: &usize, _: u64) -> Option<(Vec<u8>, usize)> {
+    fn next_batch(list: &Vec<u8>, cursor: &usize, _: u64) -> Option<NextBatch<Self>> {
         let end = list.len().min(cursor + 1);
-        Some((list.get(*cursor..end)?.to_vec(), end))
+        Some(NextBatch { batch: list.get(*cursor..end)?.to_vec(), end })
     }
 
     fn completed_rounds(_: &usize) -> u32 {

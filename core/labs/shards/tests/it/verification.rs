@@ -25,8 +25,9 @@ fn source() -> ShardData {
 #[test]
 fn copy_without_old_versions_has_another_checksum() {
     let source = source();
-    let (batch, _) = KvService::next_batch(&source, &CopyCursor::default(), u64::MAX)
-        .expect("the copy has not begun");
+    let batch = KvService::next_batch(&source, &CopyCursor::default(), u64::MAX)
+        .expect("the copy has not begun")
+        .batch;
     assert_eq!(batch.checksum(), KvService::checksum(&source));
     for keep_versions in [true, false] {
         let mut copy = ShardData::default();
