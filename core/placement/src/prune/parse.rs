@@ -1,0 +1,134 @@
+//! Parses the filter of an `explain` command, such as `region in (eu, us) and user = 17`.
+//!
+//! A filter is a list of conditions joined by `and`. Each compares a column with one value, or with
+//! a list of values after `in` or `not in`. The parent module prunes partitions with the result.
+
+use super::{ColumnPredicate, Condition};
+use alloc::format;
+use alloc::rc::Rc;
+use alloc::string::String;
+use alloc::vec::Vec;
+
+/// Ends the syntax errors about operators and values.
+const EXAMPLE: &str = "for example, `region = eu and month >= 2026-03`";
+
+/// Parses conditions such as `region = eu and day >= 2026-03`.
+///
+/// # Errors
+///
+/// Returns a message describing the syntax error.
+pub fn parse_conditions(text: &str) -> Result<Vec<Condition>, String> {
+    let tokens = tokenize(text);
+    let mut tokens = tokens.iter().map(|token| token.trim_matches(['"', '\'']));
+    let mut conditions = Vec::new();
+    while let Some(column) = tokens.next() {
+        let predicate = parse_predicate(column, &mut tokens)?;
+        conditions.push(Condition { column: column.into(), predicate });
+        match tokens.next() {
+            None => break,
+            Some("and") => {}
+            Some(other) => return Err(format!("expected `and` or end of line, found `{other}`")),
+        }
+    }
+    Ok(conditions)
+}
+
+/// Splits text at white space and around operators and punctuation.
+fn tokenize(text: &str) -> Vec<String> {
+    let spaced = ["<=", ">=", "!=", "(", ")", ","]
+        .into_iter()
+        .fold(String::from(text), |text, symbol| text.replace(symbol, &format!(" {symbol} ")));
+    // Split off the single-character operators.
+    let mut tokens: Vec<String> = Vec::new();
+    for token in spaced.split_whitespace() {
+        if matches!(token, "<=" | ">=" | "!=") {
+            tokens.push(token.into());
+            continue;
+        }
+        let mut rest = token;
+        while let Some(offset) = rest.find(['<', '>', '=']) {
+            if offset > 0 {
+                tokens.push(rest[..offset].into());
+            }
+            tokens.push(rest[offset..=offset].into());
+            rest = &rest[offset + 1..];
+        }
+        if !rest.is_empty() {
+            tokens.push(rest.into());
+        }
+    }
+    tokens
+}
+
+/// Parses the operator and the values that follow `column`.
+fn parse_predicate<'t>(
+    column: &str,
+    tokens: &mut impl Iterator<Item = &'t str>,
+) -> Result<ColumnPredicate, String> {
+    let Some(operator) = tokens.next() else {
+        return Err(format!("expected an operator after `{column}`, found end of line; {EXAMPLE}"));
+    };
+    match operator {
+        "in" => Ok(ColumnPredicate::In(parse_list(tokens)?)),
+        "not" => match tokens.next().unwrap_or("") {
+            "in" => Ok(ColumnPredicate::NotIn(parse_list(tokens)?)),
+            other => Err(format!("expected `in` after `not`, found `{other}`; {EXAMPLE}")),
+        },
+        _ => parse_comparison(operator, tokens.next()),
+    }
+}
+
+/// `value` is the token after the operator, or `None` at the end of the line.
+fn parse_comparison(operator: &str, value: Option<&str>) -> Result<ColumnPredicate, String> {
+    let value = value.map(Rc::<str>::from).ok_or_else(|| {
+        format!("expected a value after `{operator}`, found end of line; {EXAMPLE}")
+    });
+    match operator {
+        "=" => Ok(ColumnPredicate::In(Rc::from([value?]))),
+        "!=" => Ok(ColumnPredicate::NotIn(Rc::from([value?]))),
+        ">=" => Ok(ColumnPredicate::AtLeast(value?)),
+        "<" => Ok(ColumnPredicate::Below(value?)),
+        // Appending NUL gives a string's immediate successor.
+        ">" => Ok(ColumnPredicate::AtLeast(format!("{}\0", value?).into())),
+        "<=" => Ok(ColumnPredicate::Below(format!("{}\0", value?).into())),
+        _ => Err(format!(
+            "expected one of `=`, `!=`, `<`, `<=`, `>`, `>=`, `in`, found `{operator}`"
+        )),
+    }
+}
+
+/// Parses a parenthesized list of values, such as `(eu, us)`.
+fn parse_list<'t>(tokens: &mut impl Iterator<Item = &'t str>) -> Result<Rc<[Rc<str>]>, String> {
+    if tokens.next() != Some("(") {
+        return Err(String::from("expected `(` after `in`; for example, `region in (eu, us)`"));
+    }
+    let mut values: Vec<Rc<str>> = Vec::new();
+    loop {
+        match tokens.next() {
+            Some(")") => return Ok(values.into()),
+            Some(",") => {}
+            Some(value) => values.push(Rc::from(value)),
+            None => return Err(String::from("expected `)`, found end of line")),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn invalid_conditions_are_rejected() {
+        for text in [
+            "region",
+            "region =",
+            "region in eu",
+            "region in (eu",
+            "a = b or c = d",
+            "a ~ b",
+            "a not = b",
+        ] {
+            assert!(parse_conditions(text).is_err(), "{text}");
+        }
+    }
+}
