@@ -18,10 +18,12 @@ mod commands;
 mod handler;
 mod reconcile;
 mod replica;
+mod replica_creation;
 mod requests;
 mod routing;
 mod source;
 mod target;
+mod throttle;
 
 use crate::app::{ApplyResult, ShardCommand, ShardsApp};
 use crate::build::ServerConfig;

@@ -1,4 +1,4 @@
-//! Cancels, pauses and throttles migrations.
+//! Cancels and pauses migrations.
 //!
 //! The source cannot cancel a migration on its own, because the target may already be serving the
 //! shard. It therefore asks the target, whose log orders the abort against the handoff:
@@ -12,19 +12,15 @@
 //! If the handoff comes first in the target's log, the abort has no effect, and the shard returns
 //! by an ordinary migration.
 //!
-//! The throttle paces chunks. For example, at 100 kB/s a chunk carries about 10 kB, and the next
-//! one waits for 100 ms. The [crate documentation](crate) defines the terms.
+//! The [crate documentation](crate) defines the terms.
 
 use super::{Handler, RETRY_INTERVAL, Server, ServerContext};
 use crate::app::ShardCommand;
 use crate::configuration::MigrationId;
-use crate::message::{ShardingMessage, ShardingTimer};
+use crate::message::ShardingMessage;
 use crate::service::Service;
-use shardlab_base::{Duration, NodeId};
+use shardlab_base::NodeId;
 use shardlab_raft::host::GroupId;
-
-/// A throttled chunk carries this many milliseconds' worth of bytes.
-const THROTTLE_SLICE_MS: u64 = 100;
 
 impl<S: Service, H: Handler<Service = S>> Server<S, H> {
     /// Asks the target group `to` to abort the migration, at most once per `RETRY_INTERVAL`.
@@ -118,29 +114,6 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
     ) {
         if self.transfers.remove(&migration).is_some() {
             H::on_transfer_suspended(self, group, migration, ctx);
-        }
-    }
-
-    /// Reduces a chunk size of `bytes` to what the throttle allows; `None` if the chunk must wait.
-    pub(super) fn allowed_chunk_bytes(
-        &mut self,
-        bytes: u64,
-        ctx: &mut ServerContext<'_, H>,
-    ) -> Option<u64> {
-        let Some(bytes_per_second) = self.migration_control.rate_limit else { return Some(bytes) };
-        if ctx.now < self.throttled_until {
-            ctx.set_timer(ShardingTimer::Throttle.into(), self.throttled_until.since(ctx.now));
-            return None;
-        }
-        Some(bytes.min((bytes_per_second * THROTTLE_SLICE_MS / 1_000).max(1)))
-    }
-
-    /// Delays the next chunk by the time that sending `bytes` takes at the rate limit.
-    pub(super) fn throttle_after_chunk(&mut self, bytes: u64, ctx: &mut ServerContext<'_, H>) {
-        if let Some(bytes_per_second) = self.migration_control.rate_limit {
-            let delay = Duration(bytes.saturating_mul(1_000_000) / bytes_per_second.max(1));
-            self.throttled_until = ctx.now + delay;
-            ctx.set_timer(ShardingTimer::Throttle.into(), delay);
         }
     }
 }

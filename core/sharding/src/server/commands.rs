@@ -1,28 +1,20 @@
-//! Delivers commands to the controller, and creates this node's replicas, even after a disk loss.
+//! Delivers commands to the controller.
 //!
 //! The sender of a command does not know the controller's leader, so it sends the command to all
 //! controller replicas. Each keeps it until it is processed, and followers relay it, because the
 //! leader may have been down when it was sent.
 //!
-//! A node whose disk was wiped has forgotten its votes and even its groups, so voting again could
-//! elect two leaders in one term. It picks a new disk ID, which the controller records in a
-//! configuration. For example, if that is epoch 7, the node cannot have voted in a group created in
-//! epoch 9, and takes part at once. In a group from epoch 3, it may vote only once the leader
-//! readmits it (`raft::readmit`).
-//!
-//! The [crate documentation](crate) defines configurations and epochs.
+//! The [crate documentation](crate) defines the controller.
 
-use super::{Handler, RETRY_INTERVAL, Server, ServerContext, Task};
+use super::{Handler, Server, ServerContext};
 use crate::app::ShardCommand;
-use crate::configuration::{CONTROLLER, ConfigChange};
+use crate::configuration::CONTROLLER;
 use crate::controller::{Controller, ControllerCommand, IssuedCommand};
 use crate::message::ShardingMessage;
 use crate::service::Service;
 use alloc::rc::Rc;
-use alloc::vec::Vec;
+use shardlab_base::Time;
 use shardlab_base::hash::StableHasher;
-use shardlab_base::{NodeId, Time};
-use shardlab_raft::host;
 
 impl<S: Service, H: Handler<Service = S>> Server<S, H> {
     /// Handles an operator's command on a controller node.
@@ -89,81 +81,5 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
                 ShardingMessage::Controller { id, command: command.clone() }.into(),
             );
         }
-    }
-
-    pub(super) fn assign_disk_id(&mut self, ctx: &mut ServerContext<'_, H>) {
-        let disk_id = ctx.rng.next_u64();
-        self.disk_id = Some(disk_id);
-        self.tasks.push_back(Task::Host(host::Request::SetDiskId(disk_id)));
-        self.schedule_tasks(ctx);
-    }
-
-    /// Tells the controller of a replacement disk, until a configuration records it.
-    pub(super) fn announce_disk(&mut self, ctx: &mut ServerContext<'_, H>) {
-        let Some(disk_id) =
-            self.disk_id.filter(|disk_id| self.disk_epoch(ctx.id, *disk_id).is_none())
-        else {
-            return;
-        };
-        if self.disk_announced_at.is_some_and(|sent_at| ctx.now.since(sent_at) < RETRY_INTERVAL) {
-            return;
-        }
-        self.disk_announced_at = Some(ctx.now);
-        // The random disk ID already makes the command unique.
-        let nonce = 0;
-        self.submit(nonce, &Rc::new(ControllerCommand::NewDisk { node: ctx.id, disk_id }), ctx);
-    }
-
-    /// The epoch of the configuration that registered this disk, if there is one yet.
-    fn disk_epoch(&self, self_id: NodeId, disk_id: u64) -> Option<u32> {
-        let change = ConfigChange::NewDisk { node: self_id, disk_id };
-        // `self.configurations` is filled by polling the controller. A controller replica does not
-        // poll, so also search its own state for all configurations, that is, those after epoch 0.
-        let own_configs = self
-            .host
-            .replica(CONTROLLER)
-            .map(|replica| replica.state().controller.configs_after(0));
-        let own_log = own_configs.unwrap_or_default().iter().rev();
-        let mut configs = self.configurations.iter().rev().chain(own_log);
-        configs.find(|config| config.reason == change).map(|config| config.epoch)
-    }
-
-    /// Processes each new configuration and creates the replicas that it places on this node.
-    pub(super) fn create_replicas(&mut self, self_id: NodeId) {
-        // Groups older than this epoch may have had a replica on the lost disk.
-        let wipe_epoch = match self.disk_id {
-            None => 0,
-            Some(disk_id) => match self.disk_epoch(self_id, disk_id) {
-                Some(epoch) => epoch,
-                // New and old groups are indistinguishable until the disk is registered.
-                None => return,
-            },
-        };
-        for config in &self.configurations[self.replicas_created_epoch..] {
-            let (id, initial_voters) = match config.reason {
-                // A group joins the cluster. If it is rejoining, its replicas exist and are kept.
-                ConfigChange::Join(id) => {
-                    match config.group(id).filter(|group| group.machines.contains(&self_id)) {
-                        Some(group) => (id, group.machines.to_vec()),
-                        None => continue,
-                    }
-                }
-                // The new replica is not a member until the leader adds it.
-                ConfigChange::MoveReplica(id, [_from, to], _) if to == self_id => (id, Vec::new()),
-                _ => continue,
-            };
-            // A restart processes all configurations again; do not recreate removed replicas.
-            if self.host.has_destroyed(id) && self.has_group_left_node(id, self_id) {
-                continue;
-            }
-            // `Bootstrap` declares the group new, so that a wiped node needs no readmission.
-            let request = if config.epoch > wipe_epoch {
-                host::Request::Bootstrap(id, initial_voters)
-            } else {
-                host::Request::Create(id, initial_voters)
-            };
-            self.tasks.push_back(Task::Host(request));
-        }
-        self.replicas_created_epoch = self.configurations.len();
     }
 }
