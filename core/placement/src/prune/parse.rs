@@ -19,13 +19,16 @@ const EXAMPLE: &str = "for example, `region = eu and month >= 2026-03`";
 /// Returns a message describing the syntax error.
 pub fn parse_conditions(text: &str) -> Result<Vec<Condition>, String> {
     let tokens = tokenize(text);
-    let mut tokens = tokens.iter().map(|token| token.trim_matches(['"', '\'']));
+    let mut tokens = tokens.iter().map(|token| token.trim_matches(['"', '\''])).peekable();
     let mut conditions = Vec::new();
     while let Some(column) = tokens.next() {
         let predicate = parse_predicate(column, &mut tokens)?;
         conditions.push(Condition { column: column.into(), predicate });
         match tokens.next() {
             None => break,
+            Some("and") if tokens.peek().is_none() => {
+                return Err(String::from("expected a condition after `and`, found end of line"));
+            }
             Some("and") => {}
             Some(other) => return Err(format!("expected `and` or end of line, found `{other}`")),
         }
@@ -80,9 +83,7 @@ fn parse_predicate<'t>(
 
 /// `value` is the token after the operator, or `None` at the end of the line.
 fn parse_comparison(operator: &str, value: Option<&str>) -> Result<ColumnPredicate, String> {
-    let value = value.map(Rc::<str>::from).ok_or_else(|| {
-        format!("expected a value after `{operator}`, found end of line; {EXAMPLE}")
-    });
+    let value = parse_value(operator, value);
     match operator {
         "=" => Ok(ColumnPredicate::In(Rc::from([value?]))),
         "!=" => Ok(ColumnPredicate::NotIn(Rc::from([value?]))),
@@ -103,13 +104,31 @@ fn parse_list<'t>(tokens: &mut impl Iterator<Item = &'t str>) -> Result<Rc<[Rc<s
         return Err(String::from("expected `(` after `in`; for example, `region in (eu, us)`"));
     }
     let mut values: Vec<Rc<str>> = Vec::new();
+    let mut separator = "(";
     loop {
+        let token = tokens.next();
+        // The list may be empty, or end with a comma.
+        if token == Some(")") {
+            return Ok(values.into());
+        }
+        values.push(parse_value(separator, token)?);
         match tokens.next() {
             Some(")") => return Ok(values.into()),
-            Some(",") => {}
-            Some(value) => values.push(Rc::from(value)),
+            Some(",") => separator = ",",
+            Some(other) => return Err(format!("expected `,` or `)`, found `{other}`")),
             None => return Err(String::from("expected `)`, found end of line")),
         }
+    }
+}
+
+/// Checks that `token`, which follows the symbol `previous`, is a value.
+fn parse_value(previous: &str, token: Option<&str>) -> Result<Rc<str>, String> {
+    match token {
+        None => Err(format!("expected a value after `{previous}`, found end of line; {EXAMPLE}")),
+        Some(symbol @ ("=" | "!=" | "<" | "<=" | ">" | ">=" | "(" | ")" | ",")) => {
+            Err(format!("expected a value after `{previous}`, found `{symbol}`; {EXAMPLE}"))
+        }
+        Some(value) => Ok(Rc::from(value)),
     }
 }
 
@@ -127,6 +146,10 @@ mod tests {
             "a = b or c = d",
             "a ~ b",
             "a not = b",
+            "a = =",
+            "a = b and",
+            "a in (b and c = d)",
+            "a in (b, =)",
         ] {
             assert!(parse_conditions(text).is_err(), "{text}");
         }
