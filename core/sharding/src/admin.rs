@@ -71,26 +71,25 @@ impl ShardAdminCommand {
         initial_config: &Configuration,
         resolve_node: &dyn Fn(&str) -> Option<NodeId>,
     ) -> Option<ControllerCommand> {
-        let (target, constructor): (_, fn(ShardId) -> ControllerCommand) = match self {
-            Self::Pause(target) => (target, ControllerCommand::Pause),
-            Self::Resume(target) => (target, ControllerCommand::Resume),
-            Self::Cancel(target) => (target, ControllerCommand::Cancel),
-            Self::Throttle(rate) => return Some(ControllerCommand::Throttle(*rate)),
-            Self::Drain { node: name, drained } => {
-                return Some(ControllerCommand::Drain {
-                    node: resolve_node(name)?,
-                    drained: *drained,
-                });
+        let for_shard = |target: &Rc<str>, command: fn(ShardId) -> ControllerCommand| {
+            let is_range_sharded = initial_config.regions.is_some();
+            if is_range_sharded && parse_shard(target).is_none() {
+                // Splits and merges change a key's shard, so the controller looks it up when it
+                // applies the command.
+                let placeholder = ShardId(0);
+                ControllerCommand::ForKey(target.clone(), Rc::new(command(placeholder)))
+            } else {
+                command(resolve_shard(target, initial_config))
             }
         };
-        let is_range_sharded = initial_config.regions.is_some();
-        Some(if is_range_sharded && parse_shard(target).is_none() {
-            // Splits and merges change a key's shard, so the controller looks it up when it applies
-            // the command.
-            let placeholder = ShardId(0);
-            ControllerCommand::ForKey(target.clone(), Rc::new(constructor(placeholder)))
-        } else {
-            constructor(resolve_shard(target, initial_config))
+        Some(match self {
+            Self::Pause(target) => for_shard(target, ControllerCommand::Pause),
+            Self::Resume(target) => for_shard(target, ControllerCommand::Resume),
+            Self::Cancel(target) => for_shard(target, ControllerCommand::Cancel),
+            Self::Throttle(rate) => ControllerCommand::Throttle(*rate),
+            Self::Drain { node: name, drained } => {
+                ControllerCommand::Drain { node: resolve_node(name)?, drained: *drained }
+            }
         })
     }
 

@@ -48,8 +48,19 @@ impl<S: Service> MigrationChunk<S> {
     pub fn new(outgoing: &OutgoingShard<S>, start: &S::Cursor, step: CopyStep<S>) -> Self {
         let OutgoingShard { shard, epoch, from, to, ref data } = *outgoing;
         let CopyStep { batch, end, handoff, is_final } = step;
-        let (start, total_items, checksum) = (start.clone(), S::item_count(data), None);
-        Self { shard, epoch, from, to, start, end, handoff, is_final, total_items, checksum, batch }
+        Self {
+            shard,
+            epoch,
+            from,
+            to,
+            start: start.clone(),
+            end,
+            handoff,
+            is_final,
+            total_items: S::item_count(data),
+            checksum: None,
+            batch,
+        }
     }
 
     #[must_use]

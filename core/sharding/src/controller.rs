@@ -194,7 +194,7 @@ impl Controller {
         if self.configurations.len() >= MAX_CONFIGURATIONS {
             return Err(ControllerError::LimitReached);
         }
-        if let Some(subject) = self.subject(command).filter(|_| !is_automatic) {
+        if !is_automatic && let Some(subject) = self.subject(command) {
             // A later command on this subject may have overtaken this one in the network.
             if *self.latest_by_subject.entry(subject.clone()).or_default() > command_id {
                 return Err(ControllerError::Superseded);
@@ -232,7 +232,9 @@ impl Controller {
             }
             ControllerCommand::Leave(selector) => self.remove_group(latest, *selector),
             ControllerCommand::Move(shard, to) => {
-                latest.group(*to).ok_or(ControllerError::UnknownGroup)?;
+                if latest.group(*to).is_none() {
+                    return Err(ControllerError::UnknownGroup);
+                }
                 if latest.owner(*shard).is_none_or(|owner| owner == *to) {
                     return Err(ControllerError::InvalidShard);
                 }
@@ -275,14 +277,21 @@ impl Controller {
                 let reason = ConfigChange::MoveReplica(*id, *nodes, *cause);
                 Ok(Configuration { groups, ..latest.successor(reason) })
             }
-            ControllerCommand::Split { .. }
-            | ControllerCommand::Merge(_)
-            | ControllerCommand::BalanceLoad(..)
-            | ControllerCommand::BalanceSize { .. }
-            | ControllerCommand::Colocate(..)
-            | ControllerCommand::MoveKey(..)
+            ControllerCommand::Split { key, cause } => latest.split(key, *cause),
+            ControllerCommand::Merge(key) => latest.merge(key),
+            &ControllerCommand::BalanceLoad(shard, to, stats) => {
+                latest.reassign(shard, to, ConfigChange::BalanceLoad(shard, to, stats))
+            }
+            &ControllerCommand::BalanceSize { shard, to, group_bytes } => {
+                latest.reassign(shard, to, ConfigChange::BalanceSize { shard, to, group_bytes })
+            }
+            &ControllerCommand::Colocate(shard, to) => {
+                latest.reassign(shard, to, ConfigChange::Colocate(shard, to))
+            }
+            // `execute` has unwrapped these, so only a wrongly nested command gets here.
+            ControllerCommand::MoveKey(..)
             | ControllerCommand::ForKey(..)
-            | ControllerCommand::IfEpoch(..) => latest.apply_region_command(command),
+            | ControllerCommand::IfEpoch(..) => Err(ControllerError::InvalidShard),
         }
     }
 
@@ -310,15 +319,15 @@ impl Controller {
     /// if that migration was itself a cancellation, or if a split or merge has since changed the
     /// shard's keys.
     fn migration_source(&self, shard: ShardId) -> Option<GroupId> {
-        // Merged-away regions have no owner.
-        self.latest_config()?.owner(shard)?;
+        let is_merged_away = self.latest_config()?.owner(shard).is_none();
         let move_config = last_move(&self.configurations, shard)?;
-        if self.split_or_merged_since(shard, move_config.epoch) {
+        let is_cancellation = matches!(move_config.reason, ConfigChange::Cancel(..));
+        if is_merged_away || is_cancellation || self.split_or_merged_since(shard, move_config.epoch)
+        {
             return None;
         }
         // Epoch `n` is at index `n - 1`, so this is the configuration before the move.
         let before = self.configurations.get(move_config.epoch as usize - 2)?;
-        let is_cancellation = matches!(move_config.reason, ConfigChange::Cancel(..));
-        before.owner(shard).filter(|_| !is_cancellation)
+        before.owner(shard)
     }
 }

@@ -176,7 +176,8 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
             Rc::new(host::Config { seed, linger: Duration::ZERO, ..config.host.clone() });
         let host = {
             let mut host_ctx = Context::new(ctx.id, ctx.now, ctx.rng, &mut effects);
-            (host_ctx.wall, host_ctx.completed_writes) = (ctx.wall, ctx.completed_writes);
+            host_ctx.wall = ctx.wall;
+            host_ctx.completed_writes = ctx.completed_writes;
             Host::boot(&host_config, durable, &mut host_ctx)
         };
         let mut server = Self {
@@ -320,7 +321,8 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         let mut effects = core::mem::take(&mut self.effect_buffer);
         {
             let mut host_ctx = Context::new(ctx.id, ctx.now, ctx.rng, &mut effects);
-            (host_ctx.wall, host_ctx.completed_writes) = (ctx.wall, ctx.completed_writes);
+            host_ctx.wall = ctx.wall;
+            host_ctx.completed_writes = ctx.completed_writes;
             self.host.step(input, &mut host_ctx);
         }
         self.process_effects(effects, proposal, ctx);

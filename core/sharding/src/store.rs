@@ -215,6 +215,7 @@ impl<S: Service> GroupStore<S> {
         self.configuration.as_ref().map_or(0, |config| config.epoch)
     }
 
+    /// The entries of the `shards` map, in the order of their IDs.
     pub fn shards(&self) -> impl Iterator<Item = (ShardId, &LocalShard<S>)> {
         self.shards.iter().map(|(shard, local)| (*shard, local))
     }
@@ -232,13 +233,18 @@ impl<S: Service> GroupStore<S> {
     /// The shard's data, if this group serves it.
     #[must_use]
     pub fn served_shard(&self, shard: ShardId) -> Option<&S::Shard> {
-        self.shard(shard).filter(|_| self.serves(shard)).map(|local| &*local.data)
+        if !self.serves(shard) {
+            return None;
+        }
+        self.shard(shard).map(|local| &*local.data)
     }
 
     /// Clones the data first if a snapshot or checkpoint shares it.
     pub fn served_shard_mut(&mut self, shard: ShardId) -> Option<&mut S::Shard> {
-        let is_served = self.serves(shard);
-        self.shards.get_mut(&shard).filter(|_| is_served).map(|local| Rc::make_mut(&mut local.data))
+        if !self.serves(shard) {
+            return None;
+        }
+        self.shards.get_mut(&shard).map(|local| Rc::make_mut(&mut local.data))
     }
 
     pub fn outgoing_shards(&self) -> impl Iterator<Item = &Rc<OutgoingShard<S>>> {

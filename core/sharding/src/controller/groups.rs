@@ -132,6 +132,7 @@ impl Controller {
         let mut groups = latest_config.groups.to_vec();
         let group =
             groups.iter_mut().find(|group| group.id == id).ok_or(ControllerError::UnknownGroup)?;
+        // The move was planned for a placement that has since changed.
         if !group.machines.contains(&from) || group.machines.contains(&to) {
             return Err(ControllerError::StaleEpoch);
         }

@@ -10,7 +10,7 @@
 
 use super::{Controller, ControllerCommand, ControllerError};
 use crate::cause::SplitCause;
-use crate::configuration::{ConfigChange, Configuration, MAX_SHARDS, ShardId};
+use crate::configuration::{ConfigChange, Configuration, MAX_SHARDS, ReplicaGroup, ShardId};
 use crate::region_table::{RegionMerge, RegionSplit};
 use alloc::rc::Rc;
 use shardlab_raft::host::GroupId;
@@ -34,32 +34,8 @@ impl Configuration {
         }
     }
 
-    pub(super) fn apply_region_command(
-        &self,
-        command: &ControllerCommand,
-    ) -> Result<Self, ControllerError> {
-        match command {
-            ControllerCommand::Split { key, cause } => self.split(key, *cause),
-            ControllerCommand::Merge(key) => self.merge(key),
-            ControllerCommand::BalanceSize { shard, to, group_bytes: sizes } => self.reassign(
-                *shard,
-                *to,
-                ConfigChange::BalanceSize { shard: *shard, to: *to, group_bytes: *sizes },
-            ),
-            ControllerCommand::BalanceLoad(shard, to, stats) => {
-                self.reassign(*shard, *to, ConfigChange::BalanceLoad(*shard, *to, *stats))
-            }
-            // Moves a region to its neighbour's group so that the two can merge.
-            ControllerCommand::Colocate(shard, to) => {
-                self.reassign(*shard, *to, ConfigChange::Colocate(*shard, *to))
-            }
-            // No other command is a region command.
-            _ => Err(ControllerError::InvalidShard),
-        }
-    }
-
     /// Splits the key's region at that key. Both halves stay with the current owner.
-    fn split(&self, key: &str, cause: SplitCause) -> Result<Self, ControllerError> {
+    pub(super) fn split(&self, key: &str, cause: SplitCause) -> Result<Self, ControllerError> {
         let table = self.regions.as_ref().ok_or(ControllerError::HashSharded)?;
         if self.owners.len() >= MAX_SHARDS as usize {
             return Err(ControllerError::LimitReached);
@@ -74,7 +50,7 @@ impl Configuration {
     }
 
     /// Merges the key's region into its left neighbour. One group must own both.
-    fn merge(&self, key: &str) -> Result<Self, ControllerError> {
+    pub(super) fn merge(&self, key: &str) -> Result<Self, ControllerError> {
         let table = self.regions.as_ref().ok_or(ControllerError::HashSharded)?;
         let RegionMerge { table, left, absorbed } =
             table.merge(key).ok_or(ControllerError::InvalidBoundary)?;
@@ -102,13 +78,17 @@ impl Configuration {
         ready.min_by_key(shard_count).ok_or(ControllerError::UnknownGroup)
     }
 
-    fn reassign(
+    /// Moves a shard for a balancer. Unlike an operator's move, this does not wait for a joining
+    /// group, but is rejected.
+    pub(super) fn reassign(
         &self,
         shard: ShardId,
         to: GroupId,
         reason: ConfigChange,
     ) -> Result<Self, ControllerError> {
-        self.group(to).filter(|group| !group.is_joining()).ok_or(ControllerError::UnknownGroup)?;
+        if self.group(to).is_none_or(ReplicaGroup::is_joining) {
+            return Err(ControllerError::UnknownGroup);
+        }
         if self.owner(shard).is_none_or(|owner| owner == to) {
             return Err(ControllerError::InvalidShard);
         }
@@ -131,7 +111,6 @@ impl Controller {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::configuration::ReplicaGroup;
     use crate::region_table::RegionTable;
     use alloc::vec::Vec;
 

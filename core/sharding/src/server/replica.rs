@@ -62,7 +62,10 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
     /// A node to which to redirect a client of a group that has left this node. The client's
     /// operation ID spreads the redirects over the group's nodes.
     pub fn redirect_target(&self, group: GroupId, op_id: u32, self_id: NodeId) -> Option<NodeId> {
-        let machines = self.has_group_left_node(group, self_id).then(|| self.machines(group))?;
+        if !self.has_group_left_node(group, self_id) {
+            return None;
+        }
+        let machines = self.machines(group);
         Some(machines[op_id as usize % machines.len()])
     }
 
@@ -76,9 +79,10 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         for group in groups {
             if let Some(replica) = self.local_leader(group) {
                 // A joint membership means that an earlier change is still in progress.
-                let desired = pending_membership(group, replica)
-                    .filter(|_| !replica.node().members().is_joint());
-                if let Some(voters) = desired.map(<[NodeId]>::to_vec) {
+                if !replica.node().members().is_joint()
+                    && let Some(desired) = pending_membership(group, replica)
+                {
+                    let voters = desired.to_vec();
                     self.queue_raft_request(
                         group,
                         RaftRequest::ChangeMembership { voters, learners: Vec::new() },

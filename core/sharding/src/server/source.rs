@@ -270,9 +270,8 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         let chunk = budget.and_then(|max_bytes| {
             self.handler.next_chunk(outgoing, &transfer.cursor, source_stopped, max_bytes)
         });
-        let recipient =
-            || transfer.leader_hint.or_else(|| self.presumed_leader(outgoing.to, ctx.id));
-        let Some((mut chunk, node)) = chunk.and_then(|chunk| Some((chunk, recipient()?))) else {
+        let recipient = transfer.leader_hint.or_else(|| self.presumed_leader(outgoing.to, ctx.id));
+        let (Some(mut chunk), Some(node)) = (chunk, recipient) else {
             self.transfers.insert(migration, transfer);
             return;
         };
@@ -346,7 +345,9 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         let is_retransmission = transfer.unacked_recipient.is_some();
         let mut periods = self.transfers.values().filter_map(|other| other.throttled_period);
         let must_yield = is_retransmission && periods.any(has_waited_longer);
-        let budget = self.allowed_chunk_bytes(transfer.chunk_bytes, ctx).filter(|_| !must_yield);
+        // Ask the throttle even when yielding, because that may set the timer that resumes sending.
+        let allowed_bytes = self.allowed_chunk_bytes(transfer.chunk_bytes, ctx);
+        let budget = if must_yield { None } else { allowed_bytes };
         transfer.throttled_period =
             budget.is_none().then_some(ThrottledPeriod { first: since, latest: now });
         budget
@@ -394,7 +395,8 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
             return;
         }
         for transfer in self.transfers.values_mut() {
-            (transfer.in_flight, transfer.retry_backoff) = (None, transfer.base_timeout);
+            transfer.in_flight = None;
+            transfer.retry_backoff = transfer.base_timeout;
         }
         self.abort_sent_at.clear();
         H::on_redirected(self, group, ctx);
