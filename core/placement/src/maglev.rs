@@ -109,10 +109,12 @@ impl TableBuilder {
     /// to keep it in registers.
     fn fill_slots<const USE_BITMAP: bool>(&mut self, work_budget: &mut u64) -> bool {
         let Self { table, occupied, skips, weights, next_slots, credit, .. } = self;
-        let (size, max_weight, equal_weights) =
-            (table.len() as u32, self.max_weight, self.equal_weights);
-        let (mut next_node, mut free_slots, mut budget) =
-            (self.next_node_index, self.free_slots, *work_budget);
+        let size = table.len() as u32;
+        let max_weight = self.max_weight;
+        let equal_weights = self.equal_weights;
+        let mut next_node = self.next_node_index;
+        let mut free_slots = self.free_slots;
+        let mut budget = *work_budget;
         while free_slots > 0 && budget > 0 {
             budget -= 1;
             let node = next_node;
@@ -150,7 +152,9 @@ impl TableBuilder {
             next_slots[node] = advance(slot);
             free_slots -= 1;
         }
-        (self.next_node_index, self.free_slots, *work_budget) = (next_node, free_slots, budget);
+        self.next_node_index = next_node;
+        self.free_slots = free_slots;
+        *work_budget = budget;
         free_slots == 0
     }
 }

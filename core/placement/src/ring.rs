@@ -168,9 +168,15 @@ impl Ring {
         let mut nodes: Vec<NodeId> = points.iter().map(|point| point.node).collect();
         nodes.sort_unstable();
         nodes.dedup();
-        let (vnodes, index) = (1, Vec::new());
-        let mut ring =
-            Self { space, vnodes, entries: points, index, shift: 0, min_index_bits: 1, nodes };
+        let mut ring = Self {
+            space,
+            vnodes: 1,
+            entries: points,
+            index: Vec::new(),
+            shift: 0,
+            min_index_bits: 1,
+            nodes,
+        };
         ring.rebuild_index();
         ring
     }

@@ -55,7 +55,8 @@ pub(super) fn parse_statement(
     match keyword {
         "groups" => parse_groups(reader, spec),
         "query" => parse_query(reader, spec, AccessPattern::PointLookup),
-        _ => parse_query(reader, spec, AccessPattern::Scan),
+        "scan" => parse_query(reader, spec, AccessPattern::Scan),
+        other => reader.fail(format!("unknown statement `{other}`")),
     }
 }
 
