@@ -21,6 +21,8 @@ use shardlab_base::text::KeywordDoc;
 use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::text::token::TokenKind;
 use shardlab_placement::layered::{MAX_PARTITIONS, PartitionLevel, PartitionMethod};
+use shardlab_placement::list::ConfiguredValue;
+use shardlab_placement::manual_ring::ConfiguredPoint;
 use shardlab_placement::ring::HashSpace;
 use shardlab_placement::slots::SlotHash;
 use shardlab_placement::{Maglev, Strategy};
@@ -134,7 +136,8 @@ fn parse_keyword_option(
             let name = Rc::<str>::from(reader.word("a node name")?);
             reader.accept("at");
             let position = ring_position(reader.fraction("a ring position")?);
-            *points = append_limited(reader, points, (name, position), "ring points")?;
+            let point = ConfiguredPoint { node_name: name, position };
+            *points = append_limited(reader, points, point, "ring points")?;
         }
         (
             strategy @ (Strategy::Ring {
@@ -174,7 +177,8 @@ fn parse_keyword_option(
                 return reader.expected_next("`on` and a node name, as in `eu on n1`");
             }
             let node = Rc::<str>::from(reader.word("a node name")?);
-            *values = append_limited(reader, values, (value, node), "list values")?;
+            let listed = ConfiguredValue { value, node_name: node };
+            *values = append_limited(reader, values, listed, "list values")?;
         }
         (Strategy::Layered { levels }, _) if !starts_with_digit(reader) => {
             *levels = append_level(reader, levels)?;
