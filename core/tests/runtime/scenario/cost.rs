@@ -67,8 +67,10 @@ fn warns_about_excessive_repetition() {
 fn load_counts_only_against_its_own_cluster() {
     // `a` stores 1,200,000 copies. If `b` stored the keys too, the total would be over 4,000,000.
     let clusters = "ring a: 8 nodes, 3 replicas\nring b: 8 nodes, 8 replicas\n";
-    let ParsedScenario { scenario, diagnostics } = parse(LABS, &format!("{clusters}load a: 400000 keys\n"));
+    let ParsedScenario { scenario, diagnostics } =
+        parse(LABS, &format!("{clusters}load a: 400000 keys\n"));
     assert_eq!(scenario.loads.len(), 1, "{diagnostics:?}");
-    let ParsedScenario { scenario, diagnostics } = parse(LABS, &format!("{clusters}load 400000 keys\n"));
+    let ParsedScenario { scenario, diagnostics } =
+        parse(LABS, &format!("{clusters}load 400000 keys\n"));
     assert!(scenario.loads.is_empty(), "{diagnostics:?}");
 }

@@ -10,13 +10,14 @@
 //! level. A *stale read* is an autocommit query at an earlier timestamp that the gateway already
 //! has, which saves the round trip to the oracle and lets followers answer.
 
+use super::transaction::Transaction;
 use crate::gateway::dml::foreign_keys::ActionKind;
 use crate::gateway::state::JobState;
 use crate::gateway::{Responses, SessionContext};
 use crate::metadata::{MetadataRequest, SerializableMode};
 use crate::txn::Timestamp;
 use alloc::boxed::Box;
-use shardlab_sql_syntax::statement::{IsolationLevel, TransactionModes};
+use shardlab_sql_syntax::statement::IsolationLevel;
 use shardlab_sql_value::SqlResult;
 
 /// The progress of obtaining a snapshot from the metadata service.
@@ -32,12 +33,13 @@ pub(crate) enum SnapshotPhase {
 }
 
 /// The mode to announce to the metadata service, or `None` below SERIALIZABLE.
-fn serializable_mode(modes: TransactionModes) -> Option<SerializableMode> {
+fn serializable_mode(txn: &Transaction) -> Option<SerializableMode> {
+    let modes = txn.modes;
     if modes.level != Some(IsolationLevel::Serializable) {
         return None;
     }
     // As in PostgreSQL, DEFERRABLE has no effect without READ ONLY.
-    Some(if modes.read_only != Some(true) {
+    Some(if txn.may_write() {
         SerializableMode::ReadWrite
     } else if modes.deferrable == Some(true) {
         SerializableMode::Deferrable
@@ -114,7 +116,7 @@ impl SessionContext<'_> {
         input: &Responses,
     ) -> SqlResult<JobState> {
         let txn = &mut self.session.txn;
-        let mode = serializable_mode(txn.modes);
+        let mode = serializable_mode(txn);
         let await_safe =
             |id, next| ask(MetadataRequest::SafeSnapshot(id), SnapshotPhase::AwaitSafe, next);
         txn.begins_after = None;

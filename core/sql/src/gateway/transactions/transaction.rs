@@ -121,6 +121,12 @@ impl Transaction {
         self.modes.level.unwrap_or_default() == IsolationLevel::ReadCommitted
     }
 
+    /// Whether the transaction may write, either now or once one of its savepoints has ended.
+    pub(super) fn may_write(&self) -> bool {
+        self.modes.read_only != Some(true)
+            || self.savepoints.iter().any(|savepoint| savepoint.read_only != Some(true))
+    }
+
     pub(super) fn add_savepoint(&mut self, name: String) {
         let Self { last_seq, defers_constraints, .. } = *self;
         let read_only = self.modes.read_only;
@@ -135,9 +141,15 @@ impl Transaction {
         })
     }
 
-    /// Runs RELEASE SAVEPOINT, which forgets the savepoint and all later ones, and undoes nothing.
+    /// Runs RELEASE SAVEPOINT, which forgets the savepoint and all later ones. It undoes no
+    /// writes, but as in PostgreSQL, an access mode that was set after the savepoint ends with it.
     pub(super) fn release_savepoint(&mut self, name: &str) -> SqlResult<()> {
         let position = self.savepoint_position(name)?;
+        let earlier_mode = self.savepoints[position].read_only;
+        if self.modes.read_only != earlier_mode {
+            // The default is spelled out, since SHOW would otherwise go on reporting the last mode.
+            self.modes.read_only = Some(earlier_mode.unwrap_or(false));
+        }
         self.cursors.release_savepoint(position);
         self.savepoints.truncate(position);
         Ok(())

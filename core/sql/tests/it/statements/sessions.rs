@@ -349,6 +349,20 @@ fn rollback_to_savepoint_restores_the_access_mode() {
 }
 
 #[test]
+fn release_savepoint_restores_the_access_mode() {
+    assert_on_all_layouts(
+        "1 begin
+        1 savepoint s
+        1 set transaction read only
+        1 release s
+        1 show transaction_read_only
+        1 select value from test where id = 1 for share
+        1 commit",
+        &["ok", "ok", "ok", "ok", "off", "10", "ok"],
+    );
+}
+
+#[test]
 fn transaction_block_restrictions() {
     // Session 2's DDL waits for session 1's open transaction to end.
     assert_on_all_layouts(
