@@ -9,7 +9,7 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_sql_query::catalog::{Catalog, Table};
+use shardlab_sql_query::catalog::{Catalog, Column, Table};
 use shardlab_sql_query::types::{Domain, DomainCheck, EnumType, UserType, UserTypeKind};
 use shardlab_sql_syntax::TypeName;
 use shardlab_sql_syntax::ast::Ident;
@@ -129,7 +129,12 @@ impl SessionContext<'_> {
         let binder = self.binder();
         match change {
             DomainChange::NotNull(not_null) => domain.not_null = *not_null,
-            DomainChange::Default(default) => domain.default.clone_from(default),
+            DomainChange::Default(default) => {
+                if let Some(expr) = default {
+                    binder.check_default(expr, &Column::new(domain_name, domain.base.clone()))?;
+                }
+                domain.default.clone_from(default);
+            }
             DomainChange::AddCheck { name, condition, .. } => {
                 let name = new_check_name(domain, domain_name, name.as_ref())?;
                 let condition = binder.bind_domain_check(condition, domain.base.data_type)?;

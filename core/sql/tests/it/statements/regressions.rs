@@ -370,3 +370,16 @@ fn nested_joins_with_too_many_inputs_are_refused() {
     let sql = format!("select count(*) from ({}), ({})", join("a"), join("b"));
     assert!(run_with_table(&sql).contains("join has more than 128 inputs"));
 }
+
+#[test]
+fn the_default_of_a_domain_must_have_its_type() {
+    for sql in [
+        "create domain n as int default 'abc'",
+        "create domain n as int; alter domain n set default 'abc'",
+    ] {
+        assert!(run_with_table(sql).contains("invalid input syntax"), "{sql}");
+    }
+    let sql = "create domain n as int; alter domain n set default '7';
+        create table u (id int, a n); insert into u (id) values (1); select a from u";
+    assert_eq!(run_with_table(sql), "7");
+}
