@@ -4,10 +4,10 @@
 //! all the rows of a group. The call is therefore moved to the `CallCollector`, and the expression
 //! keeps a new column that stands for its result. For example, `sum(x) / count(*)` becomes the
 //! quotient of two columns, which `group` later defines with an `Aggregate` operator. Equal calls
-//! share a column.
+//! share a column, unless they are volatile.
 
 use super::call::argument_count_error;
-use super::call_collector::{CallCollector, CollectedCall, ScalarContext};
+use super::call_collector::{CallCollector, CollectedCall, ScalarContext, VolatileSharing};
 use super::json::reject_json_comparison;
 use super::refinement::array_of_domain;
 use super::{Binder, CteScope, Scope};
@@ -56,7 +56,13 @@ impl Binder<'_> {
                 .hint("compute the aggregate in the outer query and refer to it by an alias"));
         }
         if let Some(existing) = calls.aggregates.iter().find(|existing| existing.call == bound) {
-            return Ok(Expr::Column(existing.column));
+            if !bound.exprs().any(is_volatile) {
+                return Ok(Expr::Column(existing.column));
+            }
+            if calls.volatile_sharing != VolatileSharing::Forbidden {
+                calls.volatile_sharing = VolatileSharing::Used;
+                return Ok(Expr::Column(existing.column));
+            }
         }
         let id = self.add_column(ColumnInfo { name: name.clone(), data_type, source: None });
         if let (Aggregate::ArrayAgg(_), Some(item)) = (bound.function, &bound.argument) {

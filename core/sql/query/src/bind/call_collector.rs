@@ -56,6 +56,20 @@ pub(super) struct CollectedCall<C> {
     pub(super) column: ColumnId,
 }
 
+/// Whether a volatile aggregate call, such as `sum(random())`, may use the column of an equal one.
+///
+/// Each such call has a value of its own. The exception is a key of ORDER BY or DISTINCT ON that
+/// repeats an output, and so refers to it. The two are recognized as equal only if they use the
+/// same columns.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum VolatileSharing {
+    Forbidden,
+    /// A key of ORDER BY or DISTINCT ON is being bound.
+    Allowed,
+    /// That key has used the column of an earlier volatile call.
+    Used,
+}
+
 /// Collects the calls that need an operator of their own while a clause is bound.
 #[derive(Debug)]
 pub(super) struct CallCollector {
@@ -63,6 +77,7 @@ pub(super) struct CallCollector {
     pub(super) forbidden_in: Option<ScalarContext>,
     pub(super) groupings: Vec<GroupingCall>,
     pub(super) aggregates: Vec<CollectedCall<AggregateCall>>,
+    pub(super) volatile_sharing: VolatileSharing,
     /// `None` where window functions are forbidden.
     pub(super) windows: Option<Vec<CollectedCall<WindowCall>>>,
     /// `None` where set-returning functions are forbidden.
@@ -78,6 +93,7 @@ impl CallCollector {
         Self {
             forbidden_in: None,
             aggregates: Vec::new(),
+            volatile_sharing: VolatileSharing::Forbidden,
             groupings: Vec::new(),
             windows: Some(Vec::new()),
             set_calls: Some(Vec::new()),
@@ -90,6 +106,7 @@ impl CallCollector {
         Self {
             forbidden_in: Some(context),
             aggregates: Vec::new(),
+            volatile_sharing: VolatileSharing::Forbidden,
             groupings: Vec::new(),
             windows: None,
             set_calls: None,

@@ -16,7 +16,7 @@
 //! All expressions are bound before steps 2 to 5 are planned, because only that reveals the calls
 //! of aggregates and window functions.
 
-use super::call_collector::{CallCollector, CollectedCall, ScalarContext};
+use super::call_collector::{CallCollector, CollectedCall, ScalarContext, VolatileSharing};
 use super::from_clause::{BoundFrom, filter};
 use super::grouping_sets::{reject_equal_aliases, reject_repeated_keys};
 use super::scope::{ColumnVisibility, ScopeColumn};
@@ -274,8 +274,14 @@ impl Binder<'_> {
             }
             return Ok(position);
         }
+        calls.volatile_sharing = VolatileSharing::Allowed;
         let bound = self.bind_expr(expr, scope, ctes, calls)?;
+        let sharing = core::mem::replace(&mut calls.volatile_sharing, VolatileSharing::Forbidden);
         let existing = outputs.iter().position(|output| output.expr == bound);
+        // The key repeats no output after all, so its volatile calls needed values of their own.
+        if existing.is_none() && sharing == VolatileSharing::Used {
+            self.reject_volatile_copy("an aggregate that a sort key repeats", expr.span)?;
+        }
         Ok(existing.unwrap_or_else(|| {
             outputs.push(Output { expr: bound, span: expr.span });
             outputs.len() - 1

@@ -383,3 +383,17 @@ fn the_default_of_a_domain_must_have_its_type() {
         create table u (id int, a n); insert into u (id) values (1); select a from u";
     assert_eq!(run_with_table(sql), "7");
 }
+
+#[test]
+fn equal_volatile_aggregates_have_values_of_their_own() {
+    for sql in [
+        "select sum(random()) <> sum(random()) from t",
+        "select true from t having sum(random()) <> sum(random())",
+        // DISTINCT requires the key to be recognized as the output.
+        "select distinct sum(random()) < 2 from t order by sum(random()) < 2",
+    ] {
+        assert_eq!(run_with_table(sql), "t", "{sql}");
+    }
+    let sql = "select sum(random()) from t group by w order by -sum(random())";
+    assert!(run_with_table(sql).contains("a volatile function in"));
+}
