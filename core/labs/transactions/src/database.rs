@@ -222,20 +222,22 @@ impl Database {
         Some(self.row_names.len() as Key - 1)
     }
 
-    /// Translates a predicate for the engine. `None` at the row limit.
-    fn build_filter(&mut self, rows: &RowPredicate) -> Option<Filter> {
-        Some(match rows {
+    /// Translates a predicate for the engine.
+    fn build_filter(&mut self, rows: &RowPredicate) -> Result<Filter, StepError> {
+        Ok(match rows {
             RowPredicate::All => Filter::All,
             RowPredicate::Value(value) => Filter::ValueEquals(*value),
             RowPredicate::MultipleOf(divisor) => Filter::MultipleOf(*divisor),
             RowPredicate::Named(names) => match names.as_slice() {
-                [name] => Filter::Key(self.intern_key(name)?),
+                [name] => Filter::Key(self.intern_key(name).ok_or(StepError::TooManyRows)?),
                 names => {
                     let mut keys = KeySet::default();
                     for name in names {
+                        let key = self.intern_key(name).ok_or(StepError::TooManyRows)?;
                         // A `KeySet` can hold only keys below `MAX_NAMED_ROWS`.
-                        let key =
-                            self.intern_key(name).filter(|key| *key < MAX_NAMED_ROWS as Key)?;
+                        if key >= MAX_NAMED_ROWS as Key {
+                            return Err(StepError::UnlistableRow(name.clone()));
+                        }
                         keys = keys.with(key);
                     }
                     Filter::Keys(keys)
@@ -244,9 +246,9 @@ impl Database {
         })
     }
 
-    /// Translates a step for the engine. `None` for transaction control or at the row limit.
-    fn build_statement(&mut self, step: &SessionStep) -> Option<Statement> {
-        Some(match step {
+    /// Translates a step that accesses rows for the engine.
+    fn build_statement(&mut self, step: &SessionStep) -> Result<Statement, StepError> {
+        Ok(match step {
             SessionStep::Read(rows, None) => Statement::Read(self.build_filter(rows)?),
             // A read with a lock wait policy is `SELECT ... FOR UPDATE`.
             SessionStep::Read(rows, Some(wait_policy)) => {
@@ -256,7 +258,7 @@ impl Database {
                 Statement::Update(self.build_filter(rows)?, *assignment)
             }
             SessionStep::Insert { row: name, value } => {
-                Statement::Insert(self.intern_key(name)?, *value)
+                Statement::Insert(self.intern_key(name).ok_or(StepError::TooManyRows)?, *value)
             }
             SessionStep::Remove(rows) => Statement::Delete(self.build_filter(rows)?),
             SessionStep::Begin(_)
@@ -265,7 +267,7 @@ impl Database {
             | SessionStep::Abort
             | SessionStep::Savepoint(_)
             | SessionStep::RollbackTo(_)
-            | SessionStep::Release(_) => return None,
+            | SessionStep::Release(_) => unreachable!("transaction control is handled earlier"),
         })
     }
 
@@ -495,10 +497,11 @@ impl Database {
     fn execute_in_transaction(&mut self, id: TransactionId, step: &SessionStep) -> StepResult {
         let status = if let Some(op) = self.savepoint_op(step) {
             self.engine.savepoint(id, op)
-        } else if let Some(statement) = self.build_statement(step) {
-            self.engine.execute(id, statement)
         } else {
-            return StepResult::Failed(StepError::TooManyRows);
+            match self.build_statement(step) {
+                Ok(statement) => self.engine.execute(id, statement),
+                Err(reason) => return StepResult::Failed(reason),
+            }
         };
         self.to_step_result(status)
     }

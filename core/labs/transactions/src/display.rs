@@ -125,6 +125,10 @@ pub fn error(error: &StepError) -> String {
         StepError::NoTransaction => String::from("no transaction is in progress"),
         StepError::AlreadyInTransaction => String::from("a transaction is already in progress"),
         StepError::TooManyRows => String::from("row limit exceeded"),
+        StepError::UnlistableRow(row) => format!(
+            "only the first {MAX_NAMED_ROWS} rows can be listed together; declare `{row}` \
+             earlier, or give it a step of its own"
+        ),
         StepError::UnsupportedLevel => {
             String::from("isolation level is not supported by this database")
         }

@@ -404,6 +404,8 @@ pub enum StepError {
     NoSnapshot,
     /// `as of <time>` requires a hybrid clock, and `as of commit <n>` requires a timestamp oracle.
     WrongTimestampKind,
+    /// A step lists several rows, and the named one is not among the first `MAX_NAMED_ROWS`.
+    UnlistableRow(Arc<str>),
 }
 
 tagged!(StepError {
@@ -424,4 +426,5 @@ tagged!(StepError {
     14 ReadOnly,
     15 NoSnapshot,
     16 WrongTimestampKind,
+    17 UnlistableRow(payload),
 });

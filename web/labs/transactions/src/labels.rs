@@ -127,6 +127,7 @@ fn format_error(error: &StepError) -> String {
         StepError::NoTransaction => "no transaction in progress".to_owned(),
         StepError::AlreadyInTransaction => "transaction already in progress".to_owned(),
         StepError::TooManyRows => "too many rows".to_owned(),
+        StepError::UnlistableRow(row) => format!("{row} needs a step of its own"),
         StepError::UnsupportedLevel => "unsupported isolation level".to_owned(),
         StepError::Wounded(other_session) => {
             format!("error: wounded by {other_session} (wound-wait)")

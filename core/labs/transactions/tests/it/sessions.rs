@@ -688,3 +688,10 @@ fn row_limits_apply_to_a_mix_of_generated_and_named_rows() {
         "{diagnostics:?}"
     );
 }
+
+#[test]
+fn a_row_that_cannot_be_listed_is_named_in_the_error() {
+    let view = run_database("database 100 rows = 10, x = 5\nt1: read x r1\nt1: commit\n")
+        .expect("a database view");
+    assert_eq!(view.steps[0].result, StepResult::Failed(StepError::UnlistableRow("x".into())));
+}
