@@ -258,9 +258,16 @@ fn parse_when(labs: Registry, reader: &mut Reader<'_, '_>, last: &When) -> Parse
                 } else if reader.accept("until") {
                     until = Some(Time(reader.duration("a time")?.0));
                 } else {
-                    return Ok(When::Every { interval, from, until });
+                    break;
                 }
             }
+            if until.is_some_and(|until| until < from) {
+                let first = Duration(from.0);
+                reader.warn(format!(
+                    "statement never runs: `until` is earlier than its first time ({first})"
+                ));
+            }
+            Ok(When::Every { interval, from, until })
         }
         "after" => {
             reader.next_token();

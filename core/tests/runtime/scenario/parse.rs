@@ -49,6 +49,9 @@ fn diagnostics_have_spans_and_suggestions() {
         ("ring 2 nodes\nnemesis crash, from 25s", "25s", "", false),
         ("ring 2 nodes\nnemesis crash, every 2s..1s", "2s..1s", "", false),
         ("ring 2 nodes\nnemesis crash, every 0ms", "0ms", "", false),
+        // A repetition that ends before its first time, which by default is one interval.
+        ("ring 2 nodes\nevery 1s from 3s until 2s crash n1", "2s", "", true),
+        ("ring 2 nodes\nevery 3s until 2s crash n1", "2s", "", true),
         // A name for several nodes where a single node is required.
         ("raft 3 nodes\nregion us: n1 n2\ntransfer leader to us", "us", "", false),
         ("place directory, 3 nodes\ngroup l: n1 n2\nmove a to l", "l", "", false),
