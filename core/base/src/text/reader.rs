@@ -386,6 +386,9 @@ impl<'l, 't> Reader<'l, 't> {
             }
             "uniform" => {
                 self.position += 1;
+                if !self.peek_text().contains("..") {
+                    return self.expected_next("a range such as `1ms..3ms`");
+                }
                 self.distribution(expected)
             }
             text if text.contains("..") => {
