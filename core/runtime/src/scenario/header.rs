@@ -166,6 +166,9 @@ fn parse_load(reader: &mut Reader<'_, '_>, scenario: &mut Scenario) -> ParseResu
             } else {
                 String::from("1")
             };
+            if column.parse::<usize>() == Ok(0) {
+                return reader.expected("a column name or a number of at least 1");
+            }
             spec.source = LoadSource::File { name, column };
         }
         _ => {

@@ -54,6 +54,8 @@ fn diagnostics_have_spans_and_suggestions() {
         ("ring 2 nodes\nevery 3s until 2s crash n1", "2s", "", true),
         // A uniform distribution needs a range.
         ("ring 2 nodes\nnetwork latency uniform normal 10ms 2ms", "normal", "", false),
+        // The columns of a file are numbered from 1.
+        ("ring 2 nodes\nload file \"users.csv\" column 0", "0", "", false),
         // A name for several nodes where a single node is required.
         ("raft 3 nodes\nregion us: n1 n2\ntransfer leader to us", "us", "", false),
         ("place directory, 3 nodes\ngroup l: n1 n2\nmove a to l", "l", "", false),
