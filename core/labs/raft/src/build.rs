@@ -288,8 +288,7 @@ fn replica_config(
     Rc::new(spec.replica_config(bootstrap, &bugs))
 }
 
-/// Starts a new node that requests membership, or restarts the existing node of that name. Such a
-/// node keeps its configuration, so an initial member that has left does not ask to join again.
+/// Starts a new node that requests membership, or restarts the existing node of that name.
 fn join(
     spec: &Spec,
     state: &RaftCluster,

@@ -36,6 +36,10 @@ pub fn pending_reason(cluster: ClusterView<'_, Process>, goal: &CommandGoal) -> 
         let most_advanced = running().max_by_key(|member| member.raft().commit_index());
         most_advanced.is_some_and(|member| member.raft().members().contains(node))
     };
+    let is_initial_member = |node: NodeId| match cluster.config(node) {
+        Some(Config::Replica(config)) => config.joins_as.is_none(),
+        Some(Config::Client(_)) | None => false,
+    };
     let waiting_for_leader_reason = || {
         let reason =
             if has_leader { "the leader has not executed it yet" } else { "there is no leader" };
@@ -44,9 +48,14 @@ pub fn pending_reason(cluster: ClusterView<'_, Process>, goal: &CommandGoal) -> 
     // A joining or leaving node asks the leader itself, so its own state shows what is pending.
     let command = match goal {
         CommandGoal::Join(node) => match replica(*node) {
-            Some(member) => {
-                return member.has_membership_request(*node).then(waiting_for_leader_reason);
+            Some(member) if member.has_membership_request(*node) => {
+                return Some(waiting_for_leader_reason());
             }
+            Some(_) if is_initial_member(*node) && !is_member(*node) => {
+                let reason = "a removed initial member does not ask to rejoin; use `members`";
+                return Some(String::from(reason));
+            }
+            Some(_) => return None,
             None => return (!is_member(*node)).then(|| String::from("the node is down")),
         },
         CommandGoal::Leave(node) => match replica(*node) {

@@ -209,6 +209,7 @@ fn pending_command_reports_blocker() {
         ("raft 3 nodes\nat 2s crash n1 n2\nat 3s transfer leader to n3", 5, "there is no leader"),
         ("raft 3 nodes\nat 2s crash n1 n2\nat 3s join n4", 5, "n4: there is no leader"),
         ("raft 3 nodes\nat 2s crash n3\nat 3s leave n3", 5, "n3: the node is down"),
+        ("raft 3 nodes\nat 1s leave n3\nat 2s crash n3\nat 3s join n3", 6, "use `members`"),
     ] {
         let warnings = warning_lines(&run_to_end(&format!("seed 1\nend 9s\n{text}\n")));
         assert!(warnings.len() == 1 && warnings[0].0 == line, "{text}: {warnings:?}");
