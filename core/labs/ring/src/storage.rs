@@ -168,6 +168,9 @@ pub struct Storage {
     range_sizes: BTreeMap<Rc<[u8]>, u32>,
     /// Tracks which keys, by ring position, have a write that is not yet durable.
     unsynced: UnsyncedWrites,
+    /// Whether the current step has issued a write or fenced a read, so that its further effects
+    /// wait for the disk.
+    step_awaits_disk: bool,
     cleanup: CleanupState,
     version_clock: VersionClock,
     /// The node may have missed writes since this reading of the version clock. Versions begin
@@ -216,6 +219,7 @@ impl Storage {
             reported_epoch: None,
             range_sizes: BTreeMap::new(),
             unsynced: UnsyncedWrites::default(),
+            step_awaits_disk: false,
             cleanup: CleanupState::default(),
             version_clock: VersionClock::default(),
             reconcile_from: (!first_boot).then_some(0),
@@ -276,6 +280,7 @@ impl Storage {
 
     pub fn step(&mut self, me: NodeId, input: Input<Process>, ctx: &mut ProcessContext<'_>) {
         self.unsynced.mark_durable(ctx.completed_writes);
+        self.step_awaits_disk = false;
         match input {
             Input::Message { from, message } => self.on_message(me, from, message, ctx),
             Input::Timer(Timer::Hello) => self.on_hello_timer(me, ctx),

@@ -170,18 +170,38 @@ impl Storage {
                 let found = self.items.get(key).map(|item| Rc::new(item.clone()));
                 // Do not reveal a value that a crash could still lose.
                 if self.unsynced.contains(key.position()) {
-                    ctx.fence();
+                    self.fence_read(ctx);
                 }
                 self.respond_to_read(request, Message::Response { op, found }, ctx);
+            }
+            // A new map restarts many requests in one step, which may write only once (see
+            // `persist`). A put from too old an epoch need not wait, because it is only rejected.
+            Query::Put(write) if self.step_awaits_disk && write.epoch >= self.min_put_epoch => {
+                self.answer_in_later_step(request.clone(), ctx);
             }
             Query::Put(write) => self.coordinate_write(ctx.id, write, ctx),
             Query::Scan { epoch, from, count } => {
                 let map = &self.cluster_map.ownership;
                 let rows = scan_local(map, ctx.id, &mut self.items, from, *count);
-                ctx.fence();
+                self.fence_read(ctx);
                 self.respond_to_read(request, Message::ScanReply { op, epoch: *epoch, rows }, ctx);
             }
         }
+    }
+
+    /// Delays the response to a read until the writes that it may reveal are durable.
+    fn fence_read(&mut self, ctx: &mut ProcessContext<'_>) {
+        self.step_awaits_disk = true;
+        ctx.fence();
+    }
+
+    /// Gives the request a step of its own, by making it wait for a confirmation from this node.
+    fn answer_in_later_step(&mut self, request: ClientRequest, ctx: &mut ProcessContext<'_>) {
+        let me = ctx.id;
+        let request_id = self.next_request_id();
+        let pending = PendingRequest { request, unconfirmed_witnesses: Vec::from([me]) };
+        self.pending_requests.insert(request_id, pending);
+        ctx.send(me, Message::EpochConfirmed { request_id, record: None });
     }
 
     /// Extends the lease, unless the controller has a newer map, in which it may suspect this node.

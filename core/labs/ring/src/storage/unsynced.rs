@@ -68,10 +68,12 @@ impl UnsyncedWrites {
 
 impl Storage {
     /// Issues a disk write. Whatever the step does afterwards waits until the write is durable.
-    /// That includes a second write, which a later step's write could then overtake, so items that
-    /// change together should be written as one batch.
+    ///
+    /// A step must not write once it awaits the disk. That write would be in memory but not yet in
+    /// the disk's queue, where fences would miss it and a later step's write could overtake it.
     pub(super) fn persist(&mut self, write: Write, ctx: &mut ProcessContext<'_>) {
         self.unsynced.record(&write);
+        self.step_awaits_disk = true;
         ctx.persist(write);
     }
 }

@@ -2,6 +2,7 @@
 
 mod controller;
 mod duplicates;
+mod durability;
 mod evidence;
 mod groups;
 mod options;
