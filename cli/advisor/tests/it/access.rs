@@ -75,6 +75,23 @@ fn assigning_the_same_value_is_no_update() {
 }
 
 #[test]
+fn an_upsert_updates_its_key_unless_it_restates_it() {
+    let cases: [(&str, &[usize]); 6] = [
+        ("on conflict (id) do update set id = 9", &[0]),
+        ("on conflict (id) do update set id = excluded.k", &[0]),
+        ("on conflict (id) do update set id = excluded.id", &[]),
+        ("on conflict (id) do update set id = $1", &[]),
+        ("on duplicate key update id = VALUES(id)", &[]),
+        ("on duplicate key update id = LAST_INSERT_ID(id)", &[]),
+    ];
+    for (clause, updated) in cases {
+        let sql = format!("insert into b values ($1, $2) {clause}");
+        let shape = analyzed(SCHEMA, &[sql.as_str()]).shapes.remove(0).expect(clause);
+        assert_eq!(shape.accesses[0].updated, updated, "{clause}");
+    }
+}
+
+#[test]
 fn infers_relations_from_names_and_joins() {
     let schema = r#"create table companies (id int primary key, addresses int);
         create table addresses ("companyId" int, id int, primary key ("companyId", id));

@@ -11,7 +11,7 @@ use super::classes::{EqualTerms, TermId};
 use super::walker::{Columns, NamedTerm, Result, Walker, column_terms, find_column, not_in_schema};
 use super::{Binding, Operation};
 use alloc::vec::Vec;
-use shardlab_sql::parse::ast::{ExprKind, Ident};
+use shardlab_sql::parse::ast::{Expr, ExprKind, Ident};
 use shardlab_sql::parse::statement::{
     Assignment, ConflictTarget, Delete, DoUpdate, Insert, OnConflictClause, Statement, Update,
 };
@@ -19,6 +19,19 @@ use shardlab_sql::parse::statement::{
 /// The term of a column that a write names as its target.
 fn target_column(columns: &[NamedTerm], name: &Ident) -> Result<TermId> {
     find_column(columns, &name.text).ok_or_else(|| not_in_schema("column", name))
+}
+
+/// Whether `expr` is the given column of an upsert's old or new row, as in `excluded.id`. MySQL's
+/// `VALUES(id)` is parsed as such a column, and its `LAST_INSERT_ID(id)` returns its argument.
+fn restates_column(expr: &Expr, column: &Ident) -> bool {
+    match &expr.kind {
+        ExprKind::Column { name, .. } => name.text.eq_ignore_ascii_case(&column.text),
+        ExprKind::Cast(operand, _) => restates_column(operand, column),
+        ExprKind::Call(call) if call.name.text.eq_ignore_ascii_case("last_insert_id") => {
+            call.arguments.first().is_some_and(|argument| restates_column(argument, column))
+        }
+        _ => false,
+    }
 }
 
 impl Walker<'_> {
@@ -95,8 +108,14 @@ impl Walker<'_> {
             let column = target_column(columns, name)?;
             let value = self.term(expr)?;
             self.classes.associate(column, value);
-            // In `SET a = t.a`, both sides are the same term, and the column keeps its value.
-            if column != value && !self.is_conflict_column(&clause.target, column) {
+            if self.is_conflict_column(&clause.target, column) {
+                // The column may also be given the parameter that was inserted into it, which
+                // `assign` recognizes as no change.
+                if !restates_column(expr, name) {
+                    self.classes.assign(column, value);
+                }
+            } else if column != value {
+                // Only `SET a = t.a`, whose sides are the same term, is sure to keep the value.
                 self.classes.mark(column, |access| &mut access.updated);
             }
         }
@@ -105,11 +124,8 @@ impl Walker<'_> {
     }
 
     /// Whether the column is part of the unique key on which the rows conflict. The old and the new
-    /// row agree on such a column, so `SET id = excluded.id` changes nothing.
-    ///
-    /// The assigned value is not inspected: an upsert is assumed to do no more than restate the key
-    /// that it conflicts on, so the rare `SET id = $2` goes unnoticed. If the statement names no
-    /// key, as in MySQL, every unique key counts.
+    /// row agree on such a column, so `SET id = excluded.id` changes nothing. If the statement
+    /// names no key, as in MySQL, every unique key counts.
     fn is_conflict_column(&self, target: &ConflictTarget, term: TermId) -> bool {
         let Some(origin) = self.classes.origin(term) else { return false };
         let table = &self.catalog.schema.tables[origin.table];
