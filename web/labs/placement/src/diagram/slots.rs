@@ -45,7 +45,11 @@ pub(super) fn slot_map(
     };
     let names = geometry.has_labels.then(|| slot_run_labels(placement, &owners, columns, frame));
     let cells = if stage_state.has_too_many_nodes(placement) {
-        let hue_of = |&owner: &usize| if owner == NO_OWNER { NO_OWNER } else { owner % ring::HUES };
+        // As in the bars, the hue follows the node's ID, which stays when other nodes leave.
+        let hue_of = |&owner: &usize| match placement.nodes.get(owner) {
+            Some(node_view) => node_view.node.0 as usize % ring::HUES,
+            None => NO_OWNER,
+        };
         let hues: Vec<usize> = owners.iter().map(hue_of).collect();
         Either::Left(paths_by_hue("placement-cells", &|hue| cells_path(&hues, hue, columns, frame)))
     } else {
