@@ -4,7 +4,7 @@
 //! three steps:
 //!
 //! 1. A schema dump from another database is translated into our dialect.
-//! 2. The SQL is validated, and the text at fault is selected.
+//! 2. The SQL is validated, and unless it was translated, the text at fault is selected.
 //! 3. It is tried on a copy of the shards. The simulation shares the browser's main thread with the
 //!    page, so SQL that outlasts `EXECUTION_BUDGET` goes to `dry_run`, which asks the user first.
 //!
@@ -167,7 +167,8 @@ impl FormState {
         self.completions.set(Vec::new());
 
         let mut text = textarea.value();
-        if command::needs_import(&text) {
+        let is_translated = command::needs_import(&text);
+        if is_translated {
             let imported = command::import_schema(&text);
             self.warnings.set(imported.warnings.iter().map(ImportWarning::render).collect());
             text = imported.sql;
@@ -177,10 +178,13 @@ impl FormState {
             Ok(statement_count) => statement_count,
             Err(command::InvalidSql { message, range }) => {
                 self.error.set(Some(message));
-                let [from, to] =
-                    range.map(|byte_offset| utf16_len(text.get(..byte_offset).unwrap_or(&text)));
                 let _ = textarea.focus();
-                let _ = textarea.set_selection_range(from, to);
+                // A range in translated SQL says nothing about the dump that the editor shows.
+                if !is_translated {
+                    let [from, to] = range
+                        .map(|byte_offset| utf16_len(text.get(..byte_offset).unwrap_or(&text)));
+                    let _ = textarea.set_selection_range(from, to);
+                }
                 return;
             }
         };
