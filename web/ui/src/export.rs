@@ -62,8 +62,12 @@ fn download_url(name: &str, url: &str) {
     anchor.set_href(url);
     anchor.set_download(name);
     anchor.click();
-    let url = url.to_owned();
-    // The download starts asynchronously, so the URL must stay valid for a while.
+    revoke_later(url.to_owned());
+}
+
+/// Frees the blob behind `url`. The browser fetches it asynchronously, so the URL must stay valid
+/// for a while.
+fn revoke_later(url: String) {
     set_timeout(
         move || {
             let _ = Url::revoke_object_url(&url);
@@ -289,6 +293,7 @@ pub fn download_png(image: Option<&SvgImage>, title: &str) {
     });
     image.set_onload(Some(on_load.unchecked_ref()));
     image.set_src(&url);
+    revoke_later(url);
 }
 
 /// Returns whether the Clipboard API is available; does not await the write.
