@@ -99,6 +99,12 @@ impl<K: Ord + Clone> LoadSeries<K> {
         }
     }
 
+    /// The start of the bucket that contains `at`.
+    #[must_use]
+    pub fn bucket_start(&self, at: Time) -> Time {
+        Time(at.0 - at.0 % self.series.bucket_width().0)
+    }
+
     /// The cells of the bucket that contains `at` and of all later ones, with their keys.
     pub fn since(&self, at: Time) -> impl Iterator<Item = (&K, HeatCell)> + '_ {
         self.series.cells_since(at).map(|(key, cell)| (key, *cell))

@@ -16,8 +16,7 @@ use shardlab_raft::host::GroupId;
 use shardlab_runtime::client::Outcome;
 use shardlab_storage::Key;
 
-const RECENT_WINDOW_SECONDS: u64 = 2;
-const RECENT_WINDOW: Duration = Duration::seconds(RECENT_WINDOW_SECONDS);
+const RECENT_WINDOW: Duration = Duration::seconds(2);
 
 impl ShardMetrics {
     #[must_use]
@@ -40,11 +39,17 @@ impl ShardMetrics {
             as u64
     }
 
-    /// The mean rate of reads and writes per shard during the last `RECENT_WINDOW`.
+    /// The mean rate of reads and writes per shard in the period that `recent_ops` covers.
     #[must_use]
     pub fn ops_per_second(&self, now: Time) -> BTreeMap<ShardId, u64> {
+        // The time before the run began counts as idle, so the period is never empty.
+        let period = now.since(self.recent_window_start(now)).max(RECENT_WINDOW);
         let counts = self.recent_ops(now).into_iter();
-        counts.map(|(shard, count)| (shard, count / RECENT_WINDOW_SECONDS)).collect()
+        counts.map(|(shard, count)| (shard, count * Duration::seconds(1).0 / period.0)).collect()
+    }
+
+    fn recent_window_start(&self, now: Time) -> Time {
+        self.heat.bucket_start(Time(now.0.saturating_sub(RECENT_WINDOW.0)))
     }
 
     /// Reads and writes per shard during the last `RECENT_WINDOW`, which is extended back to the
@@ -52,7 +57,7 @@ impl ShardMetrics {
     #[must_use]
     pub fn recent_ops(&self, now: Time) -> BTreeMap<ShardId, u64> {
         let mut ops_by_shard = BTreeMap::new();
-        for (shard, accesses) in self.heat.since(Time(now.0.saturating_sub(RECENT_WINDOW.0))) {
+        for (shard, accesses) in self.heat.since(self.recent_window_start(now)) {
             *ops_by_shard.entry(*shard).or_default() += u64::from(accesses.reads + accesses.writes);
         }
         ops_by_shard
@@ -199,6 +204,21 @@ mod tests {
         // Two seconds after its leader crashed, g1's key "x" is unwritable, but g2's "a" is not:
         // half of the keys, in millionths.
         assert_eq!(metrics.outages.unwritable_keys_ppm(Time(2_000_000)), 500_000);
+    }
+
+    #[test]
+    fn steady_rate_is_exact_in_the_middle_of_a_bucket() {
+        let mut metrics = ShardMetrics::default();
+        for millis in (0..3_200).step_by(10) {
+            let at = Time(millis * 1_000);
+            metrics.heat.record_access(
+                at,
+                ShardId(0),
+                /* is_write */ false,
+                /* bytes */ 1,
+            );
+        }
+        assert_eq!(metrics.ops_per_second(Time(3_200_000))[&ShardId(0)], 100);
     }
 
     #[test]
