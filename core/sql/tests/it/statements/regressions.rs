@@ -370,3 +370,30 @@ fn nested_joins_with_too_many_inputs_are_refused() {
     let sql = format!("select count(*) from ({}), ({})", join("a"), join("b"));
     assert!(run_with_table(&sql).contains("join has more than 128 inputs"));
 }
+
+#[test]
+fn the_default_of_a_domain_must_have_its_type() {
+    for sql in [
+        "create domain n as int default 'abc'",
+        "create domain n as int; alter domain n set default 'abc'",
+    ] {
+        assert!(run_with_table(sql).contains("invalid input syntax"), "{sql}");
+    }
+    let sql = "create domain n as int; alter domain n set default '7';
+        create table u (id int, a n); insert into u (id) values (1); select a from u";
+    assert_eq!(run_with_table(sql), "7");
+}
+
+#[test]
+fn equal_volatile_aggregates_have_values_of_their_own() {
+    for sql in [
+        "select sum(random()) <> sum(random()) from t",
+        "select true from t having sum(random()) <> sum(random())",
+        // DISTINCT requires the key to be recognized as the output.
+        "select distinct sum(random()) < 2 from t order by sum(random()) < 2",
+    ] {
+        assert_eq!(run_with_table(sql), "t", "{sql}");
+    }
+    let sql = "select sum(random()) from t group by w order by -sum(random())";
+    assert!(run_with_table(sql).contains("a volatile function in"));
+}
