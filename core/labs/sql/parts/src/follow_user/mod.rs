@@ -12,10 +12,14 @@
 //! With `rehome-after 3`, the third consecutive request from one foreign region starts an UPDATE of
 //! the home column. That column is the shard key, so the database moves the row.
 //!
+//! `observer` checks that no row is missed, with the help of `ownership` and `coverage`.
+//!
 //! The crate root defines *part*, *call*, *token* and `clients`. The `users` part tells which
 //! region a statement comes from.
 
+mod coverage;
 mod observer;
+mod ownership;
 
 use super::shape::{Operation, identifier, literal};
 use super::{Call, Observer, Part, PartContext, PartKind, PartResult, PartSpec, Sql};
@@ -227,7 +231,7 @@ impl Directory {
     }
 
     /// Records a request by the user `id` from `location`, and returns the updated entry.
-    fn record_visit(&mut self, id: &Value, location: Value) -> User {
+    fn record_request(&mut self, id: &Value, location: Value) -> User {
         if self.users.len() == MAX_USERS && !self.users.contains_key(id) {
             self.users.pop_first();
         }
@@ -273,7 +277,7 @@ impl Part for Directory {
             cx.report_error(format!("`follow-user {table}` cannot work: no column {home_column}"));
             return Some(call);
         }
-        let user = self.record_visit(&id, Value::text(&cx.config.geography.names[region]));
+        let user = self.record_request(&id, Value::text(&cx.config.geography.names[region]));
         let is_abroad = user.home != user.location;
         if is_abroad && self.spec.rehome_after.is_some_and(|needed| user.streak >= needed) {
             self.refresh_home(&call, &id, Some(&user.location), cx);

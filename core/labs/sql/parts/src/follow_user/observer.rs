@@ -1,42 +1,45 @@
 //! Checks `reachable-users`: a statement must not come back empty while its user's row exists.
 //!
-//! The observer knows since when each row has belonged to its user. A move keeps the row's ID and
-//! does not interrupt that time. A statement that finds nothing violates the invariant if the row
-//! existed from its start to its end. The statements that did find their row are the evidence for a
-//! pass, provided that one of them had to search beyond the cached home.
+//! The `follow-user` part caches the region that holds each user's row, which is the user's *home*.
+//! The row can move, so that cache can be wrong. The part handles a request such as `where id = 7`
+//! in up to three steps:
 //!
-//! A statement is left unchecked if the observer cannot see its rows, as in a view, or if its user
-//! has several rows. A statement that finds one of those at home may still miss the others. A
-//! statement that the part does not route, such as one with a second condition, is unchecked too.
+//! 1. It traces `Routed`, and runs the statement in the cached home alone.
+//! 2. If that matches no row, it runs the statement again in all regions.
+//! 3. If it finally has to tell the client that there is no row, it traces `NotFound`.
 //!
-//! An asynchronous index on the user column may lack a recent row, however well the part routes. A
-//! miss then leaves the invariant untested.
+//! The observer follows the committed rows (see `ownership`). A `NotFound` is a violation if the
+//! user has had a row without interruption since before the request's `Routed`. A row that was
+//! inserted or deleted during the request may rightly be missed, but one that only moved may not.
+//! For example, suppose that user 7's row moves from `eu` to `us` at 1 s. A part that skips the
+//! second step looks only in `eu` at 2 s, and wrongly reports that the user has no row.
 //!
-//! The parent module explains a user's *home*. The crate root defines *untested*, *row ID* and
-//! *asynchronous index*.
+//! Two kinds of miss are not the part's fault. A transaction block may be unable to see a committed
+//! row, so a miss in all regions is ignored there. An asynchronous index on the user column may not
+//! have received the row yet, so a miss with such an index leaves the invariant untested.
+//!
+//! If nothing was missed, `coverage` decides whether the run has shown enough for a pass.
+//!
+//! The crate root defines *untested* and *asynchronous index*.
 
-use super::{FollowSpec, matched_no_row};
-use crate::keyed::{compared_value, has_async_index};
+use super::FollowSpec;
+use super::coverage::Coverage;
+use super::ownership::RowOwnership;
+use crate::keyed::has_async_index;
 use crate::session::ClientId;
 use crate::shape::literal;
-use crate::{
-    Observation, Observer, Payload, SentMessage, Sql, Status, StatusLine, StoredRow, Tables,
-    Verdict,
-};
-use alloc::collections::BTreeMap;
+use crate::{Observation, Observer, Payload, SentMessage, Status, StatusLine, Tables, Verdict};
 use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::vec::Vec;
 use alloc::{format, vec};
 use shardlab_base::Time;
 use shardlab_base::layered_map::LayeredMap;
-use shardlab_base::number::{Number, pluralize};
+use shardlab_base::number::Number;
 use shardlab_runtime::lab::EventMeta;
 use shardlab_runtime::lab::hooks::Transmission;
+use shardlab_sql::Value;
 use shardlab_sql::parse::{find_identifier, scanner::starts_with_keyword};
 use shardlab_sql::shard::{Change, RowWrite};
-use shardlab_sql::value::{Row, Type};
-use shardlab_sql::{Reply, Value};
 use shardlab_workload::ADMIN_CLIENT;
 
 /// The trace event of a statement that was sent to its user's cached home.
@@ -85,43 +88,28 @@ impl Payload for NotFound {
     }
 }
 
-/// A routed statement that has yet to find its row.
-#[derive(Clone, Copy, Debug)]
-struct Search {
-    /// Whether its user was known to have at most one row, so that a result can be judged.
-    is_checkable: bool,
+/// The counts behind the metric and the status.
+#[derive(Clone, Copy, Debug, Default)]
+struct Totals {
+    requests: u64,
+    requests_abroad: u64,
+    /// The number of times that a row has changed shards.
+    moves: u64,
 }
 
-/// Follows which user each committed row belongs to, and judges empty results by that.
+/// Compares the empty results of a `follow-user` part with the committed rows.
 #[derive(Clone, Debug)]
 pub(super) struct HomeObserver {
     spec: Rc<FollowSpec>,
-    /// The position of the user column in the table's rows.
-    user_position: Option<usize>,
-    user_type: Option<Type>,
+    ownership: RowOwnership,
+    coverage: Coverage,
+    totals: Totals,
+    /// The start of each request, by `Routed::request`. The part cannot supply this time, because
+    /// its node's clock may drift. The entries stay for the whole run, since the part traces no
+    /// event when a request succeeds.
+    started_at: LayeredMap<Time>,
     /// Whether the user column has an asynchronous index.
     has_async_index: bool,
-    /// The time since which each row has belonged to its user, keyed by user and row ID. The row ID
-    /// is needed because two rows have the same user while a commit that swaps them is reported.
-    exists_since: Rc<BTreeMap<(Value, i64), Time>>,
-    /// The user of each row, by row ID.
-    users: Rc<BTreeMap<i64, Value>>,
-    /// The start of each request in true time, because the clock of `clients` may drift.
-    started_at: LayeredMap<Time>,
-    requests: u64,
-    requests_abroad: u64,
-    /// The sessions whose routed statement has yet to find its row.
-    searching: BTreeMap<String, Search>,
-    /// The number of checked statements that found their row.
-    found: u64,
-    /// Whether a checked statement found its row after it had missed it at the cached home.
-    has_found_elsewhere: bool,
-    /// The number of answered statements on the table that the part did not route.
-    unrouted: u64,
-    /// The number of routed statements whose user has several rows, or rows that are unknown.
-    unchecked: u64,
-    /// The number of times that a row has changed shards.
-    moves: u64,
     /// Whether a statement missed a row that an asynchronous index may have lacked.
     has_doubtful_miss: bool,
     violation: Option<Verdict>,
@@ -131,102 +119,43 @@ impl HomeObserver {
     pub(super) fn new(spec: Rc<FollowSpec>) -> Self {
         Self {
             spec,
-            user_position: None,
-            user_type: None,
-            has_async_index: false,
-            exists_since: Rc::default(),
-            users: Rc::default(),
+            ownership: RowOwnership::default(),
+            coverage: Coverage::default(),
+            totals: Totals::default(),
             started_at: LayeredMap::default(),
-            requests: 0,
-            requests_abroad: 0,
-            searching: BTreeMap::new(),
-            found: 0,
-            has_found_elsewhere: false,
-            unrouted: 0,
-            unchecked: 0,
-            moves: 0,
+            has_async_index: false,
             has_doubtful_miss: false,
             violation: None,
         }
     }
 
-    fn user_of<'r>(&self, row: &'r Row) -> Option<&'r Value> {
-        row.get(self.user_position?)
-    }
-
-    /// Follows a committed change to the table. A row's time starts anew only if its user changes.
+    /// Follows a committed change to the table.
     fn on_change(&mut self, change: &Change, at: Time) {
-        // The row's new shard reports its new values, either before or after this change.
         if let RowWrite::MoveTo(_) = change.after {
-            self.moves += 1;
-            return;
+            // The row goes on existing. Its new shard reports its new values, either before or
+            // after this change.
+            self.totals.moves += 1;
+        } else {
+            self.ownership.on_change(change, at);
         }
-        let new = change.after.row().and_then(|row| self.user_of(row));
-        if self.users.get(&change.row_id) == new {
-            return;
-        }
-        let exists_since = Rc::make_mut(&mut self.exists_since);
-        let users = Rc::make_mut(&mut self.users);
-        if let Some(old) = users.remove(&change.row_id) {
-            exists_since.remove(&(old, change.row_id));
-        }
-        if let Some(new) = new {
-            users.insert(change.row_id, new.clone());
-            exists_since.insert((new.clone(), change.row_id), at);
-        }
-    }
-
-    /// The time since which each row of the user has existed, or `None` if the rows are unknown.
-    /// A quoted literal takes the type of the column, so `'1'` is the user 1.
-    fn existing_since(&self, user: &Value) -> Option<Vec<Time>> {
-        let user_type = self.user_type?;
-        let typed = match user {
-            Value::Text(text) => compared_value(text, user_type)?,
-            _ => user.clone(),
-        };
-        let rows = self.exists_since.range((typed.clone(), i64::MIN)..=(typed, i64::MAX));
-        Some(rows.map(|(_, since)| *since).collect())
     }
 
     fn on_routed(&mut self, meta: EventMeta, routed: &Routed) {
         let Routed { request, user, is_abroad, session } = routed;
         self.started_at.insert(*request, meta.at);
-        let is_checkable = self.existing_since(user).is_some_and(|rows| rows.len() <= 1);
-        if let Some(session) = session {
-            self.searching.insert(session.clone(), Search { is_checkable });
-        }
-        self.unchecked += u64::from(!is_checkable);
-        self.requests += 1;
-        self.requests_abroad += u64::from(*is_abroad);
+        let has_at_most_one_row =
+            self.ownership.rows_owned_since(user).is_some_and(|rows| rows.len() <= 1);
+        self.coverage.on_routed(session.as_deref(), has_at_most_one_row);
+        self.totals.requests += 1;
+        self.totals.requests_abroad += u64::from(*is_abroad);
     }
 
-    /// Counts the answer to a request's statement that looks for rows of the table.
-    fn on_answer(&mut self, session: &str, sql: &Sql, reply: &Reply) {
-        // A session stays in `searching` after a failed statement, and its next one may be about
-        // something else. The text of the answered statement is therefore checked too.
-        if !self.searching.contains_key(session) || !self.spec.names_user(sql) {
-            self.unrouted += 1;
-            return;
-        }
-        // Only the second attempt lacks the condition on the home.
-        let has_searched_everywhere = self.spec.recognize(sql).is_some();
-        if matched_no_row(reply) {
-            if has_searched_everywhere {
-                self.searching.remove(session);
-            }
-        } else if let Some(search) = self.searching.remove(session)
-            && search.is_checkable
-        {
-            self.found += 1;
-            self.has_found_elsewhere |= has_searched_everywhere;
-        }
-    }
-
-    /// Records a violation if the user has had a row since before the request began.
+    /// Records a violation if the user has had a row since before the request began. If the user
+    /// has several rows, one such row is enough.
     fn on_not_found(&mut self, meta: EventMeta, miss: &NotFound) {
         let Some(start) = self.started_at.get(&miss.request).copied() else { return };
-        let rows = self.existing_since(&miss.user).unwrap_or_default();
-        let had_row = rows.iter().any(|since| *since < start);
+        let owned_since = self.ownership.rows_owned_since(&miss.user).unwrap_or_default();
+        let had_row = owned_since.iter().any(|since| *since < start);
         if miss.may_be_invisible || !had_row {
             return;
         }
@@ -259,8 +188,9 @@ impl Observer for HomeObserver {
         }
     }
 
-    /// Watches the answers to the workload's statements that name the table. The set-up and the
-    /// audits are not requests of users, and an INSERT looks for no row.
+    /// Passes to `coverage` the answers to the workload's statements that name the table. It leaves
+    /// out `ADMIN_CLIENT`, whose set-up and audits are not requests of users, and INSERTs, which
+    /// look for no row.
     fn on_sent(&mut self, message: &SentMessage<'_>, _: Transmission) {
         if let SentMessage::Result { client, text, reply: Some(reply), .. } = *message
             && ClientId::is_workload(client)
@@ -268,33 +198,20 @@ impl Observer for HomeObserver {
             && !starts_with_keyword(text, &["insert"])
             && !find_identifier(text, &self.spec.table).is_empty()
         {
-            self.on_answer(client, &Rc::clone(text).into(), reply);
+            self.coverage.on_answer(&self.spec, client, &Rc::clone(text).into(), reply);
         }
     }
 
     fn reload_rows(&mut self, tables: Tables<'_>) {
-        let table = tables.catalog().tables.get(&*self.spec.table);
-        self.user_position = table.and_then(|table| table.column_position(&self.spec.user_column));
-        self.user_type = table
-            .zip(self.user_position)
-            .map(|(table, position)| table.columns[position].data_type);
+        let FollowSpec { table, user_column, .. } = &*self.spec;
+        let definition = tables.catalog().tables.get(&**table);
         self.has_async_index =
-            table.is_some_and(|table| has_async_index(table, &self.spec.user_column));
-        let (mut users, mut exists_since) = (BTreeMap::new(), BTreeMap::new());
-        for StoredRow { row, .. } in tables.rows(&self.spec.table) {
-            if let (Some(user), Some(Value::Integer(row_id))) = (self.user_of(row), row.last()) {
-                let key = (user.clone(), *row_id);
-                let since = self.exists_since.get(&key).copied().unwrap_or(tables.now());
-                exists_since.insert(key, since);
-                users.insert(*row_id, user.clone());
-            }
-        }
-        self.users = Rc::new(users);
-        self.exists_since = Rc::new(exists_since);
+            definition.is_some_and(|definition| has_async_index(definition, user_column));
+        self.ownership.reload(table, user_column, tables);
     }
 
     fn metric(&self, keyword: &str, _: Time) -> Option<Number> {
-        (keyword == "rehomed-rows").then(|| Number::count(self.moves))
+        (keyword == "rehomed-rows").then(|| Number::count(self.totals.moves))
     }
 
     fn verdict(&self, keyword: &str, _: Tables<'_>) -> Option<Verdict> {
@@ -303,28 +220,16 @@ impl Observer for HomeObserver {
             None if self.has_doubtful_miss => Verdict::Untested(
                 "a statement missed a row that an asynchronous index may have lacked",
             ),
-            None if self.found == 0 && self.unchecked > 0 => {
-                Verdict::Untested("no answered statement concerned a user with one row in a table")
-            }
-            None if self.found == 0 => {
-                Verdict::Untested("no statement of `users` about an existing user was answered")
-            }
-            None if !self.has_found_elsewhere => {
-                Verdict::Untested("no statement had to find its row away from the cached home")
-            }
-            None => {
-                let text = format!("no row was missed in {}", pluralize(self.found, "statement"));
-                Verdict::holds_except(text, self.unchecked + self.unrouted, "statement")
-            }
+            None => self.coverage.verdict(),
         })
     }
 
     fn status(&self, _: Time) -> Status {
         let count = |count| Number::count(count).format();
         vec![
-            StatusLine::new("Requests", count(self.requests)),
-            StatusLine::new("Sent abroad", count(self.requests_abroad)),
-            StatusLine::new("Rows moved", count(self.moves)),
+            StatusLine::new("Requests", count(self.totals.requests)),
+            StatusLine::new("Sent abroad", count(self.totals.requests_abroad)),
+            StatusLine::new("Rows moved", count(self.totals.moves)),
         ]
     }
 }
