@@ -128,7 +128,8 @@ impl PartContext<'_> {
         self.config.workers.contains(&self.node())
     }
 
-    /// Whether this node should run the part now, as its home worker or in place of that.
+    /// Whether this node should run the part now, either as its home worker or because it has taken
+    /// over from a home worker that is silent.
     #[must_use]
     pub fn is_on_duty(&self) -> bool {
         self.worker().is_some_and(|home| self.is_on_duty_for(home))

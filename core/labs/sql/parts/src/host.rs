@@ -32,8 +32,9 @@ use shardlab_base::NodeId;
 use shardlab_sql::SqlError;
 use shardlab_sql::catalog::Catalog;
 
-/// These kinds of part keep the hot keys or the current release only in the memory of `clients`.
-/// Without that state, statements would miss salted increments or leave copies and columns stale.
+/// These kinds of part keep essential state only in the memory of `clients`: which keys are hot, or
+/// how far a column migration has got. Without that state, statements would miss salted increments
+/// or leave copies and columns stale.
 const UNRECOVERABLE: [&str; 3] = ["salt", "copy", "migrate-column"];
 
 /// A part's place in the chain. Parts of the same kind follow the order of their deployment.

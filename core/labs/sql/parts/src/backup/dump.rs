@@ -1,9 +1,15 @@
 //! Takes a backup on a worker, by reading every table from s0, then from s1, and so on.
 //!
-//! Each read is a query with the prefix `on shard`, and the backup is complete when the next shard
-//! does not exist. An error aborts the transaction and loses its snapshot, so the rows read so far
-//! could not be combined with later ones. After a transient error, or while a table is missing, the
-//! backup therefore starts over. Any other error ends it with an alert.
+//! Writes continue meanwhile, so the rows fit together only if they come from one snapshot. All
+//! reads therefore run in a single REPEATABLE READ transaction. With two shards, for example, the
+//! worker begins that transaction, and runs one query per table with the prefix `on shard s0`, and
+//! again with `on shard s1`. The query `on shard s2` then fails because there is no such shard,
+//! which completes the backup. The option `per-shard` gives up consistency, by reading each shard
+//! in a transaction of its own.
+//!
+//! Any other error aborts the transaction and loses its snapshot, so the rows read so far could not
+//! be combined with later ones. If the error is transient, or a table is missing, the backup starts
+//! over. Otherwise it ends with an alert.
 
 use super::{Backup, Dump, Event, select_all};
 use crate::bugs::PartBug;
@@ -26,8 +32,9 @@ enum Phase {
     Begin,
     /// Reads the table at this position from the current shard.
     Read(usize),
-    /// Ends the transaction, and begins another after a delay. That one starts over if this one
-    /// `has_failed`, and otherwise reads the next shard of a `per-shard` backup.
+    /// Ends the transaction, and begins another after a delay. If `has_failed` is set, the new
+    /// transaction starts the backup over. Otherwise it reads the next shard of a `per-shard`
+    /// backup.
     Rollback {
         has_failed: bool,
     },
@@ -117,7 +124,9 @@ impl Part for Dumper {
             }
             (_, Err(error)) => self.on_error(&error, cx),
             (Phase::Begin, Ok(_)) => self.enter(Phase::Read(0), cx),
-            // The reply has brought a newer catalog, so `rowid` may have named a declared column.
+            // The query depends on the catalog: it needs aliases if a declared column is called
+            // `rowid` and hides the row ID. If the catalog that came with this reply calls for
+            // another query, the rows may lack their IDs, so the table is read again.
             (Phase::Read(table), Ok(_))
                 if self.last_query != Some(select_all(&self.spec.tables[table], cx.catalog)) =>
             {

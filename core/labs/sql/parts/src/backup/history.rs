@@ -1,18 +1,26 @@
 //! Searches the history of some tables for a state that equals a restored backup.
 //!
-//! Keeping every state would be too expensive, so states are compared by a checksum. It is a sum
-//! over rows, from which a commit can be subtracted. The search starts from the last rows under the
-//! backup's schema, and undoes one commit after another back to the start of the backup. For
-//! example, a backup with the debit of a transfer but not its credit matches neither the state
-//! after that commit nor the one before it. A state that the tables reached only after the backup
-//! does not count. If the schema changed during the backup, the states under each of its versions
-//! are searched.
+//! A backup is consistent if the tables had exactly its rows at some moment while it was taken.
+//! Keeping every state would be too expensive, so states are compared by a checksum. The checksum
+//! is a sum of row hashes, so a commit can be undone by subtracting its effect. The search starts
+//! from the latest rows, and undoes one commit after another back to the start of the backup. Only
+//! the states between the backup's start and its end count as a match. For example, a backup with
+//! the debit of a transfer but not its credit matches neither the state after that commit nor the
+//! one before it.
 //!
-//! Commits have two orders: that of their timestamps, and that in which the shards first apply
-//! them. Both yield states of the tables, with one exception. A *local* transaction skips the
-//! *oracle*, which issues timestamps, and can get a lower timestamp than a commit that preceded it.
-//! A snapshot between these two timestamps has the second commit without the first (*causal
-//! reverse*), which the tables had at no moment.
+//! A schema change can alter rows without a commit, so it cannot be undone in this way. Each
+//! version of the catalog that was current during the backup is therefore searched separately,
+//! starting from the last rows that the tables had under it.
+//!
+//! Commits can be undone in two orders, and a match in either is accepted. One is the order in
+//! which the shards first applied them. The other is that of their timestamps, which yields the
+//! states that a snapshot can see.
+//!
+//! The order of timestamps needs one precaution. Timestamps normally come from a central oracle,
+//! but a *local* transaction skips the oracle, and can get a lower timestamp than an earlier
+//! commit. For example, A commits at timestamp 20, and afterwards the local B commits at 15. A
+//! snapshot at 17 has B without A, although the tables were never in that state. This anomaly is
+//! called *causal reverse*, and such a snapshot is no match.
 //!
 //! The crate root defines a shard's *share* of a commit.
 

@@ -4,11 +4,14 @@
 //! `history` looks for a state of the tables with that checksum. For example, a backup that has the
 //! debit of a transfer without its credit matches no state, and is a violation.
 //!
-//! The run may end before every shard has applied a commit. The shares that are known would pass
-//! for the whole, so a backup that matches only a state with such a commit is untested.
+//! The shards apply their shares of a commit at different times, and the run may end in between.
+//! The history may then hold the debit of a transfer without its credit, and a backup with the same
+//! defect would match it. If a backup matches only states with such a partly applied commit, the
+//! invariant is therefore untested.
 //!
-//! A backup is not redirected to a promoted standby. One that begins after the promotion copies the
-//! abandoned source, and is untested unless it includes the standby's table too.
+//! If a standby replaces one of the tables, the application writes to the standby from then on, but
+//! a backup still reads the old table. A backup that begins after that may match and yet lack the
+//! new writes. It is untested too, unless it includes the standby's table.
 //!
 //! The crate root defines *untested*, *standby* and a shard's *share* of a commit.
 
@@ -139,7 +142,7 @@ impl BackupObserver {
         }
     }
 
-    /// Judges one completed backup.
+    /// The verdict on one completed backup.
     fn check(&self, backup: &CompletedBackup, tables: Tables<'_>) -> Verdict {
         let CompletedBackup { restore, period, reads_abandoned_source } = backup;
         let violated = |text| Verdict::Violated(text, Some(period.end.seq));

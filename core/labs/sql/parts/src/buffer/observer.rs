@@ -1,18 +1,28 @@
 //! Checks `exact-flushes`: each flush commits the sum of its batch, and does so once.
 //!
-//! The worker's own sums could be wrong, so the observer rebuilds each batch from the trace. The
-//! `ledger` then looks for a committed change of that row by that sum (see `row_change`). For
-//! example, if the worker accepts three likes of a post with 5, and reports a successful flush,
-//! some shard must change that post from 5 to 8. A flush without such a change is a violation, and
-//! so are more such changes than flushes. A flush that leaves its row as it was, such as one that
-//! adds to NULL, is no evidence, because any sum would have looked the same.
+//! A write buffer collects the increments of one row in a *batch* on a worker, and writes their sum
+//! with a single UPDATE, the *flush*. It could lose increments, or add a sum twice. The worker's
+//! own sums cannot be trusted, so the observer rebuilds each batch from the trace. The `ledger`
+//! then looks for a committed change of that row by that sum (see `row_change`).
+//!
+//! For example, if the worker accepts three likes of a post that has 5 likes, and reports a
+//! successful flush, some shard must change that post from 5 to 8. A change to 7 is a violation. So
+//! is a second change from 8 to 11, because there are then more matching commits than flushes.
+//!
+//! The events themselves must be in order too. An increment is accepted only once, and is
+//! acknowledged only after it was accepted. With `ack-after-flush`, it must also have been flushed
+//! by then. Without that option a crash may lose acknowledged increments, which is measured as
+//! `lost-increments` and is no violation.
 //!
 //! A two-phase commit is acknowledged before all of its shards apply it, so the run may end before
-//! the change of a correct flush appears. Each such commit of the worker excuses one flush, and no
-//! more.
+//! the change of a correct flush appears. The observer counts the worker's commits that are in that
+//! state at the end, and allows as many changes to be missing.
 //!
-//! The parent module defines *counter*, *batch* and *flush*. The crate root defines *untested*,
-//! *standby* and *sub-key*.
+//! A pass needs a flush that altered its row. After adding to NULL, for example, any sum would have
+//! looked the same. Without such a flush the invariant is untested, as it is if the buffer has
+//! stopped flushing or the database has rejected increments that were already acknowledged.
+//!
+//! The parent module defines *counter*. The crate root defines *untested*, *standby* and *sub-key*.
 
 use super::ledger::{Batch, InFlight, Ledger, Unapplied};
 use super::protocol::{Counter, Event, FlushOutcome, Increment};
@@ -55,7 +65,7 @@ pub(super) struct BufferObserver {
     acks_after_flush: bool,
     interval: Duration,
     table: Rc<str>,
-    /// The promoted standby of the table.
+    /// The standby that has replaced the table, if there is one.
     standby: Option<Rc<str>>,
     catalog: Rc<Catalog>,
     worker: Option<NodeId>,
@@ -304,7 +314,7 @@ impl BufferObserver {
         self.ledger.abandon_flushes();
     }
 
-    /// Judges the flushes at the end of the run. Each that reported a commit needs a matching
+    /// Checks the flushes at the end of the run. Each flush that reported a commit needs a matching
     /// change, and there must be no more matching transactions than flushes that could have
     /// committed.
     fn check_commits(&self, tables: Tables<'_>) -> Verdict {

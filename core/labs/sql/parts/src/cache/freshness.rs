@@ -8,9 +8,10 @@
 //! returns 5. The write of 7 does not involve that value, but the write of 6 overwrote it. The hit
 //! has therefore been stale since the write of 6.
 //!
-//! That method can be fooled by a result of several rows, because one row may explain a write to
-//! another. For an entry that has outlived its TTL, the checker therefore also adds up the writes
-//! since the fetch, and asks whether they cancel out.
+//! That walk can stop too early if the result has several rows. If one post goes from 5 likes to 6
+//! while another in the same result already has 6, the old result seems to include the write. For
+//! an entry that has outlived its TTL, the checker therefore also adds up the rows that have been
+//! added and removed since the fetch. Unless those cancel out, the entry is stale.
 //!
 //! The parent module defines *fetch* and *fill*, and the crate root *salted* counters and their
 //! *sub-keys*.
@@ -174,7 +175,7 @@ impl WriteHistory {
         // A rewrite may have restored a value that an earlier write had replaced.
         let last_rewrite = self.rewrites.iter().rfind(|rewrite| **rewrite <= period.end);
         let horizon = last_rewrite.copied().unwrap_or(Time::ZERO);
-        // The sum of a row and its sub-keys may equal an older value of the row by chance.
+        // The sum of a row and its sub-keys may happen to equal an older value of the row.
         if self.watcher.is_salted() { horizon.max(period.start) } else { horizon }
     }
 
@@ -188,7 +189,7 @@ impl WriteHistory {
         let follows_fetch = write.at > fetched_at;
 
         // The fill holds only the sum of a salted counter, so a write to one of its sub-keys can be
-        // judged only by its time.
+        // placed only by its time.
         if write.change.is_salted {
             return if before.is_none() {
                 // A new sub-key starts at zero, and leaves the sum as it was.

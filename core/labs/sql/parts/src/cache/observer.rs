@@ -1,26 +1,31 @@
-//! Measures a cache's effect on the database, and the staleness of its hits.
+//! Measures a cache's effect on the database, and checks `cache-freshness`.
 //!
-//! The staleness of a hit is the age of the oldest committed write that it lacks (see `freshness`).
-//! `cache-freshness` bounds it by the TTL, plus the time that the entry took to fill, plus any
-//! follower lag. With a TTL of 1 s and a fill of 5 ms, for example, no hit may lack a write that is
-//! more than 1005 ms old. With leases, the invariant also forbids stale sets, unless the fetch
-//! began after the invalidation and a lagging follower may have answered it.
+//! After a miss, a reader *fetches* a result from the database, and *sets* it in the cache, where
+//! it is called a *fill*. The fill serves hits until its time to live (TTL) ends, even if the row
+//! changes. The observer follows each fill from its fetch to its hits, and compares it with the
+//! committed writes (see `freshness`). It checks two promises.
 //!
-//! A set is stale if it stores an outdated value after an invalidation that followed the commit. A
-//! two-phase commit is acknowledged once its primary shard has applied it, so the invalidation and
-//! even the set may come before the row's own shard reports the write. The checker therefore dates
-//! a commit by its primary shard, and examines a set again whenever a hit returns its value.
+//! **Hits have bounded staleness.** The staleness of a hit is the age of the oldest committed write
+//! that it lacks. A write can commit just after the fetch has read the row, so the bound is the
+//! TTL, plus the time from the start of the fetch to the set, plus the lag that follower reads may
+//! have. For example, with a TTL of 1 s and 5 ms until the set, a hit at 3 s that lacks a write
+//! from 1.5 s is a violation.
+//!
+//! **Leases prevent stale sets.** Suppose that a reader fetches 5 likes, a writer commits 6 and
+//! invalidates the entry, and the cache node then stores the reader's 5. That is a *stale set*.
+//! With `leases`, the invalidation revokes the reader's right to set, so a stale set is a
+//! violation. The exception is a fetch that began after the invalidation and may have read a
+//! lagging follower, which no lease can prevent.
 //!
 //! An asynchronous index has no bound on its lag, so a fetch that reads one may be outdated from
-//! the start. The cache is then at fault only if it keeps the entry for too long. Any other excess
-//! leaves the invariant untested.
+//! the start. Such a fill is a violation only if the cache has also kept it for longer than the
+//! bound. Otherwise, a broken promise leaves the invariant untested.
 //!
 //! A pass needs evidence, because a cache of rows that never change cannot be stale. Some key must
 //! be read more than one TTL after a change to its cached columns, or, with leases, a changed key
 //! must have been invalidated. Otherwise, the invariant is untested too.
 //!
-//! The parent module defines *fetch*, *set*, *fill* and *lease*, and the crate root defines
-//! *untested*.
+//! The parent module explains *leases*. The crate root defines *untested* and *asynchronous index*.
 
 use super::freshness::WriteHistory;
 use super::protocol::{Event, Fill, Written};
@@ -118,8 +123,8 @@ pub(super) struct CacheObserver {
     recent_fetches: VecDeque<Time>,
     invalidations: CowLog<Invalidation>,
     totals: Totals,
-    /// For each key, the time of the earliest write that a checked hit could have lacked, because
-    /// it changed the hit's row in the cached columns.
+    /// For each key, the time of the first write that was found to precede a checked hit and to
+    /// change its cached columns. Such a write gave the cache an opportunity to be stale.
     first_writes: Rc<BTreeMap<Key, Time>>,
     /// Whether some key was read more than one TTL after its entry in `first_writes`.
     has_late_read: bool,
@@ -223,7 +228,12 @@ impl CacheObserver {
         }
     }
 
-    /// Every replica applies a commit, and the first one to do so dates it.
+    /// Records the commit point of a two-phase commit, which is when a replica of its primary shard
+    /// first applies it.
+    ///
+    /// The writer is acknowledged from then on, so its invalidation, and even a stale set, may come
+    /// before the row's own shard reports the write. `check_set` therefore compares invalidations
+    /// with this time, and runs again whenever a hit turns out to be stale.
     fn on_applied(&mut self, at: Time, applied: AppliedRequest<'_>) {
         if let ShardRequest::Commit { one_phase: false, .. } = *applied.request {
             let txn = StableHasher::of(&applied.context.txn.id);
@@ -298,6 +308,18 @@ impl CacheObserver {
         [missed_at, changed_at].into_iter().flatten().min()
     }
 
+    /// Enters in `first_writes` a write that a hit on `fill` could have lacked. One per key is
+    /// enough, and none is needed once a late read has tested the TTL.
+    fn record_first_write(&mut self, fill: &Fill) {
+        if !self.has_late_read
+            && !self.first_writes.contains_key(&fill.key)
+            && let Some(fetch) = self.fetches.get(&fill.read)
+            && let Some(write) = self.history.last_relevant_write(&fetch.key, fill)
+        {
+            Rc::make_mut(&mut self.first_writes).insert(fill.key.clone(), write.at);
+        }
+    }
+
     /// Measures the staleness of a hit, and compares it with the bound.
     fn on_hit(&mut self, meta: EventMeta, fill: &Fill) {
         self.totals.hits += 1;
@@ -316,12 +338,7 @@ impl CacheObserver {
             self.totals.unchecked_hits += 1;
             return;
         }
-        if !self.has_late_read
-            && !self.first_writes.contains_key(&fill.key)
-            && let Some(write) = self.history.last_relevant_write(&fetch.key, fill)
-        {
-            Rc::make_mut(&mut self.first_writes).insert(fill.key.clone(), write.at);
-        }
+        self.record_first_write(fill);
         // Only a hit that could be checked is evidence for the TTL.
         self.on_read(meta.at, &fill.key);
         let Some(since) = since else { return };

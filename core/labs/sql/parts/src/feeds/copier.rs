@@ -1,22 +1,26 @@
 //! The SQL that applies a batch of changes to a standby's copy.
 //!
-//! Rows are copied by primary key. For example, an update of order 7 normally becomes a DELETE of
-//! that key and an INSERT of the new row, so that the rows of a batch can exchange their unique
-//! values.
+//! A standby keeps a *copy* of a source table. Each batch of the source's changes arrives as a
+//! `Delta` of deleted and inserted rows, in which an update is one of each. The batch is applied as
+//! one DELETE by primary key, followed by one INSERT. For example, an update of order 7 deletes
+//! that key and inserts the new row. Deleting first lets two rows exchange their unique values
+//! without a conflict. Foreign keys on the copy complicate this in two ways.
 //!
-//! The copy's foreign keys stay in force, and each standby has a cursor of its own. A foreign key
-//! between the copy and another table would therefore compare the states of two different moments.
-//! For example, a late delete of a parent could cascade to a child that the source has inserted
-//! again since, and no later change would bring it back. Such a copy is refused.
+//! A foreign key between the copy and another table is refused. Each standby follows its source at
+//! its own pace, so that key would compare the states of two different moments. For example, a late
+//! delete of a parent could cascade to a child that the source has inserted again since, and no
+//! later change would bring the child back.
 //!
-//! A copy may reference itself, because each batch leads from one consistent state to another. Its
-//! rows are overwritten in place, and the deletions come last. By then no remaining row references
-//! a deleted one, so a referential action cannot reach it.
+//! A foreign key from the copy to itself is allowed, because each batch leads from one consistent
+//! state to another. However, deleting a row only to insert it again could cascade to its children.
+//! Such a copy therefore has its rows overwritten in place, and the real deletions come last. By
+//! then no remaining row references a deleted one, so nothing cascades.
 //!
-//! Some types have several *spellings* of one value, such as the NUMERIC 1.0 and 1.00. An update
-//! from one to the other looks like the deletion of one key and the insertion of another, but the
-//! database sees a single key. The overwrite therefore assigns such a key too, and the DELETE lets
-//! the database compare its keys with those that were just written.
+//! Overwriting must allow for types with several *spellings* of one value, such as the NUMERIC 1.0
+//! and 1.00. A `Delta` holds text, so an update of a key from one spelling to the other looks like
+//! the deletion of one key and the insertion of another. The database sees a single key, and the
+//! final DELETE would remove the row that was just written. That DELETE therefore excludes the
+//! written keys, and the overwrite assigns the key its new spelling.
 //!
 //! The parent module defines *source*, *batch* and *cursor*, and `delta` explains how a batch
 //! becomes deleted and inserted rows.

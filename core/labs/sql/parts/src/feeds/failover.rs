@@ -1,10 +1,16 @@
 //! Detects the loss of a standby's source, promotes the copy, and redirects statements to it.
 //!
-//! A `Monitor` on the clients' node periodically probes the source and reads the cursor. If neither
-//! answers, the fault may be anywhere, and a promotion could not commit. If only the cursor answers
-//! for `promote-after`, the monitor marks the cursor as promoted. That fences off the copier, whose
-//! compare-and-set fails from then on. Every node then replaces the source's name in its
-//! statements.
+//! A standby keeps an asynchronous copy of a *source* table. A worker copies batches of changes,
+//! and advances a *cursor* row by compare-and-set with each. A `Monitor` on the clients' node
+//! periodically probes the source and reads that cursor. If neither answers, the fault may be
+//! anywhere, and a promotion could not commit. If only the cursor answers for the time
+//! `promote-after`, the monitor marks the cursor as promoted. The worker's compare-and-set fails
+//! from then on, so no late batch can overwrite the application's writes to the copy.
+//!
+//! The monitor announces the promotion, and each node's `Router` then replaces the source's name in
+//! its statements. Only a transaction block that has already used the source stays there until it
+//! ends. A node that has just restarted may have missed the promotion, so it fails the statements
+//! that name the source until it learns the route.
 //!
 //! For example, after the shard of `orders` is lost, `select * from orders` fails until the
 //! promotion, and then runs as `select * from orders_copy`. The copy is asynchronous, so it lacks
@@ -13,8 +19,8 @@
 //! A promotion is final. It is stored in the cursor's row, so a restarted monitor learns it from
 //! there.
 //!
-//! The parent module defines *source*, *cursor* and *backfill*, and the crate root defines
-//! `clients` and the other application nodes.
+//! The parent module defines *backfill*, and the crate root defines `clients` and the other
+//! application nodes.
 
 use super::cursor::Cursor;
 use super::pipeline::Pipeline;
@@ -109,8 +115,9 @@ struct Router {
 }
 
 impl Router {
-    /// Passes a call on, with the copy's name in place of the source's after a promotion. Fails it
-    /// if the route is unknown, or if the rewriting cannot reach the source's name.
+    /// Passes a call on, with the copy's name in place of the source's after a promotion. Fails the
+    /// call if the route is unknown, or if it would still reach the replaced source through a view
+    /// or a partition.
     fn on_call(&mut self, mut call: Call, cx: &mut PartContext<'_>) -> Option<Call> {
         if !call.in_block {
             self.sessions_on_source.remove(&call.session);

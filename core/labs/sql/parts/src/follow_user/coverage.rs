@@ -77,7 +77,7 @@ impl Coverage {
         self.uncheckable += u64::from(!is_checkable);
     }
 
-    /// Advances the search of `session`, to which a gateway has sent `reply` as the result of `sql`.
+    /// Advances the search of `session`, which has received `reply` as the result of `sql`.
     pub(super) fn on_answer(&mut self, spec: &FollowSpec, session: &str, sql: &Sql, reply: &Reply) {
         // A search stays open after an error, and the session's next statement may be unrelated.
         // An answer therefore belongs to the search only if its statement looks like an attempt.

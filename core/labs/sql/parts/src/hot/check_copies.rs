@@ -1,4 +1,8 @@
-//! Checks copies against their originals, using only the changes that the shards committed.
+//! Checks `identical-copies`, using only the changes that the shards committed.
+//!
+//! The `copy` part spreads the reads of a hot row by keeping a *copy* of it on every shard, in a
+//! *side table*. Every write to the *original* in the *base table* must update or delete that copy
+//! in the same transaction, or else reads would return old values.
 //!
 //! The shards apply a commit at different times, so a copy on one shard may briefly differ from the
 //! original on another. But the shard of the original also holds a copy, and one commit there must
@@ -10,7 +14,7 @@
 //! ALTER TABLE changes rows without a commit, so all copies are compared again after each schema
 //! change, and once more at the end.
 //!
-//! The parent module defines *base table* and *side table*, and `copy` explains the copies.
+//! The module `copy` explains how the copies are made and updated.
 
 use super::copy::{has_same_type, is_complete};
 use super::observer::CheckedTables;
@@ -61,9 +65,11 @@ pub(super) struct CopyChecker {
 
 /// Compares the columns that the tables share under their present or former names.
 ///
-/// Reads are served from the copies by name, as long as the copies have all names and types.
-/// Otherwise, a copy belongs to the column from which it was made, even if another column has taken
-/// over the name. A column whose type has changed in only one table is neither served nor compared.
+/// Columns are paired in one of two ways. While the side table has all names and types of the base
+/// table, reads are served from it by name, so columns are paired by their present names.
+/// Otherwise, each column is paired with the one from which it was made, even if another has taken
+/// over that name. A column whose type has changed in only one table is not compared, because no
+/// read is served from it.
 fn are_equal(checked: &CheckedTables, original: &Row, copy: &Row) -> bool {
     let CheckedTables { base, side, .. } = checked;
     let (Some(base_table), Some(side_table)) = (&base.table, &side.table) else { return true };
@@ -106,14 +112,8 @@ impl CopyChecker {
     ) {
         let CheckedTables { base, side, key_column } = checked;
         for change in changes {
-            let Some(key) = changed_key(side, key_column, change) else { continue };
-            self.copy_writes += 1;
-            // A slow shard may report an older version after another has reported a newer one.
-            if self.copies.get(key).is_none_or(|known| known.committed_at <= change.timestamp) {
-                let row = change.after.row().cloned();
-                let is_new = change.before.is_none();
-                let version = CopyVersion { committed_at: change.timestamp, is_new, row };
-                self.copies.insert(key.clone(), version);
+            if let Some(key) = changed_key(side, key_column, change) {
+                self.record_copy(key, change);
             }
         }
         for change in changes {
@@ -121,16 +121,41 @@ impl CopyChecker {
                 self.on_original_changed(checked, shard, key, change, seq);
             }
         }
-        // A write to the copies alone could be undone before anything else is compared.
         for change in changes {
-            if let Some(key) = changed_key(side, key_column, change)
-                && let Some(original) = self.originals.get(key)
-                && original.shard == shard
-                && change.after.row().is_some_and(|copy| !are_equal(checked, &original.row, copy))
-            {
-                let text = format!("a write made the copies of key {} differ", literal(key));
-                self.violation.get_or_insert(Verdict::Violated(text, Some(seq)));
+            if let Some(key) = changed_key(side, key_column, change) {
+                self.check_written_copy(checked, shard, key, change, seq);
             }
+        }
+    }
+
+    /// Records a change to the copy of `key`. A slow shard may report an older version after
+    /// another shard has reported a newer one, and the newer one is then kept.
+    fn record_copy(&mut self, key: &Value, change: &Change) {
+        self.copy_writes += 1;
+        if self.copies.get(key).is_none_or(|known| known.committed_at <= change.timestamp) {
+            let row = change.after.row().cloned();
+            let is_new = change.before.is_none();
+            let version = CopyVersion { committed_at: change.timestamp, is_new, row };
+            self.copies.insert(key.clone(), version);
+        }
+    }
+
+    /// Compares a written copy with its original, if `shard` stores that. This finds a write to the
+    /// copies alone, which could be undone before the original next changes.
+    fn check_written_copy(
+        &mut self,
+        checked: &CheckedTables,
+        shard: usize,
+        key: &Value,
+        change: &Change,
+        seq: u32,
+    ) {
+        if let Some(original) = self.originals.get(key)
+            && original.shard == shard
+            && change.after.row().is_some_and(|copy| !are_equal(checked, &original.row, copy))
+        {
+            let text = format!("a write made the copies of key {} differ", literal(key));
+            self.violation.get_or_insert(Verdict::Violated(text, Some(seq)));
         }
     }
 
@@ -144,10 +169,10 @@ impl CopyChecker {
         seq: u32,
     ) {
         let Some(version) = self.copies.get(key) else { return };
-        // A row that moves under the same key is compared when its new shard, which has a copy too,
-        // applies this commit. That may have happened already, so only this shard's original is
-        // forgotten. If the table is sharded by the key, a move means that the key has changed, and
-        // the old key is treated like a deleted one below.
+        // A row leaves its shard for one of two reasons. If the table is sharded by the key, the
+        // key has changed, and the old key is treated like a deleted one below. Otherwise the row
+        // keeps its key, and is compared when its new shard applies this commit. The new shard may
+        // have done so already, so the original is forgotten only if it is still recorded here.
         if matches!(change.after, RowWrite::MoveTo(_)) && !is_sharded_by_key(checked) {
             if self.originals.get(key).is_some_and(|original| original.shard == shard) {
                 self.originals.remove(key);
@@ -165,7 +190,8 @@ impl CopyChecker {
             return;
         }
         let Some(copy) = &version.row else { return };
-        // The part locks a row for copying by rewriting it, which is no test of a dual write.
+        // The commit that creates a copy also rewrites the original, only to lock it. That commit
+        // does not show that writes keep the copy current, so it is counted separately.
         if version.is_new && version.committed_at == change.timestamp {
             self.has_compared_new_copy = true;
         } else {

@@ -1,24 +1,29 @@
-//! Checks the application's increments and reads against the changes that the shards committed.
+//! Checks `exact-counters`: salting loses no increment, and each read returns the whole count.
 //!
-//! A read must return the counter's initial value plus the net change that had been committed at
-//! some time during the request. The checker learns the initial value only at the end, by
-//! subtracting all changes from the final rows. Until then, each read narrows the range in which
-//! the initial value must lie.
+//! Salting spreads the increments of a *hot* key over extra rows, its *sub-keys*, which a read must
+//! add up. An increment could go to a sub-key that does not exist, or a read could omit one. The
+//! checker finds both by comparing the application's requests with the changes that the shards
+//! commit to the row and its sub-keys.
 //!
-//! For example, if a read returns 7 while the committed change grows from 2 to 3, the counter began
-//! at 4 or 5. If it ends at 20 after a change of 10, it began at 10, and the read was too low.
+//! **Increments.** The requests' transactions must have committed at least as much as was
+//! acknowledged. For example, 10 acknowledged likes with only 9 committed are a violation.
+//! `check_repeats` checks the opposite, that no increment commits twice.
 //!
-//! The transactions behind the requests must also have committed all acknowledged increments, and
-//! `check_repeats` ensures that they committed none of them twice.
+//! **Reads.** A read must return the counter's initial value plus the net change that had been
+//! committed at some time during the request. The checker learns the initial value only at the end,
+//! by subtracting all changes from the final rows. Until then, each read narrows the range in which
+//! the initial value must lie. For example, if a read returns 7 while the committed change grows
+//! from 2 to 3, the counter began at 4 or 5. If it ends at 20 after a change of 10, it really began
+//! at 10, and the read was too low.
 //!
-//! Correct increments say nothing about reads, nor the reverse. If the run has salted requests of
-//! either kind and none of those could be checked, the invariant is therefore untested.
+//! A schema change may destroy the rows that these checks need, so they also run on the rows from
+//! just before each one. If it alters a counter, the difference counts as one more committed
+//! change.
 //!
-//! A schema change may destroy the rows, so the requests are also judged before each one. Its
-//! effect on a counter then counts as one more committed change.
-//!
-//! The parent module defines *hot* keys and their *sub-keys*, and the crate root defines
-//! *untested*.
+//! Some requests cannot be checked, such as those in a transaction block. The invariant is
+//! *untested* unless at least one increment of a salted key was checked. Correct increments say
+//! nothing about reads, so if any read needed the sub-keys, one such read must have been checked
+//! too.
 
 use super::check_repeats::{Increment, RepeatChecker};
 use super::event::{CounterRequest, whole_number};
@@ -89,6 +94,20 @@ struct Counter {
 }
 
 impl Counter {
+    /// Narrows the bounds on the initial value by a read that has returned `answer` in the trace
+    /// event `seq`. `start` is the committed totals when the read began.
+    fn record_read(&mut self, answer: i128, start: Totals, seq: u32) {
+        // The read has seen all changes from before its start, and any subset of those that
+        // committed while it ran. The more it has seen added, the lower the initial value was.
+        let end = self.committed;
+        let most_seen = end.added - start.subtracted;
+        let least_seen = start.added - end.subtracted;
+        let low = Bound { value: answer - most_seen, seq };
+        let high = Bound { value: answer - least_seen, seq };
+        self.at_least = Some(self.at_least.map_or(low, |known| known.max(low)));
+        self.at_most = Some(self.at_most.map_or(high, |known| known.min(high)));
+    }
+
     /// A violation if more has been acknowledged than the requests' transactions have committed.
     fn lost_increments(&self, key: &Value) -> Option<Verdict> {
         let Totals { added, subtracted } = self.requested;
@@ -217,19 +236,11 @@ impl CounterChecker {
         }
         counter.reads += 1;
         counter.salted_reads += u64::from(is_salted);
-        // The read has seen all changes from before its start, and any subset of those that
-        // committed while it ran. The more it has seen added, the lower the initial value was.
-        let end = counter.committed;
-        let most_seen = end.added - start.subtracted;
-        let least_seen = start.added - end.subtracted;
-        let low = Bound { value: answer - most_seen, seq: meta.seq };
-        let high = Bound { value: answer - least_seen, seq: meta.seq };
-        counter.at_least = Some(counter.at_least.map_or(low, |known| known.max(low)));
-        counter.at_most = Some(counter.at_most.map_or(high, |known| known.min(high)));
+        counter.record_read(answer, start, meta.seq);
     }
 
-    /// Judges the requests so far by the rows before the schema change, and then records its effect
-    /// on each counter.
+    /// Checks the requests so far against the rows from before a schema change, and then records
+    /// the effect of that change on each counter.
     pub(super) fn on_schema_change(
         &mut self,
         before: &CheckedTables,
@@ -330,8 +341,8 @@ impl CounterChecker {
         })
     }
 
-    /// Judges the requests by the final rows. `salted_writes` is the number of increments that went
-    /// to a sub-key. The caller must report any `earlier_violation` itself.
+    /// Checks the requests against the final rows. `salted_writes` is the number of increments that
+    /// went to a sub-key. The caller must report any `earlier_violation` itself.
     pub(super) fn verdict(
         &self,
         checked: &CheckedTables,

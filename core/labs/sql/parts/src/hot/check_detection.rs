@@ -1,7 +1,11 @@
 //! Checks the hot keys that the detector reports for each window against exact request counts.
 //!
-//! The detector's sketch may undercount a key by a sixteenth of its shard's requests. A report is
-//! wrong if it names a key that is not hot, or omits one that would be hot even with that error.
+//! A key is *hot* if it has at least `MIN_REQUESTS` requests in a time window, and at least
+//! `threshold` times the mean of the other keys. To save memory, the detector counts with a
+//! Space-Saving sketch of 16 counters per shard, and may undercount a key by a sixteenth of its
+//! shard's requests. It also only estimates the number of keys. The checker keeps exact counts. A
+//! report is wrong if it names a key that is not hot, or omits one that would be hot even with
+//! those errors.
 //!
 //! For example, on a shard with 320 requests, a key with 50 is guaranteed a count of only 30. The
 //! detector must report it if 30 requests are hot, and must not report it if 50 are not.
@@ -10,7 +14,7 @@
 //! key, the estimated number of keys may tip the balance, or resharding may divide a key's requests
 //! between two sketches. Such a window is no violation, but it has not matched either.
 //!
-//! The module `detector` explains the sketch and the rule by which a key is hot.
+//! The module `detector` explains the sketch.
 
 use super::detector::{COUNTERS_PER_SHARD, HotKey, MIN_REQUESTS};
 use crate::Verdict;
@@ -21,6 +25,15 @@ use shardlab_base::number::pluralize;
 
 /// The detector's estimate of the number of distinct keys may be off by one in this many.
 const KEY_COUNT_TOLERANCE: u64 = 10;
+
+/// Whether a key with `count` of a window's `total` requests is hot, if the window has `keys`
+/// distinct keys. The rule is `count >= threshold * other_requests / other_keys`.
+fn is_hot_among(count: u64, total: u64, keys: u64, threshold: u64) -> bool {
+    // Both terms count as at least 1, so that the mean exists even in a window with a single key.
+    let other_keys = keys.max(2) - 1;
+    let other_requests = (total - count).max(1);
+    count >= MIN_REQUESTS && count * other_keys >= threshold * other_requests
+}
 
 /// Checks `accurate-detection`, by keeping the exact counts that the detector only approximates.
 #[derive(Clone, Debug, Default)]
@@ -72,13 +85,7 @@ impl DetectionChecker {
             self.violation.get_or_insert(Verdict::Violated(text, Some(seq)));
         }
 
-        // The detector's rule is `count >= threshold * other_requests / other_keys`. Both terms
-        // of that mean count as at least 1, so that a window with a single key has one too.
-        let is_hot = |count: u64, keys: u64| {
-            let other_keys = keys.max(2) - 1;
-            let other_requests = (total - count).max(1);
-            count >= MIN_REQUESTS && count * other_keys >= threshold * other_requests
-        };
+        let is_hot = |count: u64, keys: u64| is_hot_among(count, total, keys, threshold);
         let is_exact = key_totals.iter().all(|(key, count)| {
             is_hot(*count, keys) == reported.iter().any(|hot| hot.key == **key)
         });

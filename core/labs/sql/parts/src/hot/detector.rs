@@ -19,8 +19,8 @@ use shardlab_sql::{Dialect, Value};
 
 /// The size of each sketch. Its error is at most the shard's requests divided by this number.
 pub(super) const COUNTERS_PER_SHARD: usize = 16;
-/// The fewest requests in a window that make a key hot. Fewer may be chance, however low the mean
-/// is.
+/// The fewest requests in a window that make a key hot. Fewer may be a coincidence, however low the
+/// mean is.
 pub(super) const MIN_REQUESTS: u64 = 10;
 /// HyperLogLog uses 2^12 registers, which gives a standard error of 1.6 %.
 const DISTINCT_PRECISION: u32 = 12;

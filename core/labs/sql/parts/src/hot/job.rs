@@ -1,9 +1,13 @@
 //! Runs a few statements in order, optionally as one transaction.
 //!
-//! The hot key parts often need several statements for one purpose, such as a write to a row and
-//! then to its copy. A `Job` only decides which statement comes next; the router sends it and
-//! passes the result back. After an error, the remaining statements are dropped and the transaction
-//! is rolled back.
+//! The hot key parts often need several statements for one purpose. A `Job` only decides which
+//! statement comes next; the router sends it and passes the result back.
+//!
+//! For example, a write to a copied row runs as BEGIN, an UPDATE of the row, an UPDATE of its copy,
+//! and COMMIT. The application sent only the first UPDATE, so the job's result is the reply to that
+//! statement, unless some step fails. After an error, the remaining steps are dropped. By default
+//! they are also dropped if the first statement finds no row, since there is then no copy to
+//! update. In both cases, a job that has its own transaction ends with a ROLLBACK.
 
 use super::router::Owner;
 use super::statement::row_count;
@@ -51,7 +55,8 @@ impl Job {
         job
     }
 
-    /// Replaces the last of two statements. Has no effect unless the first has just succeeded.
+    /// In a job of two statements, replaces the second with `sql`. Has no effect unless the first
+    /// has just succeeded, so that the second is about to be sent.
     pub(super) fn replace_second_statement(&mut self, sql: Sql) {
         let has_succeeded = self.result.as_ref().is_some_and(Result::is_ok);
         // The second statement is next if nothing but the job's own COMMIT follows it.
@@ -65,20 +70,28 @@ impl Job {
     pub(super) fn record(&mut self, result: PartResult) {
         self.steps.pop_front();
         let was_begin = core::mem::take(&mut self.is_beginning);
-        match (&self.result, &result) {
-            // An earlier error stands, and a later success does not replace the first reply.
-            (Some(Err(_)), _) | (Some(_), Ok(_)) => return,
-            (None, Ok(_)) if was_begin => return,
+        let has_failed = matches!(self.result, Some(Err(_)));
+        if has_failed {
+            // This step was the ROLLBACK, whose result must not hide the error that caused it.
+            return;
+        }
+        let is_first_statement = self.result.is_none() && !was_begin;
+        match &result {
+            // The replies to BEGIN and to the later steps are not the job's result.
+            Ok(_) if !is_first_statement => return,
             // The first statement has succeeded, and the job goes on.
-            (None, Ok(reply)) if row_count(reply) > 0 || !self.stops_without_rows => {}
-            // A step has failed, or the first statement found no row.
-            _ => {
-                self.steps.clear();
-                if self.is_transaction {
-                    self.steps.push_back("rollback".into());
-                }
-            }
+            Ok(reply) if row_count(reply) > 0 || !self.stops_without_rows => {}
+            // The first statement has found no row, or some step has failed.
+            Ok(_) | Err(_) => self.abort(),
         }
         self.result = Some(result);
+    }
+
+    /// Drops the remaining steps, and rolls back the job's own transaction if it has one.
+    fn abort(&mut self) {
+        self.steps.clear();
+        if self.is_transaction {
+            self.steps.push_back("rollback".into());
+        }
     }
 }

@@ -197,8 +197,8 @@ impl PartSpec for HotSpec {
     }
 
     fn start(self: Rc<Self>, cx: &mut PartContext<'_>) -> Option<Box<dyn Part>> {
-        // Only `clients` detects keys, but every node must allow for sub-keys and copies, and report
-        // the statements that the detector does not see.
+        // Only `clients` detects keys, but every node must allow for sub-keys and copies, and
+        // report the statements that the detector does not see.
         Some(Box::new(router::Router::start(self, cx)))
     }
 

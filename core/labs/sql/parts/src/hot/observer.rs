@@ -209,7 +209,7 @@ impl HotObserver {
         if self.has_lost_tables {
             return;
         }
-        // Even a change that loses a table lets the checker judge the rows from before it.
+        // Even a change that loses a table lets the checker examine the rows from before it.
         self.counters.on_schema_change(&before, &self.checked, tables);
         let has_columns =
             self.checked.both_have_key_column() && self.counters.has_column(&self.checked);

@@ -8,10 +8,13 @@
 //! in `posts_salts`. If that updates no row, the sub-keys have been deleted, and the router runs
 //! the original statement instead.
 //!
-//! Only `clients` knows which keys are hot, so caches and workers treat every key as in transition.
+//! A key that is found to be hot first enters a *transition*, in which its side rows may or may not
+//! exist. Reads of a salted counter already add up the sub-keys, and writes already maintain any
+//! copy, but no statement is redirected yet. That is correct whether or not the rows exist. Only
+//! `clients` knows which keys are hot, so caches and workers treat every key in this way.
 //!
 //! The parent module defines *base table*, *side table*, *side rows* and *sub-keys*, and `switch`
-//! explains a key's *transition*. The crate root defines *call* and `clients`.
+//! explains how a key leaves its transition. The crate root defines *call* and `clients`.
 
 use super::event::{CounterRequest, HotEvent};
 use super::job::Job;
@@ -25,7 +28,8 @@ use alloc::vec;
 use shardlab_base::Time;
 use shardlab_sql::{SqlError, SqlState, Value};
 
-/// A write with an unknown outcome is assumed to have ended after twice the statement timeout.
+/// The time for which a write with an unknown outcome may still commit, as a percentage of the
+/// statement timeout. This is an assumption, which the database does not enforce.
 const IN_DOUBT_PERCENT: u32 = 200;
 
 /// An intercepted statement whose caller is waiting for the result.
@@ -100,8 +104,12 @@ impl Router {
                 let is_salted = is_active || cx.config.has_bug(PartBug::SaltBeforeSubKeys);
                 salt::route(tables, access, ways, is_salted.then(|| cx.rng().below(ways)))
             }
-            _ if !is_active && cx.config.has_bug(PartBug::CopyWithoutDualWrite) => Route::Direct,
-            _ => copy::route(tables, access, is_active),
+            Mode::Copy if !is_active && cx.config.has_bug(PartBug::CopyWithoutDualWrite) => {
+                Route::Direct
+            }
+            Mode::Copy => copy::route(tables, access, is_active),
+            // `detect` has no side table.
+            Mode::Detect => Route::Direct,
         }
     }
 
@@ -134,7 +142,7 @@ impl Router {
         };
 
         let counter = self.counter_used_by(access);
-        // The checker cannot judge a statement in a block, which may yet roll back, or a read that
+        // The checker cannot verify a statement in a block, which may yet roll back, or a read that
         // may use an old snapshot.
         let reads_are_current = cx.config.options.max_staleness.is_none();
         let is_checkable = |request: &CounterRequest| {
@@ -160,8 +168,12 @@ impl Router {
         }
     }
 
-    /// The write to the original may be the first to reveal a schema change. Updating the copies as
-    /// planned could then round or reject the new values, so they are deleted instead.
+    /// Revises a job that writes to an original row and then to its copy, between those two
+    /// statements.
+    ///
+    /// The result of the first may have brought a catalog in which the two tables no longer have
+    /// the same columns. Updating the copy as planned could then round or reject the new values, so
+    /// the copy is deleted instead.
     pub(super) fn revise_dual_write(&self, job: &mut Job) {
         if self.spec.mode == Mode::Copy
             && let Owner::Request(request) = &job.owner

@@ -1,11 +1,15 @@
 //! Classifies a statement by how it can affect the hot keys of one table.
 //!
-//! An `Access` combines the statement's shape and usage, and finds the single key that it touches,
-//! if there is one. `salt` and `copy` turn an `Access` into a `Route`, which the router carries
-//! out.
+//! The data of a hot key lies partly in a *side table*, as the *sub-keys* of a salted counter or as
+//! a copy of the row. Before a statement runs, the part must therefore know which keys it can
+//! touch, and how. An `Access` answers that. For example, `update posts set likes = likes + 1 where
+//! id = 7` is an increment of the key 7 alone. In contrast, `delete from posts where likes = 0` has
+//! no single key, and must be assumed to touch every hot one.
 //!
-//! The crate's modules `shape` and `usage` explain those two summaries. The parent module defines
-//! *base table*, *side table* and *sub-key*.
+//! An `Access` is built from two summaries of the statement. The `Shape` describes a simple
+//! statement by its operation and its `column = constant` conditions. The `Usage` tells for any
+//! statement how often it mentions the table, and whether it writes to it. `salt` and `copy` turn
+//! an `Access` into a `Route`, which the router carries out.
 
 use crate::Sql;
 use crate::keyed::{compared_value, normalize};
@@ -147,17 +151,21 @@ pub(super) fn to_key(value: &Value, table: &Table) -> Option<Value> {
 }
 
 /// The value to which the statement fixes the first column of the shard key.
+///
+/// Different literals can select the same row, as `1`, `1.0` and `'1'` do, and must count as one
+/// key. A literal is therefore cast to the column's type, unless that would change its value. For
+/// example, `1.5` stays as it is for an integer column, because it selects neither row 1 nor row 2.
 pub fn shard_key(shape: &Shape, table: &Table) -> Option<Value> {
     match shape.equalities.get(&key_column(table).name)? {
-        // A literal that the column would truncate or round names another key than the stored one.
         quoted @ Value::Text(text) => {
             let exact = compared_value(text, key_column(table).data_type)?;
-            Some(to_key(quoted, table).filter(|key| *key == exact).unwrap_or(exact))
+            let lossless_cast = to_key(quoted, table).filter(|key| *key == exact);
+            Some(lossless_cast.unwrap_or(exact))
         }
-        // `1` and `1.0` select the same row, so they must be counted as one key.
         number @ Value::Numeric(_) => {
-            let key = to_key(&normalize(number.clone()), table).filter(|key| key == number);
-            Some(key.unwrap_or_else(|| number.clone()))
+            let lossless_cast =
+                to_key(&normalize(number.clone()), table).filter(|key| key == number);
+            Some(lossless_cast.unwrap_or_else(|| number.clone()))
         }
         value => Some(value.clone()),
     }

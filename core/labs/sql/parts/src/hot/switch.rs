@@ -29,8 +29,10 @@ use shardlab_sql::catalog::{Column, Table};
 /// The progress of one hot key's move to the side table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Phase {
-    /// Reads merge, or writes go to both tables. The side rows are not created before `not_before`,
-    /// because an earlier write may commit until then, or because an attempt has just been made.
+    /// The side rows may or may not exist. Reads of a salted counter add up any sub-keys, and
+    /// writes maintain any copy, but nothing is redirected to the side table yet. No attempt to
+    /// create the rows begins before `not_before`, because an earlier write may commit until then,
+    /// or because an attempt has just been made.
     Transition { not_before: Time },
     /// The side table has the key's rows.
     Active,

@@ -1,17 +1,22 @@
-//! Handles the statements that the part's catalog does not connect with its table.
+//! Handles the statements that, according to the part's catalog, do not use its table.
 //!
-//! The part learns of a schema change only from a later result. After `alter table t rename to u`,
-//! it would therefore let `insert into seen select v from u` pass, and that would miss the
-//! sub-keys.
+//! `salt` and `copy` must rewrite the statements on their table, because some of its data lies in a
+//! *side table*. However, a part learns of a schema change only from the catalog that comes with a
+//! later result. Suppose that the salted table `posts` has just been renamed to `articles`. The
+//! part would let `insert into report select likes from articles` pass unchanged, and the statement
+//! would store counts that lack the increments in the side table.
 //!
-//! So the part first probes each relation that it does not know. If the probe fails, the statement
-//! fails with the same error. Otherwise, the probe has brought a catalog that explains the name.
+//! The part therefore first *probes* each table or view that it does not know, with a query that
+//! returns no rows. If the probe fails, the statement fails with the same error. Otherwise, the
+//! probe's result has brought a catalog that explains the name, and the statement is classified
+//! again.
 //!
-//! A known name can change its meaning too, as with CREATE OR REPLACE VIEW. That shows only in the
-//! statement's own result. A query is then repeated, but for a write the part can only raise an
-//! alert.
+//! A known name can change its meaning too, as when CREATE OR REPLACE VIEW makes a view read
+//! `posts`. No probe is sent for such a name, so the part finds out only from the catalog in the
+//! statement's own result. A query that has read the salted counter is then repeated in its
+//! rewritten form. A write has already taken effect, so the part can only raise an alert.
 //!
-//! The parent module defines *sub-key* and *side table*, and `job` explains jobs.
+//! The module `job` explains how these statements are run.
 
 use super::Mode;
 use super::event::HotEvent;
