@@ -2,11 +2,11 @@
 //!
 //! If a step committed without its progress, a crash at that moment would make the worker repeat
 //! it. The step's writes and the saga's row usually lie on different shards, though, and each shard
-//! reports only its own share of the commit. The shares are therefore collected, and judged
+//! reports only its own share of the commit. The shares are therefore collected, and checked
 //! together once the commit is settled.
 //!
 //! For example, s0 may report that a transaction has updated `drivers`, and s1 only later that the
-//! same transaction has advanced the trip. Judged by itself, the first share would be a violation.
+//! same transaction has advanced the trip. Taken by itself, the first share would be a violation.
 //!
 //! The parent module explains a saga's progress. The crate root defines *share* and *settled*.
 

@@ -217,8 +217,13 @@ impl Execution {
             (Phase::Beginning | Phase::Claiming | Phase::Executing, Err(error)) => {
                 self.on_error(&error, cx);
             }
-            // The transaction has rolled back, so a later poll must resume the saga.
-            _ => self.phase = Phase::Ended,
+            // The transaction has rolled back, or its ROLLBACK has failed. Either way the saga's
+            // row keeps its progress, from which a later poll resumes.
+            (Phase::Executing, Ok(_)) | (Phase::RollingBack, _) | (Phase::Rejecting, Err(_)) => {
+                self.phase = Phase::Ended;
+            }
+            // No statement is outstanding in these phases, so no result is expected.
+            (Phase::Waiting | Phase::Ended, _) => self.phase = Phase::Ended,
         }
     }
 

@@ -6,7 +6,12 @@
 //! rider's balance is too low, the booking is undone. Other transactions can see the states in
 //! between.
 //!
-//! Each row of a table is one saga, and its columns `step` and `state` hold the saga's progress.
+//! Each row of a table is one saga, and two of its columns hold the saga's *progress*: `step` is
+//! the number of steps in effect, and `state` gives the direction. A successful trip goes from (0,
+//! running) through (1, running) to (2, done). If its second step is rejected, it goes from (1,
+//! running) through (1, undoing) to (0, undone). The application can also *cancel* a saga, by
+//! setting its state to `undoing`.
+//!
 //! `worker` polls for unfinished rows, and `execution` advances one of them. `observer` checks the
 //! committed progress, with the help of `commits`, and of `failover` if a standby has been
 //! promoted.
@@ -94,7 +99,8 @@ pub(super) const KIND: PartKind = PartKind {
     ],
     invariants: &[InvariantDoc {
         keyword: "atomic-sagas",
-        help: "each saga step and compensation commits once, in order, and together with the saga's progress",
+        help: "each saga step and compensation commits once, in order, and together with the \
+               saga's progress",
         held: "every saga step took effect once and in order",
         violated: "a saga lost track of its steps ({value})",
     }],

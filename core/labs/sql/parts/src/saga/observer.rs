@@ -1,18 +1,32 @@
-//! Follows the sagas through the rows that the shards commit.
+//! Checks `atomic-sagas`: each step of a saga takes effect once, and in order.
 //!
-//! A saga's row records its progress, so `atomic-sagas` needs two checks. Every transaction of the
-//! worker must change that progress, or a crash could repeat its step (see `commits`). Every such
-//! change must move by one step, forward while the saga runs and backward while it is undone.
+//! The observer cannot tell from a step's writes which step has run. It relies on the *progress* in
+//! the saga's row instead, which is a state and the number of steps in effect. Two checks on the
+//! worker's commits make that progress trustworthy:
 //!
-//! These checks say nothing about a step that never commits. The invariant is therefore untested if
-//! a saga is stuck, for example on a compensation that always fails, even while other sagas finish.
-//! It is also untested if anything but the saga's own step edits the progress, which skips or
-//! repeats steps: a script, another saga's step, a schema change, or a `failover`. The same goes
-//! for a saga that is deleted or given an unknown state when it is half done, or whose table is
-//! dropped.
+//! - Every transaction must change the progress (see `commits`). For example, charging the rider
+//!   while the row stays at step 1 is a violation, because a crash at that moment would make the
+//!   worker charge again.
+//! - Every change must be a legal transition: one step forward while the saga runs, one step back
+//!   while it is undone, or a switch to undoing. Going from step 0 to step 2 is a violation.
 //!
-//! The parent module explains a saga's progress. The crate root defines *untested*, *standby*, *row
-//! ID* and a shard's *share* of a commit.
+//! # When legal transitions prove nothing
+//!
+//! A saga can stay half done without any illegal commit. Its compensation may always fail, or its
+//! row or table may be deleted. Another writer, such as a script or a schema change, can also edit
+//! the progress, and so make a correct worker skip or repeat steps. The observer therefore follows
+//! every open saga through the commits of all writers. In these cases the verdict is untested, and
+//! `untested_reason` lists them.
+//!
+//! # Failover
+//!
+//! When a standby replaces the saga table, the worker continues on the standby's rows, which have
+//! other row IDs. The observer then empties `open`, and each saga enters it again with its next
+//! change. Until then, `inherited` keeps the saga in the metrics. The module `failover` checks that
+//! the standby had the latest progress.
+//!
+//! The parent module explains sagas. The crate root defines *untested*, *standby*, *row ID* and a
+//! shard's *share* of a commit.
 
 use super::commits::{Share, WorkerCommits};
 use super::execution::StepFailed;
@@ -55,6 +69,39 @@ struct OpenSaga {
     table_created_at: Option<Timestamp>,
 }
 
+/// The results of the sagas that have ended, for the metrics.
+#[derive(Clone, Debug, Default)]
+struct Outcomes {
+    completed: u64,
+    compensated: u64,
+    /// The longest duration of a saga that is no longer followed.
+    slowest: Option<Duration>,
+}
+
+impl Outcomes {
+    /// Counts a saga if `progress` ends it. Its row need not show that progress, because the last
+    /// step or compensation may delete the row or give it a state of its own.
+    fn count(&mut self, progress: Progress) {
+        self.completed += u64::from(progress.state == State::Done);
+        self.compensated += u64::from(progress.state == State::Undone);
+    }
+
+    fn record_duration(&mut self, duration: Duration) {
+        self.slowest = self.slowest.max(Some(duration));
+    }
+}
+
+/// The actions that have disturbed the sagas, and so limit what their transitions prove.
+#[derive(Clone, Debug, Default)]
+struct Interference {
+    /// Whether a half-done saga was deleted or given an unknown state.
+    has_abandoned_saga: bool,
+    /// Whether something other than the worker changed a saga's progress, except to cancel it.
+    has_foreign_progress: bool,
+    /// The sagas that claimed to have run some steps when they were first seen.
+    begun_midway: u64,
+}
+
 /// Checks `atomic-sagas` for one saga table, and counts its open and finished sagas.
 #[derive(Clone, Debug)]
 pub(super) struct SagaObserver {
@@ -76,18 +123,10 @@ pub(super) struct SagaObserver {
     /// The row IDs of the finished sagas in `table`.
     finished: Rc<BTreeSet<i64>>,
     commits: WorkerCommits,
-    completed: u64,
-    compensated: u64,
-    /// Whether a half-done saga was deleted or given an unknown state.
-    has_abandoned_saga: bool,
-    /// Whether something other than the worker changed a saga's progress, except to cancel it.
-    has_foreign_progress: bool,
-    /// The sagas that claimed to have run some steps when they were first seen.
-    begun_midway: u64,
+    outcomes: Outcomes,
+    interference: Interference,
     /// The latest error of a step or compensation that a retry cannot fix.
     failed_at: Option<Time>,
-    /// The longest duration of a saga that is no longer followed.
-    slowest: Option<Duration>,
     /// The time of the worker's latest commit for any saga.
     advanced_at: Time,
     violation: Option<Verdict>,
@@ -107,20 +146,16 @@ impl SagaObserver {
             table: None,
             failover: None,
             last_commit: Timestamp::ZERO,
-            completed: 0,
-            compensated: 0,
-            has_abandoned_saga: false,
-            begun_midway: 0,
-            has_foreign_progress: false,
+            outcomes: Outcomes::default(),
+            interference: Interference::default(),
             failed_at: None,
-            slowest: None,
             advanced_at: Time::ZERO,
             violation: None,
         }
     }
 
     /// Whether the change concerns the saga table or its promoted standby. A row that moves to
-    /// another shard is judged only where it arrives.
+    /// another shard is checked only where it arrives.
     fn is_saga_row(&self, change: &Change) -> bool {
         let is_source = self.table.as_ref().is_some_and(|table| *table.name == *change.table);
         (is_source || self.is_on_standby(change)) && !matches!(change.after, RowWrite::MoveTo(_))
@@ -143,6 +178,38 @@ impl SagaObserver {
         }
     }
 
+    /// Finds the saga table and its columns in a new version of the catalog.
+    fn on_catalog(&mut self, catalog: &Rc<Catalog>) {
+        self.last_commit = self.last_commit.max(catalog.version);
+        let table = catalog.table(&self.spec.table);
+        let identity = |table: &Rc<Table>| table.created_at;
+        if table.as_ref().map(identity) != self.table.as_ref().map(identity) {
+            self.finished = Rc::default();
+        }
+        self.catalog = Rc::clone(catalog);
+        self.table = table;
+        self.columns = self.table.as_deref().and_then(ProgressColumns::of);
+    }
+
+    /// Follows the sagas through a shard's share of any writer's commit.
+    fn on_committed(&mut self, meta: EventMeta, shard: usize, changes: &[Rc<Change>]) {
+        if self.table.as_ref().is_some_and(|table| is_repeated_report(table, shard)) {
+            return;
+        }
+        // A commit of the worker has just been passed to `on_own_commit`, under the same event.
+        let is_own = self.commits.last_seq() == Some(meta.seq);
+        for change in changes {
+            self.last_commit = self.last_commit.max(change.timestamp);
+            if !self.is_saga_row(change) {
+                continue;
+            }
+            if !is_own {
+                self.check_foreign_change(change);
+            }
+            self.track(change, meta.at);
+        }
+    }
+
     /// Updates the open and finished sagas after a change to a saga's row.
     fn track(&mut self, change: &Change, now: Time) {
         let progress = self.progress(change.after.row());
@@ -153,10 +220,10 @@ impl SagaObserver {
         if self.is_on_standby(change)
             && let Some(first_seen) = Rc::make_mut(&mut self.inherited).remove(&change.row_id)
         {
-            self.slowest = self.slowest.max(Some(now.since(first_seen)));
+            self.outcomes.record_duration(now.since(first_seen));
         }
         if let Some(saga) = Rc::make_mut(&mut self.open).remove(&change.row_id) {
-            self.slowest = self.slowest.max(Some(now.since(saga.first_seen)));
+            self.outcomes.record_duration(now.since(saga.first_seen));
             if progress.is_some() {
                 Rc::make_mut(&mut self.finished).insert(change.row_id);
             }
@@ -169,9 +236,9 @@ impl SagaObserver {
         let is_new = self.failover.is_none() && !self.open.contains_key(&row_id);
         if is_new && self.finished.contains(&row_id) {
             // A finished saga may still be undone, but one that runs again repeats its steps.
-            self.has_foreign_progress |= progress.state == State::Running;
+            self.interference.has_foreign_progress |= progress.state == State::Running;
         } else if is_new && progress.step > 0 {
-            self.begun_midway += 1;
+            self.interference.begun_midway += 1;
         }
         let table_created_at = self.table.as_ref().map(|table| table.created_at);
         let new = OpenSaga { first_seen: now, progress, advanced_at: now, table_created_at };
@@ -197,7 +264,9 @@ impl SagaObserver {
         if redirected.from != self.spec.table || self.failover.is_some() {
             return;
         }
-        self.slowest = self.slowest.max(self.oldest_open().map(|start| now.since(start)));
+        if let Some(start) = self.oldest_open() {
+            self.outcomes.record_duration(now.since(start));
+        }
         // The copies have other row IDs, so each saga reappears with its next step.
         self.handed_over = Some(core::mem::take(&mut self.open));
         self.failover =
@@ -221,21 +290,14 @@ impl SagaObserver {
     fn check_foreign_change(&mut self, change: &Change) {
         let (from, to) = (self.progress_before(change), self.progress(change.after.row()));
         if let Some((from, to)) = from.zip(to) {
-            self.has_foreign_progress |= from != to && !from.is_cancelled_by(to);
+            self.interference.has_foreign_progress |= from != to && !from.is_cancelled_by(to);
             return;
         }
-        self.has_abandoned_saga |= from.is_some_and(Progress::is_half_done);
+        self.interference.has_abandoned_saga |= from.is_some_and(Progress::is_half_done);
         // The step still counts while the row has a state that the worker does not know.
         let step = |row: Option<&Row>| self.columns?.step(row?);
         let steps = step(change.before.as_ref()).zip(step(change.after.row()));
-        self.has_foreign_progress |= steps.is_some_and(|(old, new)| old != new);
-    }
-
-    /// Counts a saga that ends with `progress`. Its row need not show that progress, because the
-    /// last step or compensation may delete the row or give it a state of its own.
-    fn count_outcome(&mut self, progress: Progress) {
-        self.completed += u64::from(progress.state == State::Done);
-        self.compensated += u64::from(progress.state == State::Undone);
+        self.interference.has_foreign_progress |= steps.is_some_and(|(old, new)| old != new);
     }
 
     /// Classifies a change that the worker made to a saga's row, and records a violation if it is
@@ -249,7 +311,7 @@ impl SagaObserver {
         if from == Some(to) || is_new_saga {
             return Transition::Unchanged;
         }
-        self.count_outcome(to);
+        self.outcomes.count(to);
         let Some(from) = from else { return Transition::StateOnly };
         if !self.spec.is_legal(from, to) {
             let text = format!("a saga went from {} to {}", from.to_sql(", "), to.to_sql(", "));
@@ -264,8 +326,8 @@ impl SagaObserver {
         let next = from.and_then(|from| self.spec.next(from));
         let Some(target) = next.map(|next| next.target) else { return Transition::Unchanged };
         // If that was not the last step, the later ones never run.
-        self.has_abandoned_saga |= target.is_open();
-        self.count_outcome(target);
+        self.interference.has_abandoned_saga |= target.is_open();
+        self.outcomes.count(target);
         Transition::Advanced
     }
 
@@ -312,9 +374,9 @@ impl SagaObserver {
     fn untested_reason(&self, tables: Tables<'_>) -> Option<&'static str> {
         if self.is_stalled(tables.now()) {
             Some("unfinished sagas stopped advancing")
-        } else if self.has_abandoned_saga {
+        } else if self.interference.has_abandoned_saga {
             Some("a half-done saga was deleted or given an unknown state")
-        } else if self.completed + self.compensated == 0 {
+        } else if self.outcomes.completed + self.outcomes.compensated == 0 {
             Some("no saga finished")
         } else if self.open.values().any(|saga| self.is_stuck(saga, tables.now())) {
             Some("a saga is stuck on a step or compensation")
@@ -322,7 +384,7 @@ impl SagaObserver {
             Some("the table of a half-done saga was dropped or renamed")
         } else if self.is_broken_by_failover(tables) {
             Some("the promoted standby lacked the progress of a saga, or never resumed one")
-        } else if self.has_foreign_progress || self.commits.has_advanced_two_sagas() {
+        } else if self.interference.has_foreign_progress || self.commits.has_advanced_two_sagas() {
             Some("the progress of a saga was changed from outside")
         } else {
             None
@@ -334,8 +396,8 @@ impl SagaObserver {
         if !self.open.is_empty() {
             text += &format!(", {} unfinished", pluralize(self.open.len(), "saga"));
         }
-        if self.begun_midway > 0 {
-            let sagas = pluralize(self.begun_midway, "saga");
+        if self.interference.begun_midway > 0 {
+            let sagas = pluralize(self.interference.begun_midway, "saga");
             text += &format!("; the earlier steps of {sagas} that began midway unchecked");
         }
         text
@@ -372,32 +434,9 @@ impl SagaObserver {
 impl Observer for SagaObserver {
     fn observe(&mut self, meta: EventMeta, observation: Observation<'_>) {
         match observation {
-            Observation::Catalog(catalog) => {
-                self.last_commit = self.last_commit.max(catalog.version);
-                let table = catalog.table(&self.spec.table);
-                let identity = |table: &Rc<Table>| table.created_at;
-                if table.as_ref().map(identity) != self.table.as_ref().map(identity) {
-                    self.finished = Rc::default();
-                }
-                self.catalog = Rc::clone(catalog);
-                self.table = table;
-                self.columns = self.table.as_deref().and_then(ProgressColumns::of);
-            }
-            Observation::Committed { shard, .. }
-                if self.table.as_ref().is_some_and(|table| is_repeated_report(table, shard)) => {}
-            Observation::Committed { changes, .. } => {
-                // The worker's own commit has just been passed to `on_own_commit`.
-                let is_own = self.commits.last_seq() == Some(meta.seq);
-                for change in changes {
-                    self.last_commit = self.last_commit.max(change.timestamp);
-                    if !self.is_saga_row(change) {
-                        continue;
-                    }
-                    if !is_own {
-                        self.check_foreign_change(change);
-                    }
-                    self.track(change, meta.at);
-                }
+            Observation::Catalog(catalog) => self.on_catalog(catalog),
+            Observation::Committed { shard, changes, .. } => {
+                self.on_committed(meta, shard, changes)
             }
             Observation::Own(event) if event.get::<StepFailed>().is_some() => {
                 self.failed_at = Some(meta.at);
@@ -451,25 +490,25 @@ impl Observer for SagaObserver {
             let known = self.open.get(row_id).map(|saga| saga.progress);
             // Before the worker's first commit, an unknown saga merely predates the deployment.
             // Later, a difference means that the schema change has edited the row.
-            self.has_foreign_progress |= has_worker_begun && progress != known;
+            self.interference.has_foreign_progress |= has_worker_begun && progress != known;
             if let Some(progress) = progress {
                 self.track_open(*row_id, progress, tables.now());
             }
         }
         // Dropping a partition deletes its sagas without a row event.
-        self.has_abandoned_saga |= vanished.values().any(|saga| {
+        self.interference.has_abandoned_saga |= vanished.values().any(|saga| {
             saga.progress.is_half_done() && saga.table_created_at == Some(table.created_at)
         });
     }
 
     fn metric(&self, keyword: &str, now: Time) -> Option<Number> {
         match keyword {
-            "sagas-completed" => Some(Number::count(self.completed)),
-            "sagas-compensated" => Some(Number::count(self.compensated)),
+            "sagas-completed" => Some(Number::count(self.outcomes.completed)),
+            "sagas-compensated" => Some(Number::count(self.outcomes.compensated)),
             "sagas-open" => Some(Number::count(self.open_count() as u64)),
             "saga-time" => {
                 let oldest = self.oldest_open().map(|start| now.since(start));
-                self.slowest.max(oldest).map(|duration| Number::time(duration.0))
+                self.outcomes.slowest.max(oldest).map(|duration| Number::time(duration.0))
             }
             _ => None,
         }
