@@ -23,7 +23,8 @@ use shardlab_sql::parse::statement::{Statement, TransactionControl};
 use shardlab_sql::shard::MISSING_ON_SHARD;
 use shardlab_sql::{SqlError, SqlState};
 
-/// A write with an unknown outcome counts as running for this long: twice a gateway's lease.
+/// A write with an unknown outcome may still commit after its error has been returned, so it counts
+/// as running for this long. The time is twice a gateway's lease.
 const IN_DOUBT_TICKS: u64 = 20;
 
 /// The migration's part on `clients`, which rewrites statements and tracks their releases.

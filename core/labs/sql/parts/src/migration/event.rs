@@ -29,7 +29,8 @@ pub(crate) struct Released {
 }
 
 impl Released {
-    /// The old column, once the workload no longer writes it.
+    /// Warns the workload's audits that the old column no longer receives writes. `None` for the
+    /// releases that still write it.
     pub(crate) fn diversion(&self) -> Option<Diversion> {
         (self.release == Release::StopOld).then(|| Diversion {
             table: self.spec.table.clone(),

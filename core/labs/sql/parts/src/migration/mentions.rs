@@ -4,8 +4,14 @@
 //! migration of `posts.likes` must rename only the first `likes` in
 //! `select p.likes, c.likes from posts p, comments c, likes`.
 //!
-//! The analysis ignores scopes. A qualifier decides only if it has one meaning in the whole
-//! statement, and a column without one is decided only as the target of a write.
+//! The analysis does not follow the scopes of subqueries, and so resolves only two kinds of column:
+//!
+//! - A qualified column, such as `p.likes`, unless `p` stands for a subquery or a CTE, or for both
+//!   the migrated table and another one.
+//! - A column that is written, as in `update posts set likes = 0`, since it belongs to the target.
+//!
+//! Any other column is `Unresolved`. `rewrite` renames it, and `refusal` rejects the statement if
+//! another of its relations may have a column of that name.
 
 use super::Migration;
 use crate::usage::Relations;

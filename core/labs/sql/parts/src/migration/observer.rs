@@ -1,21 +1,31 @@
 //! Checks that a migration's two columns agree, and follows each shard's columns in its Raft log.
 //!
-//! The old column is gone by the end of a migration, so the observer notes the latest commit at
-//! each release that relies on the new column. `columns-agree` later reads the table at those
-//! snapshots, and requires the new column to hold the old value, converted to the new type. A new
-//! column starts out as NULL, so only a row with a value is evidence that anything was copied. The
-//! verdict mentions the values that do not survive a conversion back to the old type, such as 1.49
-//! in an integer column.
+//! A migration loses data if the application starts to rely on the new column while some row has a
+//! missing or outdated value there. For example, if reads switch before the backfill, a row with
+//! `likes = 5` and `like_count = NULL` violates `columns-agree`.
 //!
-//! Once reads have switched to a more precise type, a dual write of 1.49 stores 1 in the old column
-//! and 1.49 in the new one. The columns therefore also agree if the new value converts to the old
-//! one.
+//! The columns cannot be compared at the end of the run, because the old one has been dropped by
+//! then. The observer therefore notes the latest commit timestamp at each `Switch`: when reads move
+//! to the new column, and when writes to the old one stop. For its verdict, it reads the table at
+//! those snapshots. A new column starts out as NULL, so a table whose old column is NULL in every
+//! row shows nothing, and leaves the invariant untested.
 //!
-//! A shard that assigns its own timestamps can commit a later write below such a snapshot. The
-//! observer then keeps the row that this write replaced, and compares that instead.
+//! # Columns of different types
 //!
-//! The parent module defines *release* and explains dual writes. The *oracle* is the service that
-//! issues timestamps.
+//! Two columns agree if either value converts to the other. Usually the new value is the old one,
+//! converted to the new type. But once reads have switched from an integer to a more precise type,
+//! a dual write of 1.49 stores 1.49 in the new column and 1 in the old one, so only the opposite
+//! conversion matches.
+//!
+//! # Later writes in a snapshot
+//!
+//! Timestamps normally come from a central service, the *oracle*, so a write that follows a switch
+//! lies above its snapshot. A shard that assigns its own timestamps can commit such a write below
+//! the snapshot, however. The write might then hide a wrong value, or change only the new column
+//! and look like a violation. The observer keeps the row that the write replaced, and compares that
+//! row instead.
+//!
+//! The parent module defines *release* and explains dual writes and the backfill.
 
 use super::event::{Event, Released};
 use super::{INVARIANT, Migration, Release, Step};
@@ -48,6 +58,18 @@ struct Switch {
     /// By ID, the rows as they were before a later write committed below `snapshot`. `None` if that
     /// write inserted the row.
     overwritten: BTreeMap<i64, Option<Row>>,
+}
+
+impl Switch {
+    /// Turns the `rows` of the snapshot into those that the table had when the release began.
+    fn undo_later_writes<'r>(&'r self, mut rows: Vec<&'r Row>) -> Vec<&'r Row> {
+        // A row's last value is its ID.
+        rows.retain(|row| {
+            !matches!(row.last(), Some(Value::Integer(id)) if self.overwritten.contains_key(id))
+        });
+        rows.extend(self.overwritten.values().flatten());
+        rows
+    }
 }
 
 /// Whether the column at position `to` holds what assigning the one at `from` to it would store.
@@ -154,14 +176,10 @@ impl MigrationObserver {
     fn compare(&self, tables: Tables<'_>, switch: &Switch) -> Option<Verdict> {
         let Migration { table, old, new, .. } = &*self.spec;
         let missing = Verdict::Untested("the table or a column was renamed or dropped meanwhile");
-        let Some(TableSnapshot { table, mut rows }) = tables.at(table, switch.snapshot) else {
+        let Some(TableSnapshot { table, rows }) = tables.at(table, switch.snapshot) else {
             return Some(missing);
         };
-        // Undo the later writes that the snapshot includes.
-        rows.retain(|row| {
-            !matches!(row.last(), Some(Value::Integer(id)) if switch.overwritten.contains_key(id))
-        });
-        rows.extend(switch.overwritten.values().flatten());
+        let rows = switch.undo_later_writes(rows);
         let Some((source, target)) = table.column_position(old).zip(table.column_position(new))
         else {
             return Some(missing);
@@ -178,7 +196,21 @@ impl MigrationObserver {
             return Some(Verdict::Violated(text, Some(switch.seq)));
         }
 
-        // The columns agree. The verdict admits to any loss of precision.
+        let has_value = rows.iter().any(|row| !row[source].is_null());
+        has_value.then(|| Verdict::Holds(self.describe_agreement(table, &rows, source, target)))
+    }
+
+    /// Describes a successful comparison of the old column at `source` with the new one at
+    /// `target`. The text counts the values that do not survive a conversion back to the old type,
+    /// such as 1.49 after a migration to an integer column.
+    fn describe_agreement(
+        &self,
+        table: &Table,
+        rows: &[&Row],
+        source: usize,
+        target: usize,
+    ) -> String {
+        let Migration { old, new, .. } = &*self.spec;
         let mut text = format!("{new} matched {old} in {}", pluralize(rows.len(), "row"));
         let is_altered = |row: &Row| {
             let original = cast(&row[target], table.columns[source].data_type, Dialect::Postgres);
@@ -195,8 +227,7 @@ impl MigrationObserver {
         if self.release < Release::StopOld {
             text += "; dual writes had not ended";
         }
-        let has_value = rows.iter().any(|row| !row[source].is_null());
-        has_value.then_some(Verdict::Holds(text))
+        text
     }
 }
 

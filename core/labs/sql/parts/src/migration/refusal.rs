@@ -1,9 +1,14 @@
-//! Finds the statements whose meaning `rewrite` would not preserve.
+//! Finds the statements whose meaning `rewrite` would not preserve, so that they fail instead.
 //!
-//! The rewrite matches the table and its column by their names. It therefore misses a use of the
-//! column without those names, and `mentions` cannot always tell the column from another table's.
-//! For example, `insert into posts values (1, 5)` would go on filling the old column, and the 5
-//! would be dropped with it. Such a statement fails instead.
+//! A migration moves the application from an old column to a new one by editing its statements. The
+//! edits look for the names of the table and of the old column, which can go wrong in two ways. For
+//! a migration of `posts.likes`:
+//!
+//! - A statement can use the column without those names. `insert into posts values (1, 5)` would go
+//!   on filling only the old column, and the 5 would be dropped with it. A view or a partition
+//!   likewise hides the name of the table.
+//! - The name can belong to another relation. In `select likes from posts, comments`, `mentions`
+//!   cannot tell whose column is meant, so renaming it is unsafe if `comments` has one too.
 //!
 //! The parent module defines *release*.
 
@@ -30,7 +35,7 @@ pub(super) fn refusal(
     if inserts_by_position(statement, spec, catalog) {
         return Some("a migration reorders the columns, so an INSERT needs a column list");
     }
-    let mentions = find_identifier(sql, &spec.old);
+    let names_old_column = !find_identifier(sql, &spec.old).is_empty();
     let relations = Relations::of(statement).used;
     let is_renaming = release >= Release::ReadNew && relations.contains(spec.table.as_str());
     let has_unresolved_use =
@@ -40,7 +45,7 @@ pub(super) fn refusal(
         if view.is_some_and(|view| uses_old_column(view, spec, catalog)) {
             return Some("a migration cannot rewrite a view of its old column");
         }
-        if !mentions.is_empty() && is_migrated(name, spec, catalog) {
+        if names_old_column && is_migrated(name, spec, catalog) {
             return Some("a migration cannot rewrite a statement on a partition of its table");
         }
         // The catalog does not list the columns of a view.

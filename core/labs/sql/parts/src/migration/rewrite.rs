@@ -4,12 +4,14 @@
 //! `set likes = likes + 1, like_count = likes + 1`. The next release renames the column, and writes
 //! `set like_count = like_count + 1, likes = like_count + 1`. The last one only renames it.
 //!
-//! If each column rounded a dual write by itself, neither value might follow from the other. For
-//! example, 1.496 is 1 as an integer but 1.50 as a NUMERIC(10,2), which rounds to 2. The backfill
-//! would take such rows for stale ones, and never finish under traffic. A dual write therefore
-//! first converts its copy to the type of the column that the application reads. If the other
-//! column does not accept that type in an assignment, as an integer column does not accept text,
-//! the copy needs a second cast.
+//! The two columns may have different types, and must not round a value independently. For example,
+//! 1.496 is 1 as an integer but 1.50 as a NUMERIC(10,2), and 1.50 converts to the integer 2. The
+//! backfill would take such a row for a stale one, and never finish under traffic.
+//!
+//! A dual write therefore derives the second value from the first. It casts its copy to the type of
+//! the column that the application reads, as in `set likes = 1.496, like_count = cast(1.496 as
+//! integer)`. The copy needs a second cast if the other column does not accept that type in an
+//! assignment, as an integer column does not accept text.
 //!
 //! The parent module defines *release* and *backfill*.
 
@@ -112,14 +114,7 @@ pub(super) fn rewrite(
     table: Option<&Table>,
     release: Release,
 ) -> Result<Option<String>, UnsupportedWrite> {
-    let mut tokens = lexemes(sql, Dialect::Postgres).unwrap_or_default();
-    // The migration's names need no quotes, but a statement may still quote them.
-    for token in tokens.iter_mut().filter(|token| token.ends_with(['"', '`', '\''])) {
-        let mut names = [&spec.table, &spec.old].into_iter();
-        if let Some(name) = names.find(|name| !find_identifier(token, name).is_empty()) {
-            *token = name;
-        }
-    }
+    let tokens = tokenize(sql, spec);
     let names_table = tokens.iter().any(|token| token.eq_ignore_ascii_case(&spec.table));
     // The table's name may also be that of a column or an alias.
     let uses_only_other_tables = |statement| {
@@ -134,12 +129,7 @@ pub(super) fn rewrite(
     }
     let mut output: Vec<String> = tokens.iter().copied().map(String::from).collect();
     if release >= Release::ReadNew {
-        let mentions = output.iter_mut().filter(|token| token.eq_ignore_ascii_case(&spec.old));
-        for (mention, referent) in mentions.zip(referents(sql, spec)) {
-            if referent != Referent::Other {
-                mention.clone_from(&spec.new);
-            }
-        }
+        rename_column(&mut output, sql, spec);
     }
     let copy_types = table.and_then(|table| copy_types(spec, table, release)).unwrap_or_default();
     let mut editor = Editor { output, tokens, spec, copy_types };
@@ -148,6 +138,30 @@ pub(super) fn rewrite(
         editor.write_both(other)?;
     }
     Ok((editor.output != editor.tokens).then(|| editor.output.join(" ")))
+}
+
+/// Splits a statement into tokens, and removes any quotes around the migration's table and old
+/// column, so that each name has a single spelling apart from its case.
+fn tokenize<'a>(sql: &'a str, spec: &'a Migration) -> Vec<&'a str> {
+    let mut tokens = lexemes(sql, Dialect::Postgres).unwrap_or_default();
+    for token in tokens.iter_mut().filter(|token| token.ends_with(['"', '`', '\''])) {
+        let mut names = [&spec.table, &spec.old].into_iter();
+        if let Some(name) = names.find(|name| !find_identifier(token, name).is_empty()) {
+            *token = name;
+        }
+    }
+    tokens
+}
+
+/// Replaces the old column with the new one in the `tokens` of `sql`. An unresolved name is renamed
+/// too, because the module `refusal` rejects the statements in which that would be wrong.
+fn rename_column(tokens: &mut [String], sql: &str, spec: &Migration) {
+    let mentions = tokens.iter_mut().filter(|token| token.eq_ignore_ascii_case(&spec.old));
+    for (mention, referent) in mentions.zip(referents(sql, spec)) {
+        if referent != Referent::Other {
+            mention.clone_from(&spec.new);
+        }
+    }
 }
 
 /// Adds the second write of a dual write to a statement. Positions are indexes into `tokens`.

@@ -103,10 +103,13 @@ impl Runner {
 
     /// The condition that selects the rows that the backfill has yet to copy.
     ///
-    /// While dual writes are rolled out, a transaction of the original release can overwrite the
-    /// old column after a dual write has set both. The new column is then stale instead of NULL.
-    /// Without dual writes the columns keep diverging, so a comparison would never let the backfill
-    /// end.
+    /// During dual writes, the condition compares the two columns. Testing for NULL would miss a
+    /// row that a transaction of the original release has overwritten after a dual write, because
+    /// its new column is stale instead.
+    ///
+    /// Under any other release, as a scenario's own order of steps may have it, the condition only
+    /// tests for NULL. For example, the original release keeps making the columns differ, so a
+    /// backfill that compared them would never end.
     fn needs_copy(&self, cx: &PartContext<'_>) -> String {
         let Migration { old, new, new_type, steps, .. } = &*self.spec;
         let deployed = steps.iter().take(self.step_index).filter_map(|step| match step {
