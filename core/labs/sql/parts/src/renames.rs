@@ -1,9 +1,12 @@
 //! Follows a table and its columns when they are renamed.
 //!
-//! A scenario names a table and its columns once, but a part uses them for the whole run. A table
-//! is therefore recognised by its creation timestamp, which a rename preserves. Columns have no
-//! such identity, and two catalogs cannot tell `rename a to b` from `drop a, add b`. Only an
-//! observer can follow them, because it sees the statements that changed the schema.
+//! A scenario names a table and its columns once, but a part uses them for the whole run. After
+//! `alter table posts rename to articles`, for example, it must still find the table `posts`. A
+//! table is therefore recognised by its creation timestamp, which a rename preserves.
+//!
+//! Columns have no such identity: `rename a to b` and `drop a, add b` can produce the same catalog.
+//! A part sees only catalogs, and so can follow only the table (`follow_table`). An observer is
+//! also told of each RENAME COLUMN, and so can follow the columns as well (`follow_columns`).
 //!
 //! The crate root defines *part* and *observer*.
 

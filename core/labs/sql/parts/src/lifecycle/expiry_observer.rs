@@ -1,20 +1,30 @@
-//! Checks the age of each row that the shards delete on behalf of row expiry.
+//! Checks that row expiry deletes only the rows that have outlived their time to live (TTL).
 //!
-//! The age is that of the deleted version at the time of the commit. A row that was refreshed after
-//! the worker had selected it therefore counts as young.
+//! The expiry worker selects old rows in one transaction and deletes them in another, so the
+//! application can refresh a row in between. The observer therefore takes a row's age from the
+//! version that was actually deleted, at the time of the commit. For example, under `ttl 1s`, a
+//! session may be selected at 5.0 s and renewed at 5.1 s. Deleting it at 5.2 s violates
+//! `safe-expiry`, because it is only 0.1 s old.
 //!
-//! A table may reference itself with ON DELETE CASCADE, so that an expired comment takes its
-//! younger replies with it. The shards do not say why they deleted a row, so a young row is left
-//! unchecked if the same transaction has deleted its parent. The same goes for a cascade that
-//! returns through other tables.
+//! # Cascades
 //!
-//! `expiry-lag` includes the rows that are still waiting for their deletion. It would otherwise
-//! stay low for as long as the worker is down.
+//! The deletion of a young row can be correct. If a table references itself with ON DELETE CASCADE,
+//! directly or through other tables, an expired comment takes its younger replies with it. The
+//! shards do not say why they deleted a row, and the shard of the comment may report later than
+//! that of the reply. A `Batch` therefore collects the deletions of each transaction. A young row
+//! counts as unchecked if the same transaction has deleted its parent, and as a violation if the
+//! transaction ends without doing so.
+//!
+//! # Lag
+//!
+//! `expiry-lag` is the longest time for which a row has outlived its TTL. It includes the rows that
+//! are still stored, or it would stay low for as long as the worker is down. To know the oldest of
+//! these rows, the observer counts the stored rows by their time.
 //!
 //! Once a standby has replaced the table, the lag is that of the standby's rows. Deletions are
 //! checked in both tables, because the worker learns of the promotion a little later.
 //!
-//! The crate root defines *observer*, *standby* and *untested*.
+//! The crate root defines *worker*, *observer*, *standby* and *untested*.
 
 use super::expiry::ExpirySpec;
 use super::{age_of, is_unreadable_time};
@@ -101,7 +111,16 @@ struct EarlyDeletion {
     violation: Verdict,
 }
 
-/// What one transaction of the worker has deleted from tables in which a cascade can return.
+/// The violation of deleting a row of `table` that has this `time`, and so had not expired.
+fn early_deletion_verdict(table: &Table, time: &Value, age: Duration, seq: u32) -> Verdict {
+    let problem = match time {
+        Value::Null => String::from("had no time, and so should never have expired"),
+        _ => format!("was only {} old", Number::time(age.0).format()),
+    };
+    Verdict::Violated(format!("a row of {} {problem}", table.relation_name()), Some(seq))
+}
+
+/// The deletions that the shards have reported so far for one transaction of the worker.
 #[derive(Clone, Debug, Default)]
 struct Batch {
     /// The deletions from which a cascade may rightly start: all that are not `unexplained`.
@@ -120,6 +139,7 @@ impl Batch {
         let is_early = |change| early.iter().any(|early| Rc::ptr_eq(&early.change, change));
         self.explained.extend(deletions.filter(|change| !is_early(change)).cloned());
         self.unexplained.extend(early);
+        // Each pass explains one more generation of replies, until a pass finds none.
         loop {
             let is_deleted = |parent: &CascadingParent| {
                 self.explained.iter().any(|deletion| parent.may_be_deleted_by(deletion))
@@ -175,7 +195,7 @@ pub(super) struct ExpiryObserver {
     /// The highest age that a row had reached when the stored rows last changed.
     max_age: Duration,
     violation: Option<Verdict>,
-    /// Only for a table that cascades to itself.
+    /// The deletions of each transaction of the worker, if a cascade can return to the table.
     batches: BTreeMap<TxnId, Rc<Batch>>,
 }
 
@@ -260,14 +280,10 @@ impl ExpiryObserver {
             } else if age >= self.spec.ttl {
                 self.max_age = self.max_age.max(age);
             } else {
-                let problem = match time {
-                    Value::Null => String::from("had no time, and so should never have expired"),
-                    _ => format!("was only {} old", Number::time(age.0).format()),
-                };
-                let text = format!("a row of {} {problem}", table.relation_name());
-                let violation = Verdict::Violated(text, Some(meta.seq));
+                let violation = early_deletion_verdict(table, time, age, meta.seq);
                 let parents = CascadingParent::all_of(table, row, &cascade_targets);
                 if parents.is_empty() {
+                    // No cascade can have reached the row, so the worker has deleted it directly.
                     self.max_age = self.max_age.max(age);
                     self.violation.get_or_insert(violation);
                 } else {
@@ -280,7 +296,9 @@ impl ExpiryObserver {
                 }
             }
         }
-        if table.foreign_keys.iter().any(|key| cascade_targets.contains(&key.referenced_table)) {
+        let may_cascade_back =
+            table.foreign_keys.iter().any(|key| cascade_targets.contains(&key.referenced_table));
+        if may_cascade_back {
             Rc::make_mut(self.batches.entry(txn).or_default()).extend(deletions, early_deletions);
         }
     }

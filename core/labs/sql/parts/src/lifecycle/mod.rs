@@ -2,8 +2,10 @@
 //!
 //! Expiry works on any table, but pays for an ordinary DELETE of each row. Retention needs a table
 //! that is partitioned by time, and drops whole partitions without reading their rows. Each part
-//! has an observer that checks the age of the removed rows, and `sizes` tracks the partitions for
-//! that of retention. This module holds the arithmetic on ages that they share.
+//! has an observer that checks the age of the removed rows. A dropped partition does not report its
+//! rows, so `sizes` keeps track of them for the observer of retention.
+//!
+//! This module holds the arithmetic on ages that the parts and their observers share.
 //!
 //! A time column is a date, a timestamp, or a number that counts simulated milliseconds.
 
@@ -77,7 +79,10 @@ fn age_of(value: &Value, now: Time) -> Duration {
     Duration(micros.try_into().unwrap_or(0))
 }
 
-/// Renders bounds for a time column, whose type a worker learns from the database's errors.
+/// Renders the bound in a condition such as `created_at < bound`.
+///
+/// The literal must suit the type of the time column, which the scenario does not state. The worker
+/// first sends a timestamp, and switches to milliseconds if the database rejects that.
 #[derive(Clone, Copy, Debug, Default)]
 struct Cutoff {
     /// Whether the column counts milliseconds. It is taken for a timestamp until it rejects one.

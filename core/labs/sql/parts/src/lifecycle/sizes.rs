@@ -1,10 +1,12 @@
-//! The contents of a table's time partitions, derived from the committed rows.
+//! Tracks the number, size and times of the rows in each time partition of a table.
 //!
-//! A schema change can rewrite or remove rows without a row event, so the rows are counted anew
-//! after each. In between, the counts follow the commits.
+//! Dropping a partition is a schema change, which does not report the rows that it removes. The
+//! observer of a retention policy must nevertheless know how many they were and how old, so it
+//! keeps these counts as the rows are committed. For example, with one partition per day, an UPDATE
+//! that moves a row from Monday to Tuesday subtracts it from one partition and adds it to the next.
 //!
-//! The observer of a retention policy uses these counts. The crate root defines *row event* and
-//! *row ID*.
+//! A schema change can also rewrite rows without a row event, so the observer calls `load` to count
+//! them anew after each one. The crate root defines *observer*, *row event* and *row ID*.
 
 use crate::Tables;
 use crate::tables::is_repeated_report;

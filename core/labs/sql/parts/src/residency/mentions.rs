@@ -5,7 +5,7 @@
 //! - A mention consists of whole words, because `jim.bob@example.eu` is not Bob's address.
 //! - The longest value wins. If both are personal, `Dear Ann Lee Smith` mentions Ann Lee Smith and
 //!   not Ann Lee.
-//! - A short value is ignored, because it occurs by chance, as the name `Al` does in `Al dente`.
+//! - A short value is ignored, because it can be a coincidence, as the name `Al` is in `Al dente`.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;

@@ -5,8 +5,15 @@
 //! report that data stayed at home which has left in another form.
 //!
 //! For example, the only operand in `select region, upper(email) from people` is `email`. The
-//! search reads tokens, because a walk of the syntax tree omits definitions, such as the key of an
-//! expression index, the query of a view and the text of PREPARE.
+//! search makes one pass over the tokens, and cuts them into expressions at commas and at keywords
+//! such as FROM. The names in an expression are operands if it is an argument of a text function,
+//! or if it has `||` or `::`. That includes the names in any nested brackets, and CASE .. END
+//! counts as a pair of brackets. Precedence is ignored, so `a + b::text` yields `a` as well as `b`.
+//! A needless operand only makes the checker more cautious.
+//!
+//! The search reads tokens because a walk of the syntax tree omits definitions, such as the key of
+//! an expression index, the query of a view and the text of PREPARE. The parent module explains the
+//! checker.
 
 use alloc::collections::BTreeSet;
 use alloc::string::String;

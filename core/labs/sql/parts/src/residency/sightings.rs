@@ -1,16 +1,24 @@
-//! Remembers where each text has been seen, and which of those places were abroad.
+//! Remembers where each text has been seen, and decides which of those sightings are leaks.
 //!
-//! A text becomes personal when a row has it, which may be long after it was first sent. Its
-//! earlier sightings are judged at that moment, and later ones as they happen.
+//! A leak is a sighting of a personal value outside its home. A text is known to be personal only
+//! once a row has it, however, which may be long after it was first sent. The sightings of all
+//! other texts are therefore kept as *pending*. For example, `Kim` may pass through a gateway in
+//! `us` before it is inserted into a row of `eu`. When that row appears, the pending sighting
+//! becomes a leak.
 //!
-//! Two people can share a value, and it may then be in the home of either. If an American is also
-//! called Kim, the INSERT of her row looks like a leak of the European Kim until that row exists. A
-//! new row therefore *excuses* the literals that were seen in its region: they no longer count as
-//! leaks. It excuses no query result and no stored row, since those had the value from an earlier
-//! row. A row that merely moves excuses nothing, or a later move would hide a real leak.
+//! A value can also leak inside a longer text, which then *mentions* it, as `Dear Ann Lee` mentions
+//! `Ann Lee`. A sighting of a text that is not personal itself counts for each value that it
+//! mentions.
 //!
-//! A sighting of a text that is not personal also counts for each value that the text mentions.
-//! Such a leak is withdrawn if the mention turns out to be a part of another person's longer value.
+//! A later row can show that a sighting was no leak after all, in two ways:
+//!
+//! - Two people can share a value, which may then be in the home of either. If an American is also
+//!   called Kim, the INSERT of her row looks like a leak of the European Kim until that row exists.
+//!   A new row therefore *excuses* the literals that were seen in its region: they no longer count
+//!   as leaks. It excuses no query result and no stored row, since those had the value from an
+//!   earlier row. A row that merely moves excuses nothing, or a later move would hide a real leak.
+//! - A mention can belong to a longer value. Once `Ann Lee Smith` is known to be personal, `Dear
+//!   Ann Lee Smith` no longer counts as a leak of `Ann Lee`.
 //!
 //! The parent module defines a value's *home* and *abroad*.
 
@@ -53,7 +61,7 @@ impl Sighting {
         self.table.is_none() && self.medium != Medium::OtherMessage
     }
 
-    /// Whether the two sightings always get the same judgement, so that the first suffices.
+    /// Whether the two sightings are always classified alike, so that the first suffices.
     fn is_like(&self, other: &Self) -> bool {
         self.region == other.region
             && self.medium == other.medium
@@ -92,25 +100,25 @@ pub(super) struct Sightings {
     /// The byte lengths of those texts.
     lengths: BTreeSet<usize>,
     /// The sightings of the texts that are not personal so far.
-    unjudged: Rc<BTreeMap<Rc<str>, Vec<Sighting>>>,
-    /// Every text that has been in `unjudged`.
+    pending: Rc<BTreeMap<Rc<str>, Vec<Sighting>>>,
+    /// Every text that has been in `pending`.
     index: Rc<TextIndex>,
     /// The sightings of personal values abroad. No list is empty.
     leaks: Rc<BTreeMap<Rc<str>, Vec<Sighting>>>,
 }
 
 impl Sightings {
-    /// Files a sighting as a leak if the text is personal and abroad, or for later judgement if the
-    /// text is not known to be personal.
+    /// Files a sighting as a leak if the text is personal and abroad, or as pending if the text is
+    /// not known to be personal. A personal text at home needs no record.
     pub(super) fn record(&mut self, text: &str, sighting: &Sighting) {
         let lists = match self.owners.get(text) {
             Some(owners) if owners.is_abroad(sighting) => &mut self.leaks,
             Some(_) => return,
             None => {
-                if !self.unjudged.contains_key(text) {
+                if !self.pending.contains_key(text) {
                     Rc::make_mut(&mut self.index).insert(&text.into());
                 }
-                &mut self.unjudged
+                &mut self.pending
             }
         };
         if lists.get(text).is_some_and(|seen| seen.iter().any(|old| old.is_like(sighting))) {
@@ -128,12 +136,12 @@ impl Sightings {
         mentions::find(text, &self.lengths, |candidate| self.is_personal(candidate))
     }
 
-    /// Judges the earlier sightings of the texts that mention a newly learned value.
-    fn judge_earlier_mentions(&mut self, value: &str) {
-        let unjudged = Rc::clone(&self.unjudged);
+    /// Counts the pending sightings of the texts that mention a newly learned value as its own.
+    fn record_earlier_mentions(&mut self, value: &str) {
+        let pending = Rc::clone(&self.pending);
         for text in Rc::clone(&self.index).candidates(value) {
             if text.contains(value)
-                && let Some(sightings) = unjudged.get(text)
+                && let Some(sightings) = pending.get(text)
                 && self.mentions_in(text).contains(&value)
             {
                 for sighting in sightings {
@@ -172,8 +180,8 @@ impl Sightings {
         // A new row excuses the literals in its region, which may have been on their way to it.
         let mut leaks = Rc::make_mut(&mut self.leaks).remove(value).unwrap_or_default();
         leaks.retain(|leak| !(is_new_row && leak.is_literal() && leak.region == Some(home)));
-        // The sightings from before the value was known to be personal can now be judged.
-        let earlier = Rc::make_mut(&mut self.unjudged).remove(value).unwrap_or_default();
+        // The sightings from before the value was known to be personal are leaks if abroad.
+        let earlier = Rc::make_mut(&mut self.pending).remove(value).unwrap_or_default();
         leaks.extend(earlier.into_iter().filter(|sighting| owners.is_abroad(sighting)));
         if !leaks.is_empty() {
             Rc::make_mut(&mut self.leaks).insert(Rc::clone(value), leaks);
@@ -181,7 +189,7 @@ impl Sightings {
         if is_new_value {
             self.lengths.insert(value.len());
             self.withdraw_mentions_inside(value);
-            self.judge_earlier_mentions(value);
+            self.record_earlier_mentions(value);
         }
     }
 

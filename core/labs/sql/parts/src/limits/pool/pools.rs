@@ -3,8 +3,10 @@
 //! A statement may need connections to several shards at once. It takes those that are free, and
 //! keeps them while it queues for the rest. For example, a query of s0 and s1 holds its connection
 //! to s0 while it waits for s1. If it had to find both free at the same moment, a stream of point
-//! queries could starve it. Transactions that each hold a connection that the other needs deadlock
-//! until one times out.
+//! queries could starve it.
+//!
+//! The price is that two transactions can deadlock, if each holds a connection that the other
+//! needs. The pools do not detect this, so both wait until one of them times out.
 //!
 //! A *task* is a gateway's work on one statement.
 

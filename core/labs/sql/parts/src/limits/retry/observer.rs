@@ -1,7 +1,7 @@
 //! Checks that retries stay within their budget and the attempt limit.
 //!
 //! The observer keeps its own account of each node's budget, from the statements that the node has
-//! sent. A mistake in the part's accounting therefore cannot hide a violation.
+//! sent. A bug in the part's accounting therefore cannot hide a violation.
 //!
 //! For example, under `budget 10%`, a third retry is a violation if fewer than 30 statements have
 //! been sent. A long healthy period does not excuse a retry storm either, because a node can save

@@ -1,14 +1,23 @@
-//! Checks the requests that shards answered against the limits, without looking at any bucket.
+//! Checks that the shards served no more requests than a throttle allows.
 //!
-//! A limit allows `rate * (length + burst)` requests in a period of any length. Instead of trying
-//! all periods, the checker passes through the requests once and keeps the period that is furthest
-//! ahead of the rate. That period begins anew whenever the rate has caught up with it.
+//! Gateways enforce a throttle with token buckets, which may have bugs. The observer therefore
+//! ignores the buckets, and counts the requests that they let through. In any period, a limit
+//! allows `rate * (length + burst)` requests, plus one for each bucket. For example, with one
+//! gateway, 100 requests per second and a burst of 1 s allow 301 requests in 2 s. A 302nd is a
+//! violation.
 //!
-//! For example, 100 requests per second with a burst of 1 s allow 300 requests in any 2 s, plus the
-//! one that each bucket can always save up.
+//! Trying every period would take quadratic time. The observer instead replays the requests in the
+//! order in which they were sent, and tests only the period that is furthest ahead of the rate
+//! (`BusyPeriod`). If a period has had no more requests than the rate alone allows, leaving it out
+//! cannot reduce the excess of a longer period. The busy period then begins anew with the next
+//! request.
 //!
-//! The requests of all gateways count together and in true time, so a gateway whose clock runs fast
+//! Two limits are checked, for reads and writes separately: the hard limit of each shard, and the
+//! provisioned total of all shards. The division of that total among the shards is not checked. The
+//! requests of all gateways count together and in true time, so a gateway whose clock runs fast
 //! cannot hide the capacity that it hands out.
+//!
+//! The parent module explains the limits and their *burst*.
 
 use super::{INVARIANT, MIN_BURST, Throttle};
 use crate::limits::{Access, LimitEvent, MILLION};
