@@ -436,7 +436,7 @@ impl Observer for SagaObserver {
         match observation {
             Observation::Catalog(catalog) => self.on_catalog(catalog),
             Observation::Committed { shard, changes, .. } => {
-                self.on_committed(meta, shard, changes)
+                self.on_committed(meta, shard, changes);
             }
             Observation::Own(event) if event.get::<StepFailed>().is_some() => {
                 self.failed_at = Some(meta.at);
