@@ -49,7 +49,9 @@ impl SessionContext<'_> {
             Statement::Query(_) | Statement::Update(_) | Statement::Delete(_) => {
                 self.plan_shard_rows(shard, inner)
             }
-            _ => unsupported("resharding cannot run ON SHARD"),
+            Statement::Reshard(_) => unsupported("resharding cannot run ON SHARD"),
+            // The parser admits any statement that begins with ALTER.
+            _ => unsupported("ON SHARD can alter only a table"),
         }
     }
 
@@ -102,5 +104,19 @@ impl SessionContext<'_> {
         };
         let request = ShardRequest::AlterColumn { name: ColumnName::new(&table, position), exists };
         Ok(JobState::send(vec![RoutedRequest { shard, request }], command_complete("ALTER TABLE")))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::Cluster;
+    use alloc::string::ToString;
+    use shardlab_sql_query::Settings;
+
+    #[test]
+    fn altering_a_sequence_is_not_reported_as_resharding() {
+        let mut cluster = Cluster::new(Settings::default());
+        let error = cluster.run("on shard s0 alter sequence ids restart").unwrap_err();
+        assert!(error.to_string().contains("ON SHARD can alter only a table"), "{error}");
     }
 }
