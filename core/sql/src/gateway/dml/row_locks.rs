@@ -299,6 +299,7 @@ impl RowLocker {
         if self.running.is_some() {
             return JobState::Sleep(Box::new(JobState::LockRows(self)));
         }
+        // A survey covers only what precedes the service's latest reply, so get a new reply first.
         JobState::ask(MetadataRequest::Timestamp, JobState::survey(JobState::LockRows(self)))
     }
 

@@ -4,7 +4,8 @@
 //! round trip each time. A gateway therefore reserves a block of at least CACHE values, which its
 //! sessions share. Values are unique, but unordered across gateways. For example, with CACHE 10 one
 //! gateway may reserve 1 to 10 and another 11 to 20, so that successive calls return 1, 11 and 2.
-//! `setval` returns only once all gateways have discarded their reservations.
+//! `setval` returns only once every gateway has discarded its reservation, or has lost its lease at
+//! the service (see `transactions::survey`).
 //!
 //! An expression cannot wait for the network in the middle of its evaluation. The binder therefore
 //! defers the outputs that call sequences until the rows have been read. Evaluation stops at each
