@@ -1,10 +1,15 @@
 //! Binds SHARD BY clauses to sharding rules, which map a row's shard key to its shard. CREATE TABLE
 //! and resharding both use this module, which also picks the sharding of a table without a clause.
 //!
-//! A `Reference` table is copied to every shard, so it has no shard key. A vendor hash,
-//! selected with `USING`, reproduces the hash function of another database. `Ring` is consistent
-//! hashing. With subpartitioning, the *outer* rule selects a partition, and the *inner* rule one of
-//! that partition's shards.
+//! Binding resolves the key's columns, evaluates any bounds or lists, and refuses a clause that
+//! would not give every key one place. For example, range bounds must increase, and no value may be
+//! listed for two shards. A table that is *colocated* with another takes over that table's rule, so
+//! that rows with equal keys share a shard.
+//!
+//! A `Reference` table is copied to every shard, so it has no shard key. A vendor hash, selected
+//! with `USING`, reproduces the hash function of another database. `Ring` is consistent hashing.
+//! With subpartitioning, the *outer* rule selects a partition, and the *inner* rule one of that
+//! partition's shards.
 
 use crate::gateway::connections::options::parse_choice;
 use crate::gateway::dml::plan::column_position;
@@ -24,6 +29,31 @@ const MAX_SUBPARTITIONS: i64 = 4_096;
 /// The sharding for a rule that looks at no column. The first column serves as a placeholder.
 fn without_key(rule: ShardingRule) -> Sharding {
     Sharding::by_column(0, rule)
+}
+
+/// Whether some value is in the lists of two different shards.
+fn lists_overlap(lists: &[Vec<Value>]) -> bool {
+    let mut first_shards = BTreeMap::new();
+    for (shard, list) in lists.iter().enumerate() {
+        for value in list {
+            if *first_shards.entry(value).or_insert(shard) != shard {
+                return true;
+            }
+        }
+    }
+    false
+}
+
+/// Whether a shard key of `key_types` can use the rule of `other`. The keys must be stored alike,
+/// or equal values could map to different shards.
+fn can_colocate(other: &Table, key_types: &[Type]) -> bool {
+    let Sharding { columns, rule } = &other.sharding;
+    let is_compatible = |(position, data_type): (&usize, &Type)| {
+        other.columns[*position].data_type.has_same_representation(*data_type)
+    };
+    rule.has_key()
+        && columns.len() == key_types.len()
+        && columns.iter().zip(key_types).all(is_compatible)
 }
 
 fn bind_vendor_hash(keyword: &Ident, clause: &ShardBy, types: &[Type]) -> SqlResult<ShardingRule> {
@@ -128,11 +158,8 @@ impl SessionContext<'_> {
             (ShardMethod::VendorHash(keyword), _) => bind_vendor_hash(keyword, clause, &types)?,
             (ShardMethod::List(lists), [_]) => {
                 let lists = self.eval_constant_lists(lists, &types)?;
-                let mut owners = BTreeMap::new();
-                for (shard, list) in lists.iter().enumerate() {
-                    if list.iter().any(|value| *owners.entry(value).or_insert(shard) != shard) {
-                        return reject("a value cannot be in the lists of two shards");
-                    }
+                if lists_overlap(&lists) {
+                    return reject("a value cannot be in the lists of two shards");
                 }
                 ShardingRule::List(lists)
             }
@@ -151,21 +178,15 @@ impl SessionContext<'_> {
             }
             (ShardMethod::ColocateWith(name), _) => {
                 let colocated_table = self.resolve_table(name)?;
-                let Sharding { columns: colocated_key, rule } = &colocated_table.sharding;
-                let is_compatible = |(position, data_type): (&usize, &Type)| {
-                    colocated_table.columns[*position].data_type.has_same_representation(*data_type)
-                };
-                if !rule.has_key()
-                    || colocated_key.len() != types.len()
-                    || !colocated_key.iter().zip(&types).all(is_compatible)
-                {
+                if !can_colocate(&colocated_table, &types) {
                     return reject(&format!(
                         "shard key does not match {} of table \"{}\"",
                         colocated_table.describe_sharding(),
                         colocated_table.name
                     ));
                 }
-                rule.declared().clone()
+                // `resolve_sharding` applies the cluster's splits to the declared rule again.
+                colocated_table.sharding.rule.declared().clone()
             }
         };
         Ok(Sharding { columns, rule })

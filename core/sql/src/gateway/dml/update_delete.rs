@@ -13,7 +13,7 @@ use crate::gateway::state::JobState;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use alloc::{format, vec};
-use shardlab_sql_query::bind::{Binder, DmlTarget, RowProjection};
+use shardlab_sql_query::bind::{Binder, DmlTarget, RowProjection, Scope};
 use shardlab_sql_query::catalog::{Table, TableColumn};
 use shardlab_sql_query::plan::{ColumnId, ColumnInfo, Expr, LogicalOp, LogicalPlan, PlanExpr};
 use shardlab_sql_syntax::statement::{
@@ -29,7 +29,17 @@ fn dedup_target_rows(plan: LogicalPlan, row_id_column: ColumnId) -> LogicalPlan 
     }
 }
 
+/// One `column = value` of a SET clause.
+struct BoundAssignment {
+    /// The position of the assigned column in the table.
+    position: usize,
+    value: PlanExpr,
+    /// The new column of the plan that carries `value`.
+    output: ColumnId,
+}
+
 impl SessionContext<'_> {
+    /// Plans the query whose rows go to `Continuation::Update`, or explains that query.
     pub(crate) fn plan_update(
         &mut self,
         update: &Update,
@@ -67,33 +77,10 @@ impl SessionContext<'_> {
         let mut columns = input_columns[..=row_id_position].to_vec();
         let mut exprs: Vec<PlanExpr> = columns.iter().map(|id| Expr::Column(*id)).collect();
         let mut positions = Vec::with_capacity(update.assignments.len());
-        for Assignment { column: name, value: expr } in &update.assignments {
-            let position = column_position(&table, name)?;
-            if positions.contains(&position) {
-                let message = format!("multiple assignments to same column \"{}\"", name.text);
-                return Err(SqlError::at(SqlState::SyntaxError, name.span, message));
-            }
-            positions.push(position);
-            binder.named_columns.push(TableColumn { table: Rc::clone(&table), position });
-            // `expand_expr` replaces the keyword DEFAULT with the column's default value.
-            let expanded = column_defaults::expand_expr(
-                expr,
-                &table,
-                position,
-                &self.settings(),
-                &self.session.memory,
-            )?;
-            let value = binder.bind_scalar(&expanded, &scope)?;
-            binder.check_assignment(&value, &table.columns[position], expr.span)?;
-            exprs.push(value);
-            // The value becomes a new column of the plan, whose ID is its index in the binder's
-            // list.
-            columns.push(binder.columns.len() as u32);
-            binder.columns.push(ColumnInfo {
-                name: name.text.clone(),
-                data_type: None,
-                source: None,
-            });
+        for assignment in self.bind_assignments(&mut binder, &table, &scope, &update.assignments)? {
+            positions.push(assignment.position);
+            exprs.push(assignment.value);
+            columns.push(assignment.output);
         }
         if options.returning.is_some() {
             let joined_columns = &input_columns[row_id_position + 1..];
@@ -112,6 +99,45 @@ impl SessionContext<'_> {
         Ok(JobState::Read(read.into(), Continuation::Update { table, positions, options }))
     }
 
+    /// Binds a SET clause, and registers a column with `binder` for each new value.
+    fn bind_assignments(
+        &self,
+        binder: &mut Binder<'_>,
+        table: &Rc<Table>,
+        scope: &Scope<'_>,
+        assignments: &[Assignment],
+    ) -> SqlResult<Vec<BoundAssignment>> {
+        let mut bound: Vec<BoundAssignment> = Vec::with_capacity(assignments.len());
+        for Assignment { column: name, value: expr } in assignments {
+            let position = column_position(table, name)?;
+            if bound.iter().any(|earlier| earlier.position == position) {
+                let message = format!("multiple assignments to same column \"{}\"", name.text);
+                return Err(SqlError::at(SqlState::SyntaxError, name.span, message));
+            }
+            binder.named_columns.push(TableColumn { table: Rc::clone(table), position });
+            // `expand_expr` replaces the keyword DEFAULT with the column's default value.
+            let expanded = column_defaults::expand_expr(
+                expr,
+                table,
+                position,
+                &self.settings(),
+                &self.session.memory,
+            )?;
+            let value = binder.bind_scalar(&expanded, scope)?;
+            binder.check_assignment(&value, &table.columns[position], expr.span)?;
+            // A column's ID is its index in the binder's list.
+            let output = binder.columns.len() as u32;
+            binder.columns.push(ColumnInfo {
+                name: name.text.clone(),
+                data_type: None,
+                source: None,
+            });
+            bound.push(BoundAssignment { position, value, output });
+        }
+        Ok(bound)
+    }
+
+    /// Plans the query whose rows go to `Continuation::Delete`, or explains that query.
     pub(crate) fn plan_delete(
         &mut self,
         delete: &Delete,

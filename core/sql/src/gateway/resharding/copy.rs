@@ -1,8 +1,13 @@
-//! Copies the rows of a planned resharding, catches up with later commits, and cuts over. The
-//! parent module explains the method, with an example.
+//! Copies the rows of a planned resharding, catches up with later commits, and cuts over.
 //!
-//! The gateway relays every row: it asks the source shards to export a page or their recent
-//! changes, computes where each row belongs under the new catalog, and has those shards import it.
+//! Clients keep writing while the rows are copied from a snapshot, so the copies are out of date
+//! when they arrive. Each round of *catching up* replays the commits since the previous snapshot.
+//! Once few remain, the *cut-over* holds back transactions, replays the rest and installs the new
+//! catalog. The parent module has an example. A `Relocation` describes how the rows of one table or
+//! global index map to their copies.
+//!
+//! The gateway relays every row: it asks the source shards to export a page or their changes,
+//! computes where each row belongs under the new catalog, and has the shards there import it.
 //! `Reshard` is the state machine that does so:
 //!
 //! ```text
@@ -99,6 +104,14 @@ impl Reshard {
         JobState::Reshard(self)
     }
 
+    /// A request that lets the job notice a cancellation. Its reply also refreshes the gateway's
+    /// `oracle_time`, which becomes the snapshot of the next round of catching up.
+    fn check_in(&self, cx: &SessionContext<'_>) -> MetadataRequest {
+        let shard_count = self.catalog.layout.shard_count();
+        MetadataRequest::ContinueSchemaChange { txn: cx.txn_id(), shard_count }
+    }
+
+    /// Takes the current step, and records in `progress` how far the statement has come.
     pub(crate) fn advance(
         mut self: Box<Self>,
         cx: &mut SessionContext<'_>,
@@ -106,8 +119,7 @@ impl Reshard {
         progress: &mut ReshardProgress,
     ) -> SqlResult<JobState> {
         let shard_count = self.catalog.layout.shard_count();
-        // This request lets the job notice a cancellation, and its reply refreshes `oracle_time`.
-        let check_in = MetadataRequest::ContinueSchemaChange { txn: cx.txn_id(), shard_count };
+        let check_in = self.check_in(cx);
         Ok(match self.step {
             Step::Start => {
                 self.start_scans(cx.gateway, progress);
@@ -134,40 +146,8 @@ impl Reshard {
             Step::AwaitPages => {
                 JobState::send(self.import_pages(input.shards, progress)?, self.then(Step::Export))
             }
-            Step::ReadChanges => {
-                // At the cut-over, the snapshot is the end of the drain.
-                if progress.phase != ReshardPhase::CutOver {
-                    cx.session.txn.set_snapshot(cx.gateway.oracle_time);
-                }
-                let after = core::mem::replace(&mut self.copied_at, cx.session.txn.snapshot);
-                let requests = self.relocations.iter().flat_map(|relocation| {
-                    change_requests(&relocation.source, relocation.shards_to_read(), after)
-                });
-                JobState::send(requests.collect(), self.then(Step::AwaitChanges))
-            }
-            Step::AwaitChanges => {
-                let mut writes = WriteSet::default();
-                let count = self.replay_feeds(input.shards, &mut writes);
-                let imports = writes.into_requests(ShardRequest::Import);
-                progress.replayed_changes += count;
-                self.catch_up_rounds += 1;
-                let is_caught_up =
-                    count <= CUTOVER_LAG_CHANGES || self.catch_up_rounds >= MAX_CATCH_UP_ROUNDS;
-                match progress.phase {
-                    // The planted bug drops the last imports, and with them the latest commits.
-                    ReshardPhase::CutOver if cx.gateway.settings.bugs.skip_final_catch_up => {
-                        self.cut_over(&cx.gateway.catalog)
-                    }
-                    ReshardPhase::CutOver => {
-                        JobState::send(imports, self.cut_over(&cx.gateway.catalog))
-                    }
-                    _ if is_caught_up => JobState::send(imports, self.then(Step::Verify)),
-                    _ => JobState::send(
-                        imports,
-                        JobState::ask(check_in, self.then(Step::ReadChanges)),
-                    ),
-                }
-            }
+            Step::ReadChanges => self.read_changes(cx, progress.phase),
+            Step::AwaitChanges => self.import_changes(cx, input.shards, progress),
             Step::Verify => {
                 progress.phase = ReshardPhase::Verify;
                 let verify = |shard| {
@@ -189,6 +169,50 @@ impl Reshard {
         })
     }
 
+    /// Moves to a newer snapshot, and asks the source shards for the changes since the last one.
+    fn read_changes(
+        mut self: Box<Self>,
+        cx: &mut SessionContext<'_>,
+        phase: ReshardPhase,
+    ) -> JobState {
+        // At the cut-over, the drain has already set a snapshot that follows every commit.
+        if phase != ReshardPhase::CutOver {
+            cx.session.txn.set_snapshot(cx.gateway.oracle_time);
+        }
+        let after = core::mem::replace(&mut self.copied_at, cx.session.txn.snapshot);
+        let requests = self.relocations.iter().flat_map(|relocation| {
+            change_requests(&relocation.source, relocation.shards_to_read(), after)
+        });
+        JobState::send(requests.collect(), self.then(Step::AwaitChanges))
+    }
+
+    /// Applies one round of changes to the copies. Afterwards the statement cuts over if this was
+    /// the final round, verifies the copies if it has caught up, and otherwise reads more changes.
+    fn import_changes(
+        mut self: Box<Self>,
+        cx: &SessionContext<'_>,
+        responses: Vec<ShardResponse>,
+        progress: &mut ReshardProgress,
+    ) -> JobState {
+        let mut writes = WriteSet::default();
+        let count = self.replay_feeds(responses, &mut writes);
+        let imports = writes.into_requests(ShardRequest::Import);
+        progress.replayed_changes += count;
+        self.catch_up_rounds += 1;
+        if progress.phase == ReshardPhase::CutOver {
+            let cut_over = self.cut_over(&cx.gateway.catalog);
+            // The planted bug drops the last imports, and with them the latest commits.
+            let skips_imports = cx.gateway.settings.bugs.skip_final_catch_up;
+            return if skips_imports { cut_over } else { JobState::send(imports, cut_over) };
+        }
+        if count <= CUTOVER_LAG_CHANGES || self.catch_up_rounds >= MAX_CATCH_UP_ROUNDS {
+            return JobState::send(imports, self.then(Step::Verify));
+        }
+        let check_in = self.check_in(cx);
+        JobState::send(imports, JobState::ask(check_in, self.then(Step::ReadChanges)))
+    }
+
+    /// Starts a scan of each source shard of each relocation, and estimates their total rows.
     fn start_scans(&mut self, gateway: &Gateway, progress: &mut ReshardProgress) {
         for relocation in &self.relocations {
             let row_counts = gateway.row_counts(&relocation.source.name).unwrap_or_default();

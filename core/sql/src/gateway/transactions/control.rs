@@ -1,6 +1,11 @@
 //! Transaction control statements: BEGIN, COMMIT, ROLLBACK, SET TRANSACTION, savepoints and
 //! prepared transactions. This module decides which statements the state of a transaction allows,
 //! and leaves the commit protocol to `commit`.
+//!
+//! BEGIN opens a *transaction block*. Outside a block, each statement is a transaction of its own.
+//! As in PostgreSQL, an error inside a block leaves it *failed*: the block then rejects every
+//! statement until the client ends it or rolls back to a savepoint. For example, after
+//! `BEGIN; SELECT 1 / 0`, an INSERT is rejected, and COMMIT replies with ROLLBACK.
 
 use super::commit::CommitPhase;
 use super::transaction::{TXN_ABORTED_MESSAGE, Transaction, TxnStatus};
@@ -23,33 +28,9 @@ impl SessionContext<'_> {
         use TransactionControl as Control;
         let txn = &mut self.session.txn;
         let (in_block, failed) = (txn.in_block, txn.status == TxnStatus::Failed);
-        let then = |phase, tag| JobState::Commit(phase, command_complete(tag).into());
         let tag = match control {
-            // With deferred checks, COMMIT only ends the block. The job then runs the checks and
-            // commits, as it does after any statement outside a block.
-            Control::Commit if !failed && !txn.deferred_checks.is_empty() => {
-                txn.in_block = false;
-                self.session.trace.txn = txn.id;
-                "COMMIT"
-            }
-            // As in PostgreSQL, PREPARE TRANSACTION ends the block even if it fails.
-            Control::Prepare(_) if !failed && !txn.deferred_checks.is_empty() => {
-                txn.in_block = false;
-                self.session.trace.txn = txn.id;
-                return Err(unsupported("PREPARE TRANSACTION with deferred constraints"));
-            }
-            Control::Commit if !failed => {
-                txn.in_block = false;
-                self.session.trace.txn = txn.id;
-                return Ok(then(CommitPhase::Start, "COMMIT"));
-            }
-            Control::Prepare(name) if in_block && !failed => {
-                txn.in_block = false;
-                return Ok(self.take_snapshot(then(
-                    CommitPhase::Register(name.clone()),
-                    "PREPARE TRANSACTION",
-                )));
-            }
+            Control::Commit if !failed => return Ok(self.start_commit()),
+            Control::Prepare(name) if in_block && !failed => return self.start_prepare(name),
             // As in PostgreSQL, committing a failed transaction rolls it back.
             Control::Commit | Control::Rollback | Control::Prepare(_) => {
                 self.session.trace.txn = txn.id;
@@ -95,20 +76,43 @@ impl SessionContext<'_> {
             }
             &Control::FinishPrepared { ref gid, commit } => {
                 txn.status = TxnStatus::Decided;
-                let next = then(
-                    CommitPhase::Attach,
-                    if commit { "COMMIT PREPARED" } else { "ROLLBACK PREPARED" },
-                );
-                return Ok(JobState::ask(
-                    MetadataRequest::DecidePrepared { name: gid.clone(), commit },
-                    next,
-                ));
+                return Ok(decide_prepared(gid, commit));
             }
         };
         Ok(command_complete(tag))
     }
 
-    /// Rejects any statement in a failed transaction, and writes in a read-only one.
+    /// Runs COMMIT in a transaction that has not failed.
+    fn start_commit(&mut self) -> JobState {
+        let txn = &mut self.session.txn;
+        txn.in_block = false;
+        self.session.trace.txn = txn.id;
+        if txn.deferred_checks.is_empty() {
+            JobState::commit(command_complete("COMMIT"))
+        } else {
+            // Ending the block is enough. The job then runs the deferred foreign key checks and
+            // commits, as it does after any statement outside a block.
+            command_complete("COMMIT")
+        }
+    }
+
+    /// Runs PREPARE TRANSACTION in a block that has not failed. As in PostgreSQL, the statement
+    /// ends the block even if it is refused.
+    fn start_prepare(&mut self, name: &str) -> SqlResult<JobState> {
+        let txn = &mut self.session.txn;
+        txn.in_block = false;
+        if !txn.deferred_checks.is_empty() {
+            self.session.trace.txn = txn.id;
+            return Err(unsupported("PREPARE TRANSACTION with deferred constraints"));
+        }
+        let done = command_complete("PREPARE TRANSACTION");
+        let register = JobState::Commit(CommitPhase::Register(name.into()), done.into());
+        // A block that has run no query gets its transaction ID only with this snapshot.
+        Ok(self.take_snapshot(register))
+    }
+
+    /// Rejects any statement in a failed transaction, and writes and row locks in a read-only one.
+    /// Also rejects the statements that cannot run in a block, such as DDL.
     pub(crate) fn check_allowed(&self, statement: &Statement) -> SqlResult<()> {
         let txn = &self.session.txn;
         if txn.status == TxnStatus::Failed {
@@ -147,6 +151,16 @@ impl SessionContext<'_> {
         }
         Ok(())
     }
+}
+
+/// Runs COMMIT PREPARED or ROLLBACK PREPARED. The metadata service records the decision first, so
+/// that another gateway can carry it out if this one crashes.
+fn decide_prepared(name: &str, commit: bool) -> JobState {
+    let done = command_complete(if commit { "COMMIT PREPARED" } else { "ROLLBACK PREPARED" });
+    JobState::ask(
+        MetadataRequest::DecidePrepared { name: name.into(), commit },
+        JobState::Commit(CommitPhase::Attach, done.into()),
+    )
 }
 
 /// Applies SET TRANSACTION. Once the transaction has run a query, it can no longer set its

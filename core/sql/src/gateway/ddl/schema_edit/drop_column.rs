@@ -67,13 +67,27 @@ impl ExprRewriter<ColumnSlot, SubPlan, ColumnSlot, SubPlan> for DroppedColumn {
 }
 
 /// Drops a column. As in PostgreSQL, the table's own indexes and constraints on it go too.
+/// An error leaves `table` and `catalog` partly renumbered, so the caller must discard them.
 pub(crate) fn drop_column(
     catalog: &mut Catalog,
     table: &mut Table,
     name: &Ident,
     cascade: bool,
 ) -> SqlResult<()> {
-    let position = column_position(table, name)?;
+    let mut dropped = DroppedColumn { position: column_position(table, name)? };
+    renumber_required_uses(table, name, &mut dropped)?;
+    table.columns.remove(dropped.position);
+    drop_or_renumber_constraints(table, &mut dropped)?;
+    drop_or_renumber_referencing_keys(catalog, table, &dropped, cascade)
+}
+
+/// Renumbers the shard key, the generated columns and the partition keys. The table cannot do
+/// without any of them, so this fails if one uses the dropped column, or if no column would remain.
+fn renumber_required_uses(
+    table: &mut Table,
+    name: &Ident,
+    dropped: &mut DroppedColumn,
+) -> SqlResult<()> {
     let error = |state, reason: &str| {
         SqlError::at(
             state,
@@ -81,9 +95,6 @@ pub(crate) fn drop_column(
             format!("cannot drop column \"{}\" because {reason}", name.text),
         )
     };
-    let mut dropped = DroppedColumn { position };
-    // Refuse if the table cannot do without the column. Each test also renumbers what it examines;
-    // after an error, the caller discards the table.
     if table.columns.len() == 1 {
         return Err(error(SqlState::FeatureNotSupported, "it is the only column"));
     }
@@ -105,26 +116,40 @@ pub(crate) fn drop_column(
     if !keeps_partition_keys || !keeps_time_column {
         return Err(error(SqlState::InvalidTableDefinition, "the table is partitioned by it"));
     }
-    // Remove the column with the indexes and constraints that use it, and renumber the rest.
-    table.columns.remove(position);
+    Ok(())
+}
+
+/// Removes the table's row ID alias, indexes and constraints if they use the dropped column, and
+/// renumbers the others.
+fn drop_or_renumber_constraints(table: &mut Table, dropped: &mut DroppedColumn) -> SqlResult<()> {
     if let Some(alias) = &mut table.rowid_alias
         && !dropped.shift_one(alias)
     {
         table.rowid_alias = None;
     }
-    table.indexes.retain(|index| !index.references_column(position));
+    table.indexes.retain(|index| !index.references_column(dropped.position));
     for index in &mut table.indexes {
         dropped.shift(&mut index.columns);
         dropped.shift(&mut index.included);
         index.key_exprs.retain_mut(|expr| dropped.shift_expr(expr));
         if let Some(partial) = &mut index.predicate {
             dropped.shift(&mut partial.columns);
-            partial.condition = partial.condition.rewrite(&mut dropped)?;
+            partial.condition = partial.condition.rewrite(&mut *dropped)?;
         }
     }
     table.foreign_keys.retain_mut(|key| dropped.shift(&mut key.columns));
     table.checks.retain_mut(|check| dropped.shift_expr(&mut check.condition.expr));
-    // Foreign keys that refer to the table, including its own, hold positions in it too.
+    Ok(())
+}
+
+/// Renumbers the foreign keys that refer to the table, including its own. One that refers to the
+/// dropped column is removed under CASCADE, and is an error otherwise.
+fn drop_or_renumber_referencing_keys(
+    catalog: &mut Catalog,
+    table: &mut Table,
+    dropped: &DroppedColumn,
+    cascade: bool,
+) -> SqlResult<()> {
     let children = catalog
         .tables
         .values_mut()
