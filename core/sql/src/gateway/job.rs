@@ -522,6 +522,8 @@ impl Job {
             let plan = JobState::Plan(Rc::new(action.statement));
             return Ok(cx.take_foreign_key_snapshot(kind, plan));
         }
+        // The commit returns to `Done` and thus to this function. By then it has reset the
+        // transaction, so the reply goes out.
         let txn = &cx.session.txn;
         let autocommits = !txn.in_block && (txn.id.is_some() || txn.is_stale_read);
         Ok(if autocommits {

@@ -30,9 +30,11 @@ use shardlab_sql_value::SqlResult;
 pub(crate) enum SchemaPhase {
     /// Requests the schema lock. The statement is planned only once the lock is held.
     Lock(Rc<Statement>),
+    /// Plans the statement if the lock was granted, and otherwise starts over after a pause.
     AwaitLock(Rc<Statement>),
-    /// Enters the inner state once no other transaction is running.
+    /// Asks the metadata service whether all other transactions have ended.
     Drain(Box<JobState>),
+    /// Fences the shards if the drain is complete, and otherwise asks again after a pause.
     AwaitDrain(Box<JobState>),
     /// A transaction whose gateway lost its lease is not drained, and may commit until the fence is
     /// in place. The change therefore reads at a timestamp issued after the fence.
@@ -41,6 +43,7 @@ pub(crate) enum SchemaPhase {
     Stage(Rc<Catalog>, SchemaOps, Box<JobState>),
     /// Asks the metadata service to install the new catalog. This is the commit point.
     Commit(Rc<Catalog>, Box<JobState>),
+    /// Ends the transaction, and tells the shards in the background to apply their steps.
     Committed(Box<JobState>),
 }
 

@@ -1,6 +1,13 @@
-//! Plans CREATE, ALTER and DROP of enum types and domains. Columns and domains embed the
-//! definitions of the types that they use, so a change must also update those copies. The edited
-//! catalog goes to `type_change`, which checks stored values if necessary and commits it.
+//! Plans CREATE, ALTER and DROP of enum types and domains. A *domain* is a base type with a default
+//! and constraints of its own.
+//!
+//! Columns and domains embed the definitions of the types that they use, so a change must also
+//! update those copies. The edited catalog goes to `type_change`, which checks stored values if
+//! necessary and commits it.
+//!
+//! For example, `ALTER DOMAIN price ADD CHECK (VALUE > 0)` replaces the domain in the catalog, in
+//! every domain that is based on it, and in every column that uses one of them. The tables with such
+//! columns are then scanned for violations.
 
 use super::type_change::PendingTypeChange;
 use crate::gateway::state::JobState;

@@ -8,8 +8,10 @@
 //! For example, `UPDATE accounts SET balance = balance + 1 WHERE id = 7` becomes one request to the
 //! shard of account 7. Outside a transaction block, that request can commit too.
 //!
-//! A statement that spans shards and meets a concurrent write undoes its work, and falls back to
-//! locking through the gateway.
+//! A statement on one shard waits there for any lock that it needs. One that spans shards cannot,
+//! because the shards would lock its rows in no fixed order. If it meets a concurrent write, it
+//! undoes its work and falls back to locking through the gateway (`row_locks`). A statement on one
+//! shard falls back too if that shard cannot handle a concurrent write alone.
 
 use super::plan::Continuation;
 use super::row_locks::with_row_locks;

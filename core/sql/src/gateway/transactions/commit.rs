@@ -2,9 +2,10 @@
 //!
 //! A transaction must commit on all of its shards or on none, even if the gateway crashes halfway.
 //! The outcome is therefore decided in one place: the transaction commits when its primary shard
-//! applies `Commit`. If it wrote to other shards too, all that it wrote to prepare first, and the
-//! oracle issues the commit timestamp afterwards. The other participants learn the outcome in the
-//! background, from this gateway or from any that reads the primary's record.
+//! applies `Commit`. A transaction that wrote only to its primary normally commits in that *one
+//! phase*. Otherwise every shard that it wrote to must first *prepare*, which is a vote to commit,
+//! and the oracle issues the commit timestamp only after all votes. The other participants learn
+//! the outcome in the background, from this gateway or from any that reads the primary's record.
 //!
 //! For example, a transfer writes to s0, its primary, and to s1. Both prepare, s0 commits, and the
 //! gateway crashes before it tells s1. Later s1 reports the transaction as abandoned. Another
@@ -109,6 +110,8 @@ impl SessionContext<'_> {
                 next
             }
             (CommitPhase::Start, Some(_)) if txn.can_commit_in_one_phase() => {
+                // The shard has the last word on a one-phase commit, so the certifier gives its
+                // consent now, and `finish_commit` reports the success afterwards.
                 txn.must_report_commit = txn.is_certified;
                 let request = if txn.is_certified {
                     MetadataRequest::CertifyOnePhase(id)
@@ -132,6 +135,8 @@ impl SessionContext<'_> {
             }
             // The primary's answer to this request decides the transaction.
             (CommitPhase::AwaitTimestamp { one_phase }, Some(primary)) => {
+                // The request also lets the primary delete the records of earlier commits that all
+                // participants have applied.
                 let forget = self.gateway.settled_commits.remove(&primary).unwrap_or_default();
                 let timestamp = input.timestamp()?;
                 let deadline = txn.must_report_commit.then(|| timestamp.commit_deadline());

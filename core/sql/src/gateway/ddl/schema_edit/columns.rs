@@ -1,6 +1,13 @@
 //! Column definitions for CREATE TABLE and ALTER TABLE: adding columns, and changing their types,
-//! defaults, nullability and identity. A type change converts every row at the gateway and rewrites
-//! the table.
+//! defaults, nullability and identity.
+//!
+//! A new default changes only the definition. SET NOT NULL must also check the stored rows, and a
+//! type change must convert them. The gateway does both itself, on the rows that `SchemaEdit`
+//! provides. Those are empty in a statement's first run, which is then repeated with the real rows
+//! (see the parent module).
+//!
+//! For example, `ALTER COLUMN price TYPE bigint USING price * 100` evaluates the expression on each
+//! row, checks the table's constraints again, and has the shards load the converted rows.
 
 use super::SchemaEdit;
 use crate::gateway::dml::plan::column_position;

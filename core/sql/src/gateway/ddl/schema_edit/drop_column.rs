@@ -183,7 +183,7 @@ impl SchemaEdit<'_, '_> {
             // An UPDATE of the dropped column may have set a row ID ahead of the counter.
             table.min_row_id = next_row_id(rows);
         }
-        // A shard key that the user did not choose is replaced.
+        // If the column is a shard key that the user did not choose, the table gets a new default.
         // `has_default_sharding` dates from CREATE TABLE, so the key is also compared with the
         // default, in case the user has changed it since.
         let reshards = table.has_default_sharding
