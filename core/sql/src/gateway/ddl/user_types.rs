@@ -6,8 +6,8 @@
 //! necessary and commits it.
 //!
 //! For example, `ALTER DOMAIN price ADD CHECK (VALUE > 0)` replaces the domain in the catalog, in
-//! every domain that is based on it, and in every column that uses one of them. The tables with such
-//! columns are then scanned for violations.
+//! every domain that is based on it, and in every column that uses one of them. The tables with
+//! such columns are then scanned for violations.
 
 use super::type_change::PendingTypeChange;
 use crate::gateway::state::JobState;

@@ -1,10 +1,10 @@
 //! TRUNCATE, and maintenance statements such as VACUUM, which are accepted but have no effect.
 //!
-//! TRUNCATE runs as one DELETE for each table, so that it is transactional and reaches change feeds.
-//! The foreign key actions of those statements run only after all of them, so the order of the
-//! tables does not matter. For example, `TRUNCATE users CASCADE` deletes from `users` and from the
-//! table `orders` that references it. The check for orders without a user comes last, and can find
-//! only rows that another transaction has inserted in the meantime.
+//! TRUNCATE runs as one DELETE for each table, so that it is transactional and reaches change
+//! feeds. The foreign key actions of those statements run only after all of them, so the order of
+//! the tables does not matter. For example, `TRUNCATE users CASCADE` deletes from `users` and from
+//! the table `orders` that references it. The check for orders without a user comes last, and can
+//! find only rows that another transaction has inserted in the meantime.
 
 use super::foreign_keys::ForeignKeyAction;
 use super::plan::column_position;

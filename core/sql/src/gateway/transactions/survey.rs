@@ -3,7 +3,8 @@
 //!
 //! Gateways do not talk to each other. Each sends the service a periodic heartbeat with a *report*
 //! of its running transactions, and learns the cluster's news from the service's replies. Each
-//! side's view of the other is therefore a little stale, which two kinds of statement cannot accept:
+//! side's view of the other is therefore a little stale, which two kinds of statement cannot
+//! accept:
 //!
 //! - `setval` must not return while another gateway still hands out sequence values that it
 //!   reserved earlier.
@@ -20,13 +21,15 @@
 //! - Every report was written after `since`. A transaction that had ended by then is therefore no
 //!   longer listed, and its locks are worth waiting for.
 //!
-//! For example, gateway A runs `setval`, and the service replies at 20. The latest report of gateway
-//! B says `informed_at` 17, so A waits. B's next heartbeat still says 17, but the reply to it, at 23,
-//! makes B drop its reservation. B's following heartbeat says 23, and A's `setval` returns.
+//! For example, gateway A runs `setval`, and the service replies at 20. The latest report of
+//! gateway B says `informed_at` 17, so A waits. B's next heartbeat still says 17, but the reply to
+//! it, at 23, makes B drop its reservation. B's following heartbeat says 23, and A's `setval`
+//! returns.
 //!
 //! The service ignores a gateway whose *lease* has expired because its reports have stopped (see
 //! `metadata::liveness`). A crashed gateway thus delays a survey only until then. The price is that
-//! the survey proves nothing about a gateway that has been partitioned from the service for as long.
+//! the survey proves nothing about a gateway that has been partitioned from the service for as
+//! long.
 
 use crate::gateway::state::JobState;
 use crate::gateway::{Responses, SessionContext};

@@ -2,9 +2,10 @@
 //! Primary keys and UNIQUE constraints are stored as indexes.
 //!
 //! A new constraint must hold for the existing rows, unless it is declared NOT VALID. A duplicate
-//! key or a parent row may be on any shard, so the gateway validates the constraint on whole tables.
-//! `SchemaEdit` presents a table as empty until it has been read, and then runs the statement again
-//! (see the parent module). A validation must therefore not fail merely because a table looks empty.
+//! key or a parent row may be on any shard, so the gateway validates the constraint on whole
+//! tables. `SchemaEdit` presents a table as empty until it has been read, and then runs the
+//! statement again (see the parent module). A validation must therefore not fail merely because a
+//! table looks empty.
 //!
 //! For example, adding a foreign key from `orders` to `users` takes three runs. The first asks for
 //! the rows of `orders`. The second finds keys in them, and asks for the rows of `users`. Only the
