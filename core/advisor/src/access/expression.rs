@@ -105,10 +105,10 @@ impl Walker<'_> {
             ExprKind::Subquery(query) => walker.subquery(query),
             // One subquery may supply several columns, and must add its accesses only once.
             ExprKind::SubqueryColumn { query, position: 0, .. } => walker.subquery(query),
-            ExprKind::Exists(query) | ExprKind::InSubquery { query, .. } => {
-                // The subquery adds its accesses, but the test's value is not that of its column.
-                let _first_column = walker.subquery(query)?;
-                Ok(walker.classes.add(Binding::Free))
+            ExprKind::Exists(query) => walker.subquery_test(query),
+            ExprKind::InSubquery { operand, query, .. } => {
+                walker.visit([&**operand])?;
+                walker.subquery_test(query)
             }
             _ => walker.operator(expr),
         })
@@ -121,6 +121,13 @@ impl Walker<'_> {
             Some(column) => column.term,
             None => self.classes.add(Binding::Free),
         })
+    }
+
+    /// The term of an EXISTS or IN test. The subquery adds its accesses, but the test's value is a
+    /// boolean, and not the value of the subquery's column.
+    fn subquery_test(&mut self, query: &Query) -> Result<TermId> {
+        let _first_column = self.subquery(query)?;
+        Ok(self.classes.add(Binding::Free))
     }
 
     /// The term of any expression that has no rule of its own, including literals.

@@ -82,6 +82,13 @@ fn a_comparison_with_an_unknown_column_is_not_understood() {
 }
 
 #[test]
+fn a_subquery_to_the_left_of_not_in_adds_its_access() {
+    let shape = shape("select (select max(line) from items) not in (select id from orders)");
+    let tables: Vec<usize> = shape.accesses.iter().map(|access| access.table).collect();
+    assert_eq!(tables, [1, 0]);
+}
+
+#[test]
 fn a_range_is_marked_but_binds_nothing() {
     let shape = shape("select * from orders where total between $1 and $2 limit $3");
     assert_eq!(shape.accesses[0].ranges, [TOTAL]);
