@@ -81,6 +81,23 @@ fn vitess_reports_the_foreign_key_clauses_that_mysql_lacks() {
 }
 
 #[test]
+fn null_default_is_not_reported_as_lost() {
+    let options = Options { target: Target::MongoDb, ..Options::default() };
+    for (default, is_lost) in [("(null::text)", false), ("NULL", false), ("NULLIF(1, 2)", true)] {
+        let mut case = fixture("");
+        let mut column = case.schema.tables[0].columns[0].clone();
+        column.name = "remark".into();
+        column.is_serial = false;
+        column.generated = None;
+        column.default = Some(default.into());
+        case.schema.tables[0].columns.push(column);
+        let refused = refused_constraints(&case.schema, &case.design, &options);
+        let is_reported = refused.iter().any(|refusal| refusal.constraint.contains("remark"));
+        assert_eq!(is_reported, is_lost, "{default}");
+    }
+}
+
+#[test]
 fn parents_are_backfilled_first() {
     let sql = fixture("").file(Target::Citus, "backfill.sql");
     assert!(sql.find(r#"UPDATE "images""#).unwrap() < sql.find(r#"UPDATE "crops""#).unwrap());

@@ -79,8 +79,7 @@ fn drop_expressions(table: &mut PlannedTable, target: Target) {
     let mut computed = Vec::new();
     for column in &mut table.columns {
         let is_translated = target == Target::Vitess && mysql::default(column).is_some();
-        // `DEFAULT NULL`, possibly with a cast, is the same as no default.
-        let has_default = column.default.as_ref().is_some_and(|sql| !sql.starts_with("NULL"));
+        let has_default = column.default.as_ref().is_some_and(|sql| !is_null(sql));
         let was_generated = column.generated.take().is_some();
         if was_generated || (has_default && !is_translated) {
             computed.push(column.name.clone());
@@ -90,6 +89,13 @@ fn drop_expressions(table: &mut PlannedTable, target: Target) {
         let constraint = format!("Default or generated value of {}", computed.join(", "));
         table.record_repair(&constraint, reason, "Drop it. The application must supply the value.");
     }
+}
+
+/// Whether a default is NULL, which is the same as having none. The keyword may have a cast and
+/// parentheses, as in `(null::varchar)`.
+fn is_null(default: &str) -> bool {
+    let value = default.trim_start_matches('(').split([':', ')']).next().unwrap_or_default();
+    value.trim().eq_ignore_ascii_case("null")
 }
 
 /// Shortens the columns of unique keys, foreign keys and lookup tables until each key fits an
