@@ -19,7 +19,9 @@ pub struct Backfill<'a> {
     pub relation: &'a Relation,
 }
 
-/// The backfills of a design, parents first.
+/// The backfills of a design, parents first. Each chain of backfills is expected to end at a table
+/// that has its own key. Tables that wait for each other in a cycle, or for a missing parent, have
+/// no key to copy and are left out.
 #[must_use]
 pub fn backfills(design: &Design) -> Vec<Backfill<'_>> {
     // The tables that still lack their key, by the name of the parent that they wait for.

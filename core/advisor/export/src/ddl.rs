@@ -1,7 +1,15 @@
-//! Prints planned tables, indexes, foreign keys and sequences in PostgreSQL's dialect.
+//! Prints tables, indexes, foreign keys and sequences in PostgreSQL's dialect.
 //!
-//! The exports for postgres_fdw, Citus and CockroachDB share these functions. Names are quoted
-//! here, whereas types and expressions are inserted as they are, because the plan has checked them.
+//! The input is a `Plan`: the user's schema after it has been adapted to a sharding design and to a
+//! target database. The exports for postgres_fdw, Citus and CockroachDB share these functions, and
+//! add their own statements to distribute the tables.
+//!
+//! Tables and indexes are created before the rows are copied, and foreign keys afterwards, so that
+//! the tables can be loaded in any order. Copied rows bring their own IDs, so each sequence must
+//! then be advanced past them.
+//!
+//! The schema is untrusted. Names are therefore quoted here. Types and expressions are inserted as
+//! they are, which is safe because `Plan::new` has parsed and reprinted them; see `checked`.
 
 use crate::migration::psql_file;
 use crate::plan::{Plan, PlannedTable};
@@ -62,17 +70,19 @@ pub(crate) fn create_table(
     statements
 }
 
-/// The USING clause of an index, which is empty for a B-tree. The model has no index methods, so
-/// the column types choose one. Returns `None` if they cannot.
+/// The USING clause of an index. The advisor's schema does not record index methods, so the method
+/// is inferred from the column types. A unique index, or one on ordered types, is a B-tree and
+/// needs no clause. An index on arrays, `jsonb` or `tsvector` is a GIN index. Any other, such as
+/// one on a geometry, yields `None`.
 fn index_method(table: &PlannedTable, index: &Index) -> Option<&'static str> {
     let columns = || table.columns_named(&index.columns);
-    let is_composite = |column: &Column| {
+    let suits_gin = |column: &Column| {
         column.kind == Kind::Array || ["jsonb", "tsvector"].contains(&&*base_name(&column.sql_type))
     };
     if index.is_unique || columns().all(|column| is_scalar(column.kind)) {
         Some("")
     } else {
-        columns().all(is_composite).then_some(" USING gin")
+        columns().all(suits_gin).then_some(" USING gin")
     }
 }
 

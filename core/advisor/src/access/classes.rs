@@ -1,16 +1,19 @@
-//! Groups the terms of a statement into equivalence classes, by union-find.
+//! Finds out which value a statement gives to each column, by union-find.
 //!
-//! A statement can fix a column without comparing it with a value directly. In
-//! `a.x = b.y AND b.y = $1`, both columns equal `$1`, so both tables can be routed by it. Each
-//! equality therefore merges the classes of its two terms. The root with the more specific binding
-//! stays the root, so it tells what the whole class is equal to.
+//! A statement can be sent to one shard if it fixes the shard key, and it may do so indirectly. In
+//! `a.x = b.y AND b.y = $1`, both columns equal `$1`, so both tables can be routed by that
+//! parameter.
 //!
-//! Not every equality holds for all rows. In `a LEFT JOIN b ON a.x = $1`, every row of `a` is still
-//! read. Accesses are numbered in the order in which they are found, so each equality remembers the
-//! first access that it may filter, here `b`. A merge is skipped if it would narrow the binding of
-//! an earlier access.
+//! Each column, value and computed expression is a *term*, and each equality merges the *classes*
+//! of its two terms. A term's *binding* says what is known about its value: nothing, that it is one
+//! of several values, or that it is a single value. The root with the more specific binding stays
+//! the root, so the root tells what the whole class equals. The result is the statement's `Shape`.
 //!
-//! The parent module defines shapes, accesses, terms and bindings.
+//! Not every equality filters every table. In `a LEFT JOIN b ON a.x = $1`, all rows of `a` are
+//! still read, so binding `a.x` to `$1` would wrongly route the statement to one shard. To prevent
+//! this, the table references, called *accesses*, are numbered in the order in which they are
+//! found. Each equality remembers the first access that it may filter, here `b`. A merge is skipped
+//! if it would give a column of an earlier access a more specific binding.
 
 use super::{Access, AccessColumn, Binding, ColumnId, Equality, EquiJoin, Shape};
 use alloc::{collections::BTreeMap, vec, vec::Vec};
@@ -119,6 +122,11 @@ impl Classes {
     }
 
     /// Returns a term that equals one of `values`, as the left side of an IN list does.
+    ///
+    /// A list records only parameters, because only they have values by which a call can be routed.
+    /// A template has parameters in place of its literals, so the remaining constants are
+    /// expressions such as `now()`. A list of nothing but such constants is approximated as one
+    /// constant.
     pub(super) fn add_alternatives(&mut self, values: &[TermId]) -> TermId {
         if let [first, rest @ ..] = values
             && rest.iter().all(|other| other == first)
@@ -232,7 +240,8 @@ impl Classes {
         }
         // After the merge, the weak class has the strong one's binding. That is wrong if the class
         // has a column of an access that this condition cannot filter. Two equally specific classes
-        // may always merge, which is how `a LEFT JOIN b ON a.x = b.y` joins its columns.
+        // may always merge, which is how `a LEFT JOIN b ON a.x = b.y` joins its columns. If they
+        // are bound to two parameters, the application is assumed to pass one value for both.
         let (weak, strong) = (&self.terms[weak_root], &self.terms[strong_root]);
         let narrows_weak = specificity(&weak.binding) < specificity(&strong.binding);
         let is_weak_protected = weak.first_access.is_some_and(|access| access < first_filtered);

@@ -1,14 +1,16 @@
-//! Finds the equalities and ranges that a condition implies.
+//! Finds the equalities and ranges that a WHERE or ON condition implies.
 //!
-//! An equality can route a statement only if every matching row satisfies it. An AND implies the
-//! equalities of all its operands, but an OR restricts a column only if every branch does. For
-//! example, `a = $1 OR a = $2` limits `a` to a list of two values, whereas `a = $1 OR b = $2`
-//! limits neither column. A condition that is not recognized implies nothing, and is only searched
-//! for subqueries.
+//! An equality can route a statement to a shard only if every matching row satisfies it. An AND
+//! implies the equalities of all its operands, but an OR restricts a column only if every branch
+//! does. For example, `a = $1 OR a = $2` limits `a` to a list of two values, whereas `a = $1 OR b =
+//! $2` limits neither column. A condition that is not recognized implies nothing, and is only
+//! searched for subqueries.
 //!
-//! To *equate* two terms puts them in one class, which can route the statement. To *associate* them
-//! only notes which column a parameter belongs to, so that the simulation can invent its arguments.
-//! The parent module defines accesses, terms and bindings.
+//! Each column or value is represented by a *term*. To *equate* two terms records that they are
+//! equal, which can route the statement. To *associate* them only notes which column a parameter
+//! belongs to, so that the simulation can invent its arguments. To *mark* a column notes it on its
+//! table reference, or *access*, so that the report can explain why a range or an OR needs every
+//! shard.
 
 use super::Binding;
 use super::classes::{EqualTerms, TermId};

@@ -1,11 +1,15 @@
-//! Turns expressions into terms, and finds the subqueries in them.
+//! Finds out whether an expression has a value by which a statement could be routed to a shard.
 //!
-//! The analysis never evaluates an expression; it only needs to know whether the expression has one
-//! value for the whole call. For example, `$1 + 1` does and becomes a constant, whereas `price + 1`
-//! varies by row and is free. Casts are ignored, so `$1::uuid` is still the parameter `$1`.
+//! In `WHERE key = expression`, the key selects one shard only if the expression has one value for
+//! the whole execution. The analysis never evaluates the expression. It represents it by a *term*,
+//! whose `Binding` says what is known about the value. For example, `$1` is bound to that
+//! parameter, `$1 + 1` is a constant, and `price + 1` varies by row and is *free*. Casts are
+//! ignored, so `$1::uuid` is still the parameter `$1`.
 //!
-//! Along the way, parameters are associated with the columns that they are compared with, so that
-//! the simulation can invent fitting arguments. The parent module defines terms and bindings.
+//! The walk has two side effects. A subquery adds its table references, or *accesses*, to the
+//! statement's description, so even an expression whose value is useless must be walked. A
+//! parameter is also *associated* with the column that it is compared with, so that the simulation
+//! can invent fitting arguments.
 
 use super::Binding;
 use super::classes::TermId;
@@ -173,8 +177,11 @@ impl Walker<'_> {
         self.classes.add(if is_constant { Binding::Constant } else { Binding::Free })
     }
 
-    /// The term of a function call. An unknown function is assumed to return one value for one set
-    /// of arguments.
+    /// The term of a function call.
+    ///
+    /// The function is not looked up, and is assumed to return one value for one set of arguments.
+    /// The exceptions are `count(*)`, window functions and the well-known functions that return
+    /// sets. An aggregate such as `sum(price)` needs no rule, since its argument is already free.
     fn call(&mut self, call: &FunctionCall) -> Result<TermId> {
         let name = call.name.text.as_str();
         if let ("unnest", [array]) = (name, &call.arguments[..]) {

@@ -1,12 +1,17 @@
-//! Walks queries: their CTEs, FROM clauses, joins, select lists and set operations.
+//! Walks queries, to find the tables that they read and the columns that their conditions fix.
 //!
-//! Each item of FROM becomes a source, which maps column names to terms, and a query returns the
+//! Each table reference is recorded as an *access*, and each of its columns gets a *term*, an ID
+//! that conditions can equate with other columns or with values. The advisor later uses these
+//! equalities to tell which shards the query needs.
+//!
+//! Each item of FROM becomes a `Source`, which maps column names to terms, and a query returns the
 //! terms of its output columns. A subquery, a CTE or a view thus exposes the very terms of the
 //! tables beneath it. In `SELECT * FROM (SELECT id AS n FROM t) s WHERE n = $1`, the name `n`
 //! resolves to the term of `t.id`, so the outer filter routes the access to `t`.
 //!
-//! Clauses that cannot filter a table, such as ORDER BY, are walked only to find their subqueries.
-//! The parent module defines accesses, terms and bindings.
+//! This imitates an optimizer that pushes every filter down, and is an estimate: it ignores that a
+//! LIMIT or a window function in the subquery would stop the filter. Clauses such as ORDER BY and
+//! HAVING are walked only to find their subqueries.
 
 use super::classes::{EqualTerms, TermId};
 use super::walker::{Columns, NamedTerm, Result, Source, Walker, find_column};
@@ -191,6 +196,10 @@ impl Walker<'_> {
             }
             JoinConstraint::On(on) => return self.record_condition(on),
             JoinConstraint::Cross => Vec::new(),
+            // USING and NATURAL are treated as in an inner join even if the join is RIGHT or FULL.
+            // An unqualified common column resolves to the left side's term, and `WHERE k = $1`
+            // must reach the right side too. The price is that a filter inside the left operand
+            // also appears to restrict the right one.
             JoinConstraint::Using(names) => {
                 names.iter().filter_map(|name| common_column(left, right, &name.text)).collect()
             }

@@ -1,14 +1,22 @@
-//! Infers relations from naming conventions.
+//! Guesses undeclared foreign keys from naming conventions, so that related tables can be sharded
+//! together.
 //!
-//! Each table is registered under the *entities* that may denote it: its own name, the subject of
-//! its key column, and its name without a prefix that other tables share. A column's name is then
-//! stripped of a suffix such as `id` and looked up among these entities.
+//! Each table is registered under the *entities*, or normalized names, that may denote it. These
+//! are its own name, the subject of its key column (`cust` for `cust_id`), and its name without a
+//! prefix that other tables share (`user` for `auth_user`). Four rules then suggest references:
 //!
-//! For example, `billing_address_id` leaves `billing address`. If no table has that name, the
-//! leading word is taken for a role, and `address` finds the table `addresses`. To limit wrong
-//! guesses, the types must agree, and a name that fits several tables is ignored.
+//! - `by_subject` strips a suffix such as `id` from a column's name, and looks up the rest. For
+//!   example, `billing_address_id` leaves `billing address`. If no table has that name, the leading
+//!   word is taken for a role, and `address` finds the table `addresses`.
+//! - `by_bare_name` takes an integer or UUID column such as `customer` for the ID of that table.
+//! - `by_natural_key` matches `country_code` with the unique `code` of `countries`.
+//! - `by_key_prefix` matches a composite key with another table's key that it starts with.
 //!
-//! Names are compared as lists of words, which `names` produces. Tables and columns are positions.
+//! To limit wrong guesses, the types must agree, and a name that fits several tables is ignored.
+//! `relations` weighs the suggestions against the declared foreign keys and the joins.
+//!
+//! Names are compared as lists of words, which `names` produces. Tables and columns are identified
+//! by their positions in the schema.
 
 use super::ColumnId;
 use super::names::{column_words, entity, words};

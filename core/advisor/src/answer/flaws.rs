@@ -9,7 +9,7 @@ use super::{decimal, percent};
 use crate::risks::KeyRisk;
 use alloc::{format, string::String, vec::Vec};
 
-/// Hashing spreads fewer values unevenly.
+/// With fewer distinct key values than this for each shard, hashing fills the shards unevenly.
 pub(super) const MIN_VALUES_PER_SHARD: f64 = 10.0;
 /// A key is reported as nullable if a larger share of the rows lack it.
 const MAX_NULL_SHARE: f64 = 0.01;
@@ -71,9 +71,12 @@ impl Flaw {
     }
 }
 
-/// The risks of a key of two columns. One mutable or personal column taints the whole key, whereas
-/// it is monotonic or a category only if both are. The numbers are upper bounds: there are no
-/// more pairs than combinations of values, and a pair is no more frequent than either value.
+/// The risks of a key of two columns.
+///
+/// One mutable or personal column taints the whole key, whereas the key is monotonic or a category
+/// only if both columns are. The numbers are upper bounds: there are no more pairs than
+/// combinations of values, and a pair is no more frequent than either value. The key counts as NULL
+/// only where both columns are, since either value alone still spreads the rows.
 pub(super) fn combine(left: &KeyRisk, right: &KeyRisk) -> KeyRisk {
     let smaller = |first: Option<f64>, second: Option<f64>| Some(first?.min(second?));
     KeyRisk {

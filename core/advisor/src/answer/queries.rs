@@ -1,13 +1,20 @@
 //! Finds the statements that should change under the recommended design.
 //!
-//! The cost model's plan tells whether a statement needs several shards, and its shape tells why.
-//! Four kinds of problem are reported: a write that the design affects, a join across shards, a
-//! missing shard key, and a list of keys. Each comes with the most specific remedy that applies.
+//! Two descriptions of a statement are combined. The cost model's `Plan` tells whether it needs
+//! several shards, and its `Shape` tells why. The shape has an *access* for each table reference,
+//! and groups the columns that the statement equates into *classes*. A statement *gives* a column
+//! if the column's class is bound to one or more values.
+//!
+//! Four kinds of problem are reported, each with the most specific remedy that applies:
+//!
+//! - A write assigns the shard key, changes a table that is copied to every shard, or omits a
+//!   *backfilled* key, which is a column that the design adds and fills from the parent table.
+//! - A join matches rows that may be on different shards.
+//! - The shard key is not given, so the statement asks every shard or reads a global index.
+//! - The shard key is given as a list, whose values may be on different shards.
 //!
 //! For example, if `orders` is sharded by `customer_id`, a lookup by its primary key `id` goes to
 //! every shard. The advice is to pass `customer_id` along with `id` and to filter by both.
-//!
-//! The crate's documentation defines shapes, accesses, classes and backfills.
 
 use super::{list, total_calls};
 use crate::Advisor;

@@ -1,13 +1,17 @@
 //! Computes the change that would put the runner-up first, to show how firm the ranking is.
 //!
-//! The runner-up usually serves some statements better than the winner does. If their share of the
-//! calls grew, the gap in cost would shrink linearly, so the break-even share can be solved for.
-//! For example, suppose that the runner-up saves 1 per call on 20 % of the calls and loses 1 on the
+//! The *gap* is the amount by which the runner-up's mean cost per call exceeds the winner's. The
+//! runner-up usually serves some statements better than the winner does. If their share of the
+//! calls grew, the gap would shrink linearly, so the break-even share can be solved for. For
+//! example, suppose that the runner-up saves 1 per call on 20 % of the calls and loses 1 on the
 //! rest. The gap is 0.6, and it closes when those calls reach 50 %.
 //!
-//! If no mix of statements closes the gap, the answer is the factor by which the runner-up's best
-//! part of the cost would have to count more. A design's cost is a sum of named parts; see
-//! `search::CostPart`. The crate's documentation defines calls, finalists and pins.
+//! If no mix of statements closes the gap, the cost model's weights are varied instead. A design's
+//! cost is a sum of named parts (`search::CostPart`). If the gap is 0.6 and the runner-up saves 0.2
+//! in one part, it would break even if that part counted four times as much.
+//!
+//! The gap can also be negative. The runner-up is then cheaper, but it ignores a choice that the
+//! user has fixed (a *pin*), or it did worse in the simulation.
 
 use super::{decimal, list, percent, understood_calls};
 use crate::Advisor;

@@ -158,8 +158,8 @@ impl Load {
             ("reads", reads / writes),
             ("peak", if self.is_average() { PEAK_TO_AVERAGE } else { 1.0 }),
             ("existing", self.bytes.unwrap_or(0.0) * growth / BYTES_PER_GB),
-            // `growth` already covers the future, so the planner looks only one month ahead, in
-            // which the writes add the smallest possible rows.
+            // The planner would add the rows of future writes to the size, but `growth` already
+            // covers the future. One month and rows of almost no size make that term negligible.
             ("months", 1.0),
             ("row-size", 0.001),
             // The size already includes the overhead, and the logged calls have passed any cache.

@@ -22,7 +22,8 @@ const MIN_ATTRACTIVE_SHARE: f64 = 0.5;
 /// Skew within a smaller table cannot unbalance a shard.
 const MIN_SKEWED_ROWS: u64 = 100;
 
-/// Judges possible shard keys against a design, from the risks of their columns.
+/// Finds the flaws of a design's shard keys and of their alternatives, from the risks of each
+/// column.
 pub(super) struct KeyReview<'a> {
     advisor: &'a Advisor,
     design: &'a Design,

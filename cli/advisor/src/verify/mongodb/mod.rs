@@ -1,8 +1,15 @@
-//! Verifies the MongoDB export. The parent module explains the experiment.
+//! Checks on a real MongoDB cluster that documents and queries go to the shards that the simulator
+//! predicts.
+//!
+//! The exported commands create and shard the collections in a temporary database. Each table's
+//! simulated rows are then inserted as documents, and counted on every shard. An update of the
+//! shard key follows, which must be refused or move the documents. If it succeeded in place, it
+//! would *strand* them on a shard where no query looks for them.
 //!
 //! MongoDB cannot run SQL, so each table that a statement reads becomes one `find` with that
-//! table's equalities and ranges. Explaining the `find` shows which shards executed it. Writes are
-//! not applied, so the documents stay as they were loaded.
+//! table's equalities and ranges. For example, `SELECT * FROM orders WHERE shop = 7` becomes a
+//! `find` on `orders` for `shop` equal to 7. Explaining the `find` shows which shards executed it,
+//! and these are compared with the prediction. The workload's writes are not applied.
 
 mod database;
 mod documents;
@@ -125,7 +132,9 @@ impl Deployment<'_> {
         Ok(TableCheck { design: design.clone(), predicted_rows, observed_rows, key_update })
     }
 
-    /// Gives the documents of one key a key from another shard.
+    /// Gives the documents of one key a key from another shard, and counts whether a query by the
+    /// new key finds them. The update is not undone, so the shards' documents must be counted
+    /// first. The replay is unaffected, because routing depends only on a query's filter.
     fn probe_key_update(&mut self, table: &Table) -> Result<KeyUpdate> {
         let Some(rows) = self.experiment.distant_rows(table) else {
             return Ok(KeyUpdate::NotProbed);

@@ -1,9 +1,15 @@
-//! Verifies the postgres_fdw export on a coordinator and its shards.
+//! Checks on real PostgreSQL servers that rows and statements go to the shards that the simulator
+//! predicts.
 //!
-//! `database` creates a database on each server, and `load` applies the export and copies the rows.
-//! This module counts the rows on each shard and probes a key update. `replay` then runs the
-//! statements, for which `predict` gives the expected shards. The parent module explains the
-//! experiment.
+//! The export under test has one *coordinator*, whose tables are partitioned by hash, and which
+//! stores each partition on a shard through postgres_fdw. `database` creates a temporary database
+//! on each server, and `load` applies the export and copies the simulator's rows. Three checks
+//! follow:
+//!
+//! - The rows on each shard are counted, for comparison with the simulator's counts.
+//! - Some rows are given a shard key that belongs to another shard. postgres_fdw would update them
+//!   in place, and so *strand* them where no query looks. The export must prevent that.
+//! - `replay` runs the workload's statements, for which `predict` gives the expected shards.
 
 mod database;
 mod load;

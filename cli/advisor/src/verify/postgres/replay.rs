@@ -1,11 +1,18 @@
-//! Replays each statement in its own transaction, on the simulator and then on the coordinator.
+//! Replays the workload on real PostgreSQL servers, to check that each statement reaches the shards
+//! that the simulator predicts.
 //!
-//! postgres_fdw keeps a transaction open on every shard that a statement contacts, also from a
-//! trigger. Before the commit, each shard is therefore asked whether `pg_stat_activity` shows an
-//! open transaction, and those that do are the observed shards.
+//! Each statement runs in its own transaction, first on the simulator and then on the
+//! *coordinator*, the server that reaches the shards through postgres_fdw. postgres_fdw keeps a
+//! transaction open on every shard that a statement contacts, also from a trigger. Before the
+//! commit, each shard is therefore asked whether `pg_stat_activity` shows an open transaction. For
+//! example, a lookup by the shard key should leave exactly one shard with a transaction.
 //!
-//! **Invariant:** a statement commits on both sides or on neither. One that the simulator cannot
-//! run is never sent, which keeps administrative functions in a log away from the user's servers.
+//! Later predictions depend on the rows, so both sides must keep the same data. A statement
+//! therefore commits on both sides or on neither. The simulator commits first, and if the
+//! coordinator's commit then fails, the whole run ends with that error.
+//!
+//! A statement that the simulator cannot run is never sent, which keeps the administrative
+//! functions in a log away from the user's servers.
 
 use super::Deployment;
 use super::database::describe_refusal;

@@ -2,6 +2,11 @@
 //!
 //! A query has one such plan. An UPDATE or a DELETE has one for the rows that it selects, and one
 //! for the subqueries among its new values. An INSERT has one for its query or its values.
+//!
+//! The parent module collects the filters on each table from these plans, to predict the shards
+//! that a real database would contact. For example, `UPDATE a SET n = (SELECT max(n) FROM b) WHERE
+//! id = 1` yields a filtered scan of `a`, and a second plan with the subquery on `b`. The plans are
+//! never executed, so they need not describe the write itself.
 
 use super::written_table;
 use crate::Result;

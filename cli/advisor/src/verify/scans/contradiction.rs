@@ -7,7 +7,7 @@
 use shardlab_sql::operator::Comparison;
 use shardlab_sql::plan::{ColumnComparison, ColumnId, Expr, PlanExpr};
 
-/// Whether no row can satisfy both conditions, judging only by comparisons with constants.
+/// Whether no row can satisfy both conditions, considering only comparisons with constants.
 pub(super) fn contradicts(left: &PlanExpr, right: &PlanExpr) -> bool {
     match (left, right) {
         (Expr::Or(terms), other) | (other, Expr::Or(terms)) => {

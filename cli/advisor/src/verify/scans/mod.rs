@@ -134,11 +134,13 @@ pub(super) fn scans(cluster: &Cluster, statement: &Statement) -> Result<Vec<Scan
     Ok(scans.into_values().collect())
 }
 
-/// The values whose derived equalities must not count.
+/// The values for which the second pass must ignore an equality, because only the simulator would
+/// derive it.
 ///
 /// The simulator reduces `shop IN (1, 1)` to `shop = 1` and carries that across a join, whereas
-/// PostgreSQL keeps the list. Such an equality can only have the list's first value, so that value
-/// is returned, unless the statement also states an equality with it.
+/// PostgreSQL keeps the list. A list is reduced only if all of its values are equal, so its first
+/// value identifies the equality. That value is not returned if the statement also states an
+/// equality with it, since PostgreSQL does carry a stated equality across the join.
 fn values_only_in_lists<'a>(conditions: impl Iterator<Item = &'a PlanExpr>) -> Vec<Value> {
     let (mut listed, mut equated) = (Vec::new(), Vec::new());
     for condition in conditions {

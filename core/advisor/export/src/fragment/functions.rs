@@ -1,11 +1,18 @@
-//! Decides which functions and relations a fragment may use.
+//! Decides which functions and relations a fragment may use. A *fragment* is a piece of SQL from an
+//! untrusted input, such as a default, a CHECK condition or a view.
 //!
-//! Correct syntax does not make an expression harmless. The runbook loads rows as a superuser, for
-//! whom `CHECK (lo_export(…) > 0)` writes a file on the server. A list of dangerous functions would
-//! miss those of extensions and later releases, so a definition may call only listed functions.
+//! Correct syntax does not make an expression harmless. The migration loads rows as a superuser,
+//! for whom `CHECK (lo_export(…) > 0)` writes a file on the server. There are three checks:
+//!
+//! - `check_calls` is for exported definitions, which may call only the listed functions. A list of
+//!   dangerous functions would miss those of extensions and later releases.
+//! - `check_for_administration` refuses only the known administrative functions. It backs up
+//!   `check_calls`. It also screens the logged statements that `shardlab verify` replays, for which
+//!   a short list suffices because they must first run on the simulator.
+//! - `check_relations` keeps a view from reading the system catalogs.
 //!
 //! Calls are found in the tokens, as names that a parenthesis follows. The lists are words
-//! separated by spaces, which keeps them compact. The crate's documentation defines *fragment*.
+//! separated by spaces, which keeps them compact.
 
 use super::tokens::Token;
 use super::{Rejection, Result};

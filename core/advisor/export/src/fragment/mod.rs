@@ -37,6 +37,9 @@ const ACTION_WORDS: &str = "action cascade default deferrable deferred delete fu
 /// The operators that the engine's parser needs to see. See `for_parser`.
 const BASIC_OPERATORS: &str = "+ - * / % ^ = < > <= >= <> != || =>";
 
+/// The length of the command with which a prerequisite starts, such as CREATE TYPE.
+const COMMAND_TOKENS: usize = 2;
+
 /// The reason why a fragment cannot be exported.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Rejection {
@@ -122,45 +125,63 @@ pub(crate) fn foreign_key_actions(text: &str) -> Result<String> {
     Ok(print(&tokens))
 }
 
-/// A statement that defines an enum, a domain or a sequence. It may alter only the `created` types,
-/// to which it adds its own, because a superuser could also alter PostgreSQL's.
+/// A *prerequisite* of the tables: a statement that creates a sequence, or that creates or alters
+/// an enum or a domain.
+///
+/// `created` holds the names of the types that earlier prerequisites have created, and a new name
+/// is added to it. Only these types may be altered, because the superuser who runs the export could
+/// also alter PostgreSQL's built-in types.
 pub(crate) fn prerequisite(text: &str, created: &mut Vec<String>) -> Result<String> {
     let tokens = tokenize(text)?;
-    let schema = match &tokens[..] {
-        // The first two tokens are the command, such as CREATE TYPE.
-        [_, _, schema, dot, ..] if dot.is_any(".") => schema.name(),
-        _ => None,
-    };
     // An object in another schema, such as `pg_catalog`, could shadow or change a built-in one.
-    let is_in_other_schema = schema.as_ref().is_some_and(|name| name != "public");
+    let is_in_other_schema = object_schema(&tokens).is_some_and(|name| name != "public");
     if has_subquery(&tokens) || is_in_other_schema {
         return Err(Rejection::Syntax);
     }
     functions::check_calls(&tokens)?;
     match parse_between("", &tokens, "")? {
-        Statement::DefineSequence(sequence) if sequence.is_new => {}
+        Statement::DefineSequence(sequence) if sequence.is_new => Ok(print(&tokens)),
         Statement::Type(statement) => match &statement.action {
             TypeAction::CreateEnum(name, _) | TypeAction::CreateDomain(name, ..) => {
                 created.push(name.text.clone());
+                Ok(print(&tokens))
             }
-            TypeAction::Alter(name, change) if created.contains(&name.text) => match change {
-                // The export creates no roles, and must not hand a type to an existing one.
-                TypeChange::Owner => return Err(Rejection::Syntax),
-                TypeChange::Rename(new_name) => {
-                    created.push(new_name.text.clone());
-                    if schema.is_none() {
-                        // A bare name would find a built-in type of the same name first.
-                        let (command, rest) = tokens.split_at(2);
-                        return Ok(format!("{} public.{}", print(command), print(rest)));
-                    }
-                }
-                _ => {}
-            },
-            _ => return Err(Rejection::Syntax),
+            TypeAction::Alter(name, change) if created.contains(&name.text) => {
+                type_change(&tokens, change, created)
+            }
+            _ => Err(Rejection::Syntax),
         },
-        _ => return Err(Rejection::Syntax),
+        _ => Err(Rejection::Syntax),
     }
-    Ok(print(&tokens))
+}
+
+/// Prints the `tokens` of a statement that alters one of the `created` types.
+fn type_change(tokens: &[Token], change: &TypeChange, created: &mut Vec<String>) -> Result<String> {
+    match change {
+        // The export creates no roles, and must not hand a type to an existing one.
+        TypeChange::Owner => Err(Rejection::Syntax),
+        TypeChange::Rename(new_name) => {
+            created.push(new_name.text.clone());
+            if object_schema(tokens).is_some() {
+                return Ok(print(tokens));
+            }
+            // A bare name would find a built-in type of the same name first, and rename that.
+            let (command, rest) = tokens.split_at(COMMAND_TOKENS);
+            Ok(format!("{} public.{}", print(command), print(rest)))
+        }
+        // These apply only to enums and domains, and `pg_catalog` has neither.
+        TypeChange::AddValue { .. } | TypeChange::RenameValue { .. } | TypeChange::Domain(_) => {
+            Ok(print(tokens))
+        }
+    }
+}
+
+/// The schema that a prerequisite names after its command, as in `CREATE TYPE public.mood`.
+fn object_schema(tokens: &[Token]) -> Option<String> {
+    match tokens.get(COMMAND_TOKENS..)? {
+        [schema, dot, ..] if dot.is_any(".") => schema.name(),
+        _ => None,
+    }
 }
 
 /// A CREATE VIEW statement.

@@ -1,11 +1,19 @@
-//! Repairs the features of a table that the target lacks or restricts.
+//! Repairs the sequences, expressions and key lengths that the target database cannot keep.
 //!
-//! A serial column gets a named sequence where the target has sequences, and is otherwise left to
-//! the application. Outside PostgreSQL's dialect, CHECK constraints and the defaults that cannot be
-//! translated are dropped. For Vitess, long key columns are shortened to fit an InnoDB index.
+//! A schema relies on features that are simple on one server, but that a sharded database may lack.
+//! A *repair* changes the exported table, and tells the user what the application must now do
+//! itself. This module makes three kinds:
 //!
-//! The parent module gives the order of the repairs, and the crate's documentation defines
-//! *repair*, *target* and *lookup table*.
+//! - A serial column needs one counter for all shards. With MySQL's AUTO_INCREMENT, for example,
+//!   every shard would hand out the ID 1. The column therefore gets a named, central sequence if
+//!   the target has sequences. Otherwise the application must generate the values.
+//! - Only a target that speaks PostgreSQL's dialect can evaluate the schema's expressions. The
+//!   others lose CHECK constraints, generated columns and defaults, except for the simple defaults
+//!   that `mysql` translates for Vitess.
+//! - Vitess stores its tables in InnoDB, which limits the length of an index key. A unique `text`
+//!   column, for example, becomes a `varchar` that fits.
+//!
+//! The parent module gives the order of the repairs, and `lookups` explains lookup tables.
 
 use super::{Names, PlannedTable, is_relational, prefixed, speaks_postgres};
 use crate::mysql;
@@ -62,7 +70,8 @@ fn repair_sequence(table: &mut PlannedTable, column: &Column, target: Target, na
 }
 
 /// Reports the checks, generated columns and defaults that a target without PostgreSQL's
-/// expressions loses.
+/// expressions loses, and removes the first two. The defaults stay in the plan: `mysql` prints only
+/// those that it can translate, and the other targets print none.
 fn drop_expressions(table: &mut PlannedTable, target: Target) {
     let reason = if target == Target::Vitess {
         "The export does not translate this expression to MySQL."

@@ -1,11 +1,24 @@
-//! Repairs shard keys that the target cannot distribute by.
+//! Repairs shard keys that the target database cannot distribute by. A *repair* changes the
+//! exported schema, and is reported to the user with its reason.
 //!
-//! A design may name a key that is composite, nullable, generated or of a type without a hash
-//! function, and each target refuses some of these. Co-location adds a further condition: equal
-//! keys of different tables must hash alike. For example, a `uuid` and the same value stored as
-//! `text` have different hashes in PostgreSQL, so their tables are put in separate groups. An
-//! `integer` and a `bigint` hash alike, but Citus demands identical types, so the `integer` is
-//! widened.
+//! The first step looks at each key alone. A design may name a key that is composite, nullable,
+//! generated or of a type without a hash function, and each target refuses some of these. For
+//! example, Citus distributes by one column, so the key `(tenant_id, region)` becomes
+//! `(tenant_id)`.
+//!
+//! The second step applies to PostgreSQL and Citus. The tables of a *co-location group* keep
+//! related rows on one shard, which works only if equal keys hash alike in every table and on every
+//! server:
+//!
+//! - An enum is hashed by an internal ID that differs between servers, so it becomes a domain over
+//!   text.
+//! - A `uuid` and the same value stored as `text` have different hashes, so their tables are put in
+//!   separate groups.
+//! - An `integer` and a `bigint` hash alike, but Citus demands identical types, so the `integer` is
+//!   widened there.
+//!
+//! For CockroachDB, the module also replaces domains with built-in types, in all columns and not
+//! only in keys.
 
 use super::{Plan, PlannedTable, speaks_postgres};
 use crate::quote::{join, postgres_literal};
@@ -193,6 +206,7 @@ fn split_groups(plan: &mut Plan) {
 }
 
 /// Widens the key types of each group in which they differ, as Citus requires for co-location.
+/// `split_groups` must have run, so that all keys of a group have the same widest type.
 fn unify_types(plan: &mut Plan) {
     let mut types_by_group: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     for table in &plan.tables {

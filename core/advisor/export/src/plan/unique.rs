@@ -4,9 +4,15 @@
 //! the shard key, because duplicates then land on the same shard. Any other constraint is widened
 //! by the shard key, or dropped if the target cannot express it.
 //!
-//! For example, with the shard key `tenant_id`, `UNIQUE (email)` becomes
-//! `UNIQUE (tenant_id, email)`. Two tenants may then have the same address, so the repair also
-//! states whether something else, such as a lookup table, keeps the old guarantee.
+//! For example, with the shard key `tenant_id`, `UNIQUE (email)` becomes `UNIQUE (tenant_id,
+//! email)`. Two tenants may then have the same address, so the repair also states whether something
+//! else keeps the old guarantee. A *lookup table*, which is sharded by `email` and points to the
+//! rows, can do so.
+//!
+//! Some targets are stricter, and need the shard key at the start of the index. CockroachDB is more
+//! lenient: its secondary indexes span all nodes, so only its primary key must change. A target
+//! that places rows by their primary key also needs every such table to have one, which
+//! `ensure_primary_key` provides.
 
 use super::{Plan, PlannedTable, contains_all, partitions_every_table, prefixed, speaks_postgres};
 use crate::quote::identifiers;

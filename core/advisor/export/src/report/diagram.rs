@@ -105,7 +105,9 @@ impl<'a> Layout<'a> {
         for &table in members {
             unplaced.entry(self.tree_parent(table)).or_default().push(table);
         }
-        // The tables without a parent sort first. Any that remain are in a cycle, or too deep.
+        // `None` sorts first, so the tables without a parent become the first roots, and `node`
+        // removes their descendants. Tables that remain after that are in a cycle or below
+        // `MAX_DEPTH`, and start further trees.
         let mut roots = Vec::new();
         while let Some((_, tables)) = unplaced.pop_first() {
             for table in tables {

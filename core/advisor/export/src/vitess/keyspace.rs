@@ -1,9 +1,17 @@
-//! Builds the VSchema and the tables of the two keyspaces.
+//! Builds the VSchema and the tables of the two keyspaces in the Vitess export.
+//!
+//! A *keyspace* is a logical database. `app` holds the sharded tables, and `app_global` holds the
+//! sequences and the other tables on one server. A reference table is written in `app_global` and
+//! has a copy on each shard of `app`, so it is declared in both.
 //!
 //! A *VSchema* is the JSON document that tells Vitess how to route a keyspace's tables. A *vindex*
 //! maps column values to a *keyspace ID*, and each shard owns a range of those IDs. The shard key
 //! becomes a table's primary vindex, which hashes it. Each global index becomes a lookup vindex,
 //! which stores the keyspace IDs in a table.
+//!
+//! For example, suppose that `users` is sharded by `id` and has a global index on `email`. Vitess
+//! routes `WHERE id = 7` by hashing 7. For `WHERE email = 'a@b.c'`, it first reads the row's
+//! keyspace ID from the table `users_by_email`, which is itself sharded by the address.
 
 use crate::mysql;
 use crate::plan::{Lookup, Plan, PlannedTable};
