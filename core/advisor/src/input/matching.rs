@@ -41,7 +41,11 @@ pub(super) fn bindings_of_example(query: &str, example: &str) -> Option<Bindings
 }
 
 /// A key for matching templates across files. It is equal for templates that differ only in
-/// spelling, values and the lengths of lists, because it keeps only names, keywords and operators.
+/// spelling, values and the lengths of lists. For example, `ID in ($1, $2)` gives `id in `.
+///
+/// The key keeps names, keywords and the operators with one of the characters `=<>+-*`. It drops
+/// NULL, TRUE and FALSE, which a tool may print as parameters, and AS, which is optional. Other
+/// symbols are dropped too, so two templates that differ only in those are taken to be the same.
 pub(super) fn fingerprint(sql: &str) -> String {
     let is_significant = |token: &Token<'_>| match token.class {
         Class::Word => !token.is_any(&["null", "true", "false", "as"]),

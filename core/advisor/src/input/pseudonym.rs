@@ -9,6 +9,10 @@
 //! caller makes two passes: `observe` each value, `assign` the ranks, and then look them up with
 //! `replace`.
 //!
+//! Equality and order survive only as far as a form has room. Times of day repeat after 86,400
+//! values. Short strings that run out of letters grow longer, and may then equal another pseudonym.
+//! Such a collision makes the shared advice less exact, but reveals nothing.
+//!
 //! A minus sign stays, and only the magnitude is replaced. SQL text has the sign as a token of its
 //! own, so this gives -17 the same pseudonym in a statement as in the statistics.
 

@@ -4,6 +4,11 @@
 //! drops the rows, thins the statistics and the sampled transactions, and replaces the remaining
 //! values with pseudonyms. One value gets the same pseudonym everywhere, so a hot tenant in the
 //! statistics is still the same tenant in the log.
+//!
+//! For example, if tenant 4711 is the second smallest integer in the input, it becomes 2 in the
+//! most common values of `orders.tenant_id` and in every sampled call. `pseudonym` explains the
+//! method. The templates need no pseudonyms, because their values became parameters when the log
+//! was read.
 
 use super::pseudonym::Pseudonyms;
 use super::sampler::Sampler;
@@ -33,7 +38,8 @@ const BUILTIN_NAMES: [&str; 2] = ["public", "excluded"];
 /// Maps a value to its replacement.
 type Replace<'a> = &'a mut dyn FnMut(&str) -> String;
 
-/// Drops rows and replaces every literal, for share links. Names, counts and shares stay.
+/// Returns a copy of `input` for a share link, without rows and with pseudonyms for its values.
+/// The schema's names and the counts of rows and calls stay.
 #[must_use]
 pub fn redact(input: &Input) -> Input {
     let mut input = input.clone();

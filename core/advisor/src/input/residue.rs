@@ -1,14 +1,21 @@
-//! Removes the values that are left in a template after its literals have become parameters.
+//! Removes the user's data that is left in templates.
 //!
-//! Templates appear in reports and share links, so they must hold no data. The tokens of one
-//! statement do not always show what is data, but the schema and the parser do:
+//! A template is a logged statement with parameters in place of its literals. Templates appear in
+//! reports and share links, so they must hold no data. `template::parameterize` sees only the
+//! tokens of one statement, and these do not always show what is data. This second pass also has
+//! the schema and the parser, and it cleans each template in three steps.
 //!
-//! - In `email = "jane@example.org"` from a file of unknown dialect, the quotes enclose either a
-//!   name or one of MySQL's strings. A quoted name that nothing defines is replaced.
-//! - In `ORDER BY 4711 = id` and in MySQL's `CHAR(74, 97)`, a number stands where a position or a
-//!   type modifier could. Such a number becomes one more parameter.
-//! - If a log was cut or its quotes were misread, the words of a string lie outside any quotes.
-//!   The statement then fails to parse, and it keeps only its keywords and the schema's names.
+//! First, double quotes enclose a name in PostgreSQL but may enclose a string in MySQL. A quoted
+//! word stays only if the schema has that name, or if the statement uses it where no string could
+//! stand. Thus `email = "jane@example.org"` becomes `email = "hidden1"`.
+//!
+//! Second, `parameterize` keeps the numbers that look like syntax, as in `ORDER BY 1` and
+//! `char(10)`. In `ORDER BY 4711 = id` and in MySQL's function `CHAR(74, 97)`, the numbers are data
+//! after all, so they become further parameters.
+//!
+//! Third, if a log was cut or its quotes were misread, the words of a string lie outside any
+//! quotes. The statement then usually fails to parse. In such a statement, every word is hidden
+//! unless it is known to be safe, as keywords and the schema's names are.
 
 use super::recorder::OVERFLOW_TEMPLATE;
 use super::scanner::{Class, Token, scan};

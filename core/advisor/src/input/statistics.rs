@@ -1,6 +1,6 @@
 //! Computes the equivalent of `pg_stats` from a sample of rows.
 //!
-//! The search judges a key by its number of distinct values and its most common ones, and the user
+//! The search rates a key by its number of distinct values and its most common ones, and the user
 //! may supply rows instead of statistics. Sorting a column's sample puts equal values into runs.
 //! The longest runs are the most common values, and evenly spaced values form the histogram.
 //!

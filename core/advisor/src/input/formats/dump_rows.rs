@@ -2,8 +2,11 @@
 //!
 //! The rows show the sizes of the tables and the distribution of their values. A dump may be far
 //! too large to run, so its statements are only scanned, and only literals yield values. For
-//! example, `INSERT INTO t VALUES (1, 'a', now())` gives the cells `1`, `a` and NULL. An INSERT
-//! with placeholders such as `$1` is not treated as data.
+//! example, `INSERT INTO t VALUES (1, 'a', now())` gives the cells `1`, `a` and NULL.
+//!
+//! The data of a COPY is read as one row per line. That is exact for the text format, which
+//! `pg_dump` writes and which escapes line breaks. In CSV, a quoted field with a line break is
+//! misread as two rows.
 
 use crate::input::rows::{RowSets, RowSource};
 use crate::input::scanner::{Class, Scanner, Syntax, scan, unescape};
@@ -78,6 +81,9 @@ impl CopyIn {
 }
 
 /// Adds the rows of INSERT … VALUES and returns their number; `None` for any other statement.
+///
+/// A placeholder such as `$1` shows that the INSERT is an application's query, so the result is
+/// `None` then too. Rows are added as they are scanned, and any before that placeholder stay.
 pub(super) fn read_insert(sql: &str, syntax: Syntax, rows: &mut RowSets) -> Option<u64> {
     let mut tokens = syntax.scan(sql);
     if !tokens.next()?.is_any(&["insert", "replace"]) {

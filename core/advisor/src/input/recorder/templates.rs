@@ -1,7 +1,11 @@
 //! Finds the template of each logged statement, and numbers the templates in order of appearance.
 //!
-//! A log could have any number of distinct templates, so their number and size are limited. The
-//! calls of all later templates are counted together, which keeps the total of the calls right.
+//! A template is a statement with parameters in place of its values. For example, `WHERE id = 7`
+//! and `WHERE id = 8` both become `WHERE id = $1`, and so get the same number.
+//!
+//! A log could have any number of distinct templates, so their number and total size are limited.
+//! Once a limit is reached, the calls of all new templates are counted under `OVERFLOW_TEMPLATE`,
+//! which keeps the total of the calls right.
 
 use crate::input::scanner::Syntax;
 use crate::input::statement::is_application_query;
@@ -65,7 +69,8 @@ impl TemplateIndex {
         Some(resolved)
     }
 
-    /// Like `resolve`, for the text of a template.
+    /// The position of a template in `templates`, or that of the overflow template if the template
+    /// is new and the index is full. Returns `None` if it is not a query of the application.
     fn number(&mut self, mut sql: String, templates: &mut Vec<Template>) -> Option<usize> {
         if let Some(number) = self.numbers.get(&sql) {
             return *number;
@@ -77,12 +82,12 @@ impl TemplateIndex {
             if !is_wanted {
                 return None;
             }
+            if let Some(overflow) = self.numbers.get(OVERFLOW_TEMPLATE) {
+                return *overflow;
+            }
             sql = OVERFLOW_TEMPLATE.into();
         }
-        // Only the overflow template can be known at this point.
-        if let Some(number) = self.numbers.get(&sql) {
-            return *number;
-        }
+        // An unwanted template is indexed too, so that its later calls need no further test.
         let number = is_wanted.then_some(templates.len());
         if is_wanted {
             templates.push(Template { sql: sql.clone(), ..Template::default() });

@@ -1,9 +1,15 @@
-//! Sorts the statements of a SQL file into definitions, rows and calls.
+//! Sorts the statements of a SQL file into schema definitions, table rows and calls of the
+//! workload.
 //!
-//! An INSERT is ambiguous: in a dump it supplies rows, but in a list of queries it is a call. The
-//! INSERTs before the first query are therefore read both ways until the file shows which is meant.
-//! For example, CREATE TABLE followed by an INSERT of 500 rows supplies rows, whereas a single-row
-//! INSERT followed by a SELECT is a call.
+//! Most statements show their kind by their first word, but an INSERT is ambiguous. In a dump it
+//! supplies rows, whereas in a list of queries it is a call. The file is read as a stream, so the
+//! INSERTs before the first query are recorded both ways. The wrong reading is discarded at the
+//! first query, or at the end of a file that has none. Every INSERT after a query is a call.
+//!
+//! The leading INSERTs of a dump are always rows. In another file, a following query suggests a
+//! workload, so the INSERTs are rows only if they come after definitions and load data in bulk. For
+//! example, between CREATE TABLE and a SELECT, an INSERT of 500 rows supplies rows, but an INSERT
+//! of one row is a call. In a file without any query, even that one row is data.
 
 use crate::input::formats::dump_rows::{CopyIn, read_insert};
 use crate::input::formats::splitter::line_breaks;
@@ -110,7 +116,7 @@ impl Statements {
             self.inserts += 1;
             self.inserted_rows += rows;
             // Once the INSERTs are known to be rows, their calls would only be discarded.
-            if self.insert_reading(contents) == InsertReading::Calls {
+            if self.reading_before_query(contents) == InsertReading::Calls {
                 self.record(sql, contents);
             }
             return;
@@ -119,7 +125,7 @@ impl Statements {
         let is_setup = !contents.ddl.is_empty() && is_function_call(sql);
         if !is_setup && is_application_query(sql) {
             self.has_query = true;
-            self.settle_inserts(self.insert_reading(contents), contents);
+            self.settle_inserts(self.reading_before_query(contents), contents);
             self.record(sql, contents);
         }
     }
@@ -127,9 +133,17 @@ impl Statements {
     /// The meaning of the INSERTs so far, should a query follow. Outside a dump, they are rows only
     /// if they follow a schema, and either insert several rows at once or are too many to have been
     /// written by hand.
-    fn insert_reading(&self, contents: &Contents) -> InsertReading {
+    fn reading_before_query(&self, contents: &Contents) -> InsertReading {
         let is_bulk = self.inserted_rows > self.inserts || self.inserted_rows > MIN_GENERATED_ITEMS;
         let are_rows = self.is_dump || (!contents.ddl.is_empty() && is_bulk);
+        if are_rows { InsertReading::Rows } else { InsertReading::Calls }
+    }
+
+    /// The meaning of the INSERTs in a file that has no query. Nothing suggests a workload then, so
+    /// they are calls only if they have few rows and the file is neither a dump nor a schema.
+    fn reading_without_query(&self, contents: &Contents) -> InsertReading {
+        let are_rows =
+            self.is_dump || !contents.ddl.is_empty() || self.inserted_rows >= MIN_GENERATED_ITEMS;
         if are_rows { InsertReading::Rows } else { InsertReading::Calls }
     }
 
@@ -182,14 +196,15 @@ impl Statements {
     /// Settles what is still open at the end of the file, and reports the skipped statements.
     pub(super) fn finish(&self, contents: &mut Contents) -> Result<()> {
         if !self.has_query {
-            // With no query in the file, the INSERTs are calls only if they are few and stand
-            // alone.
-            let are_rows = self.is_dump
-                || !contents.ddl.is_empty()
-                || self.inserted_rows >= MIN_GENERATED_ITEMS;
-            let reading = if are_rows { InsertReading::Rows } else { InsertReading::Calls };
-            self.settle_inserts(reading, contents);
+            self.settle_inserts(self.reading_without_query(contents), contents);
         }
+        self.report_skipped(contents)?;
+        self.detect_query_log(contents);
+        Ok(())
+    }
+
+    /// Warns of the skipped statements, and fails if too many of them were not SQL.
+    fn report_skipped(&self, contents: &mut Contents) -> Result<()> {
         if let Some(line) = self.first_unknown_line {
             let problem = format!(
                 "{} not recognized as SQL, the first on line {line}",
@@ -207,12 +222,16 @@ impl Statements {
                 self.routines
             ));
         }
+        Ok(())
+    }
+
+    /// Decides whether the calls are a real trace, and whether the file is a workload or a schema.
+    fn detect_query_log(&self, contents: &mut Contents) {
         // A list of queries names each template once or twice, whereas a pasted log repeats them.
         let recording = &mut contents.recorder.recording;
         let min_calls = MIN_CALLS_PER_TRACED_TEMPLATE * recording.templates.len() as u64;
         recording.is_traced = recording.calls() >= min_calls.max(MIN_GENERATED_ITEMS);
         contents.is_query_log = recording.is_traced || (self.has_query && !self.opens_with_table);
-        Ok(())
     }
 }
 
