@@ -1,13 +1,18 @@
-//! Collects the values that the log gives each column, to find hot values, rising values and
-//! updates.
+//! Finds the evidence in a query log that a column would make a poor shard key.
+//!
+//! Three things count against a column. A *hot* value overloads its shard. A *rising* column may
+//! send all current inserts to one shard. An *updated* column makes rows move between shards. To
+//! find them, this module collects the values that the sampled transactions give to each column.
 //!
 //! The unit of observation is the transaction, because its statements tend to repeat one value. A
 //! transaction that names tenant 7 in twenty statements counts once, and so does not make that
 //! tenant look hot.
 //!
-//! A value is hot if it occurs more often than chance explains. A column is rising if nearly every
-//! inserted value exceeds the one a few inserts earlier. For example, 1, 2, 3, ... rises, and
-//! 1, 1, ..., 2, 2, ... rises in runs. The crate's documentation defines shapes and accesses.
+//! A value is hot if its count is too far above the mean to be sampling noise. A column is rising
+//! if nearly every inserted value that differs from the one eight inserts earlier is greater. For
+//! example, 1, 2, 3, ... rises, and 1, 1, ..., 2, 2, ... rises in runs.
+//!
+//! The crate's documentation defines shapes and accesses.
 
 use crate::access::{Access, Analysis, Binding, ColumnId, Operation, Shape};
 use crate::model::{Call, Input};
@@ -84,8 +89,18 @@ pub(super) fn collect<'a>(input: &'a Input, analysis: &Analysis) -> Vec<Vec<Colu
         }
     }
 
-    // Mark the updated columns, which the statements show even without a log.
-    for (shape, calls) in analysis.shapes.iter().zip(&calls_by_template) {
+    mark_updated_columns(&mut traces, analysis, &calls_by_template);
+    traces
+}
+
+/// Marks the columns that some template changes. The templates show this even without a log, and
+/// the sampled calls only serve to rule out assignments that change nothing.
+fn mark_updated_columns(
+    traces: &mut [Vec<ColumnTrace<'_>>],
+    analysis: &Analysis,
+    calls_by_template: &[Vec<&Call>],
+) {
+    for (shape, calls) in analysis.shapes.iter().zip(calls_by_template) {
         let Ok(shape) = shape else { continue };
         for access in &shape.accesses {
             for &column in &access.updated {
@@ -95,7 +110,6 @@ pub(super) fn collect<'a>(input: &'a Input, analysis: &Analysis) -> Vec<Vec<Colu
             }
         }
     }
-    traces
 }
 
 /// Adds the values that one access of a call gives to the traces of its table's `columns`.
@@ -160,9 +174,9 @@ fn is_less(left: &str, right: &str) -> bool {
 /// count by chance, except once in `FALSE_ALARM_ODDS` samples.
 ///
 /// By Bernstein's inequality, one count exceeds its mean by more than `sqrt(2 mean t) + 2 t / 3`
-/// with a probability of at most `exp(-t)`. Every value has that chance, so the exponent `t` is
+/// with a probability of at most `exp(-t)`. Any of the values may do so. The exponent `t` is thus
 /// chosen to make `values * exp(-t)` equal to the tolerated probability.
-fn chance_excess(mean: f64, values: usize) -> f64 {
+fn sampling_noise(mean: f64, values: usize) -> f64 {
     let exponent = libm::log(FALSE_ALARM_ODDS * values as f64);
     libm::sqrt(2.0 * mean * exponent) + exponent * 2.0 / 3.0
 }
@@ -184,7 +198,7 @@ impl ColumnTrace<'_> {
         }
         let largest = f64::from(*counts.values().max()?);
         let mean = self.named.len() as f64 / counts.len() as f64;
-        let noise = chance_excess(mean, counts.len());
+        let noise = sampling_noise(mean, counts.len());
         let count = if largest > mean + noise { largest } else { mean };
         // A count within the noise says nothing. If each value occurs once, for example, its real
         // share may be far smaller than one observation suggests.

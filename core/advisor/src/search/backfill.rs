@@ -1,14 +1,22 @@
-//! Offers tables the keys of their ancestors.
+//! Finds the shard keys that a table could copy from its ancestors.
 //!
 //! A table can be co-located with its tenant only if it has the tenant's key, and normalized
 //! schemas often lack it. If `orders` has `customer_id` and `order_items` has only `order_id`, a
-//! backfill can copy `customer_id` from each order into its items.
+//! *backfill* can copy `customer_id` from each order into its items.
 //!
-//! Keys spread from parents to children, one relation per round, so a backfilled key can be passed
-//! on to grandchildren. A table accepts only a few keys, and only those that plausibly identify the
-//! owner of its rows. The keys that pins ask for are added afterwards.
+//! The search runs in rounds. In each round, every parent *offers* its single-column candidate keys
+//! to its children. An accepted offer becomes a candidate key of the child, which offers it to the
+//! grandchildren in the next round.
 //!
-//! The parent module defines groups, their owners and their reach, and lookups.
+//! Accepting every offer would multiply the designs to price. A child therefore accepts a key only
+//! if the key names an entity that owns the child's rows. `order_items` accepts `customer_id`,
+//! because each item belongs to an order and each order to a customer. It refuses `country_id`,
+//! which only classifies orders, and `approved_by`, which some orders lack.
+//!
+//! The user may pin a table to a key that this test refuses. A second pass therefore spreads the
+//! pinned keys without the test, through ancestors whose own pins allow them.
+//!
+//! The parent module defines links, groups, their owners and their reach, and lookups.
 
 use super::space::{Backfill, Key, Space};
 use super::{names, pins, roles};
@@ -72,9 +80,10 @@ impl Space<'_> {
         }
     }
 
-    /// The accepted offers of the single-column keys that the table's parents have and the table
-    /// lacks. Keys of larger groups come first, and then those that come through a NOT NULL
-    /// reference and through a more certain relation.
+    /// The offers that `accepts` allows, of the parents' single-column keys that the table lacks.
+    ///
+    /// The best offer comes first. A key of a larger group is better. Ties go to a reference that
+    /// is NOT NULL, and then to the relation with the stronger evidence.
     fn offers(&self, table: usize, accepts: impl Fn(Backfill) -> bool) -> Vec<Backfill> {
         let (definition, links) = (&self.profile.tables[table], &self.profile.links[table]);
         let mut offers: Vec<Backfill> = Vec::new();
@@ -116,8 +125,9 @@ impl Space<'_> {
             && self.ancestors_obey_pins(source)
     }
 
-    /// Whether the offer is the first way for the table to get a key of this name within the pins.
-    /// The table may already have such a key, but through an ancestor that is pinned to another.
+    /// Whether the ancestors' pins allow the offer, and the table has no allowed key of this name
+    /// yet. The first pass ignores pins, so the table may have received the same key through an
+    /// ancestor that is pinned to a different one. That candidate is unusable and does not count.
     fn is_first_allowed(&self, table: usize, offer: Backfill) -> bool {
         let offered = &self.source(offer).names;
         let mut namesakes = self.keys[table].iter().filter(|key| key.names == *offered);

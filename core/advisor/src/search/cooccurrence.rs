@@ -2,12 +2,14 @@
 //!
 //! An application can relate two tables without any foreign key, shared name or join. It may read
 //! `accounts` with `number = 7` and then, in the same transaction, `ledger` with `holder = 7`. If
-//! that happens consistently and for several values, `domains` may unite the two columns.
+//! that happens consistently and for several values, `domains` may unite the two columns into one
+//! *domain*, a set of columns by which their tables can be co-located.
 //!
 //! For each pair of columns, this module counts the *matches*, which are the values that one
-//! transaction gave to both, and the *chances* that they had to match. For example, a transaction
-//! that gives 7 to one column and 7, 8 and 9 to the other has one match in three chances. The
-//! columns *agree* if most chances are matches.
+//! transaction gave to both. It also counts the *trials*, which are the values that could have
+//! matched. For example, a transaction that gives 7 to one column and 7, 8 and 9 to the other has
+//! one match in three trials. The columns *agree* if at least 70 % of the trials are matches, and
+//! the matches have at least three distinct values.
 
 use super::domains::{Domains, can_identify};
 use super::profile::{Profile, value_hashes};
@@ -18,7 +20,7 @@ use alloc::vec::Vec;
 
 /// Matches on fewer distinct values may be a coincidence.
 const MIN_SHARED_VALUES: usize = 3;
-/// The least share of the chances that must be matches.
+/// The least share of the trials that must be matches.
 const MIN_AGREEMENT: f64 = 0.7;
 /// Bounds the work for a value, such as 0, that one transaction gives to many columns.
 const MAX_PARTNERS_PER_USE: usize = 12;
@@ -62,8 +64,8 @@ pub(super) fn agreeing_columns(profile: &Profile<'_>, domains: &Domains) -> Vec<
     let mut agreeing = Vec::new();
     for (pair, hashes) in matches {
         let shared_values = BTreeSet::from_iter(&hashes).len();
-        let chances = chances_to_match(&counts[&pair.left], &counts[&pair.right]);
-        let mostly_match = hashes.len() as f64 >= MIN_AGREEMENT * chances as f64;
+        let trials = count_trials(&counts[&pair.left], &counts[&pair.right]);
+        let mostly_match = hashes.len() as f64 >= MIN_AGREEMENT * trials as f64;
         if shared_values >= MIN_SHARED_VALUES && mostly_match {
             agreeing.push(pair);
         }
@@ -93,12 +95,12 @@ fn value_uses(profile: &Profile<'_>, calls: &[Call]) -> Vec<ValueUse> {
 
 /// Each transaction that uses both columns counts with the larger of their numbers of values, so
 /// that a long list does not agree with a single value merely by containing it.
-fn chances_to_match(left: &ValueCounts, right: &ValueCounts) -> usize {
-    let mut chances = 0;
+fn count_trials(left: &ValueCounts, right: &ValueCounts) -> usize {
+    let mut trials = 0;
     for (transaction, &left_values) in left {
         if let Some(&right_values) = right.get(transaction) {
-            chances += left_values.max(right_values);
+            trials += left_values.max(right_values);
         }
     }
-    chances
+    trials
 }

@@ -7,6 +7,10 @@
 //! This form makes local search cheap. If `orders` gets another key, only the terms that use
 //! `orders` can change, so `local_cost` compares its choices without pricing the whole design.
 //!
+//! The terms also enforce the one constraint between tables. A table that copies its key from a
+//! parent, by a backfill, needs that parent to be sharded by the same key. Otherwise the join term
+//! of their link costs `INFEASIBLE`, which no valid design reaches.
+//!
 //! The parent module defines choices, states, groups, links, actors and assumed calls.
 
 use super::choices::{self, Choice};
@@ -174,8 +178,8 @@ impl<'a> CostModel<'a> {
             TermKind::Transaction(position) => {
                 self.patterns[position].cross_shard_probability(state, self.space.profile.shards())
             }
-            // The join's term involves both tables, so it also keeps a parent from giving up a key
-            // that its child copies.
+            // The term is part of the local cost of both tables. It therefore also stops a parent
+            // from giving up a key that its child copies.
             TermKind::Join { child, link } if self.broken_link(state, child) == Some(link) => {
                 return INFEASIBLE;
             }

@@ -10,7 +10,7 @@ use crate::access::ColumnId;
 
 /// The statistics of smaller tables say little about the future.
 const MIN_ROWS: u64 = 50;
-/// With fewer values for each shard, chance alone makes some shards much fuller than others.
+/// With fewer values for each shard, even a good hash makes some shards much fuller than others.
 const MIN_VALUES_PER_SHARD: f64 = 8.0;
 /// Takes the place of the 2 in the asymptotic formula for the maximum of normal variables. That
 /// formula overestimates the maximum of as few variables as there are shards.

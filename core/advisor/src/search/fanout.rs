@@ -1,9 +1,9 @@
 //! The number of shards that a set of key values reaches, assuming that hashing is random.
 //!
-//! The cost model does not know on which shard a value lands. It needs two figures for a call: the
-//! expected number of shards, and the chance that there is only one. Both follow from the view of
-//! one particular shard, namely from the probabilities that none of the values lands there and that
-//! all do. These probabilities multiply when independent sets of values are combined.
+//! The cost model does not know on which shard a value lands. It needs two estimates for a call:
+//! the expected number of shards, and the probability that there is only one. To get them, it picks
+//! any one shard and keeps two probabilities: that none of the values lands there, and that all do.
+//! This form is convenient because both multiply when independent sets of values are combined.
 //!
 //! For example, two values on four shards miss a given shard with probability 9/16, and both hit it
 //! with probability 1/16. They therefore touch 4 × 7/16 = 1.75 shards on average, and share a

@@ -75,13 +75,13 @@ impl Load {
         let loads = self.listed.values().chain(self.unlisted.values());
         let squared_shares: f64 =
             loads.map(|load| load / self.total).map(|share| share * share).sum();
-        let by_chance = hash_imbalance(squared_shares, shards);
+        let by_hashing = hash_imbalance(squared_shares, shards);
         // The shard with the heaviest indivisible load also gets its even share of the rest. If
         // that load is a share s of the total on k shards, the shard has s + (1 - s) / k, which
         // exceeds the mean of 1 / k by (k - 1) * s times the mean.
         let indivisible = self.largest_value().max(self.first_shard);
         let by_indivisible = (shards - 1.0) * indivisible / self.total;
-        1.0 + by_chance.max(by_indivisible)
+        1.0 + by_hashing.max(by_indivisible)
     }
 }
 

@@ -13,6 +13,9 @@
 //!   `distribution`, `hazards` and `weights`.
 //! - `optimize` searches, and `describe` and `metrics` turn its results into a `ranking`.
 //!
+//! `rank` runs these stages. The model can be wrong, so the finalists are then simulated. `rerank`
+//! adds to each cost what the model underestimated, and may put another finalist first.
+//!
 //! Tables, columns, keys and groups are identified by their positions. In addition to the terms in
 //! the crate's documentation, the search uses these:
 //!
@@ -28,10 +31,12 @@
 //!   which the workload hardly uses is still placed sensibly.
 //! - A *repair* adds an implied shard key to a statement that would otherwise scatter.
 //!
-//! Metrics count the shards that a call touches, including those of global indexes. A read of
-//! reference tables alone is a single-shard call and adds no shard to its transaction. A write to
-//! one touches every shard but is not a scatter. The largest tenant is the key value with the
-//! largest share of all rows of sharded tables, or of all calls.
+//! The model's estimates are compared with the simulation's measurements, so both must count shards
+//! in the same way. A call touches the shards of its rows and those of the global indexes that it
+//! uses. Any shard can serve a read of reference tables alone, so that read is a single-shard call
+//! and adds no shard to its transaction. A write to a reference table touches every shard, but is
+//! not a scatter. The largest tenant is the key value with the largest share of all rows of sharded
+//! tables, or of all calls.
 
 mod backfill;
 mod candidate_keys;

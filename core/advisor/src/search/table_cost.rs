@@ -8,7 +8,12 @@
 //! For example, a small static `countries` table is nearly free as a reference table, whereas a
 //! frequently written `orders` table is charged several scatters per call for its expected growth.
 //!
-//! Like those in `weights`, the constants here are judgments that were checked against schemas with
+//! Costs are in units of one call to one shard. Many are first stated in *scatters*, that is, as
+//! multiples of the extra cost of asking every shard. A log may miss some uses of a table, so the
+//! model also assumes a few lookups on each. A key's *affinity* is the share of those lookups that
+//! would give the key, and the others are charged as scatters.
+//!
+//! Like those in `weights`, the constants here are estimates that were checked against schemas with
 //! known keys. The parent module defines groups, reach, lookups and assumed calls.
 
 use super::distribution::hash_imbalance;
@@ -91,6 +96,25 @@ struct ReferenceCharges {
     writes: f64,
     /// The charge per call, for the table's future growth.
     growth: f64,
+}
+
+impl ReferenceCharges {
+    /// A fixed list, such as countries.
+    const STATIC: Self = Self { writes: 0.0, growth: 0.0 };
+    /// An independent table that is not the tenant, such as a catalog of products.
+    const SLOWLY_CHANGING: Self = Self { writes: 0.15, growth: 0.005 };
+    /// A table that is rarely written, but whose rows multiply with those of its parent.
+    const GROWING_WITH_PARENT: Self = Self { writes: 1.0, growth: 1.0 };
+    /// A table that the workload shows to be written often, such as orders.
+    const OFTEN_WRITTEN: Self = Self { writes: 1.0, growth: 3.0 };
+
+    /// The root of the widest group, such as `tenants`, grows with the whole database. The more
+    /// tables depend on it, the more writes it is assumed to get.
+    fn of_tenant_root(reach: f64) -> Self {
+        const WRITES_PER_TABLE: f64 = 0.25;
+        const GROWTH: f64 = 0.6;
+        Self { writes: WRITES_PER_TABLE * reach, growth: GROWTH }
+    }
 }
 
 /// Computes the `TableCost` of each choice.
@@ -248,19 +272,14 @@ impl<'a> Pricer<'a> {
         let reach = self.space.widest_reach(table);
         let leads_widest_group = reach >= self.nearby_reach[table];
         match self.space.roles[table] {
-            Role::Lookup => ReferenceCharges { writes: 0.0, growth: 0.0 },
+            Role::Lookup => ReferenceCharges::STATIC,
             // A table that is often written will soon be large, whatever its role.
-            _ if !is_read_mostly(&self.space.profile, table) => {
-                ReferenceCharges { writes: 1.0, growth: 3.0 }
-            }
-            // The root of the widest group, such as `tenants`, grows with the whole database. The
-            // more tables depend on it, the more writes it is assumed to get.
+            _ if !is_read_mostly(&self.space.profile, table) => ReferenceCharges::OFTEN_WRITTEN,
             Role::Root if leads_widest_group && !self.is_only_a_label(table) => {
-                ReferenceCharges { writes: 0.25 * reach, growth: 0.6 }
+                ReferenceCharges::of_tenant_root(reach)
             }
-            // Any other root, such as a catalog of products, changes slowly.
-            Role::Root => ReferenceCharges { writes: 0.15, growth: 0.005 },
-            Role::Dependent => ReferenceCharges { writes: 1.0, growth: 1.0 },
+            Role::Root => ReferenceCharges::SLOWLY_CHANGING,
+            Role::Dependent => ReferenceCharges::GROWING_WITH_PARENT,
         }
     }
 
