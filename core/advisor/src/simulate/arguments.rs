@@ -95,6 +95,7 @@ impl<'b, 'a> Binder<'b, 'a> {
         shape: &'b Shape,
         parameters: &[Parameter],
     ) -> SampledCall {
+        // Each call is a transaction of its own, so it must not inherit the previous one's parents.
         population.recent.clear();
         let mut binder = Self {
             population,

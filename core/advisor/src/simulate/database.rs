@@ -1,8 +1,13 @@
-//! An in-process cluster with a design's tables.
+//! Builds the in-process cluster on which a design is simulated.
 //!
-//! `Database` creates the tables with the target's hash function where the engine has it, and loads
-//! a dataset. A definition that the engine refuses is left out and counted in the notes, so that
-//! one unsupported feature does not prevent the simulation.
+//! `Database` creates the design's tables and loads a dataset. It uses the hash function of the
+//! target, the product that the design is meant for, wherever the engine has that function. It also
+//! keeps the statements that it ran, so that a scenario can rebuild the same database.
+//!
+//! A real schema often uses features that the engine lacks, and one of them should not prevent the
+//! simulation. An unknown type therefore becomes `text`, a refused table is tried again without its
+//! defaults, and a definition that still fails is left out. Each of these changes is counted, and
+//! `notes` reports them to the user.
 //!
 //! NOT NULL and CHECK constraints are left out, because they never change the shards of a call.
 
@@ -111,31 +116,39 @@ impl Database {
             database.define(sql);
         }
         for &position in &scope.tables {
-            let (table, design) = (&schema.tables[position], &design.tables[position]);
+            let (table, design) = (&mut schema.tables[position], &design.tables[position]);
             let indexes = Indexes::new(table, design, target, &used);
             let first_ids = used_ids.first_free(position, table);
-            let mut create = |defaults: Defaults| {
-                let body = database.table_body(table, &indexes, defaults, &first_ids);
-                database.create_table(&body, design, target)
-            };
-            // If the engine refuses the table, it is tried again without defaults.
-            let is_created = create(Defaults::Kept);
-            if !is_created {
-                let is_created_without_defaults = create(Defaults::Omitted);
-                if is_created_without_defaults {
-                    database.tables_without_defaults += 1;
-                    // The generated columns are now plain ones, which INSERTs must fill.
-                    for column in &mut schema.tables[position].columns {
-                        column.generated = None;
-                    }
-                } else {
-                    database.refused_definitions += 1;
-                }
-            }
+            database.add_table(table, design, target, &indexes, &first_ids);
             indexes.statements.iter().for_each(|sql| database.define(sql));
         }
         views.into_iter().for_each(|sql| database.define(sql));
         Self { schema, ..database }
+    }
+
+    /// Creates one table. If the engine refuses it, a second attempt omits the defaults. Generated
+    /// columns then become plain ones, which INSERTs must fill, and `table` is changed to say so.
+    fn add_table(
+        &mut self,
+        table: &mut Table,
+        design: &TableDesign,
+        target: Target,
+        indexes: &Indexes,
+        first_ids: &[i64],
+    ) {
+        let full_body = self.table_body(table, indexes, Defaults::Kept, first_ids);
+        if self.create_table(&full_body, design, target) {
+            return;
+        }
+        let plain_body = self.table_body(table, indexes, Defaults::Omitted, first_ids);
+        if self.create_table(&plain_body, design, target) {
+            self.tables_without_defaults += 1;
+            for column in &mut table.columns {
+                column.generated = None;
+            }
+        } else {
+            self.refused_definitions += 1;
+        }
     }
 
     /// Creates the tables and inserts the rows of `dataset`.

@@ -39,6 +39,7 @@ impl Dataset {
             schema: migrated_schema(&sample.scope.advisor.input.schema, design),
             rows: sample.population.tables.iter().map(|table| table.rows.values.clone()).collect(),
         };
+        // Parents come first, so a key that was itself backfilled exists before a child copies it.
         for backfill in backfills(design) {
             migrated.backfill(sample, &backfill);
         }

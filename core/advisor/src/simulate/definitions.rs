@@ -1,8 +1,12 @@
 //! Adapts the indexes of a table to a design, and writes them as DDL for the simulated database.
 //!
-//! Most targets enforce uniqueness only within a shard, so a unique index must gain the shard key:
-//! `UNIQUE (email)` becomes `UNIQUE (email, tenant_id)`. For CockroachDB, it becomes a global index
-//! instead.
+//! Most targets enforce uniqueness only within a shard. That suffices only if the index contains
+//! the shard key, so that equal entries meet on one shard. In a table sharded by `tenant_id`,
+//! `UNIQUE (email)` therefore becomes `UNIQUE (email, tenant_id)`. CockroachDB can check across
+//! shards, so there the index keeps its columns and becomes global instead.
+//!
+//! Each index passes through two decisions. `Treatment` says whether the design keeps, changes or
+//! omits it, and `Form` says which SQL syntax can declare the result.
 
 use super::comma_separated;
 use super::used_names::UsedNames;
@@ -64,6 +68,7 @@ impl Indexes {
         indexes
     }
 
+    /// Adds the DDL for one of the user's indexes, unless the design omits it.
     fn add(&mut self, index: &Index, design: &TableDesign, target: Target, used: &UsedNames) {
         let is_plain = index.predicate.is_none() && index.expression.is_none();
         let (form, added) = match Treatment::choose(index, design, target) {
@@ -102,7 +107,7 @@ impl Indexes {
     }
 }
 
-/// What a design does to an index of the user's schema.
+/// The change that a design makes to an index of the user's schema.
 enum Treatment<'d> {
     Keep,
     /// Adds these columns of the shard key, so that one shard can check uniqueness.

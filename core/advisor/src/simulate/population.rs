@@ -1,4 +1,11 @@
 //! Describes the simulated tables to the row generator, `shardlab_sql_datagen`.
+//!
+//! A simulation needs rows, but the user may have supplied only a schema and statistics. The
+//! generator makes up the missing rows and keeps them in a `Population`. It does not know the
+//! advisor's types, so this module translates each table's keys, relations and statistics for it.
+//!
+//! The generator also gets an empty, unsharded copy of the database, in which it can evaluate SQL.
+//! No design is involved, so all designs are later tested on the same rows.
 
 use super::database::{Database, UsedIds, unsharded};
 use super::scope::{Scope, unique_keys};

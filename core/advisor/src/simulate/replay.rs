@@ -1,9 +1,15 @@
-//! Counts the shards that each call touches, by the definitions in `search`.
+//! Measures a design by running the sampled calls and counting the shards that each one touches.
 //!
-//! The replay runs every statement of a dataset on the in-process cluster, and asks the engine
-//! which shards it used. A transaction is cross-shard if its calls together used more than one. For
-//! example, calls on shards 0 and 2 count as two single-shard calls and one cross-shard
-//! transaction.
+//! The cost model in `search` only estimates how statements are routed. The replay runs every
+//! statement of a dataset on the in-process cluster, and asks the engine which shards it used. A
+//! transaction is cross-shard if its calls together used more than one. For example, calls on
+//! shards 0 and 2 count as two single-shard calls and one cross-shard transaction.
+//!
+//! The counts follow the model's conventions, so that the two can be compared. In particular, a
+//! read of reference tables alone is a single-shard call, and its load is spread over all shards.
+//!
+//! A call can fail, for example on SQL that the engine lacks. Failed calls are left out of the
+//! metrics, and no metrics are reported unless most calls succeed.
 
 use super::skew::peak_to_mean;
 use super::{Dataset, SESSION, Statement, describe_failure};

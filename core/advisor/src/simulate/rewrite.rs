@@ -1,9 +1,16 @@
-//! Rewrites statements as the application would for a design: each inserted row is given its shard
-//! key, and a conflict target gains the columns that its unique index has gained.
+//! Rewrites the user's statements so that they run under a design.
 //!
-//! For example, if `items` is backfilled with `tenant_id`, `INSERT INTO items (id) VALUES (5)`
-//! becomes `INSERT INTO items (tenant_id, id) VALUES (7, 5)` for a row of tenant 7. The edits are
-//! insertions between tokens, so the rest of the statement stays as the user wrote it.
+//! An application has to change its INSERTs when its tables are sharded, and this module makes the
+//! same changes. Each inserted row must give its shard key. If `items` is backfilled with
+//! `tenant_id`, `INSERT INTO items (id) VALUES (5)` becomes `INSERT INTO items (tenant_id, id)
+//! VALUES (7, 5)` for a row of tenant 7. On most targets the unique indexes gain the shard key too,
+//! so `ON CONFLICT (id)` must become `ON CONFLICT (tenant_id, id)` to match its index.
+//!
+//! Two further changes are needed only because the simulated rows are generated. An INSERT whose
+//! row may already exist gains `ON CONFLICT DO NOTHING`. A recursive query uses UNION in place of
+//! UNION ALL, because the generated rows may form a cycle.
+//!
+//! All changes are local edits of the text, so the rest of a statement stays as the user wrote it.
 
 use super::comma_separated;
 use super::definitions::{identifiers, required_in_unique};
@@ -129,7 +136,8 @@ impl Rewrite<'_> {
                     editor.append(last, " on conflict do nothing ".into());
                 }
             }
-            _ => {}
+            // A clause without a column list needs no change, and a missing one is not wanted.
+            Some(_) | None => {}
         }
     }
 }

@@ -3,6 +3,10 @@
 //! The order of construction depends on the input. With a log, the calls are sampled first and the
 //! rows are made to fit their values. Without one, the rows come first and the calls take their
 //! arguments from them. Either way, the aim is that a call finds the rows that it asks for.
+//!
+//! A `Sample` has three parts. Its *scope* is the selection of tables and templates that fits the
+//! limits. Its *population* holds the rows, both those that are loaded in advance and those that
+//! the calls will insert. Its transactions are the calls to replay.
 
 use super::scope::{ALL_TEMPLATES, Scope};
 use super::{arguments, population, trace};

@@ -1,11 +1,18 @@
-//! Measures data skew and the largest tenant, with each table scaled to its real size. As in the
-//! cost model, reference tables are left out. The crate's documentation defines the terms.
+//! Measures how unevenly a design spreads the data, from a small sample of rows.
+//!
+//! There are two metrics. *Data skew* is the ratio of the fullest shard's rows to the mean. The
+//! *largest tenant* is the greatest share that one value of a shard key has, either of the sharded
+//! rows or of the logged calls. Reference tables are left out, because their copies on every shard
+//! would hide the imbalance of the other tables.
 //!
 //! The sample shrinks tables by different factors, so each row is weighted by the real rows that it
 //! stands for. If a table of a million rows has 1,000 in the sample, each adds 1,000 to its shard.
 //!
-//! A sample with few keys looks skewed even if the real table is not. Skew is therefore reported
-//! only if most of the data is in tables whose sample has most of the keys, or 100 per shard.
+//! A sample with few key values looks skewed even if the real table is not. A table therefore
+//! counts as *covered* only if its sample has 80 % of its real key values, or 100 values per shard.
+//! The rows yield metrics only if the covered tables hold 80 % of all sharded rows.
+//!
+//! The crate's documentation defines designs, reference tables and co-location groups.
 
 use super::Dataset;
 use super::database::Database;

@@ -1,9 +1,13 @@
-//! Samples a log, and derives rows from the values in its statements.
+//! Samples a query log, and creates the rows that the sampled calls expect to find.
 //!
 //! A logged call names real values, which a small generated table would rarely contain. The rows
-//! are therefore made to fit the calls: `WHERE id = 4711` adds a row with that ID. If the sample
-//! also inserts row 4711, the row is only reserved and not loaded, so that the INSERT does not fail
-//! on a duplicate key.
+//! are therefore made to fit the calls: `WHERE id = 4711` adds a row with that ID to the
+//! *population*, the set of rows from which the simulated database is loaded.
+//!
+//! If the sample also inserts row 4711, loading the row would make that INSERT fail on a duplicate
+//! key. The INSERTs are therefore handled before all other calls, and they only *reserve* their
+//! rows. A reserved row is known to the population but is not loaded. The read of 4711 then sees
+//! that its row is accounted for, and adds nothing.
 //!
 //! The crate's documentation defines templates, shapes, accesses and classes.
 
@@ -79,9 +83,10 @@ pub(super) fn add_rows(
         }
     }
     steps.sort_by_key(|step| (!step.creates, ranks[&step.access.table]));
-    // A new row takes an unnamed parent from `population.recent`, so that the rows of a transaction
-    // share it. The sorted steps interleave the transactions, so each has its own copy, which is
-    // swapped in for its steps.
+    // A call may not name the parent of a new row. The population then takes the parent from
+    // `population.recent`, which makes the rows of one transaction share their parents. The sorted
+    // steps interleave the transactions, so each transaction keeps its own `recent`, and swaps it
+    // in for the duration of a step.
     let mut recent = vec![BTreeMap::new(); transactions.len()];
     for step in steps {
         let sampled = &mut transactions[step.transaction][step.position];

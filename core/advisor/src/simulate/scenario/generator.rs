@@ -1,13 +1,19 @@
-//! Makes the rows and queries of a scenario. Each is tried on an in-process cluster first.
+//! Makes the rows and queries of a playground scenario.
 //!
-//! A scenario cannot look rows up, so related values must agree by construction. Row `i` of every
-//! table holds value number `i` in each column, which makes it refer to row `i` of its parents. A
-//! column that holds a tenant has value number `i % tenants + 1` instead.
+//! A scenario's workload can draw random numbers, but it cannot look rows up. Rows and queries must
+//! therefore agree by construction, so every value is computed from a row number.
+//! `shardlab_sql_datagen` supplies the SQL for "the `i`th value" of each type, such as the integer
+//! `i` or a text made from it.
+//!
+//! Row `i` of every table holds the `i`th value in each column, and so refers to row `i` of its
+//! parents. The exception is a *tenant column*, a shard key whose values many rows share. With `n`
+//! tenants, it holds value number `i % n + 1`.
 //!
 //! A query computes its arguments in the same way from the workload parameter `:row_no`. With 100
 //! tenants, row 205 belongs to tenant 6, and a query for that row filters on tenant 6 and ID 205.
 //!
-//! `shardlab_sql_datagen` numbers the values. The crate's documentation defines tenants and groups.
+//! Every statement is first tried on an in-process cluster, and is left out if it fails. The
+//! crate's documentation defines co-location groups.
 
 use crate::access::{Binding, ColumnId, Operation, Shape};
 use crate::input::instantiate;
@@ -30,7 +36,8 @@ pub(super) const ROWS: u64 = 300;
 pub(super) const ROW: &str = ":row_no";
 pub(super) const NEW_ROW: &str = ":new_no";
 const MAX_TENANTS: u64 = 100;
-/// Separates the rows of one INSERT. Exceeds the number of requests in a scenario.
+/// The rows of one INSERT get numbers that are this far apart. The stride exceeds the number of
+/// requests in a scenario, so the rows of two requests never get the same number.
 const NEW_ROW_STRIDE: usize = 2_000;
 const MAX_QUERY_BYTES: usize = 6_000;
 /// A tenant is hot if it has more than this share of the traffic, and more than `MIN_HOT_FACTOR`

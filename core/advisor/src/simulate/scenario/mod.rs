@@ -48,7 +48,9 @@ pub fn scenario(advisor: &Advisor, design: &Design) -> Result<String, String> {
     let mut queries = generator.logged_queries();
     let traffic = if queries.is_empty() {
         queries = generator.key_lookups();
-        "No logged statement could be used, so the traffic is an assumed lookup by key on each table.".into()
+        "No logged statement could be used, so the traffic is an assumed lookup by key on each \
+         table."
+            .into()
     } else {
         let percent = queries.iter().map(|query| query.weight).sum::<f64>() * 100.0;
         format!("The statements make up {percent:.0} % of your calls, and each commits on its own.")
@@ -58,7 +60,8 @@ pub fn scenario(advisor: &Advisor, design: &Design) -> Result<String, String> {
     }
     let text = format!(
         "title    Your design for {}\n\
-         summary  {} of your {} tables, with generated rows and values and without foreign keys. {traffic}\n\
+         summary  {} of your {} tables, with generated rows and values and without foreign \
+         keys. {traffic}\n\
          {setup}at {start}ms workload 200/s, for {TRAFFIC_MS}ms{}\n\
          end      {}ms\n",
         advisor.options.target.name(),
@@ -67,7 +70,8 @@ pub fn scenario(advisor: &Advisor, design: &Design) -> Result<String, String> {
         workload(&queries, generator.hot_share()),
         start + TRAFFIC_MS + DRAIN_MS,
     );
-    // Removing the double quotes of a string also expands its escapes.
+    // `without_double_quotes` expands the escapes of a string that it rewrites. That can produce
+    // control characters, which must not reach the scenario.
     let text = text.replace(|symbol| symbol != '\n' && quote::is_unprintable(symbol), " ");
     let diagnostics = Session::open(LABS, &text).diagnostics();
     match diagnostics.into_iter().find(|diagnostic| !diagnostic.is_warning) {
@@ -101,7 +105,8 @@ pub(super) fn setup(database: &Database) -> Result<Setup, String> {
 }
 
 /// Whether SQL can be put in a scenario. A double quote would end the scenario's string, and the
-/// rest of the SQL would become commands. Only one inside a name has no other spelling.
+/// rest of the SQL would become commands. `without_double_quotes` finds another spelling for most
+/// uses of that character, but there is none for a double quote that is part of a name.
 pub(super) fn fits_scenario(sql: &str) -> bool {
     !without_double_quotes(sql).contains('"')
 }
@@ -118,7 +123,8 @@ fn workload(queries: &[Query], hot_share: Option<f64>) -> String {
     if uses(generator::NEW_ROW) {
         text += &format!(", new_no unique from {}", ROWS + 1);
     }
-    // Every query gets at least one share, and the first takes the rounding error.
+    // Every query gets at least one share, and the first takes the rounding error. The first is the
+    // most frequent of at most `MAX_TEMPLATES`, so the others cannot use up the total.
     let total: f64 = queries.iter().map(|query| query.weight).sum();
     let share = |query: &Query| ((query.weight / total * f64::from(TOTAL_SHARES)) as u32).max(1);
     let mut shares: Vec<_> = queries.iter().map(share).collect();
