@@ -9,7 +9,7 @@
 
 use super::Binder;
 use crate::functions;
-use crate::plan::PlanExpr;
+use crate::plan::{ChainStep, PlanExpr};
 use alloc::vec::Vec;
 use alloc::{format, vec};
 use shardlab_sql_value::error::Span;
@@ -28,21 +28,21 @@ impl Binder<'_> {
     pub(super) fn bind_overloaded_chain(
         &self,
         mut left: PlanExpr,
-        steps: Vec<(BinaryOp, PlanExpr)>,
+        steps: Vec<ChainStep<PlanExpr>>,
         span: Span,
     ) -> SqlResult<PlanExpr> {
         // The native steps that have not been applied to `left` yet.
         let mut pending = Vec::new();
-        for (op, right) in steps {
+        for step in steps {
             // While steps are pending, the left operand is their result, which has a native type.
             let is_left_overloaded = pending.is_empty() && self.has_builtin_operators(&left);
-            let is_overloaded = is_left_overloaded || self.has_builtin_operators(&right);
+            let is_overloaded = is_left_overloaded || self.has_builtin_operators(&step.operand);
             if !is_overloaded {
-                pending.push((op, right));
+                pending.push(step);
                 continue;
             }
             left = self.bind_native_chain(left, core::mem::take(&mut pending), span)?;
-            left = self.bind_overloaded_step(left, op, right, span)?;
+            left = self.bind_overloaded_step(left, step.op, step.operand, span)?;
             // The parser counted the whole chain as one level, but each call adds one.
             if height(&left) > limits::MAX_EXPR_DEPTH {
                 let message = format!(
@@ -73,7 +73,7 @@ impl Binder<'_> {
         if op == BinaryOp::Concat {
             self.coerce_concatenation([&mut left, &mut right], span)?;
         }
-        self.bind_native_chain(left, vec![(op, right)], span)
+        self.bind_native_chain(left, vec![ChainStep { op, operand: right }], span)
     }
 
     /// Type-checks a chain of the operators that the executor evaluates itself, as opposed to those
@@ -81,7 +81,7 @@ impl Binder<'_> {
     fn bind_native_chain(
         &self,
         mut left: PlanExpr,
-        mut chain: Vec<(BinaryOp, PlanExpr)>,
+        mut chain: Vec<ChainStep<PlanExpr>>,
         span: Span,
     ) -> SqlResult<PlanExpr> {
         if chain.is_empty() {
@@ -92,7 +92,7 @@ impl Binder<'_> {
         }
         // `||` converts one operand to text, but not both.
         if !self.dialect.is_sqlite()
-            && let Some((BinaryOp::Concat, operand)) = chain.first()
+            && let Some(ChainStep { op: BinaryOp::Concat, operand }) = chain.first()
             && let (Some(lhs), Some(rhs)) = (self.infer_type(&left), self.infer_type(operand))
             && ![lhs, rhs].iter().any(|side| side.is_string() || *side == Type::Bytes)
         {
@@ -103,10 +103,10 @@ impl Binder<'_> {
         // An untyped literal takes the type of its operator's other operand. Later operands have no
         // say, so `'7' / 2 * 1.0` still divides integers.
         let number_type = |expr: &PlanExpr| self.infer_type(expr).filter(|found| found.is_number());
-        let (first_op, second) = &chain[0];
+        let ChainStep { op: first_op, operand: second } = &chain[0];
         let mut left_type = number_type(&left).or(number_type(second)).unwrap_or(Type::Integer);
         self.require_numeric(*first_op, &mut left, left_type, span)?;
-        for (op, operand) in &mut chain {
+        for ChainStep { op, operand } in &mut chain {
             self.require_numeric(*op, operand, left_type, span)?;
             left_type = match number_type(operand) {
                 // PostgreSQL computes in DOUBLE PRECISION when a float meets any other type.

@@ -11,7 +11,7 @@
 use super::Binder;
 use super::cast::{cast_expr, strip_literal_cast};
 use crate::optimizer::{bare_literal, fold_constants};
-use crate::plan::{ColumnId, ColumnInfo, Expr, LogicalOp, LogicalPlan, PlanExpr};
+use crate::plan::{ChainStep, ColumnId, ColumnInfo, Expr, LogicalOp, LogicalPlan, PlanExpr};
 use alloc::format;
 use alloc::vec::Vec;
 use shardlab_sql_value::error::Span;
@@ -66,9 +66,9 @@ impl Binder<'_> {
     pub(super) fn numeric_chain_type(
         &self,
         first: &PlanExpr,
-        rest: &[(BinaryOp, PlanExpr)],
+        rest: &[ChainStep<PlanExpr>],
     ) -> Option<Type> {
-        let operands = core::iter::once(first).chain(rest.iter().map(|(_, operand)| operand));
+        let operands = core::iter::once(first).chain(rest.iter().map(|step| &step.operand));
         if self.dialect.is_sqlite() {
             let is_real = operands
                 .filter_map(|operand| self.infer_type(operand))
@@ -104,25 +104,25 @@ impl Binder<'_> {
     pub(super) fn range_checked_chain(
         &self,
         mut first: PlanExpr,
-        mut rest: Vec<(BinaryOp, PlanExpr)>,
+        mut rest: Vec<ChainStep<PlanExpr>>,
     ) -> PlanExpr {
         strip_literal_cast(&mut first);
-        rest.iter_mut().for_each(|(_, operand)| strip_literal_cast(operand));
+        rest.iter_mut().for_each(|step| strip_literal_cast(&mut step.operand));
         let is_non_arithmetic =
-            |(op, _): &(BinaryOp, PlanExpr)| matches!(op, BinaryOp::Concat | BinaryOp::Compare(_));
+            |step: &ChainStep<PlanExpr>| matches!(step.op, BinaryOp::Concat | BinaryOp::Compare(_));
         if self.dialect.is_sqlite() || rest.iter().any(is_non_arithmetic) {
             return Expr::Chain { first: first.into(), rest };
         }
         let mut data_type = self.infer_type(&first);
         let (mut left, mut steps) = (first, Vec::with_capacity(rest.len()));
-        for (op, operand) in rest {
-            let widened = wider_type(data_type, self.infer_type(&operand));
+        for step in rest {
+            let widened = wider_type(data_type, self.infer_type(&step.operand));
             if widened != data_type && !steps.is_empty() {
                 let narrower_steps = core::mem::take(&mut steps);
                 left = self.range_checked(Expr::Chain { first: left.into(), rest: narrower_steps });
             }
             data_type = widened;
-            steps.push((op, operand));
+            steps.push(step);
         }
         self.range_checked(Expr::Chain { first: left.into(), rest: steps })
     }

@@ -15,7 +15,7 @@ use super::subquery::as_row;
 use super::{Binder, CteScope, Scope, row_comparison};
 use crate::optimizer::{fold_constants, is_foldable, is_volatile};
 use crate::plan::size::{expr_bytes, node_bytes};
-use crate::plan::{Expr, LogicalPlan, PlanExpr};
+use crate::plan::{ChainStep, Expr, LogicalPlan, PlanExpr};
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::vec::Vec;
@@ -335,7 +335,8 @@ impl Binder<'_> {
         }
         let mut chain = Vec::with_capacity(rest.len());
         for ast::ChainLink { op, operand } in rest {
-            chain.push((*op, self.bind_expr(operand, scope, ctes, calls)?));
+            let operand = self.bind_expr(operand, scope, ctes, calls)?;
+            chain.push(ChainStep { op: *op, operand });
         }
         self.bind_overloaded_chain(left, chain, span)
     }

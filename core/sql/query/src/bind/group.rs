@@ -12,8 +12,8 @@ use super::Binder;
 use super::call_collector::CollectedCall;
 use super::select::Output;
 use crate::plan::{
-    Aggregate, AggregateCall, Aggregation, ColumnId, ColumnSet, ColumnSource, Expr, ExprRewriter,
-    LogicalOp, LogicalPlan, PlanExpr,
+    Aggregate, AggregateCall, Aggregation, ChainStep, ColumnId, ColumnSet, ColumnSource, Expr,
+    ExprRewriter, LogicalOp, LogicalPlan, PlanExpr,
 };
 use alloc::boxed::Box;
 use alloc::format;
@@ -63,7 +63,7 @@ impl GroupKeyRewriter<'_> {
         let (prefix_steps, key_column) = prefixes.max()?;
         let steps = rest[prefix_steps..]
             .iter()
-            .map(|(op, operand)| Some((*op, operand.rewrite(self).ok()?)));
+            .map(|step| Some(ChainStep { op: step.op, operand: step.operand.rewrite(self).ok()? }));
         Some(Expr::Chain {
             first: Expr::Column(key_column).into(),
             rest: steps.collect::<Option<_>>()?,

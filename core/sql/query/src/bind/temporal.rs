@@ -6,7 +6,7 @@
 //! difference is an interval. The crate's documentation defines *chain*, *step* and *untyped*.
 
 use super::Binder;
-use crate::plan::{Expr, PlanExpr};
+use crate::plan::{ChainStep, Expr, PlanExpr};
 use alloc::format;
 use alloc::vec::Vec;
 use shardlab_sql_value::error::Span;
@@ -15,26 +15,22 @@ use shardlab_sql_value::{SqlError, SqlResult, SqlState, Type};
 
 impl Binder<'_> {
     /// Whether the chain is arithmetic and has a date/time operand.
-    pub(super) fn is_temporal_chain(
-        &self,
-        first: &PlanExpr,
-        rest: &[(BinaryOp, PlanExpr)],
-    ) -> bool {
+    pub(super) fn is_temporal_chain(&self, first: &PlanExpr, rest: &[ChainStep<PlanExpr>]) -> bool {
         let is_arithmetic = |op: BinaryOp| !matches!(op, BinaryOp::Concat | BinaryOp::Compare(_));
         let is_temporal = |expr: &PlanExpr| self.infer_type(expr).is_some_and(Type::is_temporal);
-        rest.iter().all(|(op, _)| is_arithmetic(*op))
-            && (is_temporal(first) || rest.iter().any(|(_, operand)| is_temporal(operand)))
+        rest.iter().all(|step| is_arithmetic(step.op))
+            && (is_temporal(first) || rest.iter().any(|step| is_temporal(&step.operand)))
     }
 
     /// Gives the untyped operands their types, and fails if one of the operators does not exist.
     pub(super) fn bind_temporal_chain(
         &self,
         mut first: PlanExpr,
-        mut rest: Vec<(BinaryOp, PlanExpr)>,
+        mut rest: Vec<ChainStep<PlanExpr>>,
         span: Span,
     ) -> SqlResult<PlanExpr> {
         let mut result_type = self.infer_type(&first);
-        for (index, (op, operand)) in rest.iter_mut().enumerate() {
+        for (index, ChainStep { op, operand }) in rest.iter_mut().enumerate() {
             let op = *op;
             // An untyped literal is an interval if added to a timestamp, and a real number if used
             // as a factor. Otherwise it takes the other operand's type.

@@ -16,7 +16,7 @@
 use super::Binder;
 use super::cast::{cast_expr, strip_literal_cast};
 use super::json::reject_json_comparison;
-use crate::plan::{Aggregate, Expr, Function, PlanExpr};
+use crate::plan::{Aggregate, ChainStep, Expr, Function, PlanExpr};
 use alloc::format;
 use shardlab_sql_value::error::{Span, unsupported};
 use shardlab_sql_value::operator::BinaryOp;
@@ -55,9 +55,9 @@ impl Binder<'_> {
             Expr::Column(id) => self.columns.get(*id as usize).and_then(|info| info.data_type),
             Expr::Chain { first, rest } => {
                 // A chain's operators have equal precedence, so any one tells the kind of chain.
-                let (op, _) = rest.last()?;
+                let op = rest.last()?.op;
                 let operands =
-                    core::iter::once(&**first).chain(rest.iter().map(|(_, operand)| operand));
+                    core::iter::once(&**first).chain(rest.iter().map(|step| &step.operand));
                 let mut operand_types = operands.filter_map(|operand| self.infer_type(operand));
                 match op {
                     BinaryOp::Compare(_) => Some(boolean_type),
@@ -69,11 +69,12 @@ impl Binder<'_> {
                             Type::Text
                         })
                     }
-                    _ if operand_types.any(Type::is_temporal) => {
-                        rest.iter().try_fold(self.infer_type(first)?, |left, (op, operand)| {
+                    _ if operand_types.any(Type::is_temporal) => rest.iter().try_fold(
+                        self.infer_type(first)?,
+                        |left, ChainStep { op, operand }| {
                             self.arithmetic_type(left, *op, self.infer_type(operand)?)
-                        })
-                    }
+                        },
+                    ),
                     _ => self.numeric_chain_type(first, rest),
                 }
             }

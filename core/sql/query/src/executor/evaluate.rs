@@ -10,7 +10,7 @@
 //! rows and memory.
 
 use super::{ColumnSlot, Executor, PhysicalExpr, ResourceMeter, RowFlow, SubPlan};
-use crate::plan::{Expr, Function};
+use crate::plan::{ChainStep, Expr, Function};
 use alloc::format;
 use shardlab_sql_syntax::ast::LikeOptions;
 use shardlab_sql_value::memory::{MemoryBudget, value_bytes};
@@ -314,8 +314,8 @@ impl Executor<'_> {
             Expr::Chain { first, rest } => {
                 let mut scratch = Value::Null;
                 let mut value = self.evaluate(first, row)?;
-                for (op, next) in rest {
-                    let next = self.evaluate_ref(next, row, &mut scratch)?;
+                for ChainStep { op, operand } in rest {
+                    let next = self.evaluate_ref(operand, row, &mut scratch)?;
                     if *op == BinaryOp::Concat {
                         self.require_working_memory([&value, next])?;
                     }
@@ -432,8 +432,8 @@ impl Executor<'_> {
         };
         let mut scratch = Value::Null;
         let mut value = self.evaluate(first, row)?;
-        for (op, next) in rest {
-            let next = self.evaluate_ref(next, row, &mut scratch)?;
+        for ChainStep { op, operand } in rest {
+            let next = self.evaluate_ref(operand, row, &mut scratch)?;
             value = binary_op(*op, &value, next, self.dialect)?;
             value = check_integer_range(value, data_type)?;
         }

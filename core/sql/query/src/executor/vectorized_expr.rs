@@ -13,7 +13,7 @@
 use super::batch::{Batch, collect_columns, has_correlated_subquery};
 use super::column_vector::{ColumnVector, PrimitiveType, PrimitiveVector, gather, is_null};
 use super::{ColumnSlot, Executor, PhysicalExpr};
-use crate::plan::Expr;
+use crate::plan::{ChainStep, Expr};
 use alloc::vec;
 use alloc::vec::Vec;
 use core::cmp::Ordering;
@@ -283,9 +283,9 @@ impl Executor<'_> {
             _ => return None,
         };
         let mut primitives = self.evaluate_primitive(first, batch)?;
-        for (op, next) in rest {
+        for ChainStep { op, operand } in rest {
             primitives = primitives
-                .apply_arithmetic(*op, self.evaluate_primitive(next, batch)?)
+                .apply_arithmetic(*op, self.evaluate_primitive(operand, batch)?)
                 .filter(|result| result.max_abs <= max_allowed_abs)?;
         }
         Some(primitives)

@@ -378,7 +378,7 @@ fn rejects_nulls(condition: &PlanExpr, columns: &ColumnSet) -> bool {
             // A chain of binary operators, such as `a + b - c`.
             Expr::Chain { first, rest } => {
                 is_forced_null(first, columns)
-                    || rest.iter().any(|(_, term)| is_forced_null(term, columns))
+                    || rest.iter().any(|step| is_forced_null(&step.operand, columns))
             }
             _ => false,
         }

@@ -57,7 +57,7 @@ fn write(expr: &PlanExpr, columns: &[ColumnInfo], text: &mut String) {
         Expr::Chain { first, rest } => {
             let rest = rest.iter().take(MAX_CHARS);
             let rest =
-                rest.map(|(op, operand)| format!(" {} {}", op.symbol(), format_operand(operand)));
+                rest.map(|step| format!(" {} {}", step.op.symbol(), format_operand(&step.operand)));
             format_operand(first) + &rest.collect::<String>()
         }
         Expr::Compare(op, operands) => {

@@ -25,7 +25,7 @@ pub enum Expr<C, Q> {
     /// Left-associative operators of equal precedence, such as `a + b - c`, stored flat.
     Chain {
         first: Box<Self>,
-        rest: Vec<(BinaryOp, Self)>,
+        rest: Vec<ChainStep<Self>>,
     },
     Compare(Comparison, Box<(Self, Self)>),
     And(Vec<Self>),
@@ -85,6 +85,14 @@ pub enum Expr<C, Q> {
     Exists(Q),
 }
 
+/// An operator of an [`Expr::Chain`], with its right operand. `E` is a logical or a physical
+/// expression.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ChainStep<E> {
+    pub op: BinaryOp,
+    pub operand: E,
+}
+
 /// The comparison `column op value`, as found by [`Expr::as_column_comparison`].
 #[derive(Clone, Copy, Debug)]
 pub struct ColumnComparison<'e, C> {
@@ -133,7 +141,9 @@ impl<C, Q> Expr<C, Q> {
             Self::Column(column) => return rewriter.column(column),
             Self::Chain { first, rest } => {
                 let first = rewrite_boxed(first, rewriter)?;
-                let rest = rest.iter().map(|(op, term)| Ok((*op, term.rewrite(rewriter)?)));
+                let rest = rest.iter().map(|step| {
+                    Ok(ChainStep { op: step.op, operand: step.operand.rewrite(rewriter)? })
+                });
                 Expr::Chain { first, rest: rest.collect::<SqlResult<_>>()? }
             }
             Self::Compare(op, operands) => {
@@ -213,7 +223,7 @@ impl<C, Q> Expr<C, Q> {
             Self::Literal(_) | Self::Column(_) | Self::ScalarSubquery(_) | Self::Exists(_) => {}
             Self::Chain { first, rest } => {
                 visit(first);
-                rest.iter().for_each(|(_, term)| visit(term));
+                rest.iter().for_each(|step| visit(&step.operand));
             }
             Self::Compare(_, operands) | Self::IsDistinct { operands, .. } => {
                 let (left, right) = &**operands;
