@@ -298,7 +298,7 @@ fn invalid_self_reference(plan: &LogicalPlan, cte_id: u32) -> Option<&'static st
 }
 
 /// Whether `plan` scans the working table outside its subqueries.
-pub(super) fn scans_working_table(plan: &LogicalPlan, cte_id: u32) -> bool {
+fn scans_working_table(plan: &LogicalPlan, cte_id: u32) -> bool {
     let mut found = plan.operation == LogicalOp::WorkTable(cte_id);
     plan.for_each_input(&mut |input| found = found || scans_working_table(input, cte_id));
     found
@@ -320,14 +320,16 @@ fn scans_working_table_directly(plan: &LogicalPlan, cte_id: u32) -> bool {
     }
 }
 
+/// Whether `plan` reads the working table anywhere, including in subqueries at any depth.
+pub(super) fn depends_on_working_table(plan: &LogicalPlan, cte_id: u32) -> bool {
+    let mut found = plan.operation == LogicalOp::WorkTable(cte_id);
+    plan.for_each_expr(&mut |expr| found = found || subquery_scans_working_table(expr, cte_id));
+    plan.for_each_input(&mut |input| found = found || depends_on_working_table(input, cte_id));
+    found
+}
+
 fn subquery_scans_working_table(expr: &PlanExpr, cte_id: u32) -> bool {
-    let mut found = false;
-    if let Some(query) = expr.subquery() {
-        found = scans_working_table(query, cte_id);
-        query.for_each_expr(&mut |inner| {
-            found = found || subquery_scans_working_table(inner, cte_id);
-        });
-    }
+    let mut found = expr.subquery().is_some_and(|query| depends_on_working_table(query, cte_id));
     expr.for_each_child(&mut |child| found = found || subquery_scans_working_table(child, cte_id));
     found
 }

@@ -11,7 +11,7 @@
 
 use super::call_collector::{CallCollector, ScalarContext};
 use super::cte::visible_ctes;
-use super::recursive::scans_working_table;
+use super::recursive::depends_on_working_table;
 use super::select::SelectList;
 use super::subquery::is_correlated;
 use super::{Binder, BoundQuery, CteScope, LockingSelect, Scope};
@@ -142,7 +142,7 @@ impl Binder<'_> {
         self.bind_substatement(id, feature, |binder| {
             let ReadQuery { query, locking } = bind(binder)?;
             if is_correlated(&query.plan, start.column)
-                || (0..start.recursive_cte).any(|cte| scans_working_table(&query.plan, cte))
+                || (0..start.recursive_cte).any(|cte| depends_on_working_table(&query.plan, cte))
             {
                 let message = format!("{feature} that refers to an outer query is not supported");
                 return Err(SqlError::at(SqlState::FeatureNotSupported, id, message));

@@ -370,3 +370,12 @@ fn nested_joins_with_too_many_inputs_are_refused() {
     let sql = format!("select count(*) from ({}), ({})", join("a"), join("b"));
     assert!(run_with_table(&sql).contains("join has more than 128 inputs"));
 }
+
+#[test]
+fn limit_that_reads_the_working_table_is_refused() {
+    let sql = "with recursive r(i) as \
+        (select 1 union all (select 2 limit (select count(*) from r where i = 1))) \
+        select * from r";
+    let error = cluster(2, Dialect::Postgres).run(sql).unwrap_err();
+    assert_eq!(error.state.code(), "0A000", "{error}");
+}
