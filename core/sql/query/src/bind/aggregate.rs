@@ -157,14 +157,7 @@ impl Binder<'_> {
     ) -> SqlResult<AggregateOverload> {
         let types: Vec<_> = args.iter().map(|arg| self.infer_type(arg)).collect();
         let (input, second) = (types.first().copied().flatten(), types.get(1).copied().flatten());
-        let is_valid = input.is_none_or(|input| accepts(function, input));
-        if !is_valid && !self.dialect.is_sqlite() {
-            let names: Vec<_> =
-                types.iter().map(|found| found.map_or("unknown", Type::name)).collect();
-            let message =
-                format!("function {}({}) does not exist", function.name(), names.join(", "));
-            return Err(SqlError::at(SqlState::UndefinedFunction, span, message));
-        }
+        self.check_argument_types(function, &types, span)?;
         let input = input.unwrap_or(Type::Text);
         // Converts the first and the second argument, as far as the call has them.
         let mut convert = |targets: [Type; 2]| -> SqlResult<()> {
@@ -225,6 +218,25 @@ impl Binder<'_> {
         Ok(AggregateOverload { function, result_type })
     }
 
+    /// Fails if PostgreSQL has no overload of `function` for the first of the argument `types`.
+    fn check_argument_types(
+        &self,
+        function: Aggregate,
+        types: &[Option<Type>],
+        span: Span,
+    ) -> SqlResult<()> {
+        let input = types.first().copied().flatten();
+        let is_valid = input.is_none_or(|input| accepts(function, input));
+        if !is_valid && !self.dialect.is_sqlite() {
+            let names: Vec<_> =
+                types.iter().map(|found| found.map_or("unknown", Type::name)).collect();
+            let message =
+                format!("function {}({}) does not exist", function.name(), names.join(", "));
+            return Err(SqlError::at(SqlState::UndefinedFunction, span, message));
+        }
+        Ok(())
+    }
+
     fn convert_to_json(&self, args: &mut [PlanExpr], span: Span) -> SqlResult<()> {
         for arg in args {
             let value = core::mem::replace(arg, Expr::Literal(Value::Null));
@@ -252,9 +264,10 @@ fn accepts(function: Aggregate, input: Type) -> bool {
     }
 }
 
-/// Appends the arguments of a DISTINCT aggregate to its sort keys. PostgreSQL finds duplicates by
-/// sorting, which shows in the result of `array_agg`, and which a key outside the arguments would
-/// defeat.
+/// Appends the arguments of a DISTINCT aggregate to its sort keys.
+///
+/// PostgreSQL finds duplicates by sorting the arguments, so `array_agg(DISTINCT x)` returns a
+/// sorted array. Sorting by any other expression could separate equal arguments, and is an error.
 fn sort_by_arguments(
     order_by: &mut Vec<OrderKey<PlanExpr>>,
     args: &[PlanExpr],

@@ -1,9 +1,12 @@
 //! Binds the expressions in table, index and view definitions, for the gateway's DDL.
 //!
-//! A generated column, an index key or a partition key is compiled once and stored in the catalog.
-//! It must be *immutable*, which means that it gives the same result for the same row at any time.
-//! `filter_partition` goes the other way, and turns a stored partition bound into a filter of a
-//! plan.
+//! The expression of a generated column, an index key or a partition key is compiled once, to refer
+//! to columns by their positions in a row, and is stored in the catalog. It must be *immutable*:
+//! the same row must give the same result at any time. For example, an index on `lower(email)` is
+//! allowed, but one on `now() - created_at` could never find its old entries again.
+//!
+//! A query that names a partition needs that partition's stored condition as a filter, so
+//! `filter_partition` translates the positions back into the column IDs of a logical plan.
 
 use super::from_clause::{apply_column_aliases, filter};
 use super::{Binder, DmlTarget, ResultColumn, Scope};

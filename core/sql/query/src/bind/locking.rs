@@ -49,8 +49,10 @@ pub struct LockingSelect {
     pub targets: Vec<RowLockTarget>,
     /// The first column of each target's scan.
     pub locked_scans: Vec<ColumnId>,
-    /// Indexes of the row IDs of unlocked, inner-joined tables. If a locked row has changed and the
-    /// query is checked again, it is joined with the same rows of these tables.
+    /// Indexes of the row IDs of the *partners*: the tables that are inner-joined but not locked.
+    ///
+    /// A row may change between the read and the lock. The gateway then checks the query again
+    /// with the new version of that row, joined with the same partner rows as before.
     pub partner_positions: Vec<usize>,
     pub wait_policy: LockWaitPolicy,
     /// Output column names, without the appended columns.
@@ -58,7 +60,8 @@ pub struct LockingSelect {
     /// OFFSET and LIMIT count only rows that were locked.
     pub offset: u64,
     pub limit: Option<u64>,
-    /// True if the query has no ORDER BY, so that locking order does not depend on row placement.
+    /// Whether to lock the rows in the order of their IDs, which does not depend on their shards.
+    /// False if the query, or a subquery around a locked table, has an ORDER BY.
     pub sort_by_row_id: bool,
 }
 
@@ -177,7 +180,7 @@ impl LockingSelect {
         output.extend(columns.last());
         self.targets.push(RowLockTarget { table, key_positions, row_id_position, strength });
         self.locked_scans.push(columns[0]);
-        // The order that a subquery asked for must not be replaced either.
+        // Sorting by row ID would undo the ORDER BY of a subquery.
         self.sort_by_row_id &= !path.is_sorted;
     }
 }

@@ -1,9 +1,13 @@
 //! Resolves the operand types of IN, BETWEEN, NULLIF, `||` and the unary operators.
 //!
-//! PostgreSQL defines each of these through the operators that exist for the operand types (chapter
-//! 10 of its manual). The choice can change the result: `nullif(1, 2.0)` compares as NUMERIC and
-//! returns the converted operand, so dividing it by 2 gives 0.5 and not 0. SQLite has no static
-//! types, and needs none of this.
+//! IN, BETWEEN and NULLIF are shorthand for comparisons, so PostgreSQL converts their operands as
+//! those comparisons would (chapter 10 of its manual). The conversion can show in the result. For
+//! example, `nullif(1, 2.0)` compares as NUMERIC and returns the converted 1, so dividing it by 2
+//! gives 0.5 and not 0.
+//!
+//! An operand is *untyped* if it is NULL or a string literal, which takes its type from the
+//! context. SQLite has no static types. There, each comparison only applies the *affinity* of a
+//! column, the type towards which it converts the other operand (see `type_check`).
 
 use super::Binder;
 use super::cast::strip_literal_cast;
@@ -84,7 +88,8 @@ impl Binder<'_> {
                     Some(Type::Char(_)) if matches!(common, Type::Varchar(_)) => {
                         **member = self.convert(take(member), common.without_precision(), span)?;
                     }
-                    // These two end up as untyped strings, which the comparison below converts.
+                    // A TEXT literal beside a CHAR becomes untyped, and an untyped member beside a
+                    // string stays so. The comparison below then gives each the type of `value`.
                     Some(Type::Text) if matches!(common, Type::Char(_)) => {
                         strip_literal_cast(member);
                     }
@@ -115,9 +120,10 @@ impl Binder<'_> {
         if value_for_low == value_for_high {
             return Ok(Expr::Between { operands: (value_for_low, low, high).into(), negated });
         }
-        // The bounds need the value in different types, so it must be written out twice. If it
-        // contains another such expansion, which is an AND, or a subquery that may hide one,
-        // nesting would grow the plan exponentially.
+        // The bounds need the value in different types, so BETWEEN expands into an AND with two
+        // copies of the value. Each level of nesting would double the plan. A value is therefore
+        // refused if it may contain another expansion, which shows as an AND or hides in a
+        // subquery.
         if !is_simple && (contains_conjunction(&value_for_low) || has_subquery(&value_for_low)) {
             let refusal = unsupported("BETWEEN with this operand and bounds of different types");
             return Err(refusal.with_span(span).hint("cast both bounds to one type"));

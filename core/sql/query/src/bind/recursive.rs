@@ -40,6 +40,13 @@ pub(super) struct RecursiveReference {
     reference: Cell<Option<Span>>,
 }
 
+/// A recursive term whose output has been cast to the types of the base.
+struct MatchedTerm {
+    plan: LogicalPlan,
+    /// The output columns of the whole CTE.
+    cte_columns: Vec<ColumnId>,
+}
+
 impl Binder<'_> {
     /// Binds the CTE's name within its own body, as a scan of the working table.
     pub(super) fn bind_self_reference(
@@ -106,16 +113,15 @@ impl Binder<'_> {
             parent: Some(preceding),
             ..*preceding
         };
-        // A query that does not end in a UNION has no recursive term, and is bound as an ordinary
-        // one.
-        let Some((SetOperation { operator, term: last_term }, earlier_operations)) =
-            query.set_operations.split_last()
+        let last_union = query
+            .set_operations
+            .split_last()
+            .filter(|(last, _)| last.operator.kind == SetKind::Union);
+        let Some((SetOperation { operator, term: last_term }, earlier_operations)) = last_union
         else {
+            // A query that does not end in a UNION has no recursive term.
             return self.bind_query(query, &outer_scope, Some(&forbidding_scope));
         };
-        if operator.kind != SetKind::Union {
-            return self.bind_query(query, &outer_scope, Some(&forbidding_scope));
-        }
         let with_scope = CteScope {
             ctes: &query.with,
             recursive: None,
@@ -153,16 +159,7 @@ impl Binder<'_> {
 
         // Refuse what the iteration cannot evaluate.
         let span = span_of(last_term);
-        if let Some(reason) = invalid_self_reference(&recursive_term.plan, cte_id) {
-            return Err(SqlError::at(
-                SqlState::InvalidRecursion,
-                span,
-                format!(
-                    "recursive reference to query \"{}\" must not appear {reason}",
-                    cte.name.text
-                ),
-            ));
-        }
+        check_self_reference(cte, cte_id, &recursive_term.plan, span)?;
         if [&base.plan, &recursive_term.plan].iter().any(|term| is_correlated(term, first_column))
             || !query.locks.is_empty()
         {
@@ -171,14 +168,8 @@ impl Binder<'_> {
         }
         self.reject_order_and_limit(query)?;
 
-        // The base decides the types, so only the recursive term is cast.
-        check_column_count(&columns, &recursive_term, span)?;
-        let types: Vec<_> = columns.iter().map(|column| column.data_type).collect();
-        // `add_recursive_columns` checks the original types. After coercion they would match the
-        // base's, which would hide a narrowing cast.
-        let uncoerced_columns = recursive_term.plan.columns.clone();
-        let recursive_plan = self.coerce_columns(recursive_term.plan, &types, span)?;
-        let ids = self.add_recursive_columns(columns, &uncoerced_columns, span)?;
+        let MatchedTerm { plan: recursive_plan, cte_columns } =
+            self.match_base_columns(recursive_term, columns, span)?;
         let recursive = RecursiveCte {
             id: cte_id,
             base_term: base.plan,
@@ -187,9 +178,27 @@ impl Binder<'_> {
             // Set only when the optimizer pushes a limit down.
             limit: None,
         };
-        let plan = LogicalPlan { operation: LogicalOp::Recursive(recursive.into()), columns: ids };
+        let plan =
+            LogicalPlan { operation: LogicalOp::Recursive(recursive.into()), columns: cte_columns };
         let plan = self.eval_limit_and_offset(query, &outer_scope, Some(preceding))?.apply(plan);
         Ok(BoundQuery { plan, output_names: base.output_names })
+    }
+
+    /// Casts the recursive term to the types of the base, and adds the CTE's output columns.
+    fn match_base_columns(
+        &mut self,
+        recursive_term: BoundQuery,
+        base_columns: Vec<ResultColumn>,
+        span: Span,
+    ) -> SqlResult<MatchedTerm> {
+        check_column_count(&base_columns, &recursive_term, span)?;
+        let types: Vec<_> = base_columns.iter().map(|column| column.data_type).collect();
+        // `add_recursive_columns` checks the original types. After coercion they would match the
+        // base's, which would hide a narrowing cast.
+        let uncoerced_columns = recursive_term.plan.columns.clone();
+        let plan = self.coerce_columns(recursive_term.plan, &types, span)?;
+        let cte_columns = self.add_recursive_columns(base_columns, &uncoerced_columns, span)?;
+        Ok(MatchedTerm { plan, cte_columns })
     }
 
     /// Refuses ORDER BY on a recursive query. LIMIT and OFFSET are allowed only in SQLite.
@@ -233,6 +242,19 @@ impl Binder<'_> {
         }
         Ok(ids)
     }
+}
+
+/// Fails if `recursive_term` refers to its CTE in a place where iteration cannot evaluate it.
+fn check_self_reference(
+    cte: &Cte,
+    cte_id: u32,
+    recursive_term: &LogicalPlan,
+    span: Span,
+) -> SqlResult<()> {
+    let Some(reason) = invalid_self_reference(recursive_term, cte_id) else { return Ok(()) };
+    let message =
+        format!("recursive reference to query \"{}\" must not appear {reason}", cte.name.text);
+    Err(SqlError::at(SqlState::InvalidRecursion, span, message))
 }
 
 fn check_column_count(

@@ -56,6 +56,24 @@ struct KeyPositions {
     distinct_on: Vec<usize>,
 }
 
+impl KeyPositions {
+    /// Refuses a query with both ORDER BY and DISTINCT ON if it has set-returning calls that no
+    /// key uses. PostgreSQL runs those calls after DISTINCT ON, whereas our plan runs them before.
+    fn check_set_calls(
+        &self,
+        list: &SelectList,
+        set_calls: &[SetCall],
+        span: Span,
+    ) -> SqlResult<()> {
+        if self.distinct_on.is_empty() || self.order_by.is_empty() {
+            return Ok(());
+        }
+        let positions = self.order_by.iter().chain(&self.distinct_on);
+        let key_exprs = positions.map(|position| &list.outputs[*position].expr);
+        reject_postponed_calls(key_exprs, set_calls, span)
+    }
+}
+
 /// Everything that is evaluated above the aggregation, and so may refer only to its columns.
 struct UpperClauses {
     list: SelectList,
@@ -120,11 +138,7 @@ impl Binder<'_> {
             )?;
         }
         if has_grouping_sets {
-            // Every set gets a copy of the input, which counts against the limit on references. The
-            // extra 1 makes a set count even if the query has no FROM clause.
-            let refs_per_set = 1 + self.table_ref_count - earlier_table_refs;
-            self.table_ref_count += refs_per_set * select.grouping_sets.len();
-            self.count_table_ref()?;
+            self.count_grouping_set_refs(select, self.table_ref_count - earlier_table_refs)?;
             plan = self.expand_grouping_sets(
                 plan,
                 &group_keys,
@@ -134,19 +148,23 @@ impl Binder<'_> {
             )?;
         }
 
-        // Plan the operators above it.
+        // Plan the operators above the aggregation.
         let UpperClauses { list, having, windows, set_calls } = upper;
         if let Some(having) = having {
             plan = filter(plan, having.expr);
         }
         plan = with_windows(plan, windows);
-        if !keys.distinct_on.is_empty() && !order.is_empty() {
-            let positions = keys.order_by.iter().chain(&keys.distinct_on);
-            let key_exprs = positions.map(|position| &list.outputs[*position].expr);
-            reject_postponed_calls(key_exprs, &set_calls, select.span)?;
-        }
+        keys.check_set_calls(&list, &set_calls, select.span)?;
         plan = expand_set_calls(plan, set_calls, &self.memory);
         Ok(self.plan_result(plan, list, select, order, &keys))
+    }
+
+    /// Counts the copies of the input, one for each grouping set, against the limit on table
+    /// references. `input_refs` is the number of references in one copy.
+    fn count_grouping_set_refs(&mut self, select: &Select, input_refs: usize) -> SqlResult<()> {
+        // The extra 1 makes a set count even if the query has no FROM clause.
+        self.table_ref_count += (input_refs + 1) * select.grouping_sets.len();
+        self.count_table_ref()
     }
 
     /// Binds the keys of ORDER BY and DISTINCT ON, and adds those that are missing to the outputs.

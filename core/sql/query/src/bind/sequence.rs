@@ -115,7 +115,8 @@ impl Binder<'_> {
             let message = format!("function {name} with {} argument(s) does not exist", args.len());
             return Err(SqlError::at(SqlState::UndefinedFunction, span, message));
         }
-        // These are the parameters of `setval(name, value, is_called)`. The others take a prefix.
+        // These are the parameter types of `setval(name, value, is_called)`. The other functions
+        // take only the name, or nothing.
         for (arg, data_type) in args.iter_mut().zip([Type::Text, Type::BigInt, Type::Boolean]) {
             self.coerce_literal(arg, data_type, span)?;
         }

@@ -28,56 +28,10 @@ impl Binder<'_> {
     /// Returns `None` for unknown types, including NULL and string literals, which take their type
     /// from context.
     pub(super) fn infer_type(&self, expr: &PlanExpr) -> Option<Type> {
-        let boolean_type = if self.dialect.is_sqlite() { Type::Integer } else { Type::Boolean };
-        // The type of alternatives that are all untyped.
-        let default_type = (!self.dialect.is_sqlite()).then_some(Type::Text);
         match expr {
-            Expr::Literal(value) => match value {
-                Value::Null | Value::Text(_) => None,
-                Value::Boolean(_) => Some(Type::Boolean),
-                Value::Integer(number) => Some(Type::of_integer_literal(*number)),
-                Value::Numeric(_) => Some(Type::Decimal(None)),
-                Value::Real(_) => Some(Type::Real),
-                Value::Padded(_) => Some(Type::Char(None)),
-                Value::Bytes(_) => Some(Type::Bytes),
-                Value::Date(_) => Some(Type::Date),
-                Value::Timestamp(_) => Some(Type::Timestamp),
-                Value::TimestampTz(_) => Some(Type::TimestampTz),
-                Value::Interval(_) => Some(Type::Interval),
-                Value::Float4(_) => Some(Type::Float4),
-                Value::Time(_) => Some(Type::Time),
-                Value::Json(_) => Some(Type::Json),
-                Value::Jsonb(_) => Some(Type::Jsonb),
-                Value::Enum(value) => Some(Type::Enum(value.type_id)),
-                Value::Record(_) => Some(Type::Record),
-                Value::Array(array) => array.element_type.array_of(),
-            },
+            Expr::Literal(value) => literal_type(value),
             Expr::Column(id) => self.columns.get(*id as usize).and_then(|info| info.data_type),
-            Expr::Chain { first, rest } => {
-                // A chain's operators have equal precedence, so any one tells the kind of chain.
-                let op = rest.last()?.op;
-                let operands =
-                    core::iter::once(&**first).chain(rest.iter().map(|step| &step.operand));
-                let mut operand_types = operands.filter_map(|operand| self.infer_type(operand));
-                match op {
-                    BinaryOp::Compare(_) => Some(boolean_type),
-                    BinaryOp::Concat => {
-                        let has_bytes = operand_types.any(|found| found == Type::Bytes);
-                        Some(if has_bytes && !self.dialect.is_sqlite() {
-                            Type::Bytes
-                        } else {
-                            Type::Text
-                        })
-                    }
-                    _ if operand_types.any(Type::is_temporal) => rest.iter().try_fold(
-                        self.infer_type(first)?,
-                        |left, ChainStep { op, operand }| {
-                            self.arithmetic_type(left, *op, self.infer_type(operand)?)
-                        },
-                    ),
-                    _ => self.numeric_chain_type(first, rest),
-                }
-            }
+            Expr::Chain { first, rest } => self.chain_type(first, rest),
             Expr::Negate(operand) => self.infer_type(operand).map(Type::without_precision),
             Expr::BitNot(operand) if !self.dialect.is_sqlite() => self.infer_type(operand),
             Expr::BitNot(_) => Some(Type::BigInt),
@@ -88,40 +42,75 @@ impl Binder<'_> {
                 let otherwise = else_result.as_deref().unwrap_or(&null);
                 let results =
                     core::iter::once(otherwise).chain(arms.iter().map(|(_, result)| result));
-                self.alternatives_type(results).or(default_type)
+                self.alternatives_type(results).or(self.default_type())
             }
-            Expr::Call(function, args) => match function {
-                Function::Composite(op) => Some(op.result_type()),
-                Function::Builtin(builtin) => self.builtin_type(builtin, builtin.result, args),
-                Function::Lower
-                | Function::Upper
-                | Function::Substr
-                | Function::Trim
-                | Function::TrimLeft
-                | Function::TrimRight
-                | Function::Replace
-                | Function::Concat
-                | Function::TypeOf => Some(Type::Text),
-                Function::Length | Function::Position | Function::Sign => Some(Type::Integer),
-                Function::Abs
-                | Function::Round
-                | Function::Floor
-                | Function::Ceil
-                | Function::Trunc
-                | Function::Mod => self.infer_type(args.first()?).map(Type::without_precision),
-                // These draw random values for data generation. The first argument, a seed, has no
-                // say in the type.
-                Function::Uniform => self.common_type(args.iter().skip(1)),
-                Function::Zipf => args.get(1).and_then(|arg| self.infer_type(arg)),
-                Function::NullIf => self.infer_type(args.first()?).or(default_type),
-                _ => self.alternatives_type(args.iter()).or(default_type),
-            },
+            Expr::Call(function, args) => self.call_type(*function, args),
             Expr::ScalarSubquery(plan) => {
                 let id = plan.columns.first()?;
                 self.columns.get(*id as usize).and_then(|info| info.data_type)
             }
             // All remaining expressions are predicates.
-            _ => Some(boolean_type),
+            _ => Some(self.boolean_type()),
+        }
+    }
+
+    /// The type of a predicate. SQLite represents truth values as 0 and 1.
+    fn boolean_type(&self) -> Type {
+        if self.dialect.is_sqlite() { Type::Integer } else { Type::Boolean }
+    }
+
+    /// The type of a CASE or a call whose possible results are all untyped.
+    fn default_type(&self) -> Option<Type> {
+        (!self.dialect.is_sqlite()).then_some(Type::Text)
+    }
+
+    /// The result type of a run of operators, such as `a + b - c`.
+    fn chain_type(&self, first: &PlanExpr, rest: &[ChainStep<PlanExpr>]) -> Option<Type> {
+        // A chain's operators have equal precedence, so any one tells the kind of chain.
+        let op = rest.last()?.op;
+        let operands = core::iter::once(first).chain(rest.iter().map(|step| &step.operand));
+        let mut operand_types = operands.filter_map(|operand| self.infer_type(operand));
+        match op {
+            BinaryOp::Compare(_) => Some(self.boolean_type()),
+            BinaryOp::Concat => {
+                let has_bytes = operand_types.any(|found| found == Type::Bytes);
+                Some(if has_bytes && !self.dialect.is_sqlite() { Type::Bytes } else { Type::Text })
+            }
+            _ if operand_types.any(Type::is_temporal) => {
+                rest.iter().try_fold(self.infer_type(first)?, |left, ChainStep { op, operand }| {
+                    self.arithmetic_type(left, *op, self.infer_type(operand)?)
+                })
+            }
+            _ => self.numeric_chain_type(first, rest),
+        }
+    }
+
+    fn call_type(&self, function: Function, args: &[PlanExpr]) -> Option<Type> {
+        match function {
+            Function::Composite(op) => Some(op.result_type()),
+            Function::Builtin(builtin) => self.builtin_type(builtin, builtin.result, args),
+            Function::Lower
+            | Function::Upper
+            | Function::Substr
+            | Function::Trim
+            | Function::TrimLeft
+            | Function::TrimRight
+            | Function::Replace
+            | Function::Concat
+            | Function::TypeOf => Some(Type::Text),
+            Function::Length | Function::Position | Function::Sign => Some(Type::Integer),
+            Function::Abs
+            | Function::Round
+            | Function::Floor
+            | Function::Ceil
+            | Function::Trunc
+            | Function::Mod => self.infer_type(args.first()?).map(Type::without_precision),
+            // These draw random values for data generation. The first argument, a seed, has no
+            // say in the type.
+            Function::Uniform => self.common_type(args.iter().skip(1)),
+            Function::Zipf => args.get(1).and_then(|arg| self.infer_type(arg)),
+            Function::NullIf => self.infer_type(args.first()?).or(self.default_type()),
+            _ => self.alternatives_type(args.iter()).or(self.default_type()),
         }
     }
 
@@ -212,14 +201,14 @@ impl Binder<'_> {
             return Ok(());
         }
         let (left, right) = (self.infer_type(lhs), self.infer_type(rhs));
-        // Integer width does not affect a comparison, and without the cast `k = 1::bigint` matches
-        // `k = 1`. A statement that is being described keeps its casts, because a parameter in a
-        // later comparison with the same operand takes its type from them.
+        // The width of an integer does not affect a comparison, so `k = 1::bigint` becomes `k = 1`
+        // and matches an index or a key that is written that way. The casts stay if a parameter's
+        // type is still being inferred, because a later comparison may take that type from them.
         if !self.has_placeholders() {
             strip_integer_cast(lhs);
             strip_integer_cast(rhs);
         }
-        // Nor does the declared precision of a NUMERIC constant.
+        // The declared precision of a NUMERIC constant does not affect a comparison either.
         for (operand, data_type) in [(&mut *lhs, left), (&mut *rhs, right)] {
             if data_type.is_some_and(Type::is_decimal) {
                 strip_literal_cast(operand);
@@ -353,6 +342,30 @@ impl Binder<'_> {
             }
             _ => Ok(()),
         }
+    }
+}
+
+/// `None` for NULL and for a string, which take their types from the context.
+fn literal_type(value: &Value) -> Option<Type> {
+    match value {
+        Value::Null | Value::Text(_) => None,
+        Value::Boolean(_) => Some(Type::Boolean),
+        Value::Integer(number) => Some(Type::of_integer_literal(*number)),
+        Value::Numeric(_) => Some(Type::Decimal(None)),
+        Value::Real(_) => Some(Type::Real),
+        Value::Padded(_) => Some(Type::Char(None)),
+        Value::Bytes(_) => Some(Type::Bytes),
+        Value::Date(_) => Some(Type::Date),
+        Value::Timestamp(_) => Some(Type::Timestamp),
+        Value::TimestampTz(_) => Some(Type::TimestampTz),
+        Value::Interval(_) => Some(Type::Interval),
+        Value::Float4(_) => Some(Type::Float4),
+        Value::Time(_) => Some(Type::Time),
+        Value::Json(_) => Some(Type::Json),
+        Value::Jsonb(_) => Some(Type::Jsonb),
+        Value::Enum(value) => Some(Type::Enum(value.type_id)),
+        Value::Record(_) => Some(Type::Record),
+        Value::Array(array) => array.element_type.array_of(),
     }
 }
 

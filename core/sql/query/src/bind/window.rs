@@ -1,9 +1,12 @@
-//! Binds the calls of window functions.
+//! Binds the calls of window functions, such as `rank() OVER (PARTITION BY city ORDER BY age)`.
 //!
-//! Like an aggregate, a call with OVER moves to the `CallCollector` and leaves a column in its
-//! place, which a `Window` operator later supplies. The call takes along its whole window: the
-//! partitioning, the order, and the *frame*, which selects the rows around the current one that the
-//! function sees and is bound by `window_frame`.
+//! A window function reads other rows than the current one, so it cannot be evaluated inside an
+//! expression. The call moves to the `CallCollector` and leaves a column in its place, which a
+//! `Window` operator later supplies. For example, `rank() OVER w + 1` becomes that column plus 1.
+//!
+//! Each call carries its own copy of its window, with any reference to the WINDOW clause resolved.
+//! A window consists of the PARTITION BY keys, the ORDER BY keys and the *frame*. The frame selects
+//! the rows around the current one that the function sees; `window_frame` binds it.
 
 use super::aggregate::AggregateOverload;
 use super::call::argument_count_error;
@@ -13,8 +16,8 @@ use super::refinement::is_domain;
 use super::{Binder, CteScope, Scope};
 use crate::optimizer::is_volatile;
 use crate::plan::{
-    Aggregate, ColumnInfo, Expr, PlanExpr, Signature, WindowAggregate, WindowCall, WindowFrame,
-    WindowFunction,
+    Aggregate, ColumnInfo, Expr, OrderKey, PlanExpr, Signature, WindowAggregate, WindowCall,
+    WindowFrame, WindowFunction,
 };
 use alloc::borrow::Cow;
 use alloc::format;
@@ -22,6 +25,20 @@ use alloc::vec::Vec;
 use shardlab_sql_syntax::ast::{self, FunctionCall, OrderByExpr, WindowSpec};
 use shardlab_sql_value::error::Span;
 use shardlab_sql_value::{SqlError, SqlResult, SqlState, Type};
+
+/// The function that a call with OVER names: a window function proper, or an aggregate.
+struct Callee {
+    function: WindowFunction,
+    /// Set if `function` is `WindowFunction::Aggregate`.
+    aggregate: Option<WindowAggregate>,
+}
+
+/// The bound parts of an OVER clause.
+struct BoundWindow {
+    partition_by: Vec<PlanExpr>,
+    order_by: Vec<OrderKey<PlanExpr>>,
+    frame: WindowFrame,
+}
 
 impl Binder<'_> {
     /// Adds the call to `calls.windows` and returns a reference to a new column for its result.
@@ -44,36 +61,12 @@ impl Binder<'_> {
                 .hint("compute the window function in a subquery"));
         };
 
-        // Find the function. Any aggregate can also be used over a window.
-        let arg_count = call.arguments.len();
-        let (function, mut aggregate) = match WindowFunction::from_name(name) {
-            Some(Signature { function, min_args, max_args }) => {
-                if arg_count < min_args || arg_count > max_args || call.star {
-                    return Err(argument_count_error(name, min_args, max_args, arg_count, span));
-                }
-                (function, None)
-            }
-            None => {
-                let Some(function) = Aggregate::from_name(name, self.dialect) else {
-                    return Err(SqlError::at(
-                        SqlState::UndefinedFunction,
-                        call.name.span,
-                        format!("window function {name} does not exist"),
-                    ));
-                };
-                self.check_aggregate_syntax(function, call, span)?;
-                (
-                    WindowFunction::Aggregate,
-                    Some(WindowAggregate { function, distinct: call.distinct }),
-                )
-            }
-        };
+        let Callee { function, mut aggregate } = self.find_window_function(call, span)?;
         reject_unsupported_modifiers(call, span)?;
         let is_named = over.base.is_some();
         let over = resolve_window(over, &calls.named_windows)?;
 
-        // Bind the arguments and FILTER.
-        let mut args = Vec::with_capacity(arg_count);
+        let mut args = Vec::with_capacity(call.arguments.len());
         for expr in &call.arguments {
             args.push(self.bind_expr(expr, scope, ctes, calls)?);
         }
@@ -88,20 +81,8 @@ impl Binder<'_> {
             filter = Some(self.bind_condition(condition, scope, ctes, calls)?);
         }
 
-        // Bind the window.
-        let mut partition_by = Vec::with_capacity(over.partition_by.len());
-        for expr in &over.partition_by {
-            partition_by.push(self.bind_expr(expr, scope, ctes, calls)?);
-        }
-        let mut order_by = Vec::with_capacity(over.order_by.len());
-        for key in &over.order_by {
-            let expr = self.bind_expr(&key.expr, scope, ctes, calls)?;
-            order_by.push(self.order_key(key, expr));
-        }
-        let frame = match &over.frame {
-            Some(frame) => self.bind_frame(frame, &order_by)?,
-            None => WindowFrame::default(),
-        };
+        let BoundWindow { partition_by, order_by, frame } =
+            self.bind_window(&over, scope, ctes, calls)?;
 
         // Add the column of the result.
         let data_type = match &mut aggregate {
@@ -122,7 +103,8 @@ impl Binder<'_> {
             self.set_refined_type(id, self.common_refined_type(alternatives).filter(is_domain));
         }
         let call = WindowCall { function, aggregate, args, filter, partition_by, order_by, frame };
-        // Each call has its own copy of a named window's keys, and so might see another order.
+        // Calls that share a named window must see the same order of rows. Each evaluates its own
+        // copy of the keys, so a key such as `random()` would give each of them a different order.
         if is_named
             && has_volatile_key(&call)
             && windows.iter().any(|earlier| has_volatile_key(&earlier.call))
@@ -132,6 +114,48 @@ impl Binder<'_> {
         windows.push(CollectedCall { call, column: id });
         calls.windows = Some(windows);
         Ok(Expr::Column(id))
+    }
+
+    /// Looks up the function that `call` names, and checks the number of its arguments.
+    fn find_window_function(&self, call: &FunctionCall, span: Span) -> SqlResult<Callee> {
+        let (name, arg_count) = (&call.name.text, call.arguments.len());
+        if let Some(Signature { function, min_args, max_args }) = WindowFunction::from_name(name) {
+            if arg_count < min_args || arg_count > max_args || call.star {
+                return Err(argument_count_error(name, min_args, max_args, arg_count, span));
+            }
+            return Ok(Callee { function, aggregate: None });
+        }
+        let Some(function) = Aggregate::from_name(name, self.dialect) else {
+            let message = format!("window function {name} does not exist");
+            return Err(SqlError::at(SqlState::UndefinedFunction, call.name.span, message));
+        };
+        self.check_aggregate_syntax(function, call, span)?;
+        let aggregate = Some(WindowAggregate { function, distinct: call.distinct });
+        Ok(Callee { function: WindowFunction::Aggregate, aggregate })
+    }
+
+    /// Binds an OVER clause that `resolve_window` has already merged with any named window.
+    fn bind_window(
+        &mut self,
+        over: &WindowSpec,
+        scope: &Scope<'_>,
+        ctes: Option<&CteScope<'_>>,
+        calls: &mut CallCollector,
+    ) -> SqlResult<BoundWindow> {
+        let mut partition_by = Vec::with_capacity(over.partition_by.len());
+        for expr in &over.partition_by {
+            partition_by.push(self.bind_expr(expr, scope, ctes, calls)?);
+        }
+        let mut order_by = Vec::with_capacity(over.order_by.len());
+        for key in &over.order_by {
+            let expr = self.bind_expr(&key.expr, scope, ctes, calls)?;
+            order_by.push(self.order_key(key, expr));
+        }
+        let frame = match &over.frame {
+            Some(frame) => self.bind_frame(frame, &order_by)?,
+            None => WindowFrame::default(),
+        };
+        Ok(BoundWindow { partition_by, order_by, frame })
     }
 
     /// The result type of a window function that is not an aggregate.

@@ -11,6 +11,8 @@
 //! 3. **At the gateway.** Otherwise, as for `count(DISTINCT x)` or `array_agg(x)`, the shards send
 //!    their input rows.
 //!
+//! Over a join, the optional rewrite in `eager_aggregate` is tried before any of these.
+//!
 //! The parent module defines *fragment* and *gather*.
 
 use super::cost::{DEFAULT_ROWS_PER_VALUE, NO_ROW_CAP};
@@ -47,6 +49,10 @@ fn depends_on_input_order(aggregation: &Aggregation) -> bool {
     aggregation.calls.iter().any(|call| call.function.is_buffered())
 }
 
+fn estimate_groups(aggregation: &Aggregation, input_rows: u64) -> u64 {
+    if aggregation.keys.is_empty() { 1 } else { (input_rows / DEFAULT_ROWS_PER_VALUE).max(1) }
+}
+
 impl Planner<'_> {
     pub(super) fn plan_aggregate(
         &mut self,
@@ -57,17 +63,15 @@ impl Planner<'_> {
             aggregation.keys.iter().chain(aggregation.calls.iter().flat_map(AggregateCall::exprs))
         };
         let mut required = Self::required_columns(&ColumnSet::default(), exprs());
-        // Buffered aggregates default to insertion order. Gathering from several shards loses
-        // that order, so keep the row ID to sort by.
+        // Without an ORDER BY of its own, an aggregate such as `array_agg` takes its input in
+        // insertion order. Gathering from several shards loses that order, so keep the row ID to
+        // sort by.
         let needs_order = depends_on_input_order(aggregation);
         let row_id = if needs_order { row_id_column(&aggregation.input) } else { None };
         if let Some(id) = row_id {
             required.insert(id);
         }
-        let keys: Vec<String> =
-            aggregation.keys.iter().map(|key| format_expr(key, self.column_info)).collect();
-        let group_by_label =
-            if keys.is_empty() { String::new() } else { format!(" by {}", keys.join(", ")) };
+        let group_by_label = self.group_by_label(aggregation);
 
         // Eager aggregation pushes a partial aggregate below a join. It is not tried within a
         // correlated subquery, which is when `outer_scopes` is non-empty.
@@ -89,11 +93,7 @@ impl Planner<'_> {
         if !exprs().all(|expr| self.can_evaluate_at(expr, &input)) {
             input = self.gather(input, &required);
         }
-        let estimated_rows = if aggregation.keys.is_empty() {
-            1
-        } else {
-            (input.estimated_rows / DEFAULT_ROWS_PER_VALUE).max(1)
-        };
+        let estimated_rows = estimate_groups(aggregation, input.estimated_rows);
         let is_key = |id| aggregation.keys.contains(&Expr::Column(id));
         let groups_are_shard_local = input.is_partitioned_by(&is_key);
         if !input.is_single_node() && !groups_are_shard_local && !is_decomposable(aggregation) {
@@ -143,6 +143,13 @@ impl Planner<'_> {
             Fragment { estimated_rows, ..partial },
             &group_by_label,
         ))
+    }
+
+    /// The ending of the operator's line in EXPLAIN, such as ` by city, age`.
+    fn group_by_label(&self, aggregation: &Aggregation) -> String {
+        let keys: Vec<String> =
+            aggregation.keys.iter().map(|key| format_expr(key, self.column_info)).collect();
+        if keys.is_empty() { String::new() } else { format!(" by {}", keys.join(", ")) }
     }
 
     /// Plans the input. A join is told that partial aggregation will shrink its output, since that

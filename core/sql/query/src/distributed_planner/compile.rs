@@ -6,9 +6,10 @@
 //! *co-located*, which means that the shard also has every row that the subquery reads for it.
 //!
 //! For example, if `users` is sharded by `id`, and `orders` in the same way by `user_id`, then
-//! `EXISTS (SELECT FROM orders WHERE user_id = users.id)` is co-located with `users`. With any
-//! other condition, `can_evaluate_at` refuses, and the caller first gathers the users at the
-//! gateway. The parent module defines *stage*, *fragment* and *gather*.
+//! `EXISTS (SELECT FROM orders WHERE user_id = users.id)` is co-located with `users`. With the
+//! condition `total = users.balance`, the matching orders may be on any shard. `can_evaluate_at`
+//! then returns false, and the caller first gathers the users at the gateway. The parent module
+//! defines *stage*, *fragment* and *gather*.
 
 use super::partitioning::EquiKey;
 use super::prune::prune_shards;
@@ -35,8 +36,9 @@ struct ExprCompiler<'a, 'p> {
     on_shards: bool,
     /// Receives the exchanges that bring the results of subqueries to the shards.
     exchanges: &'a mut Vec<Exchange>,
-    /// Set on entering an IN, so that the result of the next subquery is hashed. If the left side
-    /// has a subquery too, that one takes the flag, and the IN compares its rows one by one.
+    /// Asks for the result of the next subquery to be hashed. It is set on entering an
+    /// `x IN (subquery)`. If `x` itself contains a subquery, that one comes first and uses up the
+    /// request. The IN then compares the rows one by one, which is slower but still correct.
     builds_hash_set: bool,
 }
 

@@ -112,6 +112,19 @@ fn gather_cost(input: &Fragment, volume: Cost) -> Cost {
     }
 }
 
+/// The movement that hashes both inputs on the first equated pair of bare columns, if there is one.
+///
+/// One pair suffices to bring all matches together. Each row goes to exactly one shard and every
+/// shard takes part, so this movement also suits outer joins.
+fn dual_repartition(equi_keys: &[EquiKey<'_>]) -> Option<JoinMovement> {
+    equi_keys.iter().find_map(|key| match (key.left, key.right) {
+        (&Expr::Column(left_key), &Expr::Column(right_key)) => {
+            Some(JoinMovement::RepartitionBoth { left_key, right_key })
+        }
+        _ => None,
+    })
+}
+
 impl Planner<'_> {
     /// Minimizes the bytes sent, and then the round trips, unless the session forces a strategy
     /// that applies. Adds the rejected candidates to `explanations`, for EXPLAIN.
@@ -180,11 +193,6 @@ impl Planner<'_> {
             let join_round = sent.in_parallel(volumes.output.with_round_trip_to(shard_count));
             candidates.push(Candidate { movement, cost: gather.then(join_round) });
         };
-        // In a correlated subquery, gateway rows may differ per outer row, so they stay there.
-        let is_movable = |side: &Fragment| {
-            self.outer_scopes.is_empty()
-                || matches!(side.location, Location::Replicated | Location::Shards(..))
-        };
         let has_destination =
             |stationary: &Fragment| Destination::matching(stationary, &spec.equi_keys).is_some();
 
@@ -192,7 +200,7 @@ impl Planner<'_> {
         // return them. It can be repartitioned only to all shards: the join does not run on pruned
         // shards, so the rows routed there would be lost.
         if let Location::Shards(shards, _) = &left.location
-            && is_movable(right)
+            && self.is_movable(right)
         {
             let is_preserved = spec.preserves_right();
             let count = shards.len();
@@ -205,7 +213,7 @@ impl Planner<'_> {
             }
         }
         if let Location::Shards(shards, _) = &right.location
-            && is_movable(left)
+            && self.is_movable(left)
         {
             let is_preserved = spec.preserves_left();
             let count = shards.len();
@@ -218,22 +226,21 @@ impl Planner<'_> {
             }
         }
 
-        // Hashing both inputs on one equated pair of columns brings all matches together. Each row
-        // goes to exactly one shard and every shard takes part, so this also suits outer joins.
-        let dual_repartition = spec.equi_keys.iter().find_map(|key| match (key.left, key.right) {
-            (&Expr::Column(left_key), &Expr::Column(right_key)) => {
-                Some(JoinMovement::RepartitionBoth { left_key, right_key })
-            }
-            _ => None,
-        });
-        if let Some(movement) = dual_repartition
+        if let Some(movement) = dual_repartition(&spec.equi_keys)
             && self.shard_count > 1
-            && is_movable(left)
-            && is_movable(right)
+            && self.is_movable(left)
+            && self.is_movable(right)
         {
             offer(movement, gather_both, volumes.left.in_parallel(volumes.right), self.shard_count);
         }
         candidates
+    }
+
+    /// Whether `input` may be sent to shards. In a correlated subquery, rows at the gateway may
+    /// differ for each outer row, whereas an exchange runs only once. Such rows must stay there.
+    fn is_movable(&self, input: &Fragment) -> bool {
+        self.outer_scopes.is_empty()
+            || matches!(input.location, Location::Replicated | Location::Shards(..))
     }
 
     /// The index in which the stationary input can look up the moving input's keys, if there is one

@@ -64,9 +64,11 @@ fn is_empty_without_keys(plan: &PhysicalPlan, key_stage: usize) -> bool {
 
 /// Whether the index holds all `needed` columns, so that the table's rows need not be fetched.
 ///
-/// Besides its own columns, each entry holds the table's shard key. Only a synchronous index
-/// qualifies, since an asynchronous one may be stale, and only if it declares INCLUDE columns.
-/// Writes and locking reads never qualify, because they need the row ID, which no index covers.
+/// Besides its own columns, each entry holds the table's shard key. An index qualifies only if it
+/// declares INCLUDE columns and is synchronous, since an asynchronous one may be stale.
+///
+/// The row ID never counts as covered. Writes and locking reads need it, so they always go on to
+/// read the table's own row.
 fn is_covering(table: &Table, index: &Index, columns: &[ColumnId], needed: &ColumnSet) -> bool {
     let is_in_index = |position: usize| {
         index.references_column(position) || table.sharding.columns.contains(&position)

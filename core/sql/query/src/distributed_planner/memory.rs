@@ -1,16 +1,21 @@
-//! How the planner charges a statement's memory budget (see `plan::size`).
+//! Charges the size of a distributed plan to the statement's memory budget (see `plan::size`).
 //!
-//! A distributed plan is usually about as large as its logical plan, but a statement can multiply
-//! some of its parts:
+//! Statements are untrusted, and a short one must not exhaust the process while it is being
+//! planned. A distributed plan is usually about as large as its logical plan, but a statement can
+//! multiply some of its parts:
 //!
-//! - Each range of an index scan repeats the equality prefix. With an index on 30 columns, 29
-//!   equalities and a list of 100,000 values compile to three million expressions.
+//! - Each range of an index scan repeats the values of the index's leading columns. With an index
+//!   on 30 columns, 29 equalities and a list of 100,000 values compile to three million
+//!   expressions.
 //! - A stage takes one request for each of its shards, and each request lists all its exchanges.
 //! - Each scan copies its table's split points or lists of values.
 //! - Each gather selects the columns that it sends, so a chain of joins repeats them.
 //!
-//! The planner keeps a running total. Steps that cannot fail only add to it, and the next
-//! expression or operator compares it with the budget.
+//! The planner therefore keeps a running total of the plan's size. `charge` adds to the total and
+//! fails if it exceeds the budget. A function that cannot return an error calls `record_growth`,
+//! which only adds, and leaves the check to the next `charge`.
+//!
+//! The parent module defines *stage*, *exchange* and *gather*.
 
 use super::{Planner, StageKind};
 use crate::storage::ShardingRule;

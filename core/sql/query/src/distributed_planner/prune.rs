@@ -154,11 +154,7 @@ impl Pruner<'_> {
         conjuncts: &[PlanExpr],
     ) -> ShardSet {
         let is_next_key_column = |expr: &PlanExpr| *expr == Expr::Column(self.key[prefix.len()]);
-        let extend_prefix = |value: &Value| {
-            let mut values = prefix.to_vec();
-            values.push(value.clone());
-            values
-        };
+        let extend_prefix = |value: &Value| [prefix, core::slice::from_ref(value)].concat();
         // Bounds are key prefixes, so `prefix` itself leaves this column unbounded on that side.
         let between = |low: &[Value], high: &[Value], high_exclusive| {
             Some(self.rule.shards_in_range(low, high, high_exclusive, self.shard_count))
@@ -195,23 +191,17 @@ impl Pruner<'_> {
                 }
                 _ => ALL_SHARDS,
             },
-            Expr::Between { operands, negated: false } => {
-                let (tested, low, high) = &**operands;
-                if !is_next_key_column(tested) {
-                    return ALL_SHARDS;
-                }
-                match (low, high) {
-                    (Expr::Literal(low), Expr::Literal(high))
-                        if low.is_null() || high.is_null() || low > high =>
-                    {
+            Expr::Between { operands, negated: false } => match &**operands {
+                (tested, Expr::Literal(low), Expr::Literal(high)) if is_next_key_column(tested) => {
+                    let is_empty = low.is_null() || high.is_null() || low > high;
+                    if is_empty {
                         NO_SHARDS
-                    }
-                    (Expr::Literal(low), Expr::Literal(high)) => {
+                    } else {
                         between(&extend_prefix(low), &extend_prefix(high), INCLUDE_HIGH)
                     }
-                    _ => ALL_SHARDS,
                 }
-            }
+                _ => ALL_SHARDS,
+            },
             Expr::In { operand, list, negated: false } if is_next_key_column(operand) => {
                 let mut candidates = NO_SHARDS;
                 for item in list {

@@ -5,6 +5,8 @@
 //! `First`, three for a variance, and otherwise only the value. For example, `avg` of 30 and 40 is
 //! sent as `(2, 70)`. Merging it with `(1, 50)` gives `(3, 120)`, whose result is 40.
 //!
+//! `First` is an internal aggregate that keeps the value from a group's first row.
+//!
 //! The type of a sum is not known in advance. So each starts as `Accumulator::Sum`, which handles
 //! integers and doubles, and changes its variant when it meets a value of another type.
 
@@ -78,20 +80,7 @@ impl Accumulator {
         value: Value,
         dialect: Dialect,
     ) -> SqlResult<()> {
-        // Every sum starts as `Sum`, and switches when it sees another type.
-        if let Self::Sum { count, int_sum, float_sum: None } = self {
-            match &value {
-                // REAL values are summed in single precision, as in PostgreSQL.
-                Value::Float4(_) => *self = Self::Selected(None),
-                Value::Interval(_) if *count == 0 => {
-                    *self = Self::IntervalSum { count: 0, total: Interval::default() };
-                }
-                Value::Numeric(_) => {
-                    *self = Self::DecimalSum { count: *count, total: Decimal::new(*int_sum, 0)? }
-                }
-                _ => {}
-            }
-        }
+        self.adopt_sum_type(&value)?;
         match self {
             Self::Count(count) => *count += 1,
             Self::Sketch(sketch) => sketch.add(&value),
@@ -110,17 +99,7 @@ impl Accumulator {
                 })?;
             }
             Self::Sum { count, int_sum, float_sum } => {
-                let number = match value {
-                    Value::Text(_) | Value::Boolean(_) if !dialect.is_sqlite() => {
-                        let message = format!(
-                            "function {} requires a numeric argument, found \"{}\"",
-                            function.name(),
-                            value.to_text(dialect)
-                        );
-                        return Err(SqlError::new(SqlState::UndefinedFunction, message));
-                    }
-                    value => coerce_to_number(&value),
-                };
+                let number = summand(function, &value, dialect)?;
                 *count += 1;
                 match number {
                     Value::Integer(number) => *int_sum += i128::from(number),
@@ -151,8 +130,26 @@ impl Accumulator {
                     *current = Some(value);
                 }
             }
-            // `accumulate` handles this, since it needs the other arguments.
+            // `Executor::accumulate` fills the buffer, which also needs the call's other arguments.
             Self::Buffered(_) => {}
+        }
+        Ok(())
+    }
+
+    /// Switches a `Sum` that has seen no double to the variant that can add `value`.
+    fn adopt_sum_type(&mut self, value: &Value) -> SqlResult<()> {
+        if let Self::Sum { count, int_sum, float_sum: None } = self {
+            match value {
+                // REAL values are summed in single precision, as in PostgreSQL.
+                Value::Float4(_) => *self = Self::Selected(None),
+                Value::Interval(_) if *count == 0 => {
+                    *self = Self::IntervalSum { count: 0, total: Interval::default() };
+                }
+                Value::Numeric(_) => {
+                    *self = Self::DecimalSum { count: *count, total: Decimal::new(*int_sum, 0)? }
+                }
+                _ => {}
+            }
         }
         Ok(())
     }
@@ -267,29 +264,7 @@ impl Accumulator {
                 _ => Value::Null,
             },
             Self::Sum { count, int_sum, float_sum } => {
-                let total = float_sum.unwrap_or(0.0) + *int_sum as f64;
-                match function {
-                    // SQLite's `total()` returns 0.0 instead of NULL for empty input.
-                    Aggregate::Total => Value::Real(total),
-                    _ if *count == 0 => Value::Null,
-                    Aggregate::Avg if float_sum.is_none() && !dialect.is_sqlite() => {
-                        mean(&Decimal::new(*int_sum, 0)?, *count)?
-                    }
-                    Aggregate::BigIntSum => Value::Numeric(Decimal::new(*int_sum, 0)?),
-                    Aggregate::Avg => Value::Real(total / *count as f64),
-                    // Only doubles were added. `total` would turn their sum of -0 into 0.
-                    _ if let (Some(sum), 0) = (float_sum, int_sum) => Value::Real(*sum),
-                    _ if float_sum.is_some() => Value::Real(total),
-                    _ => match i64::try_from(*int_sum) {
-                        Ok(int_sum) => Value::Integer(int_sum),
-                        Err(_) => {
-                            return Err(SqlError::new(
-                                SqlState::NumericValueOutOfRange,
-                                "bigint out of range",
-                            ));
-                        }
-                    },
-                }
+                sum_result(function, *count, *int_sum, *float_sum, dialect)?
             }
             Self::DecimalSum { count, total } if function == Aggregate::Avg => mean(total, *count)?,
             Self::DecimalSum { total, .. } => Value::Numeric(total.clone()),
@@ -302,6 +277,46 @@ impl Accumulator {
             Self::Buffered(inputs) => buffered_aggregate::result(call, inputs, dialect)?,
         })
     }
+}
+
+/// The result of `function` over the `count` values that an `Accumulator::Sum` has added.
+fn sum_result(
+    function: Aggregate,
+    count: i64,
+    int_sum: i128,
+    float_sum: Option<f64>,
+    dialect: Dialect,
+) -> SqlResult<Value> {
+    let total = float_sum.unwrap_or(0.0) + int_sum as f64;
+    Ok(match (function, float_sum) {
+        // SQLite's `total()` returns 0.0 instead of NULL for empty input.
+        (Aggregate::Total, _) => Value::Real(total),
+        _ if count == 0 => Value::Null,
+        (Aggregate::Avg, None) if !dialect.is_sqlite() => mean(&Decimal::new(int_sum, 0)?, count)?,
+        (Aggregate::Avg, _) => Value::Real(total / count as f64),
+        (Aggregate::BigIntSum, _) => Value::Numeric(Decimal::new(int_sum, 0)?),
+        // Adding the integer 0, as `total` does, would turn a sum of -0 into 0.
+        (_, Some(sum)) if int_sum == 0 => Value::Real(sum),
+        (_, Some(_)) => Value::Real(total),
+        (_, None) => {
+            let overflow =
+                |_| SqlError::new(SqlState::NumericValueOutOfRange, "bigint out of range");
+            Value::Integer(i64::try_from(int_sum).map_err(overflow)?)
+        }
+    })
+}
+
+/// `value` as a number to add. SQLite converts a string or a boolean, and PostgreSQL rejects it.
+fn summand(function: Aggregate, value: &Value, dialect: Dialect) -> SqlResult<Value> {
+    if matches!(value, Value::Text(_) | Value::Boolean(_)) && !dialect.is_sqlite() {
+        let message = format!(
+            "function {} requires a numeric argument, found \"{}\"",
+            function.name(),
+            value.to_text(dialect)
+        );
+        return Err(SqlError::new(SqlState::UndefinedFunction, message));
+    }
+    Ok(coerce_to_number(value))
 }
 
 /// SQLite's sum starts at 0 and may reach infinity. PostgreSQL's starts at its first input, which

@@ -175,8 +175,12 @@ impl Level {
         resolved_count
     }
 
-    /// Like `lookup_direct`, but inserts new codes while `buckets` is empty. After that, a code
-    /// that is missing from `direct` may be in `buckets`, so the caller must check both.
+    /// The fast path for a first key column without NULLs. Sets the IDs of as many leading rows as
+    /// `direct` alone can decide, and returns their number. The caller passes the remaining rows
+    /// to `extend_prefixes`.
+    ///
+    /// While `buckets` is empty, a code that `direct` lacks is certainly new, so it is inserted or
+    /// mapped to `NO_ENTRY` here. Otherwise the code may be in `buckets`, and the fast path ends.
     fn intern_direct(&mut self, ids: &mut [u32], codes: &[i64], on_missing: OnMissing) -> usize {
         let insert_missing = on_missing == OnMissing::Insert;
         if !insert_missing && self.hashed_count == 0 {

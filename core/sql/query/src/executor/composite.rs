@@ -1,6 +1,17 @@
-//! Evaluates the operations on arrays and records that have their own syntax: constructors,
-//! subscripts, slices, assignments to either, and ANY and ALL. [`CompositeOp`] describes the
-//! arguments of each.
+//! Evaluates the operations on *composite* values, which are arrays and records, that have their
+//! own syntax: constructors, subscripts, slices, assignments to elements or slices, ANY and ALL.
+//!
+//! The binder flattens each into a [`CompositeOp`] and a list of arguments:
+//!
+//! | SQL            | Operation    | Arguments                                     |
+//! | -------------- | ------------ | --------------------------------------------- |
+//! | `a[2]`         | `Element`    | `a`, 2                                        |
+//! | `a[:3]`        | `Slice`      | `a`, TRUE for the omitted bound, 3            |
+//! | `SET a[2] = x` | `SetElement` | `a`, 2, `x`                                   |
+//! | `x < ALL (a)`  | `Quantified` | `x`, `a`                                      |
+//! | `ROW(x, y)`    | `Record`     | a record that describes the fields, `x`, `y`  |
+//!
+//! Values are immutable, so an assignment returns a whole new array.
 
 use super::Executor;
 use crate::functions::args::{Args, mismatch};
@@ -17,6 +28,7 @@ use shardlab_sql_value::{Array, Record, SqlError, SqlResult, SqlState, Type, Val
 const ELEMENTS_PER_ROW: usize = 64;
 
 impl Executor<'_> {
+    /// Counts the arrays among `args` against the limit on the rows that a statement may process.
     /// Except for subscripting, a function of an array is assumed to visit all of its elements.
     pub(super) fn charge_array_arguments(
         &self,

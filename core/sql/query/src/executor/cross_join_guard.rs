@@ -9,8 +9,11 @@ use crate::storage::AccessPath;
 use shardlab_sql_value::SqlResult;
 
 impl Executor<'_> {
-    /// Call only if all rows of `plan` will be consumed: under a LIMIT, for example, the join may
-    /// stop before it reaches the row limit.
+    /// Fails if `plan` is a cross join, possibly under filters and projections, that must examine
+    /// more pairs of rows than the limit allows.
+    ///
+    /// The caller must be about to consume all rows of `plan`. Under a LIMIT, for example, the join
+    /// may stop long before it reaches the row limit.
     pub(super) fn reject_oversized_cross_join(&self, plan: &PhysicalPlan) -> SqlResult<()> {
         match plan {
             PhysicalPlan::Filter(input, _) | PhysicalPlan::Project(input, _) => {

@@ -163,25 +163,7 @@ impl Executor<'_> {
                 negate_if(three_valued_and(meets_low, meets_high), *negated)
             }
             Expr::In { operand, list, negated } => {
-                if list.is_empty() {
-                    return Ok(Some(*negated));
-                }
-                let value = self.evaluate_ref(operand, row, &mut scratch1)?;
-                if value.is_null() {
-                    return Ok(None);
-                }
-                // Without a match, a NULL item makes the result UNKNOWN.
-                let mut found = Some(false);
-                for item in list {
-                    let item = self.evaluate_ref(item, row, &mut scratch2)?;
-                    if item.is_null() {
-                        found = None;
-                    } else if item == value {
-                        found = Some(true);
-                        break;
-                    }
-                }
-                negate_if(found, *negated)
+                negate_if(self.evaluate_in_list(operand, list, row)?, *negated)
             }
             Expr::InKeys(operands, keys) => return self.evaluate_in_keys(operands, keys, row),
             Expr::InSubquery { operand, query, negated } => {
@@ -202,17 +184,7 @@ impl Executor<'_> {
                 };
                 negate_if(self.matches_like(text, pattern, escape, *options)?, options.negated)
             }
-            Expr::Exists(query) => Some(match query {
-                SubPlan::Materialized(stage) => !self.stage_output(*stage)?.rows().is_empty(),
-                SubPlan::Correlated { plan, .. } => {
-                    let mut found = false;
-                    self.run_correlated(plan, row, &mut |_| {
-                        found = true;
-                        Ok(RowFlow::Stop)
-                    })?;
-                    found
-                }
-            }),
+            Expr::Exists(query) => Some(self.has_rows(query, row)?),
             _ => {
                 let value = self.evaluate_ref(expr, row, &mut scratch1)?;
                 return self.truth_value_of(value);
@@ -236,7 +208,7 @@ impl Executor<'_> {
             (Value::Null, _) | (_, Value::Null) => Ok(None),
             (Value::Text(text), Value::Text(pattern)) => {
                 // Report a long string as several rows, so that `budget`, the wall-clock limit,
-                // gets a chance to cancel the statement.
+                // can cancel the statement.
                 if text.len() >= LONG_STRING_BYTES {
                     let rows = text.len() as u64 / LIKE_BYTES_PER_ROW;
                     super::report_progress(self.meter.budget, rows)?;
@@ -263,6 +235,50 @@ impl Executor<'_> {
             }
         }
         Ok(result)
+    }
+
+    /// The truth of `operand IN (list)`. An empty list gives false, even if `operand` is NULL.
+    fn evaluate_in_list(
+        &self,
+        operand: &PhysicalExpr,
+        list: &[PhysicalExpr],
+        row: &[Value],
+    ) -> SqlResult<Option<bool>> {
+        if list.is_empty() {
+            return Ok(Some(false));
+        }
+        let (mut value_scratch, mut item_scratch) = (Value::Null, Value::Null);
+        let value = self.evaluate_ref(operand, row, &mut value_scratch)?;
+        if value.is_null() {
+            return Ok(None);
+        }
+        // Without a match, a NULL item makes the result UNKNOWN.
+        let mut found = Some(false);
+        for item in list {
+            let item = self.evaluate_ref(item, row, &mut item_scratch)?;
+            if item.is_null() {
+                found = None;
+            } else if item == value {
+                found = Some(true);
+                break;
+            }
+        }
+        Ok(found)
+    }
+
+    /// Whether `query` returns any row for the outer row `row`.
+    fn has_rows(&self, query: &SubPlan, row: &[Value]) -> SqlResult<bool> {
+        match query {
+            SubPlan::Materialized(stage) => Ok(!self.stage_output(*stage)?.rows().is_empty()),
+            SubPlan::Correlated { plan, .. } => {
+                let mut found = false;
+                self.run_correlated(plan, row, &mut |_| {
+                    found = true;
+                    Ok(RowFlow::Stop)
+                })?;
+                Ok(found)
+            }
+        }
     }
 
     fn evaluate_in_keys(
@@ -311,18 +327,7 @@ impl Executor<'_> {
                 Ok(row.get(*pos).cloned().unwrap_or(Value::Null))
             }
             Expr::Column(ColumnSlot::Outer { depth, offset }) => self.outer_value(*depth, *offset),
-            Expr::Chain { first, rest } => {
-                let mut scratch = Value::Null;
-                let mut value = self.evaluate(first, row)?;
-                for ChainStep { op, operand } in rest {
-                    let next = self.evaluate_ref(operand, row, &mut scratch)?;
-                    if *op == BinaryOp::Concat {
-                        self.require_working_memory([&value, next])?;
-                    }
-                    value = self.charge_value(binary_op(*op, &value, next, self.dialect)?)?;
-                }
-                Ok(value)
-            }
+            Expr::Chain { first, rest } => self.evaluate_chain(first, rest, row),
             Expr::Negate(operand) => negate(&self.evaluate(operand, row)?, self.dialect),
             Expr::BitNot(operand) => match self.evaluate(operand, row)? {
                 Value::Null => Ok(Value::Null),
@@ -373,11 +378,46 @@ impl Executor<'_> {
                     _ => apply_numeric_affinity(&value),
                 })
             }
-            Expr::Call(Function::Sequence(function), args) => {
-                self.call_sequence(*function, args, row)
+            Expr::Call(function, args) => self.evaluate_call(*function, args, row),
+            Expr::ScalarSubquery(query) => self.scalar_subquery(query, row),
+            // All remaining expressions are predicates.
+            _ => Ok(match self.evaluate_predicate(expr, row)? {
+                None => Value::Null,
+                Some(truth) if self.dialect.is_sqlite() => Value::Integer(truth.into()),
+                Some(truth) => Value::Boolean(truth),
+            }),
+        }
+    }
+
+    /// Applies a run of operators, such as `a + b - c`, from left to right.
+    fn evaluate_chain(
+        &self,
+        first: &PhysicalExpr,
+        rest: &[ChainStep<PhysicalExpr>],
+        row: &[Value],
+    ) -> SqlResult<Value> {
+        let mut scratch = Value::Null;
+        let mut value = self.evaluate(first, row)?;
+        for ChainStep { op, operand } in rest {
+            let next = self.evaluate_ref(operand, row, &mut scratch)?;
+            if *op == BinaryOp::Concat {
+                self.require_working_memory([&value, next])?;
             }
+            value = self.charge_value(binary_op(*op, &value, next, self.dialect)?)?;
+        }
+        Ok(value)
+    }
+
+    fn evaluate_call(
+        &self,
+        function: Function,
+        args: &[PhysicalExpr],
+        row: &[Value],
+    ) -> SqlResult<Value> {
+        match function {
+            Function::Sequence(function) => self.call_sequence(function, args, row),
             // COALESCE evaluates lazily, so that an unused argument cannot fail.
-            Expr::Call(Function::Coalesce, args) => {
+            Function::Coalesce => {
                 for arg in args {
                     let value = self.evaluate(arg, row)?;
                     if !value.is_null() {
@@ -386,27 +426,20 @@ impl Executor<'_> {
                 }
                 Ok(Value::Null)
             }
-            Expr::Call(function, args) => {
+            _ => {
                 let mut values = smallvec::SmallVec::<[Value; 4]>::new();
                 for arg in args {
                     values.push(self.evaluate(arg, row)?);
                 }
-                self.charge_array_arguments(*function, &values)?;
+                self.charge_array_arguments(function, &values)?;
                 self.require_working_memory(&values)?;
                 self.charge_value(match function {
                     Function::Builtin(builtin) => {
                         builtin.call_in(&self.meter.call_context, &values)?
                     }
-                    _ => super::function::call(*function, &values, self.dialect)?,
+                    _ => super::function::call(function, &values, self.dialect)?,
                 })
             }
-            Expr::ScalarSubquery(query) => self.scalar_subquery(query, row),
-            // All remaining expressions are predicates.
-            _ => Ok(match self.evaluate_predicate(expr, row)? {
-                None => Value::Null,
-                Some(truth) if self.dialect.is_sqlite() => Value::Integer(truth.into()),
-                Some(truth) => Value::Boolean(truth),
-            }),
         }
     }
 

@@ -20,18 +20,7 @@ pub(crate) fn call(function: Function, args: &[Value], dialect: Dialect) -> SqlR
     let text_arg = |pos: usize| -> String {
         args.get(pos).map_or_else(String::new, |value| value.to_text(dialect))
     };
-    let accepts_null = matches!(
-        function,
-        Function::Builtin(_)
-            | Function::Composite(_)
-            | Function::Least
-            | Function::Greatest
-            | Function::Concat
-            | Function::TypeOf
-            | Function::NullIf
-            | Function::SatisfiesHashPartition
-    );
-    if !accepts_null && args.iter().any(Value::is_null) {
+    if !accepts_null(function) && args.iter().any(Value::is_null) {
         return Ok(Value::Null);
     }
     let first = args.first().unwrap_or(&Value::Null);
@@ -53,11 +42,10 @@ pub(crate) fn call(function: Function, args: &[Value], dialect: Dialect) -> SqlR
             Some(second) if !first.is_null() && first == second => Value::Null,
             _ => first.clone(),
         },
-        Function::Coalesce => {
-            args.iter().find(|arg| !arg.is_null()).cloned().unwrap_or(Value::Null)
+        // `Executor::evaluate_call` handles these itself, before it evaluates their arguments.
+        Function::Coalesce | Function::Sequence(_) => {
+            return Err(shardlab_sql_value::error::protocol_error());
         }
-        // The executor intercepts sequence calls before they get here.
-        Function::Sequence(_) => return Err(shardlab_sql_value::error::protocol_error()),
         Function::SatisfiesHashPartition => crate::partitions::satisfies_hash_partition(args),
         Function::Uniform => super::random::uniform(args)?,
         Function::Zipf => super::random::zipf(args)?,
@@ -79,17 +67,7 @@ pub(crate) fn call(function: Function, args: &[Value], dialect: Dialect) -> SqlR
         Function::Floor => round(/* digits */ None, RoundingMode::Floor)?,
         Function::Ceil => round(/* digits */ None, RoundingMode::Ceiling)?,
         Function::Least | Function::Greatest => least_or_greatest(function, args, dialect),
-        Function::Sign => {
-            let number = numeric_arg(function, first, dialect)?;
-            let is_nan = matches!(number, Value::Real(real) if real.is_nan());
-            // An `Ordering` converts to -1, 0 or 1.
-            let sign = if is_nan { 0 } else { number.cmp(&Value::Integer(0)) as i64 };
-            match number {
-                Value::Numeric(_) => Value::Numeric(sign.into()),
-                _ if dialect.is_sqlite() => Value::Integer(sign),
-                _ => Value::Real(sign as f64),
-            }
-        }
+        Function::Sign => sign(&numeric_arg(function, first, dialect)?, dialect),
         Function::Mod => {
             binary_op(BinaryOp::Modulo, first, second.unwrap_or(&Value::Null), dialect)?
         }
@@ -114,6 +92,32 @@ pub(crate) fn call(function: Function, args: &[Value], dialect: Dialect) -> SqlR
             _ => "text",
         }),
     })
+}
+
+/// Whether `function` must see its NULL arguments. Any other function returns NULL for them.
+fn accepts_null(function: Function) -> bool {
+    matches!(
+        function,
+        Function::Builtin(_)
+            | Function::Composite(_)
+            | Function::Least
+            | Function::Greatest
+            | Function::Concat
+            | Function::TypeOf
+            | Function::NullIf
+            | Function::SatisfiesHashPartition
+    )
+}
+
+fn sign(number: &Value, dialect: Dialect) -> Value {
+    let is_nan = matches!(number, Value::Real(real) if real.is_nan());
+    // An `Ordering` converts to -1, 0 or 1.
+    let sign = if is_nan { 0 } else { number.cmp(&Value::Integer(0)) as i64 };
+    match number {
+        Value::Numeric(_) => Value::Numeric(sign.into()),
+        _ if dialect.is_sqlite() => Value::Integer(sign),
+        _ => Value::Real(sign as f64),
+    }
 }
 
 /// Removes all characters in `chars` from the ends of `text` that `function` names.

@@ -185,6 +185,8 @@ impl Executor<'_> {
             return Ok(pos);
         }
         let (budget, probe_bytes) = (&self.meter.memory, &self.meter.probe_table_bytes);
+        // The memory in use that belongs to no probe table. Everything charged below belongs to
+        // the new table.
         let other_bytes = budget.used().saturating_sub(probe_bytes.get());
         let mut table = None;
         if let Some(chunks) = self.full_scan_chunks(&probe.input) {

@@ -222,6 +222,9 @@ impl Executor<'_> {
     /// If `expr` reads only one column with a small dictionary, its entries suffice. An `expr` that
     /// reads no column is treated as reading a dictionary with one entry. Neither shortcut applies
     /// to a correlated subquery, which must run only for the rows that are really in the batch.
+    ///
+    /// Sharing a result between rows would be wrong for a volatile call, such as `random()`. None
+    /// arrives here: the planner keeps those at the gateway, which has no tables and so no batches.
     fn for_each_input_row(
         &self,
         expr: &PhysicalExpr,

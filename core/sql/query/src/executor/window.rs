@@ -140,28 +140,18 @@ impl Executor<'_> {
                         let skip = usize::try_from(nth - 1).unwrap_or(usize::MAX);
                         first_arg_at(frame().positions().nth(skip))?
                     }
-                    _ => {
-                        return Err(SqlError::new(
-                            SqlState::InvalidArgumentForNthValueFunction,
-                            "argument of nth_value must be greater than zero",
-                        ));
-                    }
+                    _ => return Err(invalid_nth_error()),
                 },
                 // The first row of the partition determines the bucket count.
                 WindowFunction::Ntile => ntile(&arg_at(0, /* pos */ 0)?, pos, keyed_rows.len())?,
                 WindowFunction::Lag | WindowFunction::Lead => {
                     // The arguments are the value, the offset and the default.
                     let offset = match arg_at(1, pos)? {
-                        Value::Integer(offset) => offset,
                         _ if window.args.len() < 2 => 1,
                         // A NULL offset leaves the result NULL.
                         Value::Null => continue,
-                        _ => {
-                            return Err(SqlError::new(
-                                SqlState::DatatypeMismatch,
-                                "offset of lag or lead must be an integer",
-                            ));
-                        }
+                        Value::Integer(offset) => offset,
+                        _ => return Err(non_integer_offset_error()),
                     };
                     let is_lag = window.function == WindowFunction::Lag;
                     let offset = if is_lag { offset.saturating_neg() } else { offset };
@@ -177,6 +167,15 @@ impl Executor<'_> {
         }
         Ok(())
     }
+}
+
+fn non_integer_offset_error() -> SqlError {
+    SqlError::new(SqlState::DatatypeMismatch, "offset of lag or lead must be an integer")
+}
+
+fn invalid_nth_error() -> SqlError {
+    let message = "argument of nth_value must be greater than zero";
+    SqlError::new(SqlState::InvalidArgumentForNthValueFunction, message)
 }
 
 /// Orders two rows by their evaluated ORDER BY keys, in the directions that `order_by` gives.
