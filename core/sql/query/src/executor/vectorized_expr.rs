@@ -13,7 +13,7 @@
 use super::batch::{Batch, collect_columns, has_correlated_subquery};
 use super::column_vector::{ColumnVector, PrimitiveType, PrimitiveVector, gather, is_null};
 use super::{ColumnSlot, Executor, PhysicalExpr};
-use crate::plan::Expr;
+use crate::plan::{ChainStep, Expr};
 use alloc::vec;
 use alloc::vec::Vec;
 use core::cmp::Ordering;
@@ -222,6 +222,9 @@ impl Executor<'_> {
     /// If `expr` reads only one column with a small dictionary, its entries suffice. An `expr` that
     /// reads no column is treated as reading a dictionary with one entry. Neither shortcut applies
     /// to a correlated subquery, which must run only for the rows that are really in the batch.
+    ///
+    /// Sharing a result between rows would be wrong for a volatile call, such as `random()`. None
+    /// arrives here: the planner keeps those at the gateway, which has no tables and so no batches.
     fn for_each_input_row(
         &self,
         expr: &PhysicalExpr,
@@ -283,9 +286,9 @@ impl Executor<'_> {
             _ => return None,
         };
         let mut primitives = self.evaluate_primitive(first, batch)?;
-        for (op, next) in rest {
+        for ChainStep { op, operand } in rest {
             primitives = primitives
-                .apply_arithmetic(*op, self.evaluate_primitive(next, batch)?)
+                .apply_arithmetic(*op, self.evaluate_primitive(operand, batch)?)
                 .filter(|result| result.max_abs <= max_allowed_abs)?;
         }
         Some(primitives)

@@ -397,3 +397,12 @@ fn equal_volatile_aggregates_have_values_of_their_own() {
     let sql = "select sum(random()) from t group by w order by -sum(random())";
     assert!(run_with_table(sql).contains("a volatile function in"));
 }
+
+#[test]
+fn limit_that_reads_the_working_table_is_refused() {
+    let sql = "with recursive r(i) as \
+        (select 1 union all (select 2 limit (select count(*) from r where i = 1))) \
+        select * from r";
+    let error = cluster(2, Dialect::Postgres).run(sql).unwrap_err();
+    assert_eq!(error.state.code(), "0A000", "{error}");
+}
