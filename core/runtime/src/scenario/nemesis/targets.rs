@@ -4,6 +4,12 @@
 //! crashes the second node of each. This module therefore merges the clusters' properties into one
 //! description. Only *active* clusters count, which are those that hold keys, have a built-in
 //! workload or elect a leader.
+//!
+//! The schedule has to be safe for every cluster, so each limit is that of the weakest one. For
+//! example, if one cluster survives the loss of two disks and another of one, at most one disk is
+//! lost at a time. A fault has an effect, on the other hand, if it affects any one cluster.
+//!
+//! A *named server* is a node other than `n1`, `n2` and so on, such as a controller.
 
 use super::{FaultKind, NemesisSpec};
 use crate::client::OpKind;
@@ -28,7 +34,7 @@ pub(super) struct NemesisTargets {
     /// How many disks may be lost at once: the minimum over all clusters, or `usize::MAX` if none
     /// sets a limit.
     pub(super) tolerated_disk_losses: usize,
-    /// The shortest time in which a cluster re-replicates a lost disk; `None` if any never does.
+    /// The time after which every cluster has re-replicated a lost disk; `None` if any never does.
     pub(super) repair_time: Option<Duration>,
     /// Some cluster acknowledges a write without waiting for replicas that are down.
     pub(super) acks_without_down_replicas: bool,
@@ -57,8 +63,9 @@ impl NemesisTargets {
         let tolerances = clusters().filter_map(|cluster| {
             cluster.lab_spec.capabilities().tolerated_disk_losses(&cluster.common)
         });
-        // `None` sorts first, so it is the minimum if any cluster never repairs a disk.
-        let repair_times = clusters().map(|cluster| cluster.lab_spec.capabilities().repair_time());
+        // A disk counts as lost until the slowest cluster has repaired it.
+        let repair_times: Option<Vec<Duration>> =
+            clusters().map(|cluster| cluster.lab_spec.capabilities().repair_time()).collect();
         let activity = activity(scenario);
         let uses_wall_clock = clusters().any(|cluster| {
             cluster.lab_spec.capabilities().uses_wall_clock(&cluster.common, activity)
@@ -68,7 +75,7 @@ impl NemesisTargets {
             lab_faults: FaultKind::ALL.into_iter().filter(is_supported).collect(),
             supports_join: labs().any(|lab| lab.supports_join),
             tolerated_disk_losses: tolerances.min().map_or(usize::MAX, |count| count as usize),
-            repair_time: repair_times.min().flatten(),
+            repair_time: repair_times.and_then(|times| times.into_iter().max()),
             acks_without_down_replicas: labs()
                 .any(|lab| lab.key_value().acks_without_down_replicas),
             uses_wall_clock,
