@@ -1,8 +1,21 @@
 //! Client metrics: operation counts, latency and staleness. The terms are defined in [`super`].
 //!
-//! This file pairs each completion with its invocation, from which the counts and latencies follow.
-//! `staleness` decides whether a read missed a write, and `query` computes the values that
-//! expectations refer to by keyword.
+//! The trace records an operation as two events, its invocation and its completion. Whether the
+//! result is right depends on what had been acknowledged at the invocation, so that state is saved
+//! in a `PendingOp` and compared with the outcome at the completion. For example, `get x` is
+//! invoked at 50 ms, when version 2 of x is the newest acknowledged one. If it returns version 1 at
+//! 53 ms, it counts as an answer with a latency of 3 ms, and also as a stale read.
+//!
+//! An operation ends in one of four ways:
+//!
+//! - It is *answered*. A write whose precondition fails is answered too.
+//! - It *fails*, because its client gave up, or because it is a read that the store refused.
+//! - It is *rejected* by its own client, and so is never invoked.
+//! - It is *abandoned*, because its client crashes, and so never completes.
+//!
+//! The submodule `staleness` decides whether a read missed a write, and `appends` extends that to
+//! appends. `retries` remembers whether a failed operation later succeeded, which a verdict on
+//! recovery needs. `query` computes the values that expectations refer to by keyword.
 
 mod appends;
 mod query;
@@ -357,7 +370,8 @@ impl ClientMetrics {
         common.series.bucket_mut(now).failed += 1;
     }
 
-    /// Records the latency of an answered operation, and the staleness of a read.
+    /// Records an answered operation: its latency, and the staleness of a read or the
+    /// acknowledgement of a write.
     fn record_answer(
         &mut self,
         meta: EventMeta,
@@ -367,16 +381,12 @@ impl ClientMetrics {
         common: &mut CommonMetrics,
     ) {
         let now = meta.at;
-        let missed_sibling =
-            common.missed_sibling.filter(|missed| (missed.client, missed.op) == (meta.node, op));
-        let get_stale_since = |found| {
-            let PendingOp { key, latest_ack, started_at, .. } = pending;
-            self.stale_since(key, found, *latest_ack, *started_at, &common.ledger)
-                .or(missed_sibling.map(|missed| missed.acked_at))
-        };
+        let id = OpId { client: meta.node, op };
         let missed_write_at = match outcome {
-            Outcome::Found(item) => get_stale_since(Some(&**item)),
-            Outcome::Absent if pending.kind == OpKind::Get => get_stale_since(None),
+            Outcome::Found(item) => self.get_stale_since(id, pending, Some(&**item), common),
+            Outcome::Absent if pending.kind == OpKind::Get => {
+                self.get_stale_since(id, pending, /* found */ None, common)
+            }
             Outcome::Rows(rows) => self.scan_stale_since(pending, rows, now, common),
             Outcome::Written(item) => {
                 self.record_acked_write(meta, pending, item, &mut common.ledger);
@@ -411,6 +421,21 @@ impl ClientMetrics {
         bucket.wrong_results += u32::from(is_stale);
         bucket.latency_sum += latency.0;
         bucket.latency_max = bucket.latency_max.max(latency.0);
+    }
+
+    /// If a `get` that returned `found` missed a write, returns when that write was acknowledged.
+    /// The write may also be a concurrent one (a sibling), whose absence only the lab can detect.
+    fn get_stale_since(
+        &self,
+        id: OpId,
+        read: &PendingOp,
+        found: Option<&Item>,
+        common: &CommonMetrics,
+    ) -> Option<Time> {
+        let missed_sibling =
+            common.missed_sibling.filter(|missed| missed.client == id.client && missed.op == id.op);
+        self.stale_since(&read.key, found, read.latest_ack, read.started_at, &common.ledger)
+            .or(missed_sibling.map(|missed| missed.acked_at))
     }
 
     /// Whether `refused` shares a batch with a conditional write. A failed condition refuses the
@@ -507,8 +532,8 @@ impl ClientMetrics {
         !self.abandoned_waits.is_empty()
     }
 
-    /// Whether an operation has waited for longer than `timeout` or than any answered one, so that
-    /// it cannot pass for ordinary traffic in flight, although it has not reached its deadline yet.
+    /// Whether a pending operation has waited too long to pass for ordinary traffic in flight:
+    /// longer than `timeout`, or longer than the slowest answered operation.
     #[must_use]
     pub fn has_stalled_op(&self, now: Time, timeout: Duration) -> bool {
         let ordinary_wait = self.latency.quantile(MAXIMUM).min(timeout);

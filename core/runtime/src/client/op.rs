@@ -1,5 +1,12 @@
 //! Key-value operations and their semantics. The stores share these methods, so that they agree on
 //! what a compare-and-swap or an append does.
+//!
+//! A store executes a write in two steps. It asks `precondition_failure` whether the write may go
+//! ahead, and if so stores the `new_value`. For example, `cas x 1 2` stores 2 if x is 1, and
+//! otherwise reports the value that it found.
+//!
+//! Both methods take the key's `current` value, which must be `None` if the key is absent or
+//! deleted. A caller that stores tombstones has to filter them out.
 
 use super::{OpKind, Outcome};
 use alloc::string::String;

@@ -1,8 +1,13 @@
 //! Tracks unacknowledged deletes, to decide whether a read may find a key absent.
 //!
-//! An absent result carries no version. It is correct if it can be explained by a sufficiently
-//! recent acknowledged delete (tracked in `crate::metric`), or by a delete that is in flight or
-//! indeterminate (tracked here).
+//! A read is normally checked by the version that it returns, but an absent result has no version.
+//! Such a result is correct if a delete may have been the key's last write. The acknowledged
+//! deletes are in `crate::metric::write_history`. This module tracks the others: those that are
+//! *in flight*, and those that are *indeterminate*, because their client gave up or crashed.
+//!
+//! For example, `put x 1` is acknowledged, and `delete x` then times out. The delete may have taken
+//! effect or may do so at any later time, so no read that finds x absent counts as stale for the
+//! rest of the run. This can hide a stale read, but it never accuses a correct store.
 
 use shardlab_storage::{CowMap, Key, Keyed};
 

@@ -1,17 +1,25 @@
-//! Decides whether a key-value store has recovered from a fault, as `eventually` asks.
+//! Decides whether a key-value store has recovered from a fault, as `expect eventually` asks.
 //!
-//! Operations are only samples, so there are three answers. A recovery is shown (`has_recovered`),
-//! refuted (not even `may_have_recovered`), or untested.
+//! The invariants `available` and `fresh` (no stale reads) are observed through client operations.
+//! These only sample the store, so an absence of failures may just mean that nobody asked. There
+//! are therefore three verdicts. A recovery is *shown* if operations succeeded in time
+//! (`has_recovered`). It is *refuted* if the store still fails after the *deadline*, which is the
+//! last fault plus the expectation's `within` (`may_have_recovered` is false). Otherwise it is
+//! *untested*.
 //!
 //! For example, a node restarts at 4 s, and the deadline is at 5 s. An operation that begins at
 //! 4.2 s and is answered at once shows that service resumed in time, and another at 6 s shows that
-//! it lasted. A request that was sent to the crashed node at 3.9 s refutes nothing, even if it
-//! times out only at 5.9 s.
+//! it lasted. A request that was sent to the crashed node at 3.9 s and fails at 5.1 s refutes
+//! nothing, because it only reports the earlier outage.
 //!
-//! Whatever was seen to fail must be seen to work again. If a write of `x` by c2 has failed, then
-//! neither a read, nor a write by c1, nor a write of `y` shows that it would now succeed. Random
-//! traffic seldom repeats an operation exactly, so there it is enough that the same traffic has a
-//! success of that kind after the deadline. The verdict counts the keys that this leaves open.
+//! A fault rarely affects all operations alike, so each failed operation must be seen to work again
+//! (`unretried_failure`). If a write of `x` by c2 has failed, then neither a read, nor a write by
+//! c1, nor a write of `y` shows that it would now succeed. Random traffic, however, seldom repeats
+//! an operation exactly. For a failure in such traffic, it is enough that any client of that
+//! traffic succeeds with the same kind of operation after the deadline. `unchecked_remarks` then
+//! tells the user how many keys were not retried.
+//!
+//! `durable` and `replicated` inspect the servers instead, and need no operations.
 
 use super::invariants::{ClientInvariant, ClientObservations};
 use super::metrics::retries::{AccessKind, Failure, OpClass, OpSample, RetryTracker};
@@ -26,12 +34,13 @@ use shardlab_base::{Duration, Time};
 #[derive(Clone, Copy, Debug)]
 pub struct RecoveryWindow {
     pub last_fault: Time,
+    /// The expectation's time limit, counted from `last_fault`.
     pub within: Option<Duration>,
 }
 
 impl RecoveryWindow {
-    /// The time from which operations count against the cluster. Without `within`, all operations
-    /// since the fault do.
+    /// The deadline, from which operations count against the cluster. Without `within`, all
+    /// operations since the fault do.
     #[must_use]
     pub fn end(self) -> Time {
         self.last_fault + self.within.unwrap_or(Duration::ZERO)
@@ -44,7 +53,8 @@ impl ClientObservations<'_> {
         self.client.last_answered_start.is_some_and(|start| start >= time)
     }
 
-    /// Says so if the answered operations that began at or after `time` lack reads or writes.
+    /// Names the kind of operation, write or read, of which none began at or after `time` and was
+    /// answered. Returns `None` if both kinds were.
     #[must_use]
     pub fn untried_access_since(&self, time: Time) -> Option<&'static str> {
         let answers = &self.client.availability;
@@ -57,8 +67,11 @@ impl ClientObservations<'_> {
         }
     }
 
-    /// Whether the operations of `class` are like `op`, and come from the same random traffic. Its
-    /// clients are interchangeable, and some are needed only while the others are waiting.
+    /// Whether `class` has the access kind and mode of `op`, and a client of the same random
+    /// traffic. Any of those clients will do, because they are interchangeable and some are used
+    /// only while the others are waiting.
+    ///
+    /// A client is named after its traffic: `c2` without its number is `c`, which `c3` shares.
     fn is_same_traffic(&self, op: &OpSample, class: &OpClass) -> bool {
         let name = |client| self.input.nodes.get(client).map_or("", |node| &*node.short_name);
         let traffic_name = op
@@ -70,8 +83,9 @@ impl ClientObservations<'_> {
         is_member && class.access == op.class.access && class.mode == op.class.mode
     }
 
-    /// Whether an operation failed that the outage before `deadline` cannot excuse. It either began
-    /// later, or had the time to give up a lost attempt and to make another one in full.
+    /// Whether an operation failed although the outage before `deadline` cannot excuse it. Such an
+    /// operation either began at or after the deadline, or failed more than two timeouts after it:
+    /// one to give up an attempt that was lost in the outage, and one for a fresh attempt.
     fn has_failure_since(&self, deadline: Time) -> bool {
         let timeout = self.input.attempt_timeout;
         self.client.last_failed_start.is_some_and(|start| start >= deadline)
@@ -162,7 +176,7 @@ impl ClientInvariant {
         match failure.op.retry_succeeded_at {
             None => Some("did not repeat it successfully"),
             Some(at) if at > deadline => Some("repeated it successfully only after the deadline"),
-            // A single read can be fresh by chance, because it may reach another replica.
+            // One fresh read is not enough, because it may have missed the stale replica.
             Some(_) if self == Self::Fresh && !has_lasted => {
                 Some("did not repeat it after the deadline")
             }
@@ -200,7 +214,7 @@ impl ClientInvariant {
         })
     }
 
-    /// Lists what a pass has not checked, so that the reader can judge how much it is worth.
+    /// Lists what a passing verdict has not checked, so that the user does not overrate it.
     #[must_use]
     pub fn unchecked_remarks(
         self,

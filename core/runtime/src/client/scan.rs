@@ -110,6 +110,9 @@ pub fn merge(items: &mut Vec<Item>, new_items: &[Item], count: u16) {
 }
 
 /// Client-side state of a scan.
+///
+/// The router asks for `remaining_rows` keys starting at `from`, and passes each response to
+/// `add_response`. Once every partition that it asked has responded, it calls `finish_round`.
 #[derive(Clone, Debug)]
 pub struct ScanCursor {
     start_key: Key,
@@ -153,7 +156,8 @@ impl ScanCursor {
     }
 
     /// Merges a response into the current round. Returns false, and ignores the response, if it
-    /// belongs to an earlier round.
+    /// has another start key. A round that `reset_round` discarded has the same start key as its
+    /// repetition, so the router must filter out the responses to that round itself.
     #[must_use]
     pub fn add_response(&mut self, rows: &ScanRows) -> bool {
         if rows.from != self.from {
@@ -171,6 +175,7 @@ impl ScanCursor {
         &mut self,
         last_response: &ScanRows,
     ) -> ResponseAction<A> {
+        // `merge` keeps at most `remaining_rows` items, so this cannot underflow.
         self.remaining_rows -= self.round_items.len() as u16;
         self.found.append(&mut self.round_items);
         self.reset_round();

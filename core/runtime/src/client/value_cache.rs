@@ -5,9 +5,11 @@
 //! reading `x = 1.3` it generates `cas x 1.3 2.7`, which succeeds unless another client has written
 //! `x` in between.
 //!
-//! Each text value is unique, so that a checker can tell which write a read has seen: `2.7` is the
-//! seventh write of client 2. It is padded only if the scenario sets a value size. A large value is
-//! *filler* instead, which has a size but no stored contents.
+//! Each text value names its write, so that a checker can tell which write a read has seen: `2.7`
+//! is the seventh write of the workload's second client since that client started. If the scenario
+//! sets a value size, the text is padded to it. A put or compare-and-swap whose text cannot have
+//! that size, because it is too large or too small, writes *filler* instead. Filler has a size and
+//! a random stamp, but no stored contents.
 
 use super::workload::Workload;
 use super::{MAX_APPEND_BYTES, Op, OpKind, Outcome};

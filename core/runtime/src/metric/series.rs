@@ -61,7 +61,7 @@ impl Series {
 
     /// The bucket containing `time`, created along with any earlier ones if needed.
     pub fn bucket_mut(&mut self, time: Time) -> &mut SeriesBucket {
-        let index = (time.0 / self.bucket_micros).min(SERIES_BUCKETS) as usize;
+        let index = (time.0 / self.bucket_micros.max(1)).min(SERIES_BUCKETS) as usize;
         while self.buckets.len() <= index {
             // Gauges carry over; counters start at zero.
             let last = self.buckets.last().copied().unwrap_or_default();

@@ -242,12 +242,13 @@ impl WriteHistory {
     pub fn explains_absence(&self, key: &Key, last_write_start: Time, read_start: Time) -> bool {
         let Some(history) = self.keys.get(key) else { return false };
         let newest_first = history.writes.iter().rev();
-        let mut recent_deletes =
+        // A delete that was acknowledged before another write started is certainly overwritten.
+        let mut candidates =
             newest_first.filter(|write| write.is_tombstone && write.acked_at >= last_write_start);
         let is_overwritten = |delete: &AckedWrite| {
             history.writes.iter().any(|write| write.acked_at <= read_start && write.follows(delete))
         };
-        recent_deletes.any(|delete| !is_overwritten(delete))
+        candidates.any(|delete| !is_overwritten(delete))
     }
 
     /// The time at which a version newer than `found` was first acknowledged. If the read found

@@ -74,7 +74,7 @@ struct AckedValue {
     dropped: Option<DroppedWrite>,
 }
 
-/// What is known about the other writes of a key, against which an append is judged.
+/// What is known about the other writes of a key, against which an append is checked.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct OtherWrites<'w> {
     pub(super) possible: &'w PossibleWrites,

@@ -1,10 +1,16 @@
 //! Computes client metrics by keyword, over the clusters that an expectation covers. The keywords
 //! are described in [`crate::client::keywords`].
+//!
+//! For example, `expect p99 < 50ms` names no cluster, and so covers all of them. Counts are summed,
+//! but a latency is that of the worst cluster, so that a fast cluster cannot hide a slow one.
+//!
+//! A metric without samples would satisfy many expectations by default: `stale-reads = 0` holds if
+//! nothing was read. `vacuous_reason` detects this, so that the verdict becomes untested.
 
 use super::{ClientMetrics, MAXIMUM};
 use crate::metric::Histogram;
-use shardlab_base::Time;
 use shardlab_base::number::{Number, fraction_millionths};
+use shardlab_base::{Duration, Time};
 
 /// Quantiles in thousandths, as `Histogram::quantile` takes them.
 const P50: u64 = 500;
@@ -56,6 +62,9 @@ pub const NO_CHECKED_READS: &str = "no key was read after an acknowledged write 
 
 /// Aggregates a metric over clusters. Latency and staleness are those of the worst cluster.
 /// `overdue` counts operations pending past their timeout, which reduce availability.
+///
+/// Returns `None` if the metric is undefined so far, or is not computed here. For example,
+/// `messages-per-read` needs the message counts of `lab::read_cost`.
 #[must_use]
 pub fn aggregate<'m>(
     name: &str,
@@ -102,19 +111,19 @@ pub fn aggregate<'m>(
         "staleness-p999" => max_quantile(|metrics| &metrics.staleness, P999),
         "staleness-max" => max_quantile(|metrics| &metrics.staleness, MAXIMUM),
         "throughput" => {
-            let started_at = clusters
-                .clone()
-                .filter_map(|metrics| metrics.started_at)
-                .min()
-                .unwrap_or(Time::ZERO);
-            // Converts operations per microsecond to millionths of an operation per second.
-            Number::rate(
-                u128::from(answered()) * 1_000_000_000_000
-                    / u128::from(now.since(started_at).0.max(1)),
-            )
+            let first_request = clusters.clone().filter_map(|metrics| metrics.started_at).min();
+            throughput(answered(), now.since(first_request.unwrap_or(Time::ZERO)))
         }
         "redirects" => Number::count(sum(|metrics| metrics.redirects)),
         "retries" => Number::count(sum(|metrics| metrics.retries)),
         _ => return None,
     })
+}
+
+/// The rate of `answers` per second. `Number` stores it in millionths.
+fn throughput(answers: u64, elapsed: Duration) -> Number {
+    const MILLIONTHS_PER_UNIT: u128 = 1_000_000;
+    const MICROS_PER_SECOND: u128 = 1_000_000;
+    let elapsed_micros = u128::from(elapsed.0.max(1));
+    Number::rate(u128::from(answers) * MILLIONTHS_PER_UNIT * MICROS_PER_SECOND / elapsed_micros)
 }

@@ -146,7 +146,7 @@ impl ClientMetrics {
         self.appends.stale_since(found, others, started_at)
     }
 
-    /// Whether a read returned a sufficiently recent version, but not the value that was written.
+    /// Whether a read returned the version of `latest_ack` or a higher one, but a wrong value.
     /// `latest_ack` is the key's newest acknowledged write when the read began.
     fn has_altered_value(
         &self,
@@ -180,7 +180,7 @@ impl ClientMetrics {
         if is_overlapping_write {
             return false;
         }
-        // So does a write that has been acknowledged while the read was in flight.
+        // A write that was acknowledged while the read was in flight also explains its value.
         let acked_digest = ledger.latest_ack(&item.key).and_then(|ack| ack.value_digest);
         acked_digest != Some(digest)
     }
@@ -188,7 +188,7 @@ impl ClientMetrics {
     /// Like `stale_since`, for an item whose version is above every acknowledged one.
     ///
     /// A duplicate request can store an old value under a new version, which would pass for a
-    /// recent write. It is told apart by its value, unless an unacknowledged write has that too.
+    /// newer write. It is told apart by its value, unless an unacknowledged write has that too.
     fn replay_stale_since(&self, item: &Item, started_at: Time) -> Option<Time> {
         if self.may_be_unacknowledged(item) {
             return None;

@@ -14,7 +14,7 @@ use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_storage::{CowMap, Version};
 
-/// The length of each node's log, and the number of keys that depend on each recent index.
+/// The length of each node's log, and the number of keys at each index that some disk lacks.
 #[derive(Clone, Debug, Default)]
 pub(super) struct DurableLogs {
     /// Last durable log index per node.
@@ -111,7 +111,8 @@ impl DurableLogs {
         !self.last_index.is_empty() && self.last_index.keys().all(|node| self.wiped.contains(node))
     }
 
-    /// Number of keys whose acknowledged version is above `index`.
+    /// Number of keys whose acknowledged version is above `index`. Versions up to `floor` are never
+    /// counted, because every disk holds them.
     pub(super) fn keys_after(&self, index: u64) -> u64 {
         self.key_counts.range(index.saturating_add(1)..).map(|(_, keys)| u64::from(*keys)).sum()
     }

@@ -1,8 +1,19 @@
-//! Tracks deletes in stores where a *tombstone* is all that hides a key's older values.
+//! Tracks deletes in the replica ledger, to tell a deliberate removal of data from a loss.
 //!
-//! For example, n1 and n2 hold x = 1, and only n1 receives the delete of x. If n1 is then wiped,
-//! n2's value comes back, so the delete is lost. The ledger therefore marks such a tombstone as
-//! *required*. A store may also *purge* a tombstone on purpose, which ends that requirement.
+//! The ledger counts a key as lost if no replica holds its highest acknowledged version. Deletes
+//! remove copies on purpose, so they need rules of their own.
+//!
+//! In a store that reconciles replicas by version, a delete writes a *tombstone*, which is all that
+//! hides the older values. For example, n1 and n2 hold x = 1, and only n1 receives the delete of x.
+//! If n1 is then wiped, n2's value comes back, so the delete is lost. The ledger therefore marks
+//! such a tombstone as *required*. The requirement ends when the store *purges* the tombstone, by
+//! which it declares that every replica has the delete.
+//!
+//! After a purge, the store has forgotten the delete's version and accepts any write of the key,
+//! even one with a lower version. The ledger must then *revive* the key at that lower version.
+//!
+//! A store may also delete by removing the value, without a tombstone. The ledger notes the removed
+//! version, so that the key does not count as lost while the acknowledgement is on its way.
 
 use super::ReplicaLedger;
 use super::entry::KeyReplica;

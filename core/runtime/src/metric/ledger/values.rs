@@ -7,7 +7,12 @@
 //!   acknowledged as entry 3, but a damaged message has given the followers x = 9 as entry 3.
 //! - A duplicate request stores an old value under a new version. For example, x = 1 and then x = 2
 //!   are acknowledged, and a delayed copy of the first request sets x = 1 again.
-//! - An append extends a value that lacks a lost write, and so stores a wrong one under a new version.
+//! - An append extends a value from which an acknowledged write has been lost. The result has a new
+//!   version, but still lacks that write.
+//!
+//! For the first case, the ledger keeps a hash of each acknowledged value, with which `is_altered`
+//! compares a copy. The client metrics detect the other two from the history of writes, and report
+//! them here. A key with a wrong value counts as lost until it is written again.
 
 use super::ReplicaLedger;
 use alloc::rc::Rc;
