@@ -15,8 +15,11 @@
 //! A message that serves several reads counts once. If the network duplicates a message, only the
 //! first delivery passes its share on.
 //!
-//! A *step* is one node's handling of one message, timer or completed disk write. The crate root
-//! defines an event's `seq` and `cause`.
+//! A *step* is one node's handling of one message, timer or completed disk write. A share passes
+//! through three places: it waits in `in_flight` until its message is delivered, it belongs to the
+//! `step` that handles the delivery, and it waits in `arrivals` in case that step has started a
+//! disk write whose completion sends the reply. Each entry is found by its `seq`, the index of its
+//! event in the trace, which the next event names as its `cause`.
 
 use super::{Lab, Message, Process};
 use alloc::collections::{BTreeMap, VecDeque};
@@ -105,7 +108,7 @@ struct Call {
     answered: bool,
 }
 
-/// The recent operations of one client, oldest first.
+/// The operations of one client that `forget_old_calls` has kept, oldest first.
 #[derive(Clone, Debug, Default)]
 struct ClientCalls {
     calls: VecDeque<Call>,

@@ -75,8 +75,8 @@ impl CommonConfig {
         Ok(())
     }
 
-    /// The first attempt always gets its full timeout. Call this after all options are parsed, so
-    /// that the result does not depend on their order.
+    /// Raises the deadline so that the first attempt gets its full timeout. This must be repeated
+    /// after the last option, because `deadline` may follow `timeout` and lower it again.
     pub(super) fn extend_deadline_to_timeout(&mut self) {
         self.timeouts.deadline = self.timeouts.deadline.max(self.timeouts.attempt);
     }

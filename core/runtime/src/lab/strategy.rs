@@ -350,19 +350,13 @@ fn parse_numeric_option(
                 space: hash_space @ (HashSpace::Hash64(_) | HashSpace::Hash32(_)),
                 ..
             },
-        ) => {
-            match (count, *hash_space) {
-                (32, HashSpace::Hash64(hash_function)) => {
-                    *hash_space = HashSpace::Hash32(hash_function);
-                }
-                (64, HashSpace::Hash32(hash_function)) => {
-                    *hash_space = HashSpace::Hash64(hash_function);
-                }
-                (32 | 64, _) => {}
-                _ => return reader.fail(format!("expected 32 or 64 bits, found {count}")),
+        ) => match with_hash_width(*hash_space, count) {
+            Some(resized) => {
+                *hash_space = resized;
+                Ok(())
             }
-            Ok(())
-        }
+            None => return reader.fail(format!("expected 32 or 64 bits, found {count}")),
+        },
         // Explicit points override the options for hashed ones, whichever is written first.
         ("vnodes" | "vnode", Strategy::ManualRing { .. }) => {
             let mut ignored_vnodes = 0;
@@ -385,25 +379,41 @@ fn parse_numeric_option(
             }
             result
         }
-        ("vnodes" | "vnode", _) => {
-            Err(String::from("`vnodes` applies only to `ring`, `md5ring` and `bounded`"))
-        }
-        ("replicas" | "replica" | "copies", _) => {
-            let message = "`replicas` requires a simulated cluster; a placement analysis assigns \
-             each key to one node";
-            Err(String::from(message))
-        }
-        (other, strategy) => Err(format!(
-            "unknown `{}` option `{other}`; expected one of: {}",
-            strategy.keyword(),
-            option_hint(strategy, is_simulated),
-        )),
+        (_, strategy) => Err(inapplicable_option_message(option, strategy, is_simulated)),
     };
     // Consume the option's word first, so that an error points at it.
     reader.next_token();
     match result {
         Ok(()) => Ok(()),
         Err(message) => reader.fail(message),
+    }
+}
+
+/// The same hash function with a width of `bits`; `None` unless that is 32 or 64.
+fn with_hash_width(space: HashSpace, bits: u64) -> Option<HashSpace> {
+    match (bits, space) {
+        (32, HashSpace::Hash64(hash_function)) => Some(HashSpace::Hash32(hash_function)),
+        (64, HashSpace::Hash32(hash_function)) => Some(HashSpace::Hash64(hash_function)),
+        (32 | 64, _) => Some(space),
+        _ => None,
+    }
+}
+
+/// The error for a numeric option that this cluster does not have.
+fn inapplicable_option_message(option: &str, strategy: &Strategy, is_simulated: bool) -> String {
+    match option {
+        "vnodes" | "vnode" => {
+            String::from("`vnodes` applies only to `ring`, `md5ring` and `bounded`")
+        }
+        "replicas" | "replica" | "copies" => String::from(
+            "`replicas` requires a simulated cluster; a placement analysis assigns each key to one \
+             node",
+        ),
+        _ => format!(
+            "unknown `{}` option `{option}`; expected one of: {}",
+            strategy.keyword(),
+            option_hint(strategy, is_simulated),
+        ),
     }
 }
 

@@ -4,11 +4,13 @@
 //! scenario's `drift` statements, keeps the slowest and fastest rate that each node may have, and
 //! asks the lab whether it tolerates the widest gap. For example, after `drift n1 -20%` and `drift
 //! n2 20%`, Raft warns if a lease on n1 could outlast an election timeout on n2.
+//!
+//! The check is approximate. It ignores when each rate applies, and covers only the initial nodes.
 
 use super::ast::{Assertion, Command, Scenario, Statement, When};
 use super::check::LEADER;
 use super::diagnostics::{SourceLocation, report};
-use crate::lab::{ClusterSpec, DriftRange};
+use crate::lab::{ClusterSpec, DriftRange, OperationMode};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -16,41 +18,54 @@ use shardlab_base::text::Diagnostic;
 
 /// Warns once for each cluster, at the first statement that makes its drift excessive.
 pub(super) fn warn_excess_drift(scenario: &Scenario, diagnostics: &mut Vec<Diagnostic>) {
-    // Statements that a nemesis generated are exempt. They carry the line number of the nemesis.
-    let is_nemesis = |statement: &&Statement| matches!(statement.command, Command::Nemesis(_));
-    let nemesis_lines: Vec<u32> =
-        scenario.statements.iter().filter(is_nemesis).map(|nemesis| nemesis.line).collect();
     // An operation's mode, as in `get x by lease`, can make a cluster depend on its clocks.
     let operation_mode = |statement: &Statement| {
         if let Command::Batch { mode, .. } = &statement.command { mode.clone() } else { None }
     };
     let modes: Vec<_> = scenario.statements.iter().filter_map(operation_mode).collect();
-    for cluster in scenario.clusters.iter().filter(|cluster| !expects_violation(scenario, cluster))
-    {
-        let node_count = cluster.lab_spec.capabilities().nodes(&cluster.common) as usize;
-        let mut node_drifts = alloc::vec![DriftRange::default(); node_count];
-        for statement in &scenario.statements {
-            let Command::Drift { nodes: names, drift_ppm } = &statement.command else { continue };
-            if nemesis_lines.contains(&statement.line) {
-                continue;
-            }
-            let rate = DriftRange { slowest_ppm: *drift_ppm, fastest_ppm: *drift_ppm };
-            for node in names.iter().flat_map(|name| scenario.resolve_nodes(name)) {
-                if let Some(index) = node_index(cluster, node)
-                    && let Some(drift) = node_drifts.get_mut(index)
-                {
-                    // A node that drifts from the start never runs at the default drift of zero.
-                    *drift = if statement.when == When::Start { rate } else { union(*drift, rate) };
-                }
-            }
-            let overall = node_drifts.iter().copied().reduce(union).unwrap_or_default();
-            if let Some(reason) = cluster.lab_spec.clock_drift_warning(overall, &modes) {
-                let message = with_cluster_prefix(cluster, reason);
-                report(diagnostics, SourceLocation::of_statement(statement).warning(message));
-                break;
-            }
+    for cluster in &scenario.clusters {
+        if !expects_violation(scenario, cluster)
+            && let Some(warning) = first_drift_warning(scenario, cluster, &modes)
+        {
+            report(diagnostics, warning);
         }
     }
+}
+
+/// Applies the `drift` statements in source order, until the lab objects to the range of rates.
+fn first_drift_warning(
+    scenario: &Scenario,
+    cluster: &ClusterSpec,
+    modes: &[OperationMode],
+) -> Option<Diagnostic> {
+    // Statements that a nemesis generated are exempt. They carry the line number of the nemesis.
+    let is_nemesis = |statement: &&Statement| matches!(statement.command, Command::Nemesis(_));
+    let nemesis_lines: Vec<u32> =
+        scenario.statements.iter().filter(is_nemesis).map(|nemesis| nemesis.line).collect();
+
+    let node_count = cluster.lab_spec.capabilities().nodes(&cluster.common) as usize;
+    let mut node_drifts = alloc::vec![DriftRange::default(); node_count];
+    for statement in &scenario.statements {
+        let Command::Drift { nodes: names, drift_ppm } = &statement.command else { continue };
+        if nemesis_lines.contains(&statement.line) {
+            continue;
+        }
+        let rate = DriftRange { slowest_ppm: *drift_ppm, fastest_ppm: *drift_ppm };
+        for node in names.iter().flat_map(|name| scenario.resolve_nodes(name)) {
+            if let Some(index) = node_index(cluster, node)
+                && let Some(drift) = node_drifts.get_mut(index)
+            {
+                // A node that drifts from the start never runs at the default drift of zero.
+                *drift = if statement.when == When::Start { rate } else { union(*drift, rate) };
+            }
+        }
+        let overall = node_drifts.iter().copied().reduce(union).unwrap_or_default();
+        if let Some(reason) = cluster.lab_spec.clock_drift_warning(overall, modes) {
+            let message = with_cluster_prefix(cluster, reason);
+            return Some(SourceLocation::of_statement(statement).warning(message));
+        }
+    }
+    None
 }
 
 /// The smallest range that contains both.

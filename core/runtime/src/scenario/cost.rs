@@ -5,6 +5,10 @@
 //! before the run, in abstract *steps*. The initial placement is charged first, and then each
 //! statement in source order, at its cost per execution times its number of executions. A statement
 //! that would exceed the budget is reported and dropped, and later, cheaper ones may still run.
+//!
+//! The estimate is not an upper bound. The executions of a statement are unknown before the run if
+//! an event triggers it, or if it repeats in a scenario without an end time. Such a statement is
+//! charged once.
 
 use super::ast::{ClusterSpec, Command, LoadSource, Scenario, Statement, When};
 use super::diagnostics::{SourceLocation, starts_with_keyword};
@@ -27,14 +31,23 @@ const RESCAN_COST: u64 = 300;
 /// The most times that an `every` statement executes.
 pub const MAX_REPEATS: u64 = 10_000;
 
-/// Removes the key loads and statements that exceed `MAX_PLACEMENT_COST`, with a diagnostic for
-/// each.
+/// Removes and reports the key loads and statements that exceed `MAX_PLACEMENT_COST`.
 pub(super) fn enforce_placement_limit(
     scenario: &mut Scenario,
     lines: &[Line<'_>],
     diagnostics: &mut Vec<Diagnostic>,
 ) {
-    let mut total = startup_cost(scenario);
+    drop_loads_if_over_budget(scenario, lines, diagnostics);
+    drop_statements_over_budget(scenario, diagnostics);
+}
+
+/// Drops all loads if the initial placement alone exceeds the budget.
+fn drop_loads_if_over_budget(
+    scenario: &mut Scenario,
+    lines: &[Line<'_>],
+    diagnostics: &mut Vec<Diagnostic>,
+) {
+    let total = startup_cost(scenario);
     if total > MAX_PLACEMENT_COST {
         if let Some(line) = lines.iter().find(|line| starts_with_keyword(line, "load")) {
             let message = format!(
@@ -46,9 +59,12 @@ pub(super) fn enforce_placement_limit(
             diagnostics.push(SourceLocation::of_line(line).error(message));
         }
         scenario.loads.clear();
-        total = startup_cost(scenario);
     }
+}
 
+/// Charges the statements in source order, and drops each that no longer fits the budget.
+fn drop_statements_over_budget(scenario: &mut Scenario, diagnostics: &mut Vec<Diagnostic>) {
+    let mut total = startup_cost(scenario);
     let mut report = |diagnostic| {
         if diagnostics.len() < MAX_DIAGNOSTICS {
             diagnostics.push(diagnostic);

@@ -16,7 +16,8 @@ use shardlab_base::text::quantity::{Unit, parse_quantity};
 use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::{Duration, NodeSet, Time};
 
-/// Limit on the number of keys across all `load` statements.
+/// The budget of keys that all `load` statements share. The parser holds generated keys to it,
+/// except that a load may always have one key.
 pub const MAX_KEYS: u64 = 1_000_000;
 /// The largest key count in a `load`. Above `MAX_KEYS`, only a sample of the keys is loaded.
 const MAX_DECLARED_KEYS: u64 = 100_000_000_000;
@@ -148,13 +149,7 @@ fn parse_load(reader: &mut Reader<'_, '_>, scenario: &mut Scenario) -> ParseResu
     match reader.peek_text() {
         "these" => {
             reader.next_token();
-            let mut keys = Vec::new();
-            while reader.peek().is_some_and(|token| token.raw != ",") {
-                keys.push(String::from(reader.text("a key")?));
-            }
-            if keys.is_empty() {
-                return reader.expected_next("a list of keys, such as `ann bob carol`");
-            }
+            let keys = parse_listed_keys(reader)?;
             spec.count = keys.len() as u32;
             spec.source = LoadSource::List(keys);
         }
@@ -168,25 +163,7 @@ fn parse_load(reader: &mut Reader<'_, '_>, scenario: &mut Scenario) -> ParseResu
             };
             spec.source = LoadSource::File { name, column };
         }
-        _ => {
-            let remaining = MAX_KEYS.saturating_sub(loaded_keys).max(1);
-            // Only the first load may be sampled: sampling distorts the proportions between loads.
-            let min_count = 1;
-            let max_count = if loaded_keys == 0 { MAX_DECLARED_KEYS } else { remaining };
-            let count = reader.count("a number of keys", min_count, max_count)?;
-            // `full_key_count` keeps the declared count if only a sample is loaded.
-            spec.count = count.min(remaining) as u32;
-            spec.full_key_count = (count > remaining).then_some(count);
-            if let Some(notice) = spec.sampling_notice() {
-                reader.warn(notice);
-            }
-            reader.accept("keys");
-            let has_pattern = reader.peek().is_some_and(|token| token.raw != ",");
-            if has_pattern {
-                let text = reader.text("a key pattern, such as `\"user:{n}\"`")?;
-                spec.source = LoadSource::Pattern(String::from(text));
-            }
-        }
+        _ => parse_generated_keys(reader, loaded_keys, &mut spec)?,
     }
     while reader.accept(",") {
         match reader.word("`values`")? {
@@ -197,6 +174,43 @@ fn parse_load(reader: &mut Reader<'_, '_>, scenario: &mut Scenario) -> ParseResu
         }
     }
     scenario.loads.push(spec);
+    Ok(())
+}
+
+/// Parses the `ann bob` of `load these ann bob`.
+fn parse_listed_keys(reader: &mut Reader<'_, '_>) -> ParseResult<Vec<String>> {
+    let mut keys = Vec::new();
+    while reader.peek().is_some_and(|token| token.raw != ",") {
+        keys.push(String::from(reader.text("a key")?));
+    }
+    if keys.is_empty() {
+        return reader.expected_next("a list of keys, such as `ann bob carol`");
+    }
+    Ok(keys)
+}
+
+/// Parses `100000 keys "user:{n}"` into `spec`. The earlier loads have `loaded_keys` keys in all.
+fn parse_generated_keys(
+    reader: &mut Reader<'_, '_>,
+    loaded_keys: u64,
+    spec: &mut LoadSpec,
+) -> ParseResult<()> {
+    let remaining = MAX_KEYS.saturating_sub(loaded_keys).max(1);
+    // Only the first load may be sampled: sampling distorts the proportions between loads.
+    let min_count = 1;
+    let max_count = if loaded_keys == 0 { MAX_DECLARED_KEYS } else { remaining };
+    let count = reader.count("a number of keys", min_count, max_count)?;
+    spec.count = count.min(remaining) as u32;
+    spec.full_key_count = (count > remaining).then_some(count);
+    if let Some(notice) = spec.sampling_notice() {
+        reader.warn(notice);
+    }
+    reader.accept("keys");
+    let has_pattern = reader.peek().is_some_and(|token| token.raw != ",");
+    if has_pattern {
+        let text = reader.text("a key pattern, such as `\"user:{n}\"`")?;
+        spec.source = LoadSource::Pattern(String::from(text));
+    }
     Ok(())
 }
 

@@ -1,7 +1,10 @@
 //! Implicit expectations: the safety invariants that a lab checks without an `expect` line.
 //!
 //! A scenario about latency should not pass while its cluster loses data unnoticed. Each lab
-//! therefore lists `implicit_invariants`, and the scenario is judged as if it expected those too.
+//! therefore lists `implicit_invariants`, and the scenario is checked as if it expected those too.
+//!
+//! A scenario that demonstrates a failure is exempt. If it says `expect not` of one such invariant,
+//! that cluster gets no implicit expectations, because the same defect usually violates several.
 
 use super::{Assertion, Expectation, Scenario, TemporalQuantifier};
 use alloc::format;
@@ -10,11 +13,9 @@ use alloc::vec::Vec;
 use shardlab_base::text::Span;
 
 impl Scenario {
-    /// One expectation for each cluster and implicit invariant that the scenario does not mention.
-    /// `sometimes` is no such mention, because it tolerates any violation after the first success.
-    ///
-    /// A cluster that is expected to violate one of them gets none, because the same defect usually
-    /// violates several.
+    /// One expectation for each cluster and implicit invariant that the scenario does not assert
+    /// itself. `expect sometimes` does not count as asserting it, because that tolerates any
+    /// violation after the first success.
     pub(crate) fn implicit_expectations(&self) -> Vec<Expectation> {
         let mut implicit = Vec::new();
         for cluster in &self.clusters {

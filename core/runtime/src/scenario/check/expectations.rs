@@ -15,7 +15,8 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::text::{Diagnostic, Line, Span, contains_keyword, nearest};
 
-/// Checks the subjects, metrics and invariants of expectations.
+/// Checks the subjects, metrics and invariants of expectations. `known` holds the valid subjects
+/// other than clusters and declared objects, such as nodes and sessions.
 pub(super) fn check_expectations(
     scenario: &Scenario,
     lines: &[Line<'_>],
@@ -42,14 +43,7 @@ pub(super) fn check_expectations(
             );
         }
 
-        let (left_subject, right_subject) = match &expectation.assertion {
-            Assertion::Invariant(_, subject) => (subject.as_deref(), None),
-            Assertion::Metric { metric, expected: Expected::Metric(other), .. } => {
-                (metric.subject.as_deref(), other.subject.as_deref())
-            }
-            Assertion::Metric { metric, .. } => (metric.subject.as_deref(), None),
-        };
-        for name in left_subject.into_iter().chain(right_subject) {
+        for name in subjects(&expectation.assertion) {
             if clusters_and_objects.contains(&name)
                 || known.contains(name)
                 || diagnostics.len() >= MAX_DIAGNOSTICS
@@ -63,6 +57,18 @@ pub(super) fn check_expectations(
             diagnostics.push(unknown_name_error(location, name, closest));
         }
     }
+}
+
+/// The names in parentheses on either side of an assertion: `a` and `b` in `moved(a) < moved(b)`.
+fn subjects(assertion: &Assertion) -> impl Iterator<Item = &str> {
+    let (left, right) = match assertion {
+        Assertion::Invariant(_, subject) => (subject.as_deref(), None),
+        Assertion::Metric { metric, expected: Expected::Metric(other), .. } => {
+            (metric.subject.as_deref(), other.subject.as_deref())
+        }
+        Assertion::Metric { metric, .. } => (metric.subject.as_deref(), None),
+    };
+    left.into_iter().chain(right)
 }
 
 /// Where an expectation names `subject`, without the parentheses: the `b` of `moved(b)`.

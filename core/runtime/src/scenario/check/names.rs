@@ -46,8 +46,9 @@ pub fn known_names(scenario: &Scenario) -> BTreeSet<String> {
     names
 }
 
-/// Metric subjects other than nodes: named data *objects* such as the row `x`, database sessions
-/// (`t1`) and a session's view of an object (`t1.x`), each also qualified by cluster.
+/// The subjects of metrics other than nodes. These are the data *objects* such as the row `x`, the
+/// sessions such as `t1`, and each session's view of each object, `t1.x`. Every name is also
+/// listed with its cluster as a qualifier.
 pub(super) fn object_names(scenario: &Scenario) -> BTreeSet<String> {
     let (mut sessions, mut objects) = (BTreeSet::new(), BTreeSet::new());
     for statement in &scenario.statements {
@@ -77,28 +78,7 @@ pub(super) fn object_names(scenario: &Scenario) -> BTreeSet<String> {
 pub(super) fn node_names(scenario: &Scenario) -> BTreeSet<String> {
     let mut names = BTreeSet::new();
     let has_multiple_clusters = scenario.cluster_names().count() > 1;
-    // The names that statements introduce, which belong to no particular cluster.
-    let mut unqualified: Vec<String> = Vec::new();
-    for statement in &scenario.statements {
-        match &statement.command {
-            command if let Some(names) = command.joining_nodes() => {
-                let added_nodes = names.iter().flat_map(|name| scenario.resolve_nodes(name));
-                unqualified.extend(added_nodes.map(String::from));
-            }
-            Command::Get { client, .. }
-            | Command::Put { client, .. }
-            | Command::Delete { client, .. }
-            | Command::Batch { client, .. } => {
-                unqualified.push(client.clone());
-            }
-            Command::Traffic(traffic) if unqualified.len() < MAX_NAMES => {
-                unqualified.extend(
-                    (1..=traffic.clients).map(|number| format!("{}{number}", traffic.name)),
-                );
-            }
-            _ => {}
-        }
-    }
+    let mut unqualified = introduced_names(scenario);
     // Some labs have a coordinating node of this name.
     unqualified.push(String::from("controller"));
     for spec in &scenario.clusters {
@@ -121,6 +101,33 @@ pub(super) fn node_names(scenario: &Scenario) -> BTreeSet<String> {
         }
     }
     names
+}
+
+/// The joining nodes and the clients that statements introduce. A plain name of this kind belongs
+/// to no particular cluster.
+fn introduced_names(scenario: &Scenario) -> Vec<String> {
+    let mut introduced: Vec<String> = Vec::new();
+    for statement in &scenario.statements {
+        match &statement.command {
+            command if let Some(names) = command.joining_nodes() => {
+                let added_nodes = names.iter().flat_map(|name| scenario.resolve_nodes(name));
+                introduced.extend(added_nodes.map(String::from));
+            }
+            Command::Get { client, .. }
+            | Command::Put { client, .. }
+            | Command::Delete { client, .. }
+            | Command::Batch { client, .. } => {
+                introduced.push(client.clone());
+            }
+            Command::Traffic(traffic) if introduced.len() < MAX_NAMES => {
+                introduced.extend(
+                    (1..=traffic.clients).map(|number| format!("{}{number}", traffic.name)),
+                );
+            }
+            _ => {}
+        }
+    }
+    introduced
 }
 
 /// The names that a command uses, excluding those that it declares.

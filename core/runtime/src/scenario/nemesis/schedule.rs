@@ -128,7 +128,8 @@ impl FaultSchedule {
         already_lost < self.max_lost_disks(targets)
     }
 
-    /// Whether a recent write may have been acknowledged with any number of copies, even one.
+    /// Whether a write may have been acknowledged with any number of copies, even one, without the
+    /// other replicas having caught up by `at`.
     ///
     /// This concerns clusters that skip the replicas that they believe to be down. A partition or
     /// lost heartbeats can make any replica appear so. The same holds after an outage of a named
@@ -319,7 +320,8 @@ fn add_fault(fault: Fault, targets: &NemesisTargets, schedule: &mut FaultSchedul
     }
 }
 
-/// Adds an outage or a disk fault. These never overlap on one node. Only disk loss is limited to
+/// Adds an outage or a disk fault. Those added here never overlap on one node, but one may overlap
+/// a fault aimed at the leader, whose node is not known in advance. Only disk loss is limited to
 /// what the cluster tolerates, so any number of nodes may be down at once.
 fn add_node_fault(
     fault: Fault,
@@ -436,6 +438,7 @@ fn add_network_fault(
             schedule.push(at, format!("duplicate {node} -> {to}"));
             schedule.push(at, format!("delay {node} -> {to} by {}ms", rng.between(1, 1_000)));
         }
+        // A fault of the same family is still in effect, or there is no second node.
         _ => {}
     }
 }
@@ -474,6 +477,7 @@ fn add_admin_command(
         FaultKind::Transfer => schedule.push(at, format!("transfer leader to {node}")),
         FaultKind::Campaign => schedule.push(at, format!("campaign {node}")),
         FaultKind::Members => {
+            // The victim stays a member, and each other node does with a probability of 70 %.
             let members: Vec<usize> = (0..targets.numbered_nodes().len())
                 .filter(|other| *other == node_index || rng.bernoulli(70 * PERCENT))
                 .collect();
@@ -500,6 +504,7 @@ fn add_admin_command(
                 schedule.push(at, format!("leave {added}"));
             }
         }
+        // A join beyond `MAX_JOINS` is skipped.
         _ => {}
     }
 }
