@@ -117,17 +117,21 @@ pub fn apply_edit(text: &str, edit: &Edit<'_>, end: Time) -> String {
         Edit::ValueAfterOption { keyword, option, value } => {
             set_value_after(text, keyword, option, value)
         }
-        Edit::Clusters { keyword, declarations } => {
-            let named = declarations.iter().filter_map(|declaration| declaration.split_once(':'));
-            let retained: Vec<&str> = named.map(|(name, _options)| name).collect();
-            let text = strip_cluster_qualifiers(text, keyword, &retained);
-            let lines: Vec<String> = declarations
-                .iter()
-                .map(|declaration| format!("{keyword:<8} {declaration}"))
-                .collect();
-            replace_statements(&text, keyword, &lines, before_any_statement)
-        }
+        Edit::Clusters { keyword, declarations } => set_clusters(text, keyword, declarations),
     }
+}
+
+fn set_clusters(text: &str, keyword: &str, declarations: &[String]) -> String {
+    let named = declarations.iter().filter_map(|declaration| declaration.split_once(':'));
+    let new_names: Vec<&str> = named.map(|(name, _options)| name).collect();
+    let old_names = cluster_names(text, keyword);
+    let removed_names: Vec<&str> =
+        old_names.iter().copied().filter(|name| !new_names.contains(name)).collect();
+    let text = drop_expectations_about(text, &removed_names);
+    let text = strip_cluster_qualifiers(&text, keyword, &old_names);
+    let lines: Vec<String> =
+        declarations.iter().map(|declaration| format!("{keyword:<8} {declaration}")).collect();
+    replace_statements(&text, keyword, &lines, before_any_statement)
 }
 
 fn set_number_before(text: &str, keyword: &str, option: &str, value: u32) -> String {
@@ -274,48 +278,64 @@ fn nemesis_line(text: &str, faults: &str, end: Time) -> String {
     }
 }
 
-/// Rewrites `join a.n5` as `join n5` and `load a: 9 keys` as `load 9 keys`. Drops expectations
-/// with a subject, such as `a` in `moved(a)`, that is not among the `retained` clusters.
-fn strip_cluster_qualifiers(text: &str, keyword: &str, retained: &[&str]) -> String {
-    let statements = source_statements(text);
-    let mut names: Vec<&str> = Vec::new();
-    for statement in statements.iter().filter(|statement| statement.keyword() == keyword) {
-        if let [_, name, colon, ..] = &statement.line.tokens[..]
+/// The names of the clusters that `keyword` declares, such as `a` in `place a: ring`.
+fn cluster_names<'t>(text: &'t str, keyword: &str) -> Vec<&'t str> {
+    let mut names = Vec::new();
+    for statement in source_statements(text) {
+        if statement.keyword() == keyword
+            && let [_keyword, name, colon, ..] = &statement.line.tokens[..]
             && colon.raw == ":"
         {
             names.push(name.raw);
         }
     }
-    let mut changes: Vec<Replacement> = Vec::new();
-    for statement in statements.iter().filter(|statement| statement.keyword() != keyword) {
-        let tokens = &statement.line.tokens;
-        let is_word = |token: &&Token<'_>| token.kind == TokenKind::Word;
-        let names_removed_cluster = |token: &Token<'_>| {
-            token.raw.split_once('(').is_some_and(|(_, cluster_name)| {
-                !retained.contains(&cluster_name.trim_end_matches(')'))
-            })
-        };
-        if statement.keyword() == "expect"
-            && tokens.iter().filter(is_word).any(names_removed_cluster)
-        {
-            changes.push(Replacement { bytes: statement.bytes.clone(), text: String::new() });
-            continue;
+    names
+}
+
+/// Removes the expectations about one of `clusters` or its nodes, such as `moved(a)` or
+/// `share(a.n1)` for cluster `a`.
+fn drop_expectations_about(text: &str, clusters: &[&str]) -> String {
+    let refers_to_cluster = |token: &Token<'_>| {
+        token.kind == TokenKind::Word
+            && subject_prefix(token.raw).is_some_and(|prefix| clusters.contains(&prefix))
+    };
+    let mut changes = Vec::new();
+    for statement in source_statements(text) {
+        if statement.keyword() == "expect" && statement.line.tokens.iter().any(refers_to_cluster) {
+            changes.push(Replacement { bytes: statement.bytes, text: String::new() });
         }
-        for (index, token) in tokens.iter().enumerate().filter(|(_, token)| is_word(token)) {
-            let next = tokens.get(index + 1);
-            let is_subject = names.contains(&token.raw) && next.is_some_and(|next| next.raw == ":");
-            if is_subject {
-                // Remove the name, the colon and the whitespace up to the token after it.
-                let end = match tokens.get(index + 2) {
-                    Some(after_colon) => after_colon.start as usize,
-                    None => span(*token).end + ":".len(),
-                };
-                let bytes = token.start as usize..end;
-                changes.push(Replacement { bytes, text: String::new() });
-            } else if let Some((qualifier, rest)) = token.raw.split_once('.')
-                && names.contains(&qualifier)
+    }
+    replace_spans(text, &changes)
+}
+
+/// The part of a metric's or invariant's subject that can name a cluster: `a` in both `moved(a)`
+/// and `share(a.n1)`. Returns `None` if `word` has no subject in parentheses.
+fn subject_prefix(word: &str) -> Option<&str> {
+    let (_keyword, subject) = word.split_once('(')?;
+    subject.split(['.', ')']).next()
+}
+
+/// Rewrites `join a.n5` as `join n5` and `load a: 9 keys` as `load 9 keys`, if `a` is one of
+/// `clusters`. The declarations of the clusters, which start with `keyword`, are left alone.
+fn strip_cluster_qualifiers(text: &str, keyword: &str, clusters: &[&str]) -> String {
+    let mut changes = Vec::new();
+    for statement in source_statements(text).iter().filter(|other| other.keyword() != keyword) {
+        let tokens = &statement.line.tokens;
+        for (index, token) in tokens.iter().enumerate() {
+            if token.kind != TokenKind::Word {
+                continue;
+            }
+            if clusters.contains(&token.raw)
+                && let Some(colon) = tokens.get(index + 1).filter(|next| next.raw == ":")
             {
-                changes.push(Replacement { bytes: span(*token), text: String::from(rest) });
+                // The spaces after the colon go too, or the line might become a continuation line.
+                let rest = text[colon.end() as usize..].trim_start_matches([' ', '\t']);
+                let bytes = token.start as usize..text.len() - rest.len();
+                changes.push(Replacement { bytes, text: String::new() });
+            } else if let Some((qualifier, node)) = token.raw.split_once('.')
+                && clusters.contains(&qualifier)
+            {
+                changes.push(Replacement { bytes: span(*token), text: String::from(node) });
             }
         }
     }
@@ -407,6 +427,14 @@ mod tests {
             edit(text, &Edit::LoadKeys(&["x"])),
             "place a: jump, 2 nodes\nload     these \"x\"\nend 1s\n"
         );
+    }
+
+    #[test]
+    fn replacing_clusters_drops_only_expectations_about_removed_ones() {
+        let retained = "expect share(x.n4) < 40%\nexpect arc(n5) < 11%\n";
+        let text = format!("place x: ring\nplace a: ring\nexpect share(a.n4) < 40%\n{retained}");
+        let edited = replace_clusters(&text);
+        assert!(edited.ends_with(&format!("7 nodes\n{retained}")), "{edited}");
     }
 
     const RAFT_SCENARIO: &str = "title a\nraft 3 nodes\nat 1s crash n1\nend 8s\n";
