@@ -73,7 +73,7 @@ fn left_column_token_count(line: &Line<'_>, timing_token_count: usize) -> usize 
 }
 
 /// Joins tokens with single spaces, but puts none before a comma or a colon.
-fn join_tokens(tokens: &[Token<'_>]) -> String {
+pub(super) fn join_tokens(tokens: &[Token<'_>]) -> String {
     let mut text = String::new();
     let mut previous = "";
     for token in tokens {

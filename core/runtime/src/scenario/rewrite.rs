@@ -1,14 +1,21 @@
 //! Structured edits of a scenario's text, for the page's controls.
 //!
 //! The text is the only input of a run, so a control such as a slider must change the text.
-//! Printing a modified syntax tree would lose the author's layout. An edit therefore finds the
-//! relevant tokens and replaces just their bytes, which respects strings, comments and continuation
-//! lines. For example, setting `vnodes` to 20 turns `ring 3 nodes, 150 vnodes # many` into `ring 3
-//! nodes, 20 vnodes # many`.
+//! Printing a modified syntax tree would lose the author's layout. An edit therefore uses the lexer
+//! to find the bytes that it must change, and copies all others. There are two kinds of edit:
 //!
-//! Invariant: an edit never panics, and leaves unrelated text unchanged.
+//! - An edit of an option replaces one token. Setting `vnodes` to 20 turns `ring 150 vnodes # many`
+//!   into `ring 20 vnodes # many`.
+//! - Every other edit replaces whole statements, including their indented continuation lines, and
+//!   writes the new ones in the standard layout.
+//!
+//! Invariant: no edit loses a comment. If one statement replaces another, it inherits the comment.
+//! Otherwise, as when a statement is removed, the comment gets a line of its own.
+//!
+//! The terms of the scenario language are defined in [`super`].
 
 use super::aliases;
+use super::print::join_tokens;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -16,6 +23,9 @@ use core::ops::Range;
 use shardlab_base::Time;
 use shardlab_base::text::quoted;
 use shardlab_base::text::token::{Line, Token, TokenKind, tokenize};
+
+/// The words that begin an option of `nemesis`. `aim` is a legacy alias of `target`.
+const NEMESIS_OPTIONS: [&str; 6] = ["every", "lasting", "from", "until", "target", "aim"];
 
 /// A change to a scenario's text.
 #[derive(Clone, Debug)]
@@ -70,6 +80,12 @@ impl SourceStatement<'_> {
             Some(first) if first.kind == TokenKind::Word => first.raw,
             _ => "",
         }
+    }
+
+    /// The statement's comment, starting with `#`. The lexer joins those of its lines into one.
+    fn comment(&self) -> Option<String> {
+        let comment = self.line.comment.as_ref()?;
+        Some(if comment.is_empty() { String::from("#") } else { format!("# {comment}") })
     }
 }
 
@@ -189,11 +205,9 @@ pub fn option_value(text: &str, keyword: &str, option: &str) -> Option<u32> {
 /// The space-separated faults of the first `nemesis`, with aliases replaced by canonical names.
 #[must_use]
 pub fn nemesis_faults(text: &str) -> Option<String> {
-    let statement =
-        source_statements(text).into_iter().find(|statement| statement.keyword() == "nemesis")?;
-    let tokens = statement.line.tokens.iter().skip(1).take_while(|token| token.raw != ",");
+    let tokens = first_nemesis(text)?.faults;
     let faults: Vec<&str> =
-        tokens.map(|token| aliases::resolve(aliases::FAULTS, token.raw)).collect();
+        tokens.iter().map(|token| aliases::resolve(aliases::FAULTS, token.raw)).collect();
     Some(faults.join(" "))
 }
 
@@ -208,7 +222,7 @@ fn number_before<'t>(line: &Line<'t>, option: &str) -> Option<Token<'t>> {
 
 /// Applies the replacements, whose ranges must be sorted and disjoint.
 fn replace_spans(text: &str, changes: &[Replacement]) -> String {
-    let (mut out, mut copied_until) = (String::with_capacity(text.len() + 16), 0);
+    let (mut out, mut copied_until) = (String::with_capacity(text.len()), 0);
     for Replacement { bytes, text: replacement } in changes {
         out.push_str(&text[copied_until..bytes.start]);
         out.push_str(replacement);
@@ -230,9 +244,12 @@ fn replace_statements(
     let existing = statements.iter().position(|statement| statement.keyword() == keyword);
     let index = existing
         .or_else(|| statements.iter().position(|statement| insert_before(statement.keyword())));
-    let mut out = String::with_capacity(text.len() + 96);
+    let replaced: Vec<&SourceStatement<'_>> =
+        statements.iter().filter(|statement| statement.keyword() == keyword).collect();
+    let new_lines = with_inherited_comments(replacements, &replaced);
+    let mut out = String::with_capacity(text.len());
     let write_replacements = |out: &mut String| {
-        for line in replacements {
+        for line in &new_lines {
             out.push_str(line);
             out.push('\n');
         }
@@ -254,19 +271,43 @@ fn replace_statements(
     out
 }
 
-/// A `nemesis` statement with these faults. It keeps the timing of an existing one, and otherwise
+/// Combines new statements with the comments of the statements that they replace.
+fn with_inherited_comments(
+    replacements: &[String],
+    replaced: &[&SourceStatement<'_>],
+) -> Vec<String> {
+    if let ([new], [old]) = (replacements, replaced)
+        && let Some(comment) = old.comment()
+    {
+        return Vec::from([format!("{new}  {comment}")]);
+    }
+    // No new statement corresponds to a particular old one, so the comments go above them all.
+    let comments = replaced.iter().filter_map(|statement| statement.comment());
+    comments.chain(replacements.iter().cloned()).collect()
+}
+
+/// The tokens of a `nemesis` statement after its keyword, divided at the first option.
+struct NemesisTokens<'t> {
+    faults: Vec<Token<'t>>,
+    options: Vec<Token<'t>>,
+}
+
+fn first_nemesis(text: &str) -> Option<NemesisTokens<'_>> {
+    let statement =
+        source_statements(text).into_iter().find(|statement| statement.keyword() == "nemesis")?;
+    let arguments = &statement.line.tokens[1..];
+    let first_option = arguments.iter().position(|token| NEMESIS_OPTIONS.contains(&token.raw));
+    let (faults, options) = arguments.split_at(first_option.unwrap_or(arguments.len()));
+    let faults = faults.iter().copied().filter(|token| token.raw != ",").collect();
+    Some(NemesisTokens { faults, options: options.to_vec() })
+}
+
+/// A `nemesis` statement with these faults. It keeps the options of an existing one, and otherwise
 /// derives a timing from the end of the run.
 fn nemesis_line(text: &str, faults: &str, end: Time) -> String {
-    let existing =
-        source_statements(text).into_iter().find(|statement| statement.keyword() == "nemesis");
-    let existing_timing = existing.and_then(|statement| {
-        let comma = statement.line.tokens.iter().find(|token| token.raw == ",")?;
-        Some(&text[comma.end() as usize..statement.bytes.end])
-    });
-    match existing_timing {
-        Some(existing_timing) => {
-            format!("nemesis  {faults},{}", existing_timing.trim_end_matches('\n'))
-        }
+    match first_nemesis(text) {
+        Some(existing) if existing.options.is_empty() => format!("nemesis  {faults}"),
+        Some(existing) => format!("nemesis  {faults}, {}", join_tokens(&existing.options)),
         // Start after an eighth of the run (at most 1 s), and leave the last quarter for recovery.
         None => {
             let end_ms = end.0 / 1_000;
@@ -302,7 +343,9 @@ fn drop_expectations_about(text: &str, clusters: &[&str]) -> String {
     let mut changes = Vec::new();
     for statement in source_statements(text) {
         if statement.keyword() == "expect" && statement.line.tokens.iter().any(refers_to_cluster) {
-            changes.push(Replacement { bytes: statement.bytes, text: String::new() });
+            let comment_line =
+                statement.comment().map_or_else(String::new, |comment| comment + "\n");
+            changes.push(Replacement { bytes: statement.bytes, text: comment_line });
         }
     }
     replace_spans(text, &changes)
@@ -435,6 +478,26 @@ mod tests {
         let text = format!("place x: ring\nplace a: ring\nexpect share(a.n4) < 40%\n{retained}");
         let edited = replace_clusters(&text);
         assert!(edited.ends_with(&format!("7 nodes\n{retained}")), "{edited}");
+    }
+
+    #[test]
+    fn edits_keep_comments() {
+        assert_eq!(edit("seed 7 # lost update\n", &Edit::Seed(9)), "seed     9  # lost update\n");
+        assert_eq!(edit("nemesis crash # why\nend 1s\n", &Edit::Nemesis(None)), "# why\nend 1s\n");
+        let nemesis = "nemesis crash, # one\n  until 4s # two\n";
+        let edited = edit(nemesis, &Edit::Nemesis(Some("skew")));
+        assert_eq!(edited, "nemesis  skew, until 4s  # one two\n");
+        let text = "place a: ring # one\nload a: # two\n  9 keys\nexpect moved(a) < 2 # three\n";
+        let edited = replace_clusters(text);
+        assert!(edited.starts_with("# one\nplace    x:"), "{edited}");
+        assert!(edited.ends_with("load # two\n  9 keys\n# three\n"), "{edited}");
+    }
+
+    #[test]
+    fn nemesis_without_comma_keeps_timing() {
+        let set_skew = |text| edit(text, &Edit::Nemesis(Some("skew")));
+        assert_eq!(set_skew("nemesis crash\n"), "nemesis  skew\n");
+        assert_eq!(set_skew("nemesis crash until 4s\n"), "nemesis  skew, until 4s\n");
     }
 
     const RAFT_SCENARIO: &str = "title a\nraft 3 nodes\nat 1s crash n1\nend 8s\n";
