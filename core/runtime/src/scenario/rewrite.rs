@@ -33,11 +33,12 @@ pub enum Edit<'e> {
     Seed(u64),
     End(Time),
     /// Replaces all `load` statements with one that reads its keys from a column of a file.
+    /// Strings have no escapes, so a name with a quotation mark or a newline changes nothing.
     LoadFile {
         file: &'e str,
         column: &'e str,
     },
-    /// Replaces all loads with these keys, skipping any that contain a quotation mark.
+    /// Replaces all loads with these keys, skipping any that contain a quotation mark or newline.
     LoadKeys(&'e [&'e str]),
     /// Sets the faults that `nemesis` injects at random and keeps its timing; `None` removes it.
     Nemesis(Option<&'e str>),
@@ -114,9 +115,12 @@ pub fn apply_edit(text: &str, edit: &Edit<'_>, end: Time) -> String {
                 keyword == "expect"
             })
         }
-        Edit::LoadFile { file: name, column } => {
-            replace_load(text, &format!("file \"{name}\" column \"{column}\""))
-        }
+        Edit::LoadFile { file, column } => match (quoted(file), quoted(column)) {
+            (Some(file), Some(column)) => {
+                replace_load(text, &format!("file {file} column {column}"))
+            }
+            _ => String::from(text),
+        },
         Edit::LoadKeys(keys) => {
             let keys: Vec<String> = keys.iter().filter_map(|key| quoted(key)).collect();
             replace_load(text, &format!("these {}", keys.join(" ")))
@@ -215,9 +219,13 @@ fn span(token: Token<'_>) -> Range<usize> {
     token.start as usize..token.end() as usize
 }
 
+/// The first number that directly precedes the word `option`.
 fn number_before<'t>(line: &Line<'t>, option: &str) -> Option<Token<'t>> {
-    let index = line.tokens.iter().position(|token| token.raw == option)?;
-    line.tokens.get(index.checked_sub(1)?).copied()
+    let mut pairs = line.tokens.iter().zip(line.tokens.iter().skip(1));
+    let (number, _name) = pairs.find(|(value, name)| {
+        name.raw == option && value.raw.starts_with(|first: char| first.is_ascii_digit())
+    })?;
+    Some(*number)
 }
 
 /// Applies the replacements, whose ranges must be sorted and disjoint.
@@ -498,6 +506,14 @@ mod tests {
         let set_skew = |text| edit(text, &Edit::Nemesis(Some("skew")));
         assert_eq!(set_skew("nemesis crash\n"), "nemesis  skew\n");
         assert_eq!(set_skew("nemesis crash until 4s\n"), "nemesis  skew, until 4s\n");
+    }
+
+    #[test]
+    fn inapplicable_edits_change_nothing() {
+        let text = "place a: ring, vnodes\nload 9 keys\n";
+        let set_vnodes = Edit::NumberBeforeOption { keyword: "place", option: "vnodes", value: 20 };
+        assert_eq!(edit(text, &set_vnodes), text);
+        assert_eq!(edit(text, &Edit::LoadFile { file: "a\".csv", column: "1" }), text);
     }
 
     const RAFT_SCENARIO: &str = "title a\nraft 3 nodes\nat 1s crash n1\nend 8s\n";
