@@ -190,9 +190,9 @@ fn replace_load(text: &str, key_source: &str) -> String {
     replace_statements(text, "load", &[format!("load     {key_source}")], belongs_after_load)
 }
 
-/// Appends a line.
+/// Returns `text` with `line` after its last line that is not blank.
 #[must_use]
-pub fn with_line(text: &str, line: &str) -> String {
+pub fn append_line(text: &str, line: &str) -> String {
     let before = text.trim_end();
     let separator = if before.is_empty() { "" } else { "\n" };
     format!("{before}{separator}{line}\n")

@@ -68,7 +68,7 @@ mod warnings;
 
 pub use crate::scenario::parse::MAX_SOURCE_BYTES;
 pub use crate::scenario::reference::search_reference;
-pub use crate::scenario::rewrite::with_line;
+pub use crate::scenario::rewrite::append_line;
 pub use crate::scenario::{
     Completion, Diagnostic, Edit, Interleavings, LinkError, decode_link, encode_link,
 };

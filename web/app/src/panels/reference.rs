@@ -5,11 +5,13 @@ use leptos::prelude::*;
 use web_sys::Event;
 
 use shardlab_ui::player::Player;
-use shardlab_ui::player::session::{ReferenceEntry, ReferenceSection, search_reference, with_line};
+use shardlab_ui::player::session::{
+    ReferenceEntry, ReferenceSection, append_line, search_reference,
+};
 
 /// Appends a line to the scenario.
 pub fn add_line(player: Player, line: &str) {
-    player.replace_scenario(&with_line(&player.text.get_untracked(), line));
+    player.replace_scenario(&append_line(&player.text.get_untracked(), line));
 }
 
 #[component]
