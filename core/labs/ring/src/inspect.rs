@@ -19,7 +19,7 @@ use shardlab_base::number::pluralize;
 use shardlab_base::{Duration, NodeId, NodeTable};
 use shardlab_placement::PlacementMap;
 use shardlab_runtime::lab::{
-    ClusterView, CommandGoal, Field, MemberStatus, MemberView, PlacementView, StreamView,
+    ClusterView, CommandGoal, Field, MemberStatus, MemberView, PlacementView, SlotRun, StreamView,
 };
 
 /// Describes the topology change in progress according to `cluster_map`.
@@ -260,15 +260,17 @@ const MAX_SLOT_RUNS: usize = 512;
 /// The owner and length of each run in a slot or range table. A run consists of adjacent slots with
 /// one owner, or of a single key range. Empty for strategies without such a table, or above
 /// `MAX_SLOT_RUNS`.
-fn slot_runs(placement: &PlacementMap) -> Vec<(NodeId, u32)> {
-    let mut runs: Vec<(NodeId, u32)> = Vec::new();
+fn slot_runs(placement: &PlacementMap) -> Vec<SlotRun> {
+    let mut runs: Vec<SlotRun> = Vec::new();
     if let PlacementMap::Range(range) = placement {
-        runs.extend(range.partitions().iter().map(|partition| (partition.node, 1)));
+        runs.extend(
+            range.partitions().iter().map(|partition| SlotRun { owner: partition.node, length: 1 }),
+        );
     } else if matches!(placement, PlacementMap::Slots(_) | PlacementMap::Layered(_)) {
         for node in placement.partition_owners() {
             match runs.last_mut() {
-                Some((last, count)) if last == node => *count += 1,
-                _ => runs.push((*node, 1)),
+                Some(last) if last.owner == *node => last.length += 1,
+                _ => runs.push(SlotRun { owner: *node, length: 1 }),
             }
         }
     }

@@ -59,7 +59,9 @@ pub use invariants::{
 pub use key_value::{KeyValueHooks, KeyValueInfo};
 pub use lookahead::Lookahead;
 pub use metrics::{Alert, AttemptOutcome, LeadershipChange, MetricsCollector};
-pub use placement_view::{KeyLocation, MemberStatus, MemberView, PlacementView, StreamView};
+pub use placement_view::{
+    KeyLocation, MemberStatus, MemberView, PlacementView, SlotRun, StreamView,
+};
 pub use read_cost::{MessageRole, ReadAttribution, TimerRole};
 pub(crate) use registry::ParsedCommand;
 pub use registry::{Bug, Registration, Registry};

@@ -4,13 +4,14 @@
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
+use serde::{Serialize, Serializer};
 use shardlab_base::NodeId;
 use shardlab_placement::explain::LookupStep;
 use shardlab_placement::ring::Point;
 use shardlab_placement::{HashedKey, PlacementMap, explain};
 
 /// A node's standing in its cluster's placement map.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub enum MemberStatus {
     Serving,
     Joining,
@@ -24,7 +25,7 @@ pub enum MemberStatus {
 }
 
 /// A data transfer between two nodes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct StreamView {
     pub from: NodeId,
     pub to: NodeId,
@@ -50,6 +51,21 @@ pub struct MemberView {
     pub key_space_ppm: u32,
 }
 
+/// Consecutive entries of a table of slots or key ranges that have the same owner. It is serialized
+/// as `[owner, length]`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SlotRun {
+    pub owner: NodeId,
+    /// The number of entries.
+    pub length: u32,
+}
+
+impl Serialize for SlotRun {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        (self.owner, self.length).serialize(serializer)
+    }
+}
+
 /// A cluster's current placement map.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PlacementView {
@@ -59,8 +75,8 @@ pub struct PlacementView {
     pub change_description: Option<String>,
     /// Sorted tokens on the 64-bit ring; empty if the strategy has no ring.
     pub points: Vec<Point>,
-    /// For strategies that hash keys to a table of slots: (owner, number of consecutive slots).
-    pub slot_runs: Vec<(NodeId, u32)>,
+    /// The table of slots or key ranges, in order; empty if there is none or it is too large.
+    pub slot_runs: Vec<SlotRun>,
     /// Current and joining members.
     pub members: BTreeMap<NodeId, MemberView>,
     pub streams: Vec<StreamView>,

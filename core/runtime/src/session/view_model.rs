@@ -4,7 +4,7 @@
 //! sizes. The [crate root](crate) and the [`session`](crate::session) module define *frontier*,
 //! *lane*, *verdict* and `seq`.
 
-pub use crate::lab::{Field, MemberStatus, StreamView};
+pub use crate::lab::{Field, MemberStatus, SlotRun, StreamView};
 pub use crate::metric::histogram::CdfPoint;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -64,7 +64,7 @@ pub struct ClusterSnapshot {
     pub ring_points: Vec<RingPointView>,
     /// For strategies with a table of slots or ranges: each owner and its number of consecutive
     /// slots. Empty for other strategies, or if there are too many to draw.
-    pub slot_runs: Vec<(NodeId, u32)>,
+    pub slot_runs: Vec<SlotRun>,
 }
 
 /// A virtual node on a consistent hash ring.

@@ -240,8 +240,8 @@ impl Topology {
             Some(Token { position: point.position, owner: *indices.get(&point.node.0)? })
         });
         let slot_runs = state.into_iter().flat_map(|state| &state.slot_runs);
-        let partition_runs = slot_runs.filter_map(|(node, length)| {
-            Some(PartitionRun { owner: *indices.get(&node.0)?, length: *length })
+        let partition_runs = slot_runs.filter_map(|run| {
+            Some(PartitionRun { owner: *indices.get(&run.owner.0)?, length: run.length })
         });
         Self {
             storage_ids,
