@@ -117,35 +117,19 @@ fn parse_builtin(
 ) -> ParseResult<Command> {
     let keyword = aliases::resolve(aliases::STATEMENTS, reader.peek_text());
     match keyword {
-        "crash" | "restart" | "pause" | "resume" | "wipe" | "corrupt" | "tear" | "leave" => {
-            reader.next_token();
-            let names = qualify(subject, reader.names(EXPECTED_NODES)?);
-            Ok(match keyword {
-                "crash" => Command::Crash(names),
-                "restart" => Command::Restart(names),
-                "pause" => Command::Pause(names),
-                "resume" => Command::Resume(names),
-                // Crashes the nodes and erases their disks.
-                "wipe" => Command::Wipe(names),
-                "corrupt" => Command::Corrupt(names),
-                // Makes the next crash tear in-flight writes.
-                "tear" => Command::EnableTornWrites(names),
-                _ => Command::Leave(names),
-            })
-        }
-        "join" => {
-            reader.next_token();
-            let names = qualify(subject, reader.names(EXPECTED_NODES)?);
-            let weight = if reader.accept(",") || reader.peek_text() == "weight" {
-                parse_weight(reader)?
-            } else {
-                DEFAULT_WEIGHT
-            };
-            Ok(Command::Join { nodes: names, weight })
-        }
+        "crash" => parse_nodes(reader, subject).map(Command::Crash),
+        "restart" => parse_nodes(reader, subject).map(Command::Restart),
+        "pause" => parse_nodes(reader, subject).map(Command::Pause),
+        "resume" => parse_nodes(reader, subject).map(Command::Resume),
+        // Crashes the nodes and erases their disks.
+        "wipe" => parse_nodes(reader, subject).map(Command::Wipe),
+        "corrupt" => parse_nodes(reader, subject).map(Command::Corrupt),
+        // Makes the next crash tear in-flight writes.
+        "tear" => parse_nodes(reader, subject).map(Command::EnableTornWrites),
+        "leave" => parse_nodes(reader, subject).map(Command::Leave),
+        "join" => parse_join(reader, subject),
         "weight" => {
-            reader.next_token();
-            let names = qualify(subject, reader.names(EXPECTED_NODES)?);
+            let names = parse_nodes(reader, subject)?;
             Ok(Command::Weight { nodes: names, weight: parse_weight(reader)? })
         }
         "split" | "merge" => {
@@ -159,17 +143,7 @@ fn parse_builtin(
                 Command::Merge { cluster, key }
             })
         }
-        "move" => {
-            reader.next_token();
-            let key = String::from(reader.text("a key, a value or a tenant")?);
-            if !reader.accept("to") {
-                return reader.fail(String::from(
-                    "expected `to` and a destination, as in `move acme to n3`",
-                ));
-            }
-            let node = String::from(reader.word("a node name")?);
-            Ok(Command::Move { cluster: subject.map(String::from), key, destination: node })
-        }
+        "move" => parse_move(reader, subject),
         "clock" | "skew" | "drift" => parse_clock(reader, keyword, subject),
         "disk" => parse_disk(reader, subject),
         "node" => parse_node_costs(reader, subject),
@@ -202,15 +176,7 @@ fn parse_builtin(
             reader.next_token();
             Ok(Command::StopTraffic(String::from(reader.word("a traffic name")?)))
         }
-        "caption" => {
-            reader.next_token();
-            let text = reader.text("a quoted caption")?;
-            if text.len() > MAX_CAPTION_BYTES {
-                return reader
-                    .fail(format!("caption is too long (at most {MAX_CAPTION_BYTES} bytes)"));
-            }
-            Ok(Command::Caption(String::from(text)))
-        }
+        "caption" => parse_caption(reader),
         "stop" if has_timing_clause => {
             reader.next_token();
             Ok(Command::Stop)
@@ -234,6 +200,44 @@ fn parse_builtin(
         }
         _ => unknown_keyword(labs, reader, subject.is_some()),
     }
+}
+
+/// Skips a command's keyword, and parses the node names that follow it.
+fn parse_nodes(reader: &mut Reader<'_, '_>, subject: Option<&str>) -> ParseResult<Vec<String>> {
+    reader.next_token();
+    Ok(qualify(subject, reader.names(EXPECTED_NODES)?))
+}
+
+/// Parses `join n5` or `join n5, weight 2`.
+fn parse_join(reader: &mut Reader<'_, '_>, subject: Option<&str>) -> ParseResult<Command> {
+    let names = parse_nodes(reader, subject)?;
+    let weight = if reader.accept(",") || reader.peek_text() == "weight" {
+        parse_weight(reader)?
+    } else {
+        DEFAULT_WEIGHT
+    };
+    Ok(Command::Join { nodes: names, weight })
+}
+
+/// Parses `move acme to n3`.
+fn parse_move(reader: &mut Reader<'_, '_>, subject: Option<&str>) -> ParseResult<Command> {
+    reader.next_token();
+    let key = String::from(reader.text("a key, a value or a tenant")?);
+    if !reader.accept("to") {
+        return reader
+            .fail(String::from("expected `to` and a destination, as in `move acme to n3`"));
+    }
+    let node = String::from(reader.word("a node name")?);
+    Ok(Command::Move { cluster: subject.map(String::from), key, destination: node })
+}
+
+fn parse_caption(reader: &mut Reader<'_, '_>) -> ParseResult<Command> {
+    reader.next_token();
+    let text = reader.text("a quoted caption")?;
+    if text.len() > MAX_CAPTION_BYTES {
+        return reader.fail(format!("caption is too long (at most {MAX_CAPTION_BYTES} bytes)"));
+    }
+    Ok(Command::Caption(String::from(text)))
 }
 
 /// A step of a scripted database session: `t1: commit`, or `a.t1: commit` for cluster `a` only.

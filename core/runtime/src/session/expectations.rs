@@ -17,7 +17,10 @@
 //! of passing on an empty histogram.
 //!
 //! A state is *doubtful* if it neither satisfies nor violates the assertion, as when a query
-//! returns no number to compare.
+//! returns no number to compare. An `eventually` expectation therefore has two monitors. The main
+//! one counts a doubtful state as false, and the *optimistic* one counts it as true. If only the
+//! optimistic monitor passes, the run has not shown whether the cluster recovered, and the verdict
+//! is untested.
 //!
 //! `assertion` evaluates a single state, `tracker` holds what has been seen so far, and `verdict`
 //! draws the conclusion.
@@ -247,30 +250,7 @@ impl ExpectationChecker {
             }
             return;
         }
-        let holds = holds == Some(true);
-        if !is_evidence(source, operator, assertion, resolved, holds) {
-            tracker.has_held_vacuously |= holds && resolved.is_some();
-            return;
-        }
-        let is_in_flight =
-            !holds && resolved.is_some_and(|invariant| invariant.awaits_work_in_flight(source));
-        // Work in flight is no violation, but neither does it show a recovery. The monitor
-        // therefore keeps its previous value wherever a false one would decide the verdict.
-        if is_in_flight && must_hold_at(monitor, source.now) {
-            optimistic_monitor.observe(source.now, seq, /* holds */ true);
-            return;
-        }
-        if operator == TemporalOperator::Always && !holds {
-            let measured = format_measurement(source, assertion, resolved);
-            tracker.first_violation.get_or_insert_with(|| measured.into());
-        }
-        monitor.observe(source.now, seq, holds);
-        if let Some(deadline) = window.map(RecoveryWindow::end) {
-            let may_hold = holds
-                || is_in_flight
-                || resolved.is_some_and(|invariant| invariant.may_have_recovered(source, deadline));
-            optimistic_monitor.observe(source.now, seq, may_hold);
-        }
+        record_result(tracker, source, assertion, seq, holds == Some(true));
     }
 
     /// The conjuncts of an expectation that hold only vacuously, each with the reason.
@@ -383,6 +363,44 @@ impl ExpectationChecker {
             verdicts.extend(worst.filter(|verdict| is_explicit || !verdict.is_untested()));
         }
         verdicts
+    }
+}
+
+/// Passes a result that is neither undefined nor doubtful to the tracker's monitors, unless the
+/// state is no evidence for it. `seq` is the event that led to the state.
+fn record_result(
+    tracker: &mut Tracker,
+    source: &MetricSource<'_>,
+    assertion: &Assertion,
+    seq: u32,
+    holds: bool,
+) {
+    let Tracker { monitor, optimistic_monitor, .. } = tracker;
+    let resolved = tracker.resolved.as_deref();
+    let operator = monitor.operator();
+    let window = recovery_window(monitor);
+    if !is_evidence(source, operator, assertion, resolved, holds) {
+        tracker.has_held_vacuously |= holds && resolved.is_some();
+        return;
+    }
+    let is_in_flight =
+        !holds && resolved.is_some_and(|invariant| invariant.awaits_work_in_flight(source));
+    // Work in flight is no violation, but neither does it show a recovery. The monitor
+    // therefore keeps its previous value wherever a false one would decide the verdict.
+    if is_in_flight && must_hold_at(monitor, source.now) {
+        optimistic_monitor.observe(source.now, seq, /* holds */ true);
+        return;
+    }
+    if operator == TemporalOperator::Always && !holds {
+        let measured = format_measurement(source, assertion, resolved);
+        tracker.first_violation.get_or_insert_with(|| measured.into());
+    }
+    monitor.observe(source.now, seq, holds);
+    if let Some(deadline) = window.map(RecoveryWindow::end) {
+        let may_hold = holds
+            || is_in_flight
+            || resolved.is_some_and(|invariant| invariant.may_have_recovered(source, deadline));
+        optimistic_monitor.observe(source.now, seq, may_hold);
     }
 }
 
@@ -502,7 +520,7 @@ pub fn requires_operations(labs: Registry, assertion: &Assertion) -> bool {
     }
 }
 
-/// Explains why `eventually` is untested on an invariant that judges the run as a whole. Such an
+/// Explains why `eventually` is untested on an invariant that covers the run as a whole. Such an
 /// invariant neither forgets a violation nor knows whether it was exercised after a deadline.
 pub(super) fn untracked_recovery(
     expectation: &Expectation,

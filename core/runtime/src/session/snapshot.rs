@@ -106,18 +106,28 @@ fn describe_down_nodes(run: &Run, nodes: impl Iterator<Item = NodeId>) -> Option
     })
 }
 
-fn node_snapshots(run: &Run, placements: &[Option<PlacementView>]) -> Vec<NodeSnapshot> {
-    let message_cpu_micros =
-        |id: NodeId| run.world.cpu_load(id).map_or(0, |load| load.per_message.0);
-    // The lowest per-message cost among each cluster's storage nodes.
-    let mut min_cost = alloc::vec![u64::MAX; run.clusters.len()];
+/// The node's CPU time per message; zero if processing is not simulated.
+fn message_cpu_micros(run: &Run, node: NodeId) -> u64 {
+    run.world.cpu_load(node).map_or(0, |load| load.per_message.0)
+}
+
+/// For each cluster, the lowest CPU time per message of a node that holds data. A cluster without
+/// such nodes gets `u64::MAX`, so that none of its nodes looks slow.
+fn fastest_message_costs(run: &Run) -> Vec<u64> {
+    let mut costs = alloc::vec![u64::MAX; run.clusters.len()];
     for (number, entry) in (0..).zip(run.nodes.all()) {
-        if let (Role::Storage | Role::Replica, Some(min_cost)) =
-            (entry.role, min_cost.get_mut(entry.cluster))
+        if matches!(entry.role, Role::Storage | Role::Replica)
+            && let Some(fastest) = costs.get_mut(entry.cluster)
         {
-            *min_cost = message_cpu_micros(NodeId(number)).min(*min_cost);
+            *fastest = message_cpu_micros(run, NodeId(number)).min(*fastest);
         }
     }
+    costs
+}
+
+/// `placements` is indexed by cluster.
+fn node_snapshots(run: &Run, placements: &[Option<PlacementView>]) -> Vec<NodeSnapshot> {
+    let fastest_costs = fastest_message_costs(run);
     (0..)
         .zip(run.nodes.all())
         .map(|(number, entry)| {
@@ -130,7 +140,7 @@ fn node_snapshots(run: &Run, placements: &[Option<PlacementView>]) -> Vec<NodeSn
                 _ => member.map_or(MemberStatus::NonMember, |member| member.status),
             };
             let usage = run.metrics.clusters()[entry.cluster].common.ledger.usage(id);
-            let fastest_peer_cost = min_cost.get(entry.cluster).copied().unwrap_or(u64::MAX);
+            let fastest_peer_cost = fastest_costs.get(entry.cluster).copied().unwrap_or(u64::MAX);
             NodeSnapshot {
                 id,
                 name: entry.name.to_string(),
@@ -151,7 +161,7 @@ fn node_snapshots(run: &Run, placements: &[Option<PlacementView>]) -> Vec<NodeSn
                     .world
                     .cpu_load(id)
                     .map_or(0, |load| utilization(load.busy_time, run.now())),
-                fault_labels: fault_labels(run, id, message_cpu_micros(id), fastest_peer_cost),
+                fault_labels: fault_labels(run, id, message_cpu_micros(run, id), fastest_peer_cost),
                 has_slow_links: u64::from(run.world.network().slowdown_percent(id)) != NO_SLOWDOWN,
                 badges: run.world.machine(id).map_or_else(Vec::new, |process| process.badges()),
                 state: node_state_fields(run, id),
@@ -201,7 +211,7 @@ fn utilization(busy_time: Duration, now: Time) -> u32 {
     (u128::from(busy_time.0) * 1_000_000 / u128::from(now.0.max(1))).min(1_000_000) as u32
 }
 
-/// The machine's state as `(label, value)`, or its disk contents if it is down.
+/// The fields that the inspector shows: the node's state, or its disk contents if it is down.
 fn node_state_fields(run: &Run, node: NodeId) -> Vec<Field> {
     if let Some(machine) = run.world.machine(node) {
         return machine.state_fields(&run.nodes);

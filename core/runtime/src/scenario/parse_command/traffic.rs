@@ -26,24 +26,7 @@ const YCSB_ZIPF_EXPONENT: u32 = 990;
 /// Parses the rest of `traffic c: 200/s, 80% get 20% put, keys zipf 1.1, 20 clients`. Every part is
 /// optional.
 pub(super) fn parse_traffic(reader: &mut Reader<'_, '_>) -> ParseResult<TrafficSpec> {
-    // The defaults are 100 operations per second, 80 % gets and 20 % puts, all stored in
-    // millionths. The name prefixes the clients' names: `c1`, `c2` and so on.
-    let mut spec = TrafficSpec {
-        name: String::from("c"),
-        cluster: None,
-        rate_millionths: 100_000_000,
-        think_time: None,
-        get_ppm: 800_000,
-        put_ppm: 200_000,
-        append_ppm: 0,
-        compare_and_swap_ppm: 0,
-        scan_ppm: 0,
-        write_pattern: WritePattern::Blind,
-        distribution: KeyDistribution::Uniform,
-        key_count: None,
-        clients: 10,
-        value_bytes: None,
-    };
+    let mut spec = default_traffic();
     if reader.peek_second().is_some_and(|token| token.raw == ":") {
         spec.name = String::from(reader.word("a name")?);
         reader.accept(":");
@@ -79,15 +62,7 @@ pub(super) fn parse_traffic(reader: &mut Reader<'_, '_>) -> ParseResult<TrafficS
                 spec.cluster = Some(String::from(reader.word("a cluster name")?));
             }
             _ if token.kind == TokenKind::Word && token.raw.ends_with("/s") => {
-                spec.rate_millionths =
-                    reader.quantity_millionths("a rate, such as `200/s`", Unit::Rate)?;
-                if spec.rate_millionths > MAX_OPS_PER_SECOND * 1_000_000
-                    || spec.rate_millionths == 0
-                {
-                    return reader.fail(format!(
-                        "rate must be greater than 0/s and at most {MAX_OPS_PER_SECOND}/s"
-                    ));
-                }
+                spec.rate_millionths = parse_rate_millionths(reader)?;
             }
             _ if token.raw.ends_with('%') => parse_mix(reader, &mut spec)?,
             _ => {
@@ -103,6 +78,36 @@ pub(super) fn parse_traffic(reader: &mut Reader<'_, '_>) -> ParseResult<TrafficS
         }
     }
     Ok(spec)
+}
+
+/// Ten clients, named `c1` to `c10`, that together issue 80 gets and 20 puts per second.
+fn default_traffic() -> TrafficSpec {
+    TrafficSpec {
+        name: String::from("c"),
+        cluster: None,
+        rate_millionths: 100_000_000,
+        think_time: None,
+        get_ppm: 800_000,
+        put_ppm: 200_000,
+        append_ppm: 0,
+        compare_and_swap_ppm: 0,
+        scan_ppm: 0,
+        write_pattern: WritePattern::Blind,
+        distribution: KeyDistribution::Uniform,
+        key_count: None,
+        clients: 10,
+        value_bytes: None,
+    }
+}
+
+/// Parses a rate such as `200/s`, in millionths of an operation per second.
+fn parse_rate_millionths(reader: &mut Reader<'_, '_>) -> ParseResult<u64> {
+    let rate = reader.quantity_millionths("a rate, such as `200/s`", Unit::Rate)?;
+    if rate == 0 || rate > MAX_OPS_PER_SECOND * 1_000_000 {
+        return reader
+            .fail(format!("rate must be greater than 0/s and at most {MAX_OPS_PER_SECOND}/s"));
+    }
+    Ok(rate)
 }
 
 /// The operations of a YCSB core workload. The share that gets and puts leave goes to scans.

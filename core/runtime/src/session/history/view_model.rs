@@ -135,6 +135,20 @@ pub fn history_view(
     view.selection_key_count = partition.keys.len() as u32;
     view.selection_operation_count = operation_count(chosen) as u32;
     let violation = if is_violated(chosen) { violation } else { None };
+    view.bars = partition_bars(checker, chosen, violation, counterexample_only, time);
+    view
+}
+
+/// The bars of one partition. `violation` is `None` unless it lies in that partition.
+fn partition_bars(
+    checker: &LinearizabilityChecker,
+    partition_index: usize,
+    violation: Option<&Violation>,
+    counterexample_only: bool,
+    time: &dyn Fn(u32, u32) -> u64,
+) -> Vec<HistoryBarView> {
+    let history = &**checker.history();
+    let partition = &checker.partitions()[partition_index];
     // With a violation, only the history before the culprit's return has a linearization.
     let linearization = violation.map_or(partition.linearization.as_slice(), |violation| {
         violation.prefix_linearization.as_slice()
@@ -146,10 +160,11 @@ pub fn history_view(
         Some(violation) if counterexample_only => violation.counterexample.as_slice(),
         _ => partition.operations.as_slice(),
     };
+    let mut bars = Vec::new();
     for index in visible_window(shown, violation.map(|violation| violation.culprit)) {
         let operation = &history.operations[*index as usize];
         let position = position_in_order(*index);
-        view.bars.push(HistoryBarView {
+        bars.push(HistoryBarView {
             client: history.client_name(*index).to_string(),
             label: isolate_rtl(if is_multi_key {
                 history.format_operation_with_keys(*index)
@@ -171,7 +186,7 @@ pub fn history_view(
                 .is_some_and(|violation| violation.counterexample.contains(index)),
         });
     }
-    view
+    bars
 }
 
 /// Up to `MAX_HISTORY_BARS` operations, ending shortly after the culprit or else starting at the

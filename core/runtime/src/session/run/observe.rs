@@ -60,35 +60,8 @@ impl Run {
     ) {
         let event = &out[*cursor];
         *cursor += 1;
-        let (node, now) = (event.node, event.at);
-        let node_info = self.nodes.get(node).map(|node_info| (node_info.cluster, node_info.role));
         let revision_before = self.metrics.revision();
-        let mut violated = false;
-        if let Some((cluster, role)) = node_info {
-            if let (SimEventKind::Delivered { .. }, Role::Storage | Role::Replica) =
-                (&event.kind, role)
-            {
-                // The delivered message has just left the CPU queue, so add it back for the peak.
-                if let Some(load) = self.world.cpu_load(node) {
-                    self.metrics.queue_peaks.record(node, now, load.queue_len + 1);
-                }
-                if let Some(processed) = self.world.last_processed_message(node) {
-                    self.metrics.record_processing(
-                        cluster,
-                        &processed.message,
-                        processed.service_time,
-                        now,
-                    );
-                }
-            }
-            self.metrics.consume_event(cluster, event);
-            if ClusterMonitor::observes(event)
-                && let Some(monitor) = self.monitors.get_mut(cluster).and_then(Option::as_mut)
-            {
-                violated =
-                    self.metrics.run_monitor(monitor, event, &self.world, &self.nodes, cluster);
-            }
-        }
+        let violated = self.observe_in_cluster(event);
         if let SimEventKind::Fault(
             Fault::Partitioned { .. } | Fault::Healed | Fault::LinkRuleAdded { .. },
         ) = event.kind
@@ -102,6 +75,43 @@ impl Run {
         if !is_routine_io || violated || affects_expectations || !script.triggers.is_empty() {
             let observation = Observation { violated_invariant: violated, affects_expectations };
             self.check_and_trigger(script, out, *cursor - 1, observation, cascade_len);
+        }
+    }
+
+    /// Shows the event to the metrics and the invariant monitor of its node's cluster, if it has a
+    /// node. Returns whether the event violated an invariant.
+    #[inline]
+    fn observe_in_cluster(&mut self, event: &Event<Process>) -> bool {
+        let Some(node_info) = self.nodes.get(event.node) else { return false };
+        let (cluster, role) = (node_info.cluster, node_info.role);
+        let holds_data = matches!(role, Role::Storage | Role::Replica);
+        if holds_data && matches!(event.kind, SimEventKind::Delivered { .. }) {
+            self.record_cpu_usage(cluster, event.node, event.at);
+        }
+        self.metrics.consume_event(cluster, event);
+        if ClusterMonitor::observes(event)
+            && let Some(monitor) = self.monitors.get_mut(cluster).and_then(Option::as_mut)
+        {
+            return self.metrics.run_monitor(monitor, event, &self.world, &self.nodes, cluster);
+        }
+        false
+    }
+
+    /// Records the queue length and service time of the message that `node` has just processed.
+    /// The event does not contain them, so they are read from the simulator.
+    #[inline]
+    fn record_cpu_usage(&mut self, cluster: usize, node: NodeId, now: Time) {
+        // The delivered message has just left the CPU queue, so add it back for the peak.
+        if let Some(load) = self.world.cpu_load(node) {
+            self.metrics.queue_peaks.record(node, now, load.queue_len + 1);
+        }
+        if let Some(processed) = self.world.last_processed_message(node) {
+            self.metrics.record_processing(
+                cluster,
+                &processed.message,
+                processed.service_time,
+                now,
+            );
         }
     }
 
@@ -159,7 +169,18 @@ impl Run {
             self.ended_at = Some(now);
             self.check_expectations(script, now, seq);
         }
-        // Execute the triggers that have no delay, and queue the others.
+        self.execute_or_queue(script, fired, now, out, cascade_len);
+    }
+
+    /// Executes the triggers that have no delay, and queues the others.
+    fn execute_or_queue(
+        &mut self,
+        script: &Script,
+        fired: Vec<PendingTrigger>,
+        now: Time,
+        out: &mut Vec<Event<Process>>,
+        cascade_len: &mut u32,
+    ) {
         for mut pending in fired {
             *cascade_len += 1;
             if pending.at <= now && *cascade_len > MAX_CASCADE {
