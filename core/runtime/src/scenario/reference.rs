@@ -1,11 +1,9 @@
 //! The language reference: every keyword with a description and an example.
 //!
-//! The reference is generated from the same keyword tables that the parser uses, so it cannot fall
-//! out of date. The tables here only group the statements into chapters and pair each with an
-//! example line. The descriptions come from [`super::keywords`] and from the labs in the
-//! `Registry`.
-//!
-//! A `ReferenceSection` is a chapter.
+//! Each chapter is a `ReferenceSection`. The descriptions come from the keyword tables that the
+//! parser uses, in [`super::keywords`] and in the labs. The chapters on options, events, invariants
+//! and metrics are generated from those tables alone. The runtime's own statements need a
+//! hand-written example, so a new one must also be added to a chapter below.
 
 use super::keywords::{
     DISK_OPTIONS, KeywordDoc, NEMESIS_FAULTS, NODE_OPTIONS, OPERATIONS, TRAFFIC_OPTIONS, events,

@@ -101,7 +101,6 @@ impl Session {
     fn insertion_offset(&self, text: &str) -> usize {
         let Scenario { statements, expectations, .. } = self.scenario();
         let Some(first_expectation) = expectations.first() else { return text.len() };
-        // `span.0` is the byte offset at which a statement or expectation starts.
         let offset = first_expectation.span.start;
         let expectations_are_last =
             statements.iter().all(|statement| statement.span.start < offset)

@@ -3,12 +3,14 @@
 //! Crashes and partitions have clear ends, but a slow disk or a lossy link is a fault only in
 //! comparison with how the run began. The simulator therefore gives CPUs, disks and links a
 //! *severity* score, which grows as they get slower or less reliable. The score at time zero is the
-//! *baseline*, and anything above it counts as a fault. For example, a scenario that starts with 1
-//! % message loss, raises it to 9 % at 2 s and returns to 1 % at 3 s has one interval, from 2 to 3
-//! s.
+//! *baseline*, and anything above it counts as a fault.
+//!
+//! For example, a scenario starts with 1% message loss, raises it to 9% at 2 s, and returns to 1%
+//! at 3 s. It has one interval, from 2 s to 3 s.
 //!
 //! A *link rule* changes all links between two sets of nodes. Only one of those links is tracked,
-//! as a sample, because their number is quadratic.
+//! as a sample, because their number is quadratic. The shading is therefore approximate: if a
+//! later rule restores just the sampled link, the interval ends although other links are impaired.
 
 use super::view_model::FaultInterval;
 use crate::lab::Process;

@@ -56,8 +56,8 @@ const TARGET_SAMPLE_ROWS: usize = 20_000;
 /// The bytes that reading a sample is assumed to consume, which need not be skipped.
 const ESTIMATED_ROW_BYTES: usize = 64;
 
-/// Samples the keys that simulated clients will request. Keeps duplicates, so that key frequency
-/// follows the file. Empty without files.
+/// Samples, from every file that the scenario loads, the keys that simulated clients will request.
+/// Duplicates are kept, so that a key is requested as often as it occurs. Empty without files.
 pub fn sample_file_keys(scenario: &Scenario, files: &Files) -> Vec<Key> {
     let mut rows = Vec::new();
     for load in &scenario.loads {

@@ -167,7 +167,8 @@ pub struct Run {
     pub ended_at: Option<Time>,
     /// Set if a limit ended the run. Expectations without a verdict then remain undecided.
     pub truncation: Option<Truncation>,
-    /// The keys of the latest `load` statement. Clients share them instead of allocating copies.
+    /// The first of the keys that a lab last took from `BuildContext::items`. Clients share them
+    /// instead of allocating copies.
     pub(super) loaded_keys: Rc<[Key]>,
     /// The nodes that the scenario's node alias `leader` last resolved to.
     pub(super) resolved_leaders: Vec<NodeId>,
@@ -402,7 +403,8 @@ impl Run {
         counts
     }
 
-    /// Records a clock setting for nodes that later join under one of `names`.
+    /// Records a clock setting for nodes that later join under one of `names`. `skew` is in
+    /// microseconds and adds to earlier skews, whereas `drift`, in ppm, replaces an earlier drift.
     pub(super) fn record_clock_override(
         &mut self,
         names: &[String],
@@ -516,7 +518,7 @@ impl Run {
         );
     }
 
-    /// Ends the run at the current time.
+    /// Traces a `Stopped` event. The run ends when `observe` sees that event.
     pub(super) fn stop(&mut self, out: &mut Vec<Event<Process>>) {
         self.world.record_event(NodeId::WORLD, TraceEvent::Script(ScriptEvent::Stopped), out);
     }

@@ -108,8 +108,8 @@ impl Shrinker {
         let mut best: Vec<String> = Vec::new();
         for line in text.lines().filter(|line| !line.trim().is_empty()) {
             match best.last_mut().filter(|previous_line| !previous_line.contains('#')) {
-                // Join indented continuation lines, except onto a `#` comment, to remove statements
-                // whole.
+                // A continuation line joins its statement, so that the two are removed together.
+                // After a `#`, it stays separate, because it would become part of the comment.
                 Some(previous_line) if line.starts_with([' ', '\t']) => {
                     previous_line.push(' ');
                     previous_line.push_str(line.trim());

@@ -144,8 +144,8 @@ impl HistoryChecker {
     }
 }
 
-/// Whether this is a synthetic write of a key's initial value. Only those last exactly one tick of
-/// the history's logical clock, because real calls and returns all have even timestamps.
+/// Whether this is a synthetic write of a key's initial value. The history's logical clock has two
+/// ticks per event. Only such a write is called and returns in one event, and so lasts one tick.
 fn is_initial_write(operation: &Operation) -> bool {
     operation.return_time == operation.call_time + 1
 }

@@ -41,7 +41,7 @@ impl MetricSource<'_> {
         }
         let per_mille = find_metric(self.scenario.labs, &name.keyword)
             .and_then(|metric| metric.latency_per_mille);
-        // The latency of several clusters is that of the slowest, so each is judged separately.
+        // The latency of several clusters is that of the slowest, so each is checked separately.
         let is_unbounded = per_mille.is_some_and(|per_mille| {
             self.backlogs(name).iter().any(|backlog| backlog.hides_quantile(per_mille))
         });

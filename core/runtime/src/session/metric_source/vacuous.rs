@@ -165,8 +165,7 @@ impl MetricSource<'_> {
     }
 
     /// Whether the metric is a utilization of a run that has just begun. It is an average since
-    /// time zero, so an overloaded cluster starts at 0 %, and one message takes an idle one to 50
-    /// %.
+    /// time zero, so an overloaded cluster starts at 0%, and one message takes an idle one to 50%.
     pub(in crate::session) fn is_starting_up(&self, name: &MetricName) -> bool {
         name.keyword == "busy" && self.now < START_UP
     }
