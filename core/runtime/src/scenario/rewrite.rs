@@ -1,14 +1,21 @@
 //! Structured edits of a scenario's text, for the page's controls.
 //!
 //! The text is the only input of a run, so a control such as a slider must change the text.
-//! Printing a modified syntax tree would lose the author's layout. An edit therefore finds the
-//! relevant tokens and replaces just their bytes, which respects strings, comments and continuation
-//! lines. For example, setting `vnodes` to 20 turns `ring 3 nodes, 150 vnodes # many` into `ring 3
-//! nodes, 20 vnodes # many`.
+//! Printing a modified syntax tree would lose the author's layout. An edit therefore uses the lexer
+//! to find the bytes that it must change, and copies all others. There are two kinds of edit:
 //!
-//! Invariant: an edit never panics, and leaves unrelated text unchanged.
+//! - An edit of an option replaces one token. Setting `vnodes` to 20 turns `ring 150 vnodes # many`
+//!   into `ring 20 vnodes # many`.
+//! - Every other edit replaces whole statements, including their indented continuation lines, and
+//!   writes the new ones in the standard layout.
+//!
+//! Invariant: no edit loses a comment. If one statement replaces another, it inherits the comment.
+//! Otherwise, as when a statement is removed, the comment gets a line of its own.
+//!
+//! The terms of the scenario language are defined in [`super`].
 
 use super::aliases;
+use super::print::join_tokens;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -17,17 +24,21 @@ use shardlab_base::Time;
 use shardlab_base::text::quoted;
 use shardlab_base::text::token::{Line, Token, TokenKind, tokenize};
 
+/// The words that begin an option of `nemesis`. `aim` is a legacy alias of `target`.
+const NEMESIS_OPTIONS: [&str; 6] = ["every", "lasting", "from", "until", "target", "aim"];
+
 /// A change to a scenario's text.
 #[derive(Clone, Debug)]
 pub enum Edit<'e> {
     Seed(u64),
     End(Time),
     /// Replaces all `load` statements with one that reads its keys from a column of a file.
+    /// Strings have no escapes, so a name with a quotation mark or a newline changes nothing.
     LoadFile {
         file: &'e str,
         column: &'e str,
     },
-    /// Replaces all loads with these keys, skipping any that contain a quotation mark.
+    /// Replaces all loads with these keys, skipping any that contain a quotation mark or newline.
     LoadKeys(&'e [&'e str]),
     /// Sets the faults that `nemesis` injects at random and keeps its timing; `None` removes it.
     Nemesis(Option<&'e str>),
@@ -71,6 +82,12 @@ impl SourceStatement<'_> {
             _ => "",
         }
     }
+
+    /// The statement's comment, starting with `#`. The lexer joins those of its lines into one.
+    fn comment(&self) -> Option<String> {
+        let comment = self.line.comment.as_ref()?;
+        Some(if comment.is_empty() { String::from("#") } else { format!("# {comment}") })
+    }
 }
 
 /// Divides the whole text into statements. Each extends to the start of the next.
@@ -98,9 +115,12 @@ pub fn apply_edit(text: &str, edit: &Edit<'_>, end: Time) -> String {
                 keyword == "expect"
             })
         }
-        Edit::LoadFile { file: name, column } => {
-            replace_load(text, &format!("file \"{name}\" column \"{column}\""))
-        }
+        Edit::LoadFile { file, column } => match (quoted(file), quoted(column)) {
+            (Some(file), Some(column)) => {
+                replace_load(text, &format!("file {file} column {column}"))
+            }
+            _ => String::from(text),
+        },
         Edit::LoadKeys(keys) => {
             let keys: Vec<String> = keys.iter().filter_map(|key| quoted(key)).collect();
             replace_load(text, &format!("these {}", keys.join(" ")))
@@ -117,17 +137,21 @@ pub fn apply_edit(text: &str, edit: &Edit<'_>, end: Time) -> String {
         Edit::ValueAfterOption { keyword, option, value } => {
             set_value_after(text, keyword, option, value)
         }
-        Edit::Clusters { keyword, declarations } => {
-            let named = declarations.iter().filter_map(|declaration| declaration.split_once(':'));
-            let retained: Vec<&str> = named.map(|(name, _options)| name).collect();
-            let text = strip_cluster_qualifiers(text, keyword, &retained);
-            let lines: Vec<String> = declarations
-                .iter()
-                .map(|declaration| format!("{keyword:<8} {declaration}"))
-                .collect();
-            replace_statements(&text, keyword, &lines, before_any_statement)
-        }
+        Edit::Clusters { keyword, declarations } => set_clusters(text, keyword, declarations),
     }
+}
+
+fn set_clusters(text: &str, keyword: &str, declarations: &[String]) -> String {
+    let named = declarations.iter().filter_map(|declaration| declaration.split_once(':'));
+    let new_names: Vec<&str> = named.map(|(name, _options)| name).collect();
+    let old_names = cluster_names(text, keyword);
+    let removed_names: Vec<&str> =
+        old_names.iter().copied().filter(|name| !new_names.contains(name)).collect();
+    let text = drop_expectations_about(text, &removed_names);
+    let text = strip_cluster_qualifiers(&text, keyword, &old_names);
+    let lines: Vec<String> =
+        declarations.iter().map(|declaration| format!("{keyword:<8} {declaration}")).collect();
+    replace_statements(&text, keyword, &lines, before_any_statement)
 }
 
 fn set_number_before(text: &str, keyword: &str, option: &str, value: u32) -> String {
@@ -166,9 +190,9 @@ fn replace_load(text: &str, key_source: &str) -> String {
     replace_statements(text, "load", &[format!("load     {key_source}")], belongs_after_load)
 }
 
-/// Appends a line.
+/// Returns `text` with `line` after its last line that is not blank.
 #[must_use]
-pub fn with_line(text: &str, line: &str) -> String {
+pub fn append_line(text: &str, line: &str) -> String {
     let before = text.trim_end();
     let separator = if before.is_empty() { "" } else { "\n" };
     format!("{before}{separator}{line}\n")
@@ -185,11 +209,9 @@ pub fn option_value(text: &str, keyword: &str, option: &str) -> Option<u32> {
 /// The space-separated faults of the first `nemesis`, with aliases replaced by canonical names.
 #[must_use]
 pub fn nemesis_faults(text: &str) -> Option<String> {
-    let statement =
-        source_statements(text).into_iter().find(|statement| statement.keyword() == "nemesis")?;
-    let tokens = statement.line.tokens.iter().skip(1).take_while(|token| token.raw != ",");
+    let tokens = first_nemesis(text)?.faults;
     let faults: Vec<&str> =
-        tokens.map(|token| aliases::resolve(aliases::FAULTS, token.raw)).collect();
+        tokens.iter().map(|token| aliases::resolve(aliases::FAULTS, token.raw)).collect();
     Some(faults.join(" "))
 }
 
@@ -197,14 +219,18 @@ fn span(token: Token<'_>) -> Range<usize> {
     token.start as usize..token.end() as usize
 }
 
+/// The first number that directly precedes the word `option`.
 fn number_before<'t>(line: &Line<'t>, option: &str) -> Option<Token<'t>> {
-    let index = line.tokens.iter().position(|token| token.raw == option)?;
-    line.tokens.get(index.checked_sub(1)?).copied()
+    let mut pairs = line.tokens.iter().zip(line.tokens.iter().skip(1));
+    let (number, _name) = pairs.find(|(value, name)| {
+        name.raw == option && value.raw.starts_with(|first: char| first.is_ascii_digit())
+    })?;
+    Some(*number)
 }
 
 /// Applies the replacements, whose ranges must be sorted and disjoint.
 fn replace_spans(text: &str, changes: &[Replacement]) -> String {
-    let (mut out, mut copied_until) = (String::with_capacity(text.len() + 16), 0);
+    let (mut out, mut copied_until) = (String::with_capacity(text.len()), 0);
     for Replacement { bytes, text: replacement } in changes {
         out.push_str(&text[copied_until..bytes.start]);
         out.push_str(replacement);
@@ -226,9 +252,12 @@ fn replace_statements(
     let existing = statements.iter().position(|statement| statement.keyword() == keyword);
     let index = existing
         .or_else(|| statements.iter().position(|statement| insert_before(statement.keyword())));
-    let mut out = String::with_capacity(text.len() + 96);
+    let replaced: Vec<&SourceStatement<'_>> =
+        statements.iter().filter(|statement| statement.keyword() == keyword).collect();
+    let new_lines = with_inherited_comments(replacements, &replaced);
+    let mut out = String::with_capacity(text.len());
     let write_replacements = |out: &mut String| {
-        for line in replacements {
+        for line in &new_lines {
             out.push_str(line);
             out.push('\n');
         }
@@ -250,19 +279,43 @@ fn replace_statements(
     out
 }
 
-/// A `nemesis` statement with these faults. It keeps the timing of an existing one, and otherwise
+/// Combines new statements with the comments of the statements that they replace.
+fn with_inherited_comments(
+    replacements: &[String],
+    replaced: &[&SourceStatement<'_>],
+) -> Vec<String> {
+    if let ([new], [old]) = (replacements, replaced)
+        && let Some(comment) = old.comment()
+    {
+        return Vec::from([format!("{new}  {comment}")]);
+    }
+    // No new statement corresponds to a particular old one, so the comments go above them all.
+    let comments = replaced.iter().filter_map(|statement| statement.comment());
+    comments.chain(replacements.iter().cloned()).collect()
+}
+
+/// The tokens of a `nemesis` statement after its keyword, divided at the first option.
+struct NemesisTokens<'t> {
+    faults: Vec<Token<'t>>,
+    options: Vec<Token<'t>>,
+}
+
+fn first_nemesis(text: &str) -> Option<NemesisTokens<'_>> {
+    let statement =
+        source_statements(text).into_iter().find(|statement| statement.keyword() == "nemesis")?;
+    let arguments = &statement.line.tokens[1..];
+    let first_option = arguments.iter().position(|token| NEMESIS_OPTIONS.contains(&token.raw));
+    let (faults, options) = arguments.split_at(first_option.unwrap_or(arguments.len()));
+    let faults = faults.iter().copied().filter(|token| token.raw != ",").collect();
+    Some(NemesisTokens { faults, options: options.to_vec() })
+}
+
+/// A `nemesis` statement with these faults. It keeps the options of an existing one, and otherwise
 /// derives a timing from the end of the run.
 fn nemesis_line(text: &str, faults: &str, end: Time) -> String {
-    let existing =
-        source_statements(text).into_iter().find(|statement| statement.keyword() == "nemesis");
-    let existing_timing = existing.and_then(|statement| {
-        let comma = statement.line.tokens.iter().find(|token| token.raw == ",")?;
-        Some(&text[comma.end() as usize..statement.bytes.end])
-    });
-    match existing_timing {
-        Some(existing_timing) => {
-            format!("nemesis  {faults},{}", existing_timing.trim_end_matches('\n'))
-        }
+    match first_nemesis(text) {
+        Some(existing) if existing.options.is_empty() => format!("nemesis  {faults}"),
+        Some(existing) => format!("nemesis  {faults}, {}", join_tokens(&existing.options)),
         // Start after an eighth of the run (at most 1 s), and leave the last quarter for recovery.
         None => {
             let end_ms = end.0 / 1_000;
@@ -274,48 +327,66 @@ fn nemesis_line(text: &str, faults: &str, end: Time) -> String {
     }
 }
 
-/// Rewrites `join a.n5` as `join n5` and `load a: 9 keys` as `load 9 keys`. Drops expectations
-/// with a subject, such as `a` in `moved(a)`, that is not among the `retained` clusters.
-fn strip_cluster_qualifiers(text: &str, keyword: &str, retained: &[&str]) -> String {
-    let statements = source_statements(text);
-    let mut names: Vec<&str> = Vec::new();
-    for statement in statements.iter().filter(|statement| statement.keyword() == keyword) {
-        if let [_, name, colon, ..] = &statement.line.tokens[..]
+/// The names of the clusters that `keyword` declares, such as `a` in `place a: ring`.
+fn cluster_names<'t>(text: &'t str, keyword: &str) -> Vec<&'t str> {
+    let mut names = Vec::new();
+    for statement in source_statements(text) {
+        if statement.keyword() == keyword
+            && let [_keyword, name, colon, ..] = &statement.line.tokens[..]
             && colon.raw == ":"
         {
             names.push(name.raw);
         }
     }
-    let mut changes: Vec<Replacement> = Vec::new();
-    for statement in statements.iter().filter(|statement| statement.keyword() != keyword) {
-        let tokens = &statement.line.tokens;
-        let is_word = |token: &&Token<'_>| token.kind == TokenKind::Word;
-        let names_removed_cluster = |token: &Token<'_>| {
-            token.raw.split_once('(').is_some_and(|(_, cluster_name)| {
-                !retained.contains(&cluster_name.trim_end_matches(')'))
-            })
-        };
-        if statement.keyword() == "expect"
-            && tokens.iter().filter(is_word).any(names_removed_cluster)
-        {
-            changes.push(Replacement { bytes: statement.bytes.clone(), text: String::new() });
-            continue;
+    names
+}
+
+/// Removes the expectations about one of `clusters` or its nodes, such as `moved(a)` or
+/// `share(a.n1)` for cluster `a`.
+fn drop_expectations_about(text: &str, clusters: &[&str]) -> String {
+    let refers_to_cluster = |token: &Token<'_>| {
+        token.kind == TokenKind::Word
+            && subject_prefix(token.raw).is_some_and(|prefix| clusters.contains(&prefix))
+    };
+    let mut changes = Vec::new();
+    for statement in source_statements(text) {
+        if statement.keyword() == "expect" && statement.line.tokens.iter().any(refers_to_cluster) {
+            let comment_line =
+                statement.comment().map_or_else(String::new, |comment| comment + "\n");
+            changes.push(Replacement { bytes: statement.bytes, text: comment_line });
         }
-        for (index, token) in tokens.iter().enumerate().filter(|(_, token)| is_word(token)) {
-            let next = tokens.get(index + 1);
-            let is_subject = names.contains(&token.raw) && next.is_some_and(|next| next.raw == ":");
-            if is_subject {
-                // Remove the name, the colon and the whitespace up to the token after it.
-                let end = match tokens.get(index + 2) {
-                    Some(after_colon) => after_colon.start as usize,
-                    None => span(*token).end + ":".len(),
-                };
-                let bytes = token.start as usize..end;
-                changes.push(Replacement { bytes, text: String::new() });
-            } else if let Some((qualifier, rest)) = token.raw.split_once('.')
-                && names.contains(&qualifier)
+    }
+    replace_spans(text, &changes)
+}
+
+/// The part of a metric's or invariant's subject that can name a cluster: `a` in both `moved(a)`
+/// and `share(a.n1)`. Returns `None` if `word` has no subject in parentheses.
+fn subject_prefix(word: &str) -> Option<&str> {
+    let (_keyword, subject) = word.split_once('(')?;
+    subject.split(['.', ')']).next()
+}
+
+/// Rewrites `join a.n5` as `join n5` and `load a: 9 keys` as `load 9 keys`, if `a` is one of
+/// `clusters`. The declarations of the clusters, which start with `keyword`, are left alone.
+fn strip_cluster_qualifiers(text: &str, keyword: &str, clusters: &[&str]) -> String {
+    let mut changes = Vec::new();
+    for statement in source_statements(text).iter().filter(|other| other.keyword() != keyword) {
+        let tokens = &statement.line.tokens;
+        for (index, token) in tokens.iter().enumerate() {
+            if token.kind != TokenKind::Word {
+                continue;
+            }
+            if clusters.contains(&token.raw)
+                && let Some(colon) = tokens.get(index + 1).filter(|next| next.raw == ":")
             {
-                changes.push(Replacement { bytes: span(*token), text: String::from(rest) });
+                // The spaces after the colon go too, or the line might become a continuation line.
+                let rest = text[colon.end() as usize..].trim_start_matches([' ', '\t']);
+                let bytes = token.start as usize..text.len() - rest.len();
+                changes.push(Replacement { bytes, text: String::new() });
+            } else if let Some((qualifier, node)) = token.raw.split_once('.')
+                && clusters.contains(&qualifier)
+            {
+                changes.push(Replacement { bytes: span(*token), text: String::from(node) });
             }
         }
     }
@@ -407,6 +478,42 @@ mod tests {
             edit(text, &Edit::LoadKeys(&["x"])),
             "place a: jump, 2 nodes\nload     these \"x\"\nend 1s\n"
         );
+    }
+
+    #[test]
+    fn replacing_clusters_drops_only_expectations_about_removed_ones() {
+        let retained = "expect share(x.n4) < 40%\nexpect arc(n5) < 11%\n";
+        let text = format!("place x: ring\nplace a: ring\nexpect share(a.n4) < 40%\n{retained}");
+        let edited = replace_clusters(&text);
+        assert!(edited.ends_with(&format!("7 nodes\n{retained}")), "{edited}");
+    }
+
+    #[test]
+    fn edits_keep_comments() {
+        assert_eq!(edit("seed 7 # lost update\n", &Edit::Seed(9)), "seed     9  # lost update\n");
+        assert_eq!(edit("nemesis crash # why\nend 1s\n", &Edit::Nemesis(None)), "# why\nend 1s\n");
+        let nemesis = "nemesis crash, # one\n  until 4s # two\n";
+        let edited = edit(nemesis, &Edit::Nemesis(Some("skew")));
+        assert_eq!(edited, "nemesis  skew, until 4s  # one two\n");
+        let text = "place a: ring # one\nload a: # two\n  9 keys\nexpect moved(a) < 2 # three\n";
+        let edited = replace_clusters(text);
+        assert!(edited.starts_with("# one\nplace    x:"), "{edited}");
+        assert!(edited.ends_with("load # two\n  9 keys\n# three\n"), "{edited}");
+    }
+
+    #[test]
+    fn nemesis_without_comma_keeps_timing() {
+        let set_skew = |text| edit(text, &Edit::Nemesis(Some("skew")));
+        assert_eq!(set_skew("nemesis crash\n"), "nemesis  skew\n");
+        assert_eq!(set_skew("nemesis crash until 4s\n"), "nemesis  skew, until 4s\n");
+    }
+
+    #[test]
+    fn inapplicable_edits_change_nothing() {
+        let text = "place a: ring, vnodes\nload 9 keys\n";
+        let set_vnodes = Edit::NumberBeforeOption { keyword: "place", option: "vnodes", value: 20 };
+        assert_eq!(edit(text, &set_vnodes), text);
+        assert_eq!(edit(text, &Edit::LoadFile { file: "a\".csv", column: "1" }), text);
     }
 
     const RAFT_SCENARIO: &str = "title a\nraft 3 nodes\nat 1s crash n1\nend 8s\n";
