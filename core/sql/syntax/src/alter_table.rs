@@ -10,6 +10,7 @@ use crate::schema::{
     AlterTable, AlterTableAction as Action, ColumnAction, DropOptions, SequenceOptions,
 };
 use crate::statement::{CreateTable, Statement};
+use alloc::format;
 use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 
 const UNSUPPORTED_ACTIONS: [&str; 14] = [
@@ -29,33 +30,51 @@ const UNSUPPORTED_ACTIONS: [&str; 14] = [
     "set tablespace",
 ];
 
+/// Whether `action` may follow `ALTER kind`. The syntax tree does not record that keyword, so
+/// without this check `ALTER VIEW t DROP COLUMN a` would drop a column of the table `t`.
+fn applies_to(action: &Action, kind: &str) -> bool {
+    match action {
+        Action::Rename(_) | Action::NoOp => true,
+        Action::RenameColumn(..) | Action::AlterColumn(_, ColumnAction::SetDefault(_)) => {
+            matches!(kind, "table" | "view")
+        }
+        _ => kind == "table",
+    }
+}
+
 impl Parser<'_> {
     pub(crate) fn parse_alter_table(&mut self) -> SqlResult<Statement> {
         self.expect_keyword("alter")?;
         self.refuse_other_objects("ALTER")?;
-        let is_sequence = self.at_keyword("sequence");
-        let is_index = self.at_keyword("index");
-        if !self.eat_any_phrase(&["index", "view", "sequence"]) {
+        let kind = self.eat_any_keyword(&["index", "view", "sequence"]).unwrap_or("table");
+        if kind == "table" {
             self.expect_keyword("table")?;
         }
         let if_exists = self.eat_keywords(&["if", "exists"]);
         let is_only = self.eat_keyword("only");
         let name = self.parse_table_name()?;
-        if is_sequence && !self.at_any_keyword(&["rename", "owner", "set"]) {
+        if kind == "sequence" && !self.at_any_keyword(&["rename", "owner", "set"]) {
             return self
                 .parse_sequence_definition(name, /* is_new */ false, if_exists)
                 .map(Statement::DefineSequence);
         }
-        if self.at_any_keyword(&["shard", "split", "isolate"]) {
+        if kind == "table" && self.at_any_keyword(&["shard", "split", "isolate"]) {
             return self.parse_table_resharding(name).map(Statement::Reshard);
         }
         let actions = self.parse_comma_separated(|parser| {
             // The index of a partitioned table already covers all partitions.
-            if is_index && parser.eat_keywords(&["attach", "partition"]) {
+            if kind == "index" && parser.eat_keywords(&["attach", "partition"]) {
                 parser.parse_table_name()?;
                 return Ok(Action::NoOp);
             }
-            parser.parse_alter_action(&name)
+            let start = parser.peek().span;
+            let action = parser.parse_alter_action(&name)?;
+            if !applies_to(&action, kind) {
+                let message =
+                    format!("this action cannot be used in ALTER {}", kind.to_uppercase());
+                return Err(SqlError::at(SqlState::WrongObjectType, start, message));
+            }
+            Ok(action)
         })?;
         Ok(Statement::AlterTable(AlterTable { name, if_exists, is_only, actions }))
     }
@@ -200,5 +219,21 @@ impl Parser<'_> {
                 return Ok(ColumnAction::AlterIdentity(identity, options.into()));
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::parse;
+    use shardlab_sql_value::{Dialect, SqlState};
+
+    #[test]
+    fn actions_must_suit_the_kind_of_relation() {
+        let error_state = |sql| parse(sql, Dialect::Postgres).err().map(|error| error.state);
+        assert_eq!(error_state("ALTER TABLE t DROP COLUMN a"), None);
+        assert_eq!(error_state("ALTER INDEX i RENAME TO j"), None);
+        assert_eq!(error_state("ALTER VIEW t DROP COLUMN a"), Some(SqlState::WrongObjectType));
+        assert_eq!(error_state("ALTER INDEX t ADD COLUMN a int"), Some(SqlState::WrongObjectType));
+        assert_eq!(error_state("ALTER VIEW t SHARD BY HASH (a)"), Some(SqlState::SyntaxError));
     }
 }
