@@ -21,6 +21,11 @@ const UNSUPPORTED_STATEMENTS: &str = "call,cluster,do,grant,\
     import foreign schema,listen,load,lock,merge,notify,reassign owned,\
     refresh materialized view,revoke,security label,unlisten";
 
+/// Whether the collation `name` orders text by its bytes, as this engine always does.
+pub(crate) fn is_bytewise_collation(name: &str) -> bool {
+    matches!(&*name.to_ascii_lowercase(), "binary" | "c" | "default" | "posix" | "ucs_basic")
+}
+
 impl Parser<'_> {
     fn at_phrase(&self, phrase: &str) -> bool {
         phrase.split(' ').enumerate().all(|(offset, word)| self.is_keyword_at(offset, word))
@@ -105,9 +110,11 @@ impl Parser<'_> {
             return Ok(());
         }
         self.skip_schema("pg_catalog");
-        match self.parse_ident("a collation")?.text.as_str() {
-            "C" | "POSIX" | "default" | "ucs_basic" | "binary" => Ok(()),
-            name => Err(self.refusal(&format!("collation \"{name}\""))),
+        let name = self.parse_ident("a collation")?.text;
+        if is_bytewise_collation(&name) {
+            Ok(())
+        } else {
+            Err(self.refusal(&format!("collation \"{name}\"")))
         }
     }
 
@@ -134,5 +141,22 @@ impl Parser<'_> {
             let message = format!("value \"{text}\" is out of range for type bigint");
             SqlError::at(SqlState::NumericValueOutOfRange, self.prev_span(), message)
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::parse;
+    use shardlab_sql_value::{Dialect, SqlState};
+
+    #[test]
+    fn columns_accept_the_same_collations_as_expressions() {
+        let error_state = |sql| parse(sql, Dialect::Postgres).err().map(|error| error.state);
+        assert_eq!(error_state("SELECT 'a' COLLATE POSIX"), None);
+        assert_eq!(error_state("CREATE TABLE t (a text COLLATE POSIX)"), None);
+        assert_eq!(
+            error_state("CREATE TABLE t (a text COLLATE nocase)"),
+            Some(SqlState::FeatureNotSupported)
+        );
     }
 }

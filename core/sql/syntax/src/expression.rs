@@ -13,6 +13,7 @@
 
 use crate::Parser;
 use crate::ast::{ChainLink, Expr, ExprKind, FunctionCall, Ident, LikeOptions, QuantifiedOperator};
+use crate::clauses::is_bytewise_collation;
 use crate::lexer::TokenKind;
 use crate::primary::Subquery;
 use crate::scanner::POSTGRES_OPERATORS;
@@ -405,8 +406,7 @@ impl Parser<'_> {
             self.expect_symbol(".")?;
         }
         let name = self.parse_ident("a collation")?;
-        let lowercase = name.text.to_ascii_lowercase();
-        if matches!(lowercase.as_str(), "binary" | "c" | "default" | "posix" | "ucs_basic") {
+        if is_bytewise_collation(&name.text) {
             return Ok(());
         }
         let message = alloc::format!("collation \"{}\" is not supported", name.text);
