@@ -32,10 +32,11 @@ impl Parser<'_> {
         Ok(Statement::OnShard(shard, self.parse_statement()?.into()))
     }
 
-    /// Parses a shard such as `s0`, and returns its number.
+    /// Parses a shard such as `s0` or just `0`, and returns its number.
     fn parse_shard(&mut self) -> SqlResult<usize> {
-        let number = self.source_text(self.peek().span).trim_start_matches(['s', 'S']).parse();
-        let shard = number.map_err(|_| self.unexpected("a shard, such as s0"))?;
+        let text = self.source_text(self.peek().span);
+        let digits = text.strip_prefix(['s', 'S']).unwrap_or(text);
+        let shard = digits.parse().map_err(|_| self.unexpected("a shard, such as s0"))?;
         self.pos += 1;
         Ok(shard)
     }
@@ -75,5 +76,18 @@ impl Parser<'_> {
         let after = after.ok_or_else(|| self.unexpected("a commit timestamp, such as '1.42'"))?;
         self.pos += 1;
         Ok(Statement::FetchChanges { feed, after: Some(after) })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::parse;
+    use shardlab_sql_value::{Dialect, SqlState};
+
+    #[test]
+    fn a_shard_has_at_most_one_prefix() {
+        let error_state = |sql| parse(sql, Dialect::Postgres).err().map(|error| error.state);
+        assert_eq!(error_state("ON SHARD s0 SELECT 1"), None);
+        assert_eq!(error_state("ON SHARD sss0 SELECT 1"), Some(SqlState::SyntaxError));
     }
 }
