@@ -201,9 +201,13 @@ impl Parser<'_> {
     }
 
     fn parse_domain_change(&mut self) -> SqlResult<DomainChange> {
-        // ADD and SET introduce a clause of CREATE DOMAIN. SET SCHEMA does not, and is refused.
-        let names_schema = self.is_keyword_at(1, "schema");
-        if self.eat_keyword("add") || (!names_schema && self.eat_keyword("set")) {
+        // ADD and SET introduce a clause of CREATE DOMAIN, but each suits only some of them.
+        let adds_constraint =
+            self.at_keyword("add") && self.is_any_keyword_at(1, &["constraint", "check", "not"]);
+        let sets_property =
+            self.at_keyword("set") && self.is_any_keyword_at(1, &["default", "not"]);
+        if adds_constraint || sets_property {
+            self.pos += 1;
             self.parse_domain_clause()
         } else if self.eat_keywords(&["drop", "default"]) {
             Ok(DomainChange::Default(None))
@@ -228,5 +232,26 @@ impl Parser<'_> {
         let action = [self.nth_word(0), self.nth_word(1)].join(" ").to_uppercase();
         Err(unsupported(format_args!("ALTER {object} ... {}", action.trim()))
             .with_span(self.peek().span))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::parse;
+    use shardlab_sql_value::{Dialect, SqlState};
+
+    #[test]
+    fn alter_domain_adds_checks_and_sets_defaults() {
+        let error_state = |sql| parse(sql, Dialect::Postgres).err().map(|error| error.state);
+        assert_eq!(error_state("ALTER DOMAIN d ADD CHECK (value > 0)"), None);
+        assert_eq!(error_state("ALTER DOMAIN d SET DEFAULT 1"), None);
+        assert_eq!(
+            error_state("ALTER DOMAIN d SET CHECK (value > 0)"),
+            Some(SqlState::FeatureNotSupported)
+        );
+        assert_eq!(
+            error_state("ALTER DOMAIN d ADD DEFAULT 1"),
+            Some(SqlState::FeatureNotSupported)
+        );
     }
 }
