@@ -1,11 +1,15 @@
 //! The functions `round`, `trunc`, `floor` and `ceil`, for every numeric type and both dialects.
+//!
+//! A decimal is rounded exactly, with ties away from zero, so `round(2.5)` is 3. For a double, the
+//! dialects differ: PostgreSQL sends a tie to the even neighbor, which gives 2, and SQLite gives 3.
 
 use crate::cast::{cast, round_even};
+use crate::error::unsupported;
 use crate::{Decimal, Dialect, RoundingMode, SqlResult, Type, Value};
 use alloc::format;
 
-/// Rounds `value` to `digits` decimal places, or to an integer if `digits` is absent. A value that
-/// is not a finite number is returned unchanged.
+/// Rounds `value` to `digits` decimal places, or to an integer if `digits` is absent. NULL, NaN and
+/// the infinities are returned unchanged, and so is a `Float4`, which the caller must widen first.
 pub fn rounded(
     value: &Value,
     digits: Option<&Value>,
@@ -36,29 +40,47 @@ pub fn rounded(
         {
             Value::Real(round_even(*number))
         }
-        Value::Real(number) if number.is_finite() => Value::Real(round_real(*number, places, mode)),
+        Value::Real(_) if places != 0 && mode != RoundingMode::Nearest => {
+            return Err(unsupported("truncating a double to a number of decimal places"));
+        }
+        Value::Real(number) if number.is_finite() => Value::Real(match mode {
+            RoundingMode::Nearest => round_half_away(*number, places),
+            RoundingMode::TowardZero => libm::trunc(*number),
+            RoundingMode::Ceiling => libm::ceil(*number),
+            RoundingMode::Floor => libm::floor(*number),
+        }),
         value => value.clone(),
     })
 }
 
-fn round_real(number: f64, places: i64, mode: RoundingMode) -> f64 {
-    if mode == RoundingMode::Nearest {
-        // Formatting rounds ties to even; growing the magnitude by an epsilon rounds them away from
-        // zero instead. SQLite limits the decimal places to 30.
-        let digits = usize::try_from(places.clamp(0, 30)).unwrap_or(0);
-        let nudged = number + number * f64::EPSILON;
-        return format!("{nudged:.digits$}").parse().unwrap_or(number);
-    }
-    // Doubles from 2^52 upward have no fraction.
-    if number.abs() >= 4_503_599_627_370_496.0 {
+/// SQLite's `round`, which takes from 0 to 30 decimal places and sends ties away from zero.
+fn round_half_away(number: f64, places: i64) -> f64 {
+    // A whole number needs no rounding, and the nudge below could move a large one to the next.
+    if libm::trunc(number) == number {
         return number;
     }
-    let truncated = number as i64 as f64;
-    match mode {
-        // The conversion to an integer has lost the sign, but `ceil(-0.5)` is -0.
-        _ if truncated == 0.0 && number < 0.0 && mode != RoundingMode::Floor => -0.0,
-        RoundingMode::Floor if truncated > number => truncated - 1.0,
-        RoundingMode::Ceiling if truncated < number => truncated + 1.0,
-        _ => truncated,
+    // Formatting rounds ties to even. Growing the magnitude by an epsilon first rounds them away
+    // from zero instead.
+    let digits = usize::try_from(places.clamp(0, 30)).unwrap_or(0);
+    let nudged = number + number * f64::EPSILON;
+    format!("{nudged:.digits$}").parse().unwrap_or(number)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Dialect, RoundingMode, Value, rounded};
+
+    #[test]
+    fn large_whole_doubles_are_unchanged() {
+        let whole = Value::Real(3_000_000_000_000_001.0);
+        assert_eq!(rounded(&whole, None, RoundingMode::Nearest, Dialect::Sqlite), Ok(whole));
+    }
+
+    #[test]
+    fn truncating_a_double_does_not_ignore_the_places() {
+        let (number, places) = (Value::Real(1.55), Value::Integer(1));
+        assert!(
+            rounded(&number, Some(&places), RoundingMode::TowardZero, Dialect::Sqlite).is_err()
+        );
     }
 }
