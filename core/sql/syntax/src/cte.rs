@@ -14,6 +14,7 @@ impl Parser<'_> {
     /// Parses an optional WITH clause, followed by a query or a DML statement.
     pub(crate) fn parse_with_statement(&mut self, is_top_level: bool) -> SqlResult<Statement> {
         self.enter_query()?;
+        // A locking clause within a CTE counts as one of the whole query.
         let earlier_locks = self.lock_count;
         let with = self.parse_ctes(is_top_level)?;
         let statement = match &*self.peek_word().to_ascii_lowercase() {
@@ -27,9 +28,12 @@ impl Parser<'_> {
                     "MERGE is not supported",
                 ));
             }
-            _ => return self.parse_query_body(with, earlier_locks).map(Statement::Query),
+            _ => {
+                let query = self.parse_query_body(with, earlier_locks);
+                self.query_depth -= 1;
+                return query.map(Statement::Query);
+            }
         };
-        // Undo `enter_query`. For a query, `parse_query_body` does that.
         self.query_depth -= 1;
         Ok(statement.under_ctes(&with))
     }

@@ -5,8 +5,8 @@
 
 use crate::Parser;
 use crate::ast::{
-    Cte, Expr, ExprKind, OrderByExpr, Query, QueryTerm, Select, SelectItem, SetKind, SetOperation,
-    SetOperator,
+    Cte, Expr, ExprKind, LockingClause, OrderByExpr, Query, QueryTerm, Select, SelectItem, SetKind,
+    SetOperation, SetOperator,
 };
 use crate::group_by::GroupBy;
 use crate::lexer::TokenKind;
@@ -16,12 +16,21 @@ use alloc::{format, vec};
 use shardlab_sql_value::error::{Span, unsupported};
 use shardlab_sql_value::{SqlError, SqlResult, SqlState, Value, limits};
 
+/// The clauses of a query that follow ORDER BY.
+struct FinalClauses {
+    limit: Option<Expr>,
+    offset: Option<Expr>,
+    locks: Vec<LockingClause>,
+}
+
 impl Parser<'_> {
     pub(crate) fn parse_query(&mut self) -> SqlResult<Query> {
         self.enter_query()?;
         let earlier_locks = self.lock_count;
         let with = self.parse_ctes(/* is_top_level */ false)?;
-        self.parse_query_body(with, earlier_locks)
+        let query = self.parse_query_body(with, earlier_locks);
+        self.query_depth -= 1;
+        query
     }
 
     /// Parses a table name `t` as `SELECT * FROM t`.
@@ -30,9 +39,9 @@ impl Parser<'_> {
         Ok(Select::from_table(vec![SelectItem::Star(None, name.span)], name, None).into())
     }
 
-    /// Parses the query after its WITH clause, and undoes the caller's `enter_query`.
-    /// `earlier_locks` is the `lock_count` from before that clause, whose locks count as the
-    /// query's.
+    /// Parses the query after its WITH clause. `earlier_locks` is the value that `lock_count` had
+    /// before that clause. If the count has grown by the end, then the query, one of its CTEs or
+    /// one of its subqueries has a locking clause.
     pub(crate) fn parse_query_body(
         &mut self,
         with: Vec<Cte>,
@@ -57,18 +66,27 @@ impl Parser<'_> {
         } else {
             Vec::new()
         };
-        // The remaining clauses may come in any order.
+        let FinalClauses { limit, offset, locks } = self.parse_final_clauses()?;
+        self.lock_count += locks.len();
+        let takes_locks = self.lock_count > earlier_locks;
+        Ok(Query { with, first, set_operations, order_by, limit, offset, locks, takes_locks })
+    }
+
+    /// Parses the clauses after ORDER BY, which may come in any order.
+    fn parse_final_clauses(&mut self) -> SqlResult<FinalClauses> {
         let (mut limit, mut offset) = (None, None);
         let mut locks = Vec::new();
+        // LIMIT ALL leaves `limit` empty, but still rules out a second LIMIT.
+        let mut has_limit = false;
         loop {
             if self.at_keyword("for") {
                 locks.push(self.parse_locking_clause()?);
             } else if let Some(lock) = self.eat_lock_in_share_mode() {
                 locks.push(lock);
-            } else if limit.is_none() && self.eat_keyword("limit") {
-                if self.eat_keyword("all") {
-                    continue;
-                }
+            } else if !has_limit && self.eat_keywords(&["limit", "all"]) {
+                has_limit = true;
+            } else if !has_limit && self.eat_keyword("limit") {
+                has_limit = true;
                 let first_operand = self.parse_expr()?;
                 // MySQL and SQLite accept `LIMIT <offset>, <count>`.
                 if offset.is_none() && self.eat_symbol(",") {
@@ -79,19 +97,14 @@ impl Parser<'_> {
                 }
             } else if offset.is_none() && self.eat_keyword("offset") {
                 offset = Some(self.parse_expr()?);
-                if !self.eat_keyword("rows") {
-                    self.eat_keyword("row");
-                }
-            } else if limit.is_none() && self.eat_keyword("fetch") {
+                self.eat_any_keyword(&["row", "rows"]);
+            } else if !has_limit && self.eat_keyword("fetch") {
+                has_limit = true;
                 limit = Some(self.parse_fetch_count()?);
             } else {
-                break;
+                return Ok(FinalClauses { limit, offset, locks });
             }
         }
-        self.query_depth -= 1;
-        self.lock_count += locks.len();
-        let takes_locks = self.lock_count > earlier_locks;
-        Ok(Query { with, first, set_operations, order_by, limit, offset, locks, takes_locks })
     }
 
     /// Fails if `keywords` follow, because they introduce an unsupported feature.
@@ -278,5 +291,18 @@ impl Parser<'_> {
             nulls_first = Some(is_first);
         }
         Ok(OrderByExpr { expr, descending, nulls_first })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::parse;
+    use shardlab_sql_value::{Dialect, SqlState};
+
+    #[test]
+    fn limit_all_counts_as_the_limit() {
+        let error_state = |sql| parse(sql, Dialect::Postgres).err().map(|error| error.state);
+        assert_eq!(error_state("SELECT 1 LIMIT ALL OFFSET 1"), None);
+        assert_eq!(error_state("SELECT 1 LIMIT ALL LIMIT 0"), Some(SqlState::SyntaxError));
     }
 }
