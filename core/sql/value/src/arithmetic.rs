@@ -142,6 +142,7 @@ fn integer_operand(op: BinaryOp, value: &Value, dialect: Dialect) -> SqlResult<i
     }
 }
 
+/// Applies `&`, `|`, `<<` or `>>`.
 fn bitwise_op(op: BinaryOp, left: i64, right: i64) -> i64 {
     // A shift by a negative number goes the other way, as in SQLite.
     let shifts_left = (op == BinaryOp::ShiftLeft) == (right >= 0);
@@ -164,7 +165,7 @@ fn integer_op(op: BinaryOp, left: i64, right: i64, dialect: Dialect) -> SqlResul
         BinaryOp::Subtract => left.checked_sub(right),
         BinaryOp::Multiply => left.checked_mul(right),
         BinaryOp::Divide => left.checked_div(right),
-        // `i64::MIN % -1` overflows, but its remainder is 0.
+        // Only modulo remains. `i64::MIN % -1` overflows, but its remainder is 0.
         _ => Some(left.checked_rem(right).unwrap_or(0)),
     };
     match result {

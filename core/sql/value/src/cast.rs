@@ -1,8 +1,8 @@
 //! Conversions of a value to another type, for CAST and for assignments to columns.
 //!
-//! PostgreSQL's casts are strict: `'12x'::int` is an error. SQLite's never fail, and take as much
-//! of a string as forms a number, so the same cast gives 12. Those lenient rules are in
-//! `affinity`. Which casts a statement may use at all is decided in `cast_context`.
+//! PostgreSQL's casts are strict: `'12x'::int` is an error. SQLite's casts to numbers never fail.
+//! They take as much of a string as forms a number, so the same cast gives 12. Those lenient rules
+//! are in `affinity`. The module `cast_context` decides which casts a statement may use at all.
 
 use crate::affinity::{coerce_to_number, integer_if_exact};
 use crate::datetime::cast_to_temporal;
@@ -18,6 +18,7 @@ pub fn cast(value: &Value, target: Type, dialect: Dialect) -> SqlResult<Value> {
     if value.is_null() {
         return Ok(Value::Null);
     }
+    // A padded string is a CHAR value with trailing spaces, which all other types drop.
     if let Value::Padded(text) = value {
         let keeps_padding = matches!(target, Type::Char(None) | Type::Any);
         return if keeps_padding {
@@ -50,32 +51,14 @@ pub fn cast(value: &Value, target: Type, dialect: Dialect) -> SqlResult<Value> {
             Value::Enum(member) if member.type_id == id => Ok(value.clone()),
             _ => Err(invalid_cast(value, target, dialect)),
         },
-        Type::Array(_) | Type::Record => match (value, target.element()) {
-            (Value::Array(array), Some(element)) => array.cast(element).map(Value::from),
-            (Value::Text(text), Some(element)) => {
-                crate::Array::parse(text, element).map(Value::from)
-            }
-            (Value::Record(_), None) => Ok(value.clone()),
-            (Value::Text(_), None) => Err(SqlError::new(
-                SqlState::FeatureNotSupported,
-                "input of anonymous composite types is not implemented",
-            )),
-            _ => Err(invalid_cast(value, target, dialect)),
-        },
+        Type::Array(_) | Type::Record => cast_to_composite(value, target, dialect),
         Type::Uuid => match value {
             Value::Text(text) => {
                 parse_uuid(text).ok_or_else(|| invalid_cast(value, target, dialect))
             }
             _ => Err(invalid_cast(value, target, dialect)),
         },
-        Type::Boolean => match value {
-            Value::Boolean(_) => Ok(value.clone()),
-            Value::Integer(number) => Ok(Value::Boolean(*number != 0)),
-            Value::Text(text) => string::parse_boolean(text)
-                .map(Value::Boolean)
-                .ok_or_else(|| invalid_syntax(text, target)),
-            _ => Err(invalid_cast(value, target, dialect)),
-        },
+        Type::Boolean => cast_to_boolean(value, dialect),
         Type::SmallInt | Type::Integer | Type::BigInt => cast_to_integer(value, target, dialect),
         Type::Oid => match cast_to_integer(value, target, dialect)? {
             // Negative four-byte integers wrap around.
@@ -92,17 +75,7 @@ pub fn cast(value: &Value, target: Type, dialect: Dialect) -> SqlResult<Value> {
         Type::Date | Type::Time | Type::Timestamp | Type::TimestampTz | Type::Interval => {
             cast_to_temporal(value, target)?.ok_or_else(|| invalid_cast(value, target, dialect))
         }
-        // PostgreSQL's exact NUMERIC type, whose values are `Value::Numeric`.
-        Type::Decimal(_) if is_non_finite(value) => {
-            Err(crate::error::unsupported("NaN or infinity of type numeric"))
-        }
-        Type::Decimal(precision_and_scale) => {
-            let number = to_decimal(value)?.ok_or_else(|| invalid_cast(value, target, dialect))?;
-            Ok(Value::Numeric(match precision_and_scale {
-                Some(modifiers) => number.fit_precision(modifiers.precision, modifiers.scale)?,
-                None => number,
-            }))
-        }
+        Type::Decimal(_) => cast_to_decimal(value, target, dialect),
         // SQLite's NUMERIC affinity, which yields an integer or a real.
         Type::Numeric => Ok(match coerce_to_number(value) {
             Value::Real(number) => integer_if_exact(number),
@@ -111,6 +84,48 @@ pub fn cast(value: &Value, target: Type, dialect: Dialect) -> SqlResult<Value> {
     }
 }
 
+/// Casts to an array type, or to RECORD, which has no element type.
+fn cast_to_composite(value: &Value, target: Type, dialect: Dialect) -> SqlResult<Value> {
+    match (value, target.element()) {
+        (Value::Array(array), Some(element)) => array.cast(element).map(Value::from),
+        (Value::Text(text), Some(element)) => crate::Array::parse(text, element).map(Value::from),
+        (Value::Record(_), None) => Ok(value.clone()),
+        (Value::Text(_), None) => Err(SqlError::new(
+            SqlState::FeatureNotSupported,
+            "input of anonymous composite types is not implemented",
+        )),
+        _ => Err(invalid_cast(value, target, dialect)),
+    }
+}
+
+fn cast_to_boolean(value: &Value, dialect: Dialect) -> SqlResult<Value> {
+    let target = Type::Boolean;
+    match value {
+        Value::Boolean(_) => Ok(value.clone()),
+        Value::Integer(number) => Ok(Value::Boolean(*number != 0)),
+        Value::Text(text) => string::parse_boolean(text)
+            .map(Value::Boolean)
+            .ok_or_else(|| invalid_syntax(text, target)),
+        _ => Err(invalid_cast(value, target, dialect)),
+    }
+}
+
+/// Casts to PostgreSQL's exact NUMERIC, whose type is `Type::Decimal` and whose values are
+/// `Value::Numeric`.
+fn cast_to_decimal(value: &Value, target: Type, dialect: Dialect) -> SqlResult<Value> {
+    if is_non_finite(value) {
+        return Err(crate::error::unsupported("NaN or infinity of type numeric"));
+    }
+    let number = to_decimal(value)?.ok_or_else(|| invalid_cast(value, target, dialect))?;
+    Ok(Value::Numeric(match target {
+        Type::Decimal(Some(modifiers)) => {
+            number.fit_precision(modifiers.precision, modifiers.scale)?
+        }
+        _ => number,
+    }))
+}
+
+/// Casts to double precision, which this crate calls `Real`, as SQLite does.
 fn cast_to_double(value: &Value, dialect: Dialect) -> SqlResult<Value> {
     let target = Type::Real;
     match value {

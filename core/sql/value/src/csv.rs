@@ -7,62 +7,76 @@ use crate::{Dialect, SqlError, SqlResult, SqlState, Value, limits};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::iter::Peekable;
+use core::str::Chars;
 
 /// Calls `visit` on each record. Errors name the line on which the record starts.
 pub fn read(text: &str, visit: &mut dyn FnMut(&[Value]) -> SqlResult<()>) -> SqlResult<()> {
     // Skip any byte order mark.
-    let mut chars = text.trim_start_matches('\u{feff}').chars().peekable();
-    let mut line = 0_u64;
+    let chars = text.trim_start_matches('\u{feff}').chars().peekable();
+    let mut reader = Reader { chars, line: 0, content: String::new() };
     let mut fields = Vec::new();
-    let mut field = String::new();
-    while chars.peek().is_some() {
-        line += 1;
+    while reader.chars.peek().is_some() {
+        reader.line += 1;
+        let first_line = reader.line;
         let add_line_number =
-            move |error: SqlError| error.with_context(&format!("CSV line {line}"));
-        let (mut in_quotes, mut had_quotes) = (false, false);
-        fields.clear();
-        loop {
-            match chars.next() {
-                None if in_quotes => {
-                    return Err(add_line_number(SqlError::new(
-                        SqlState::BadCopyFileFormat,
-                        "unterminated CSV quoted field",
-                    )));
-                }
-                // Within quotes, a doubled quote stands for one.
-                Some('"') if in_quotes && chars.next_if_eq(&'"').is_some() => field.push('"'),
-                Some('"') => {
-                    in_quotes = !in_quotes;
-                    had_quotes = true;
-                }
-                Some('\r') if !in_quotes && chars.peek() == Some(&'\n') => {}
-                Some(ch) if in_quotes || !matches!(ch, ',' | '\n') => {
-                    line += u64::from(ch == '\n');
-                    field.push(ch);
-                }
-                // A comma ends the field. A line break or the end of the text also ends the record.
-                terminator => {
-                    let is_null = !had_quotes && field.is_empty();
-                    fields.push(if is_null { Value::Null } else { Value::text(&field) });
-                    field.clear();
-                    had_quotes = false;
-                    if terminator != Some(',') {
-                        break;
-                    }
-                    if fields.len() >= limits::MAX_COLUMNS {
-                        let message =
-                            format!("record has more than {} fields", limits::MAX_COLUMNS);
-                        return Err(add_line_number(SqlError::new(
-                            SqlState::BadCopyFileFormat,
-                            message,
-                        )));
-                    }
-                }
-            }
-        }
+            move |error: SqlError| error.with_context(&format!("CSV line {first_line}"));
+        reader.read_record(&mut fields).map_err(add_line_number)?;
         visit(&fields).map_err(add_line_number)?;
     }
     Ok(())
+}
+
+struct Reader<'t> {
+    chars: Peekable<Chars<'t>>,
+    /// The current line, counted from 1. A quoted field can span several lines.
+    line: u64,
+    /// The text of the current field. All fields reuse this buffer.
+    content: String,
+}
+
+impl Reader<'_> {
+    /// Replaces `fields` with those of the next record, and consumes the line break after it.
+    fn read_record(&mut self, fields: &mut Vec<Value>) -> SqlResult<()> {
+        fields.clear();
+        loop {
+            fields.push(self.read_field()?);
+            if self.chars.next() != Some(',') {
+                return Ok(());
+            }
+            if fields.len() >= limits::MAX_COLUMNS {
+                let message = format!("record has more than {} fields", limits::MAX_COLUMNS);
+                return Err(SqlError::new(SqlState::BadCopyFileFormat, message));
+            }
+        }
+    }
+
+    /// Reads up to the next comma or line break outside quotes, or else to the end of the text.
+    fn read_field(&mut self) -> SqlResult<Value> {
+        let (mut in_quotes, mut had_quotes) = (false, false);
+        self.content.clear();
+        while let Some(ch) = self.chars.next_if(|ch| in_quotes || !matches!(ch, ',' | '\n')) {
+            match ch {
+                // Within quotes, a doubled quote stands for one.
+                '"' if in_quotes && self.chars.next_if_eq(&'"').is_some() => self.content.push('"'),
+                '"' => {
+                    in_quotes = !in_quotes;
+                    had_quotes = true;
+                }
+                '\r' if !in_quotes && self.chars.peek() == Some(&'\n') => {}
+                _ => {
+                    self.line += u64::from(ch == '\n');
+                    self.content.push(ch);
+                }
+            }
+        }
+        if in_quotes {
+            let message = "unterminated CSV quoted field";
+            return Err(SqlError::new(SqlState::BadCopyFileFormat, message));
+        }
+        let is_null = !had_quotes && self.content.is_empty();
+        Ok(if is_null { Value::Null } else { Value::text(&self.content) })
+    }
 }
 
 /// Formats one record, including the newline.

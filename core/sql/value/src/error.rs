@@ -1,4 +1,8 @@
-//! SQL errors with source positions and hints.
+//! The error that every stage of the SQL engine returns, and its rendering for the user.
+//!
+//! As in PostgreSQL, an error has a SQLSTATE code on which a client can act, a message for people,
+//! and an optional hint. It holds only the byte range of the offending SQL, not the text itself, so
+//! the caller supplies that text to [`SqlError::render`].
 
 use crate::SqlState;
 use alloc::boxed::Box;

@@ -248,8 +248,12 @@ fn compare_reals(left: f64, right: f64) -> Ordering {
 }
 
 impl Ord for Value {
-    /// A total order: NULL first, text bytewise. NULL equals NULL, as in GROUP BY, so callers that
+    /// Sorts NULL first and text bytewise. NULL equals NULL, as in GROUP BY, so callers that
     /// implement SQL's `=` or `<` must handle NULL themselves.
+    ///
+    /// The order is total as long as the values do not include both decimals and floats. As in
+    /// PostgreSQL, a decimal fraction is compared with a float as its nearest double, so two
+    /// different decimals can equal the same float.
     #[inline]
     fn cmp(&self, other: &Self) -> Ordering {
         if let (Self::Integer(left), Self::Integer(right)) = (self, other) {

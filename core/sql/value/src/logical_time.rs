@@ -2,9 +2,9 @@
 //! TIMESTAMP, and are defined at this layer because some statements name one.
 //!
 //! A central counter, the *timestamp oracle*, issues them. Asking it costs a round trip, which a
-//! transaction on a single shard can avoid by counting on from a timestamp that is already known.
-//! The third component leaves room for that: 1.42.1 and 1.42.2 lie between the oracle's 1.42 and
-//! 1.43.
+//! transaction on a single shard can avoid by deriving its timestamp from one that is already
+//! known. A timestamp is written `term.tick.logical`, and the oracle uses only the first two parts.
+//! The third leaves room for derived timestamps: 1.42.1 and 1.42.2 lie between 1.42 and 1.43.
 
 use alloc::vec::Vec;
 use core::fmt;
@@ -12,7 +12,8 @@ use core::fmt;
 /// A position in the global order of snapshots and commits. No physical clock is involved.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Timestamp {
-    /// The Raft term of the oracle that issued it, so that failover needs no reserved range.
+    /// The Raft term of the oracle's leader. Terms are compared first, so a new leader's timestamps
+    /// exceed all earlier ones even though the counter is not saved.
     pub term: u32,
     /// The oracle's counter.
     pub tick: u32,
@@ -37,14 +38,17 @@ impl Timestamp {
         self.logical > 0
     }
 
-    /// The timestamp from the oracle that this one counts on from.
+    /// The oracle's timestamp from which this one was derived, such as 1.42 for 1.42.2.
     pub fn whole_tick(self) -> Self {
         Self { logical: 0, ..self }
     }
 
-    /// The exclusive upper bound for the one-phase commit of a serializable transaction that passed
-    /// its conflict check (certification) at this timestamp. If the outcome is never reported, the
-    /// certifier still knows that the commit, if any, lies before this bound.
+    /// The timestamp before which a serializable transaction must make its one-phase commit, if it
+    /// passed its conflict check (certification) at `self`.
+    ///
+    /// In a one-phase commit, the shard chooses the timestamp, and the service that checks for
+    /// conflicts learns it only afterwards. If that report is lost, the service still knows that
+    /// the commit, if there was one, lies before the deadline.
     pub fn commit_deadline(self) -> Self {
         const WINDOW_TICKS: u32 = 1 << 16;
         Self { tick: self.tick.saturating_add(WINDOW_TICKS), ..self }

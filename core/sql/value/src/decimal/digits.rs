@@ -141,25 +141,9 @@ pub(super) fn div_rem(digits: &[u32], divisor: &[u32]) -> Division {
     let divisor = product(divisor, &[normalizer]);
     let width = divisor.len();
     remainder.resize(digits.len() + 1, 0);
-    let (divisor_top, divisor_second) =
-        (u64::from(divisor[width - 1]), u64::from(divisor[width - 2]));
     let mut quotient = vec![0; remainder.len() - width];
     for pos in (0..quotient.len()).rev() {
-        let partial_dividend =
-            u64::from(remainder[pos + width]) * BASE + u64::from(remainder[pos + width - 1]);
-        let mut estimate = partial_dividend / divisor_top;
-        let mut estimate_remainder = partial_dividend % divisor_top;
-        // The divisor's second limb exposes almost every estimate that is too high.
-        while estimate >= BASE
-            || estimate * divisor_second
-                > estimate_remainder * BASE + u64::from(remainder[pos + width - 2])
-        {
-            estimate -= 1;
-            estimate_remainder += divisor_top;
-            if estimate_remainder >= BASE {
-                break;
-            }
-        }
+        let mut estimate = estimate_quotient_limb(&remainder[pos..=pos + width], &divisor);
         if !sub_mul(&mut remainder[pos..=pos + width], &divisor, estimate) {
             // The estimate was still one too high.
             estimate -= 1;
@@ -169,6 +153,28 @@ pub(super) fn div_rem(digits: &[u32], divisor: &[u32]) -> Division {
     }
     let remainder = div_rem_limb(&trimmed(remainder), normalizer).quotient;
     Division { quotient: trimmed(quotient), remainder }
+}
+
+/// Estimates `remainder / divisor` from their leading limbs. The result is exact or one too high.
+/// `divisor` must be scaled as in `div_rem`, and `remainder` must be one limb longer.
+fn estimate_quotient_limb(remainder: &[u32], divisor: &[u32]) -> u64 {
+    let width = divisor.len();
+    let (divisor_top, divisor_second) =
+        (u64::from(divisor[width - 1]), u64::from(divisor[width - 2]));
+    let partial_dividend = u64::from(remainder[width]) * BASE + u64::from(remainder[width - 1]);
+    let mut estimate = partial_dividend / divisor_top;
+    let mut estimate_remainder = partial_dividend % divisor_top;
+    // The divisor's second limb exposes almost every estimate that is too high.
+    while estimate >= BASE
+        || estimate * divisor_second > estimate_remainder * BASE + u64::from(remainder[width - 2])
+    {
+        estimate -= 1;
+        estimate_remainder += divisor_top;
+        if estimate_remainder >= BASE {
+            break;
+        }
+    }
+    estimate
 }
 
 /// Adds `divisor` in place after `sub_mul` has underflowed. The final carry cancels that borrow.

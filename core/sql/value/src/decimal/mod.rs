@@ -36,7 +36,8 @@ pub enum Decimal {
     Long(Rc<BigDecimal>),
 }
 
-/// The heap-allocated form of a [`Decimal`], for a mantissa beyond 64 bits.
+/// The heap-allocated form of a [`Decimal`], for a mantissa beyond 64 bits. `negated` also uses
+/// it for `i64::MIN`. It never holds zero, which `is_zero` relies on.
 #[derive(Debug)]
 pub struct BigDecimal {
     negative: bool,
@@ -62,7 +63,7 @@ fn overflow_error() -> SqlError {
         SqlState::NumericValueOutOfRange,
         format!(
             "value overflows numeric format: more than {max_digits} digits before or after the \
-         decimal point"
+             decimal point"
         ),
     )
 }

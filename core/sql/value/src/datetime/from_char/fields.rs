@@ -73,7 +73,8 @@ impl Fields {
             "AD" | "A.D." | "B.C." => ("BC", value),
             "HH" | "HH12" => ("HH24", value),
             "MONTH" | "MON" | "RM" => ("MM", value),
-            // The names are numbered from Sunday, but the ISO weekday from Monday.
+            // The names are numbered from Sunday, but the ISO weekday from Monday. Sunday thus
+            // turns from 1 into 7, and Monday from 2 into 1.
             "DAY" | "DY" => ("ID", (value + 5) % 7 + 1),
             "SSSSS" => ("SSSS", value),
             "MS" => (name, fraction_micros(name, value, length)?),

@@ -71,6 +71,8 @@ struct Reader<'t> {
     is_exact: bool,
     /// How many more characters the text has supplied than the template since the last pattern.
     /// Skipped spaces raise it, and each character of the template that consumes nothing lowers it.
+    /// While it is positive, a literal of the template matches a skipped space, and a minus sign
+    /// that was skipped as a separator still counts as the sign of `TZH`.
     extra_skipped: isize,
     fields: Fields,
 }
