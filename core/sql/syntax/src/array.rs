@@ -134,8 +134,10 @@ impl Parser<'_> {
     }
 
     /// Parses the `[…] = value` of `SET column[…] = value`, and returns the column's new value.
-    /// In `SET a[1] = x, a[2] = y`, the second value must build on the first. It therefore takes
-    /// any assignment to the same column out of `earlier`, and contains it.
+    ///
+    /// In `SET a[1] = x, a[2] = y`, the second assignment must build on the result of the first.
+    /// An assignment to the same column is therefore removed from `earlier`, and is nested in the
+    /// returned expression as its `previous` value.
     pub(crate) fn parse_element_assignment(
         &mut self,
         column: &Ident,

@@ -161,7 +161,10 @@ impl Parser<'_> {
     }
 
     /// Parses a key or CHECK constraint of the table or of `column`, and adds it to `table`.
-    /// Returns whether it has consumed something that the caller should treat as a constraint.
+    ///
+    /// Returns true if it did so, or if it consumed only `CONSTRAINT name` on a column. In both
+    /// cases the caller continues with the next clause. Returns false if no such constraint is
+    /// next.
     fn parse_constraint(
         &mut self,
         table: &mut CreateTable,

@@ -19,17 +19,7 @@ use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 impl Parser<'_> {
     /// Parses INSERT, or the REPLACE of MySQL and SQLite.
     pub(crate) fn parse_insert(&mut self) -> SqlResult<Statement> {
-        let mut default_resolution = ConflictResolution::Fail;
-        if self.eat_keyword("replace") {
-            default_resolution = ConflictResolution::Replace;
-        } else {
-            self.expect_keyword("insert")?;
-            if self.dialect.is_sqlite() && self.eat_keyword("or") {
-                default_resolution = self.parse_conflict_resolution()?;
-            } else if self.eat_keyword("ignore") {
-                default_resolution = ConflictResolution::Ignore;
-            }
-        }
+        let mut default_resolution = self.parse_insert_verb()?;
         self.expect_keyword("into")?;
         let table = self.parse_table_name()?;
         let alias =
@@ -72,6 +62,21 @@ impl Parser<'_> {
             on_conflict,
             returning,
         }))
+    }
+
+    /// Parses the words before INTO, which say what to do if a unique key already exists.
+    fn parse_insert_verb(&mut self) -> SqlResult<ConflictResolution> {
+        if self.eat_keyword("replace") {
+            return Ok(ConflictResolution::Replace);
+        }
+        self.expect_keyword("insert")?;
+        if self.dialect.is_sqlite() && self.eat_keyword("or") {
+            self.parse_conflict_resolution()
+        } else if self.eat_keyword("ignore") {
+            Ok(ConflictResolution::Ignore)
+        } else {
+            Ok(ConflictResolution::Fail)
+        }
     }
 
     /// Parses the keyword after SQLite's INSERT OR and UPDATE OR.

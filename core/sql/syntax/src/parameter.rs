@@ -1,6 +1,11 @@
 //! Parses the parameters of prepared statements: `$1`, and `?` in place of an operand.
 //!
-//! The parser embeds each argument in the syntax tree. A bound statement is therefore
+//! A prepared statement is parsed once to prepare it, and again for each execution. The first time,
+//! its parameters have no values, and the binder infers their types. In `WHERE id = $1`, for
+//! example, `$1` takes the type of `id`. The syntax tree is otherwise immutable, so the binder
+//! records that type in a `Cell` that all occurrences of the parameter share.
+//!
+//! For an execution, the parser embeds each argument in the tree. The statement is therefore
 //! self-contained, and is planned and routed like one with literals.
 
 use crate::Parser;

@@ -12,7 +12,7 @@ use crate::window::AggregateOrder;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 use alloc::{format, vec};
-use shardlab_sql_value::error::Span;
+use shardlab_sql_value::error::{Span, unsupported};
 use shardlab_sql_value::{
     Decimal, Dialect, SqlError, SqlResult, SqlState, Value, decode_hex, limits,
 };
@@ -156,30 +156,21 @@ impl Parser<'_> {
     fn parse_word_expr(&mut self) -> SqlResult<Expr> {
         let start = self.peek().span;
         let word = self.peek_word().to_ascii_lowercase();
+        let is_postgres = !self.dialect.is_sqlite();
         let is_call = matches!(self.peek_nth(1).kind, TokenKind::Symbol("("));
         let is_typed_literal = matches!(self.peek_nth(1).kind, TokenKind::StringLiteral(_));
         if let Some(function) = ClockFunction::from_name(&word)
             && (is_call || function.is_keyword)
-            && !self.dialect.is_sqlite()
+            && is_postgres
         {
             return self.parse_clock(function);
         }
+        // The first arm that matches wins, so the special forms precede calls and columns.
         match word.as_str() {
-            "null" | "true" | "false" => {
-                self.pos += 1;
-                let truth = word == "true";
-                let value = match word.as_str() {
-                    "null" => Value::Null,
-                    _ if self.dialect.is_sqlite() => Value::Integer(truth.into()),
-                    _ => Value::Boolean(truth),
-                };
-                self.make_leaf(ExprKind::Literal(value), start)
-            }
+            "null" | "true" | "false" => self.parse_keyword_literal(&word),
             "case" => self.parse_case(),
             "current" if self.is_keyword_at(1, "of") => Err(self.refusal("WHERE CURRENT OF")),
-            "variadic" if !self.dialect.is_sqlite() => {
-                Err(shardlab_sql_value::error::unsupported("a VARIADIC argument").with_span(start))
-            }
+            "variadic" if is_postgres => Err(unsupported("a VARIADIC argument").with_span(start)),
             "pg_catalog"
                 if self.peek_nth(1).kind == TokenKind::Symbol(".")
                     && self.peek_nth(3).kind == TokenKind::Symbol("(") =>
@@ -188,25 +179,20 @@ impl Parser<'_> {
                 self.parse_primary()
             }
             "array" if self.at_array_constructor() => self.parse_array_constructor(),
-            "row" if is_call && !self.dialect.is_sqlite() => self.parse_row_constructor(),
+            "row" if is_call && is_postgres => self.parse_row_constructor(),
             "values" if is_call && self.new_row_name.is_some() => self.parse_new_row_value(),
             "current_user" | "current_role" | "session_user" | "current_catalog"
             | "current_schema"
-                if !is_call && !self.dialect.is_sqlite() =>
+                if !is_call && is_postgres =>
             {
                 self.pos += 1;
                 self.make_call(&word, Vec::new(), start)
             }
             "cast" if is_call => self.parse_cast(start),
-            "exists" if is_call => {
-                self.skip_word_and_parenthesis();
-                let Subquery { query, height } = self.parse_subquery()?;
-                self.expect_symbol(")")?;
-                self.make_expr(ExprKind::Exists(query), start, height)
-            }
-            "x" if is_typed_literal && self.dialect.is_sqlite() => self.parse_blob_literal(start),
+            "exists" if is_call => self.parse_exists(start),
+            "x" if is_typed_literal && !is_postgres => self.parse_blob_literal(start),
             "date" | "timestamp" | "timestamptz" | "interval"
-                if is_typed_literal && !self.dialect.is_sqlite() =>
+                if is_typed_literal && is_postgres =>
             {
                 self.parse_temporal_literal(start)
             }
@@ -215,18 +201,13 @@ impl Parser<'_> {
                 self.parse_temporal_literal(start)
             }
             _ if self.at_typed_literal() => self.parse_typed_literal(),
-            "age" if is_call && !self.dialect.is_sqlite() => self.parse_age(start),
-            "make_interval" if is_call && !self.dialect.is_sqlite() => {
-                self.parse_make_interval(start)
+            "age" if is_call && is_postgres => self.parse_age(start),
+            "make_interval" if is_call && is_postgres => self.parse_make_interval(start),
+            "current_time" if is_postgres => {
+                Err(unsupported("type time with time zone").with_span(start))
             }
-            "current_time" if !self.dialect.is_sqlite() => {
-                Err(shardlab_sql_value::error::unsupported("type time with time zone")
-                    .with_span(start))
-            }
-            "extract" if is_call && !self.dialect.is_sqlite() => self.parse_extract(start),
-            "overlay" | "position" | "substring" | "trim"
-                if is_call && !self.dialect.is_sqlite() =>
-            {
+            "extract" if is_call && is_postgres => self.parse_extract(start),
+            "overlay" | "position" | "substring" | "trim" if is_call && is_postgres => {
                 self.parse_string_function(&word)
             }
             _ if is_call && !Self::is_reserved(&word) => self.parse_call(),
@@ -237,6 +218,27 @@ impl Parser<'_> {
             }
             _ => self.parse_column_ref(),
         }
+    }
+
+    /// Parses `word`, which is NULL, TRUE or FALSE. SQLite has no booleans, and uses 1 and 0.
+    fn parse_keyword_literal(&mut self, word: &str) -> SqlResult<Expr> {
+        let start = self.peek().span;
+        self.pos += 1;
+        let truth = word == "true";
+        let value = match word {
+            "null" => Value::Null,
+            _ if self.dialect.is_sqlite() => Value::Integer(truth.into()),
+            _ => Value::Boolean(truth),
+        };
+        self.make_leaf(ExprKind::Literal(value), start)
+    }
+
+    /// Parses `EXISTS (query)`.
+    fn parse_exists(&mut self, start: Span) -> SqlResult<Expr> {
+        self.skip_word_and_parenthesis();
+        let Subquery { query, height } = self.parse_subquery()?;
+        self.expect_symbol(")")?;
+        self.make_expr(ExprKind::Exists(query), start, height)
     }
 
     /// Parses `CAST(operand AS type)`.

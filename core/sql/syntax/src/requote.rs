@@ -74,8 +74,8 @@ pub fn without_double_quotes(text: &str) -> String {
     })
 }
 
-/// The relation that a string such as `public."Orders"` names. If more follows the name, the whole
-/// string is taken for one.
+/// The name of the relation that a string denotes, such as `Orders` for `public."Orders"`. If more
+/// text follows the first name, as in `my orders`, the whole string is returned as the name.
 pub fn relation_name(text: &str) -> shardlab_sql_value::SqlResult<String> {
     let name = crate::Parser::new(text, Dialect::Postgres)?.parse_table_name()?;
     Ok(if name.span.end as usize == text.trim_end().len() { name.text } else { text.into() })

@@ -426,11 +426,10 @@ pub struct Insert {
     /// Set for COPY.
     pub csv: Option<CopyData>,
     pub overriding: Option<Overriding>,
-    /// Applies to unique violations that `on_conflict` does not handle. Set by SQLite's `INSERT OR
-    /// IGNORE`, `INSERT OR REPLACE` and `REPLACE INTO`.
+    /// Applies to unique violations that `on_conflict` does not handle. Set by `REPLACE INTO`,
+    /// MySQL's `INSERT IGNORE`, SQLite's `INSERT OR …`, and a bare `ON CONFLICT DO NOTHING`.
     pub default_resolution: ConflictResolution,
-    /// ON CONFLICT with a target. Without a target, it sets `default_resolution` to `Ignore`
-    /// instead.
+    /// ON CONFLICT with a target, or MySQL's ON DUPLICATE KEY UPDATE.
     pub on_conflict: Option<Box<OnConflictClause>>,
     pub returning: Vec<SelectItem>,
 }

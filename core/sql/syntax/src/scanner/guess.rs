@@ -6,7 +6,10 @@
 //!
 //! The header of a dump, or a statement that only one database has, settles the question. Otherwise
 //! the first type or operator that belongs to one of them decides, and failing that, a backtick
-//! suggests MySQL. Such a guess is overruled if the other syntax leaves fewer broken tokens.
+//! suggests MySQL. A guess from those weaker signs is checked if the script has an escaped quote or
+//! a nested comment. The script is then scanned in both ways, and the other syntax wins if it
+//! leaves fewer broken tokens. For example, `select 'it\'s'` ends in an open quote in PostgreSQL's
+//! syntax, and so is taken for MySQL.
 
 use super::{Class, Scanner, Syntax, Token, scan};
 
@@ -24,7 +27,7 @@ const POSTGRES_STATEMENTS: [&[&str]; 4] =
 /// What one token says about the syntax of its script.
 enum Evidence {
     /// The token settles the question.
-    Proof(Syntax),
+    Decisive(Syntax),
     /// The token is unlikely in the other syntax.
     Hint(Syntax),
     /// The token is typical of MySQL, but also appears in scripts for this engine.
@@ -37,23 +40,25 @@ fn evidence(
     from_token: &Scanner<'_>,
     starts_statement: bool,
 ) -> Option<Evidence> {
-    use Evidence::{Hint, MySqlHabit, Proof};
+    use Evidence::{Decisive, Hint, MySqlHabit};
     use Syntax::{MySql, Postgres};
     let starts = |phrase: &[&str]| starts_statement && from_token.at(phrase);
     Some(match (token.class, token.text.as_bytes()) {
         // Only MySQL has version comments, such as `/*!40101 … */`.
-        (Class::Comment | Class::Unterminated, [b'/', b'*', b'!', b'0'..=b'9', ..]) => Proof(MySql),
+        (Class::Comment | Class::Unterminated, [b'/', b'*', b'!', b'0'..=b'9', ..]) => {
+            Decisive(MySql)
+        }
         (Class::Comment, _) => {
             let (_, syntax) =
                 DUMP_HEADERS.iter().find(|(header, _)| token.text.starts_with(header))?;
-            Proof(*syntax)
+            Decisive(*syntax)
         }
-        (Class::Word, _) if starts(&["delimiter"]) => Proof(MySql),
+        (Class::Word, _) if starts(&["delimiter"]) => Decisive(MySql),
         (Class::Word, _) if token.is("pg_catalog") || starts(&["create", "extension"]) => {
-            Proof(Postgres)
+            Decisive(Postgres)
         }
         (Class::Word, _) if token.is("from") && from_token.at(&["from", "stdin"]) => {
-            Proof(Postgres)
+            Decisive(Postgres)
         }
         (Class::Word, _) if token.is_any(&MYSQL_WORDS) => Hint(MySql),
         (Class::Word, _)
@@ -90,7 +95,7 @@ impl Syntax {
                 break;
             }
             match evidence(token, &from_token, starts_statement) {
-                Some(Evidence::Proof(syntax)) => return syntax,
+                Some(Evidence::Decisive(syntax)) => return syntax,
                 Some(Evidence::Hint(syntax)) => hint = hint.or(Some(syntax)),
                 Some(Evidence::MySqlHabit) => default = Self::MySql,
                 None => {}
