@@ -58,7 +58,8 @@ pub(crate) const INFO: LabInfo = LabInfo {
 };
 
 impl Capabilities for Spec {
-    /// True makes the cluster a target of the nemesis, since clients can connect at any time.
+    /// The nemesis, which injects random faults, targets clusters that have a workload. A SQL
+    /// cluster always counts as one, since clients can connect at any time.
     fn has_builtin_workload(&self) -> bool {
         true
     }
@@ -147,6 +148,25 @@ impl Spec {
         Configuration { owners, ..Configuration::initial(groups, self.shards as usize, domains) }
     }
 
+    /// The round trip from each gateway to each storage node. The map is empty without follower
+    /// reads, because only they choose a replica by its distance from the gateway.
+    fn replica_distances(
+        &self,
+        gateways: &[NodeId],
+        storage_nodes: &[NodeId],
+        builder: &mut Builder<'_, Process>,
+    ) -> BTreeMap<(NodeId, NodeId), Duration> {
+        let mut distances = BTreeMap::new();
+        if self.max_staleness.is_some() {
+            for &gateway in gateways {
+                for &node in storage_nodes {
+                    distances.insert((gateway, node), builder.max_round_trip(&[gateway, node]));
+                }
+            }
+        }
+        distances
+    }
+
     /// Sets the CPU costs that no `node` statement has set. The simulator charges per message and
     /// per entry of a message, which in this lab is a row.
     fn set_default_costs(&self, node: NodeId, builder: &mut Builder<'_, Process>) {
@@ -188,15 +208,7 @@ impl Setup for Spec {
             [&gateways[..], &storage_nodes, &controllers, &[clients], &caches, &workers].concat();
         let geography = Geography::new(builder, &nodes);
         let mut placement_error = None;
-        // Only follower reads choose a replica by its distance from the gateway.
-        let mut distances = BTreeMap::new();
-        if self.max_staleness.is_some() {
-            for &gateway in gateways.iter() {
-                for &node in storage_nodes.iter() {
-                    distances.insert((gateway, node), builder.max_round_trip(&[gateway, node]));
-                }
-            }
-        }
+        let distances = self.replica_distances(&gateways, &storage_nodes, builder);
         let config = Rc::new(ClusterConfig {
             spec: *self,
             distances,

@@ -1,7 +1,13 @@
-//! The scenario command `run`, and helpers for editing SQL on the page.
+//! The scenario commands of a SQL cluster, and the helpers with which the page composes them.
 //!
 //! In `ann: run "select count(*) from orders"`, the client `ann` sends a query. Adjacent string
-//! literals are joined with newlines.
+//! literals are joined with newlines. This module parses `run`, and `dispatch` parses the other
+//! kinds of [`Command`].
+//!
+//! The page's SQL editor runs a statement by adding such a line to the scenario. The editor calls
+//! [`completions`] while the user types, [`validate`] to find syntax errors, and
+//! [`to_scenario_line`] to quote the text. Buttons that reshard a table get their SQL from this
+//! module too.
 
 use super::inspect::TableView;
 use crate::parts::{Deployment, parse_quoted_sql};

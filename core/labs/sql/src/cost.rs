@@ -17,7 +17,7 @@ use shardlab_sql::shard::{ShardRequest, ShardResponse, TableWrite, WireSize};
 pub struct StatementCost {
     /// The number of shards in the cluster, whether or not they were contacted.
     pub shard_count: u32,
-    /// Recorded for every statement; the breakdowns below only for scripted ones.
+    /// Recorded for every statement. The fields below are only recorded for scripted statements.
     pub totals: shardlab_workload::RequestCost,
     /// Number of request rounds between the gateway and the shards.
     pub rounds: u32,
@@ -29,7 +29,8 @@ pub struct StatementCost {
     pub stage_shards: Vec<Vec<CostEntry>>,
 }
 
-/// Feeds the trace hash, the run's determinism fingerprint. Omits `stage_shards` as redundant.
+/// Feeds the trace hash, the run's determinism fingerprint. `totals` and `stage_shards` are left
+/// out, because they derive from requests and replies that the trace contains anyway.
 impl Hash for StatementCost {
     fn hash<H: Hasher>(&self, state: &mut H) {
         (self.shard_count, self.rounds, &self.shards, &self.stages).hash(state);
@@ -41,9 +42,9 @@ impl Hash for StatementCost {
 pub struct CostEntry {
     /// Shard index or stage number.
     pub index: u32,
-    /// Requests plus responses.
+    /// Requests plus responses. A request counts once, however often it was sent.
     pub messages: u32,
-    /// Rows transferred in both directions.
+    /// Rows transferred in both directions. Like `bytes`, this includes every copy of a request.
     pub rows: u64,
     /// Bytes transferred in both directions.
     pub bytes: u64,

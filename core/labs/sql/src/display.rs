@@ -275,8 +275,7 @@ pub fn event(event: &SqlEvent, nodes: &NodeTable) -> EventDescription {
     let operation = |kind, text| EventDescription::new(TimelineLane::Operation, kind, text);
     match event {
         SqlEvent::Sharding(event) => sharding::event(event, nodes),
-        SqlEvent::Started { client, text } => EventDescription::new(
-            TimelineLane::Network,
+        SqlEvent::Started { client, text } => routine(
             "statement-started",
             format!("starts a statement for {client}: {}", abbreviate(text)),
         ),
@@ -292,17 +291,17 @@ pub fn event(event: &SqlEvent, nodes: &NodeTable) -> EventDescription {
                 describe_outcome(outcome),
                 abbreviate(text)
             );
-            EventDescription::new(TimelineLane::Operation, kind, text)
+            operation(kind, text)
         }
         SqlEvent::Blocked { client, text, blockers } if blockers.is_empty() => {
             let text = format!("{client} waits for another transaction: {}", abbreviate(text));
-            EventDescription::new(TimelineLane::Operation, "blocked", text)
+            operation("blocked", text)
         }
         SqlEvent::Blocked { client, text, blockers } => {
             let blockers = join_names(blockers);
             let text =
                 format!("{client} waits for the transaction of {blockers}: {}", abbreviate(text));
-            EventDescription::new(TimelineLane::Operation, "blocked", text)
+            operation("blocked", text)
         }
         SqlEvent::Workload(event) => operation("workload", event.describe()),
         SqlEvent::Deployed(part) => {

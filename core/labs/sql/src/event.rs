@@ -52,7 +52,7 @@ impl Hash for Alert {
 pub enum SqlEvent {
     /// Elections, migrations, and each log entry that a leader applies.
     Sharding(ShardingEvent<SqlService>),
-    /// A scripted client queued a statement.
+    /// A scripted client has taken a statement from its queue, to send or refuse it.
     Started {
         client: Rc<str>,
         text: Rc<str>,

@@ -1,4 +1,12 @@
 //! The "Fill tables" command: a script that adds generated rows to the tables of a cluster.
+//!
+//! The new rows must fit the schema and the rows that exist already. `shardlab_sql_datagen`
+//! therefore writes the script from a copy of the cluster (see `dry_run`), and the simulation
+//! itself changes only when the script is added to the scenario.
+//!
+//! The tables of a *workload*, the scenario's generated traffic, are skipped. A workload *audits*
+//! its tables, for example by checking that the balances of all accounts keep their sum, and extra
+//! rows would fail such a check.
 
 use crate::dry_run::copy_cluster;
 use crate::{Message, Process, waterfall};

@@ -3,8 +3,8 @@
 //! A `KeywordDoc` pairs a keyword with its help text, which may end in an example after a colon.
 //!
 //! Each public table lists the database's own keywords and then those of every kind of part, which
-//! `collect_keywords!` appends at compile time. In a metric's sentence, `{count} row[s]` becomes `1
-//! row` or `2 rows`.
+//! `collect_keywords!` appends at compile time. In a metric's sentence, `{count} row[s]` becomes
+//! `1 row` or `2 rows`.
 
 use crate::parts::{KINDS, collect_keywords};
 use alloc::format;
@@ -53,15 +53,18 @@ pub const OPTIONS: &[KeywordDoc] = &[
     ),
     KeywordDoc::new(
         "placement",
-        "groups are `spread` over regions, `regional`, or regional with `pinned` shards: placement spread",
+        "groups are `spread` over regions, `regional`, or regional with `pinned` shards: \
+         placement spread",
     ),
     KeywordDoc::new(
         "timestamps",
-        "single-shard autocommit statements ask the `oracle`, or stay `local` to the shard: timestamps local",
+        "single-shard autocommit statements ask the `oracle`, or stay `local` to the shard: \
+         timestamps local",
     ),
     KeywordDoc::new(
         "follow-the-sun",
-        "move leaders, or else shards, to the region that sent most requests in this window: follow-the-sun 1s",
+        "move leaders, or else shards, to the region that sent most requests in this window: \
+         follow-the-sun 1s",
     ),
     KeywordDoc::new("election", "range of the Raft election timeout: election 1s..2s"),
     KeywordDoc::new("heartbeat", "interval between Raft heartbeats: heartbeat 100ms"),
@@ -76,8 +79,8 @@ pub const OPTIONS: &[KeywordDoc] = &[
     ),
     KeywordDoc::new(
         "hedge",
-        "delay or latency percentile after which a follower read is also sent to another replica: hedge \
-         10ms, hedge p95",
+        "delay or latency percentile after which a follower read is also sent to another \
+         replica: hedge 10ms, hedge p95",
     ),
     KeywordDoc::new(
         "cold-read",
@@ -89,7 +92,8 @@ pub const OPTIONS: &[KeywordDoc] = &[
     ),
     KeywordDoc::new(
         "memory",
-        "memory per storage node for rows and their 8-byte IDs, beyond which reads use the disk: memory 100kB",
+        "memory per storage node for rows and their 8-byte IDs, beyond which reads use the \
+         disk: memory 100kB",
     ),
     KeywordDoc::new("row", "processing time per row: row 1us"),
     KeywordDoc::new("timeout", "statement timeout: timeout 1s"),

@@ -2,6 +2,10 @@
 //!
 //! A scenario often begins by creating and filling tables, which is dull to watch. If it does so at
 //! 0 s and runs its first query at 2 s, the page starts playing at 2 s.
+//!
+//! The set-up consists of the `run` commands that only create tables and insert rows, and of the
+//! statements that have no time, such as the cluster's declaration. A workload without a time is
+//! the exception: it starts at once, so nothing is skipped.
 
 use alloc::vec::Vec;
 use shardlab_base::text::{Span, Token, TokenKind, tokenize};
@@ -9,7 +13,7 @@ use shardlab_runtime::scenario::{Statement, When};
 use shardlab_runtime::session::{Session, Time};
 use shardlab_sql::parse::scanner::{Syntax, starts_with_keyword};
 
-/// The time of the first statement that does more than create and fill tables.
+/// The time of the first statement that is not part of the set-up, or zero if there is none.
 #[must_use]
 pub fn end(session: &Session) -> Time {
     // When the statement first acts; `None` for set-up, declarations and reactions to events.

@@ -1,5 +1,5 @@
-//! Parses the options of the `sql` statement into a [`Spec`], as in `sql 16 shards, 4 groups, 3
-//! replicas, 2 gateways, follower-reads 1s`.
+//! Parses the options of the `sql` statement into a [`Spec`], as in
+//! `sql 16 shards, 4 groups, 3 replicas, 2 gateways, follower-reads 1s`.
 //!
 //! `keywords::OPTIONS` has the help text of each option, and `build` turns the result into nodes.
 

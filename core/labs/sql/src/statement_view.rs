@@ -5,8 +5,8 @@
 
 use super::cost::{CostEntry, StatementCost};
 use super::display;
-use super::event::StatementResult;
-use crate::event::Peer;
+use super::event::{Peer, StatementOutcome, StatementResult};
+use super::metrics::CompletedStatement;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -14,9 +14,7 @@ use serde::Serialize;
 use shardlab_base::{Duration, Time};
 use shardlab_sharding::configuration::ShardId;
 use shardlab_sql::distributed_planner::{ExplainNode as Plan, JoinStrategy};
-use shardlab_sql::{Dialect, Value, csv};
-
-use super::metrics::CompletedStatement;
+use shardlab_sql::{Dialect, Reply, Value, csv};
 
 /// Rows sampled to decide which columns are numeric.
 const TYPE_SAMPLE_ROWS: usize = 50;
@@ -29,7 +27,7 @@ pub enum CompletionStatus {
     Failed,
     /// The result lacks the rows of unresponsive shards.
     Partial,
-    /// The statement timed out.
+    /// The statement timed out or lost its connection. It may have committed nevertheless.
     TimedOut,
 }
 
@@ -137,47 +135,50 @@ fn flatten_plan(plan: &Plan, depth: usize, cost: &StatementCost, lines: &mut Vec
     plan.children.iter().for_each(|child| flatten_plan(child, child_depth, cost, lines));
 }
 
+fn result_columns(reply: &Reply) -> Vec<ResultColumn> {
+    let is_numeric = |index: usize| {
+        let mut cells = reply.rows.iter().take(TYPE_SAMPLE_ROWS).filter_map(|row| row.get(index));
+        cells.all(Value::is_number_or_null)
+    };
+    let names = reply.columns.iter().enumerate();
+    names
+        .map(|(index, name)| ResultColumn { name: name.clone(), is_numeric: is_numeric(index) })
+        .collect()
+}
+
+/// One entry for each shard of the cluster, whether or not the statement contacted it.
+fn shard_cost_views(outcome: &StatementOutcome) -> Vec<ShardCostView> {
+    let unresponsive: &[Peer] = match &outcome.result {
+        StatementResult::Done(_) | StatementResult::Error(_) => &[],
+        StatementResult::Partial { unresponsive: peers, .. }
+        | StatementResult::TimedOut(peers)
+        | StatementResult::Unknown(peers) => peers,
+    };
+    let (cost, hedges) = (&outcome.cost, &outcome.hedge_stats.hedges);
+    let slowest = cost.slowest().map(|entry| entry.index);
+    let shard_view = |index: u32| ShardCostView {
+        name: format!("s{index}"),
+        cost: cost.shards.iter().find(|entry| entry.index == index).copied(),
+        is_slowest: slowest == Some(index),
+        timed_out: unresponsive.contains(&Peer::Shard(ShardId(index as u16))),
+        hedge_won: hedges.iter().rfind(|hedge| hedge.shard == index).map(|hedge| hedge.won),
+    };
+    (0..cost.shard_count).map(shard_view).collect()
+}
+
 impl StatementView {
     #[must_use]
     pub fn new(completed: &CompletedStatement) -> Self {
         let outcome = &*completed.outcome;
-        let unresponsive: &[Peer] = match &outcome.result {
-            StatementResult::Done(_) | StatementResult::Error(_) => &[],
-            StatementResult::Partial { unresponsive: nodes, .. }
-            | StatementResult::TimedOut(nodes)
-            | StatementResult::Unknown(nodes) => nodes,
-        };
+        let (reply, cost) = (outcome.result.reply(), &outcome.cost);
         let message = match &outcome.result {
             StatementResult::Error(error) => error.render(&outcome.text),
             _ => display::describe_outcome(outcome),
         };
-        let mut columns = Vec::new();
-        let mut row_count = 0;
-        if let Some(reply) = outcome.result.reply() {
-            let is_number = |index: usize| {
-                let mut cells =
-                    reply.rows.iter().take(TYPE_SAMPLE_ROWS).filter_map(|row| row.get(index));
-                cells.all(Value::is_number_or_null)
-            };
-            for (index, name) in reply.columns.iter().enumerate() {
-                columns.push(ResultColumn { name: name.clone(), is_numeric: is_number(index) });
-            }
-            row_count = reply.rows.len();
-        }
-        let cost = &outcome.cost;
         let mut plan = Vec::new();
         if let Some(tree) = &outcome.plan {
-            flatten_plan(tree, 0, cost, &mut plan);
+            flatten_plan(tree, /* depth */ 0, cost, &mut plan);
         }
-        let slowest = cost.slowest().map(|entry| entry.index);
-        let hedges = &outcome.hedge_stats.hedges;
-        let shard_view = |index: u32| ShardCostView {
-            name: format!("s{index}"),
-            cost: cost.shards.iter().find(|entry| entry.index == index).copied(),
-            is_slowest: slowest == Some(index),
-            timed_out: unresponsive.contains(&Peer::Shard(ShardId(index as u16))),
-            hedge_won: hedges.iter().rfind(|hedge| hedge.shard == index).map(|hedge| hedge.won),
-        };
         Self {
             seq: completed.seq,
             completed_at: completed.at,
@@ -187,10 +188,10 @@ impl StatementView {
             is_rerunnable: completed.is_rerunnable(),
             message,
             latency: outcome.latency,
-            columns,
-            row_count,
+            columns: reply.map(result_columns).unwrap_or_default(),
+            row_count: reply.map_or(0, |reply| reply.rows.len()),
             plan,
-            shards: (0..cost.shard_count).map(shard_view).collect(),
+            shards: shard_cost_views(outcome),
             transferred_rows: cost.sum(|entry| entry.rows),
             transferred_bytes: cost.sum(|entry| entry.bytes),
         }

@@ -1,12 +1,17 @@
 //! An application node, which sends statements to the gateways and hands out their results.
 //!
-//! Statements have three sources: the scenario's scripts, the workload and the parts. The node
-//! `clients` hosts all three, whereas caches and workers host only parts. A workload's statement
-//! first passes through the parts, so that a cache can answer it, for example. Scripts, and the
-//! workload's set-up and audits, bypass the parts and so see the database itself.
+//! Statements have three sources. *Scripts* are the SQL that a scenario gives to named clients. The
+//! *workload* is generated traffic. *Parts* are components around the database, such as caches and
+//! consumers of change feeds. The node `clients` hosts all three, whereas caches and workers host
+//! only parts. `lib.rs` defines the other terms.
+//!
+//! A workload's statement first passes through the parts. For example, a cache answers a SELECT
+//! itself on a hit. On a miss, it sends a statement of its own to the database, and answers the
+//! workload when that result arrives. Scripts bypass the parts and so see the database itself. So
+//! does the workload's `ADMIN_CLIENT`, which creates the tables and audits them.
 //!
 //! `pool` manages the connections. `scripts` runs the scripts, and `status` tracks whether each is
-//! inside a block.
+//! inside a transaction block.
 
 mod pool;
 mod scripts;

@@ -327,23 +327,8 @@ impl Pool {
     /// Drops the session's connection if it is broken, and retransmits or fails its statement.
     fn check_session(&mut self, client: &ClientId, ctx: &mut ProcessContext<'_>) {
         let Session { connection, statement, .. } = self.sessions[client].clone();
-        let broken = connection.filter(|connection| {
-            !self.is_up(connection.gateway, ctx.now)
-                || Some(connection.epoch) != self.gateways[connection.gateway].epoch
-        });
-        if let Some(connection) = broken {
-            // A part that is idle in a block keeps its broken connection until its next statement
-            // has failed on it. On a new connection, it would continue in autocommit mode.
-            let is_idle_part = statement.is_none() && matches!(client, ClientId::Part(..));
-            let must_learn_of_loss = is_idle_part && connection.in_block;
-            if !must_learn_of_loss {
-                self.disconnect(client);
-            }
-            if let Some(statement) = statement {
-                let result = result_after_break(&statement.text, connection);
-                self.fail(client, result, ctx.now);
-            }
-            return;
+        if let Some(broken) = connection.filter(|connection| self.is_broken(*connection, ctx.now)) {
+            return self.on_broken_connection(client, broken, statement, ctx.now);
         }
         let Some(statement) = statement else { return };
         if let Some(sent_at) = statement.sent_at {
@@ -354,7 +339,35 @@ impl Pool {
         } else if ctx.now.since(statement.submitted_at) >= self.config.statement_timeout() {
             self.fail(client, StatementResult::TimedOut(vec![Peer::Gateway]), ctx.now);
         } else {
+            // The statement is still waiting for a gateway, which may be available by now.
             self.send(client, ctx);
+        }
+    }
+
+    /// Whether the connection's gateway has fallen silent or has started a new epoch.
+    fn is_broken(&self, connection: Connection, now: Time) -> bool {
+        !self.is_up(connection.gateway, now)
+            || Some(connection.epoch) != self.gateways[connection.gateway].epoch
+    }
+
+    /// Drops a broken connection, and fails the client's statement if it has one.
+    fn on_broken_connection(
+        &mut self,
+        client: &ClientId,
+        connection: Connection,
+        statement: Option<PendingStatement>,
+        now: Time,
+    ) {
+        // A part that is idle in a block keeps its broken connection until its next statement
+        // has failed on it. On a new connection, it would continue in autocommit mode. Scripts
+        // need no such care, because they track their blocks themselves (see `status`).
+        let is_idle_part = statement.is_none() && matches!(client, ClientId::Part(..));
+        let must_learn_of_loss = is_idle_part && connection.in_block;
+        if !must_learn_of_loss {
+            self.disconnect(client);
+        }
+        if let Some(statement) = statement {
+            self.fail(client, result_after_break(&statement.text, connection), now);
         }
     }
 }

@@ -47,22 +47,31 @@ impl BlockEffect {
 pub(super) struct ClientStatus {
     /// The script has passed BEGIN, but no COMMIT, ROLLBACK or PREPARE TRANSACTION since.
     pub(super) in_txn_block: bool,
-    /// The latest block has a savepoint, and no statement that ends the block has been attempted.
-    /// If an error has skipped the block's COMMIT, a later ROLLBACK TO therefore resumes the block.
+    /// The script has passed a SAVEPOINT inside a block, and has not tried to end a block since.
+    ///
+    /// This outlives `in_txn_block` if an error skips the COMMIT. For example, if the UPDATE in
+    /// `run "begin; savepoint s; update t; commit"` fails, the gateway still has the block. A later
+    /// `run "rollback to s"` resumes that block, so the script is inside it again.
     has_savepoint: bool,
 }
 
 impl ClientStatus {
     /// Accounts for a statement that the script is about to run.
     pub(super) fn record_attempted(&mut self, effect: BlockEffect) {
-        self.record_skipped(effect);
+        self.pass(effect);
         if matches!(effect, BlockEffect::Commit | BlockEffect::Rollback) {
             self.has_savepoint = false;
         }
     }
 
-    /// Accounts for a statement that follows an error in the same `run`.
+    /// Accounts for a statement that is not run, because it follows an error in the same `run`.
     pub(super) fn record_skipped(&mut self, effect: BlockEffect) {
+        self.pass(effect);
+    }
+
+    /// Moves past a statement. Whether the script is inside a block depends only on its text, and
+    /// not on whether the statement runs or succeeds.
+    fn pass(&mut self, effect: BlockEffect) {
         match effect {
             BlockEffect::Begin => self.in_txn_block = true,
             BlockEffect::Savepoint => self.has_savepoint |= self.in_txn_block,

@@ -1,12 +1,18 @@
 //! Enforces a statement's connection pool and throttle before each round.
 //!
-//! The parts `pool` and `throttle` limit the load on each shard. Their limits travel with every
-//! statement, and the gateway applies them, because a shard could not reject a write safely outside
-//! its log: a duplicate might still commit.
+//! A scenario can protect the shards from overload with two *parts* (see `lib.rs`). A `pool` bounds
+//! the number of connections to each shard, and a `throttle` bounds the rate of requests with token
+//! buckets. Their limits travel with every statement. The gateway applies them before each *round*,
+//! the set of requests that a statement sends in parallel.
+//!
+//! The shards cannot enforce the limits themselves. If a shard rejected a write without a log
+//! entry, it could still accept and commit a duplicate of that write, although the client was told
+//! of a failure. A round that the gateway has never sent cannot take effect.
 //!
 //! A round first needs a pooled connection to each shard that it reads or writes, and queues if one
 //! is missing. It then needs the throttle's tokens, and fails the statement if they have run out. A
-//! transaction keeps its connections until it ends.
+//! transaction keeps its connections until it ends. For example, with one connection to s0, Bob's
+//! SELECT there waits until Ann commits, even if they use different rows.
 
 use super::Gateway;
 use super::round::{PendingRound, RequestSlot};
@@ -50,10 +56,11 @@ pub(super) fn pool_timeout() -> SqlError {
     SqlError::new(SqlState::QueryCanceled, "timed out waiting for a pooled connection")
 }
 
-/// Traces the requests of a round that has ended, from which observers judge the limits.
+/// Traces the requests of a round that has ended, so that the observers of the pool and the
+/// throttle can check that their limits were kept.
 ///
-/// A request occupies a connection even if it is never answered. A throttle limits the work of the
-/// shards, of which only an answer is proof.
+/// The pool counts every request that was sent, since even an unanswered one occupies a connection.
+/// The throttle limits the work of the shards, so it counts only the requests that they answered.
 pub(super) fn report_served(origin: &Origin, round: &PendingRound, ctx: &mut ProcessContext<'_>) {
     let Some(limits) = origin.statement().and_then(|request| request.limits.as_deref()) else {
         return;

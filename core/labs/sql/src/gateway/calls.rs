@@ -1,7 +1,15 @@
 //! Gives each of a gateway's calls to the metadata service an identity.
 //!
-//! The service executes a call at most once, and never after the gateway has said that it stopped
-//! waiting for it. The module `calls` of [`shardlab_sql::metadata`] explains how.
+//! The network can duplicate a call and deliver it arbitrarily late. A late copy of
+//! `COMMIT PREPARED 'x'` would then commit whichever transaction is called `x` by that time. The
+//! gateway therefore numbers its calls, and keeps the number when it retransmits one, so that the
+//! service can execute each call at most once.
+//!
+//! Each call also names the oldest call that the gateway still waits for. For example, if calls 1
+//! and 2 have been answered and call 3 has not, call 4 has a `first_pending` of 3. The service can
+//! then forget its replies to calls 1 and 2, and ignores any late copy of them.
+//!
+//! The module `calls` of [`shardlab_sql::metadata`] is the other side.
 
 use crate::message::{CallId, MetadataCall};
 use alloc::collections::VecDeque;

@@ -142,7 +142,9 @@ impl Gateway {
             }
             // A copy of the running statement, or of an older one.
             Some(connection) if connection.request.seq >= request.seq => return,
+            // The next statement of an open connection.
             Some(_) => {}
+            // The first statement of a new connection.
             None => self.engine.open_session(id, Rc::clone(&request.client)),
         }
         connections.open.insert(id, Connection { request: Rc::clone(&request), outcome: None });

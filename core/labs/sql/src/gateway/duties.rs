@@ -1,13 +1,25 @@
 //! Heartbeats, and the work that a gateway does for the cluster rather than for a client.
 //!
-//! On every tick, a gateway reports its open transactions to the metadata service. The reply brings
-//! a recent timestamp, from which follower reads choose their snapshot, and names one live gateway
-//! as the *worker* (unrelated to the nodes that run parts). The worker finishes prepared
-//! transactions that others have left behind, and runs *duties*: ordinary statements that the
-//! cluster needs. For example, it runs `refresh index` for each asynchronous index, and
-//! `alter cluster add shard` when a new group has no shard to take.
+//! On every tick, a gateway reports its open transactions to the metadata service (`lib.rs` defines
+//! the terms). The reply has two uses.
 //!
-//! All of this remains safe if two gateways briefly both act as the worker.
+//! First, the reply carries the oracle's current timestamp, from which follower reads choose their
+//! snapshot. A follower can serve a snapshot only once it has learned that the timestamp is closed,
+//! so the newest timestamp would usually be rejected. The gateway takes the newest one that it
+//! requested more than `CLOSED_LAG_TICKS` ago, or else its oldest, but none that exceeds the
+//! staleness bound. For example, with ticks of 100 ms and a bound of 1 s, reads lag by 300 to 400
+//! ms.
+//!
+//! Second, the reply tells one live gateway that it is the *worker* (unrelated to the nodes that
+//! run parts). The worker finishes prepared transactions that others have left behind, and runs
+//! *duties*: ordinary statements that the cluster needs. For example, it runs `refresh index` for
+//! each asynchronous index, and `alter cluster add shard` when a new group has no shard to take.
+//!
+//! A delayed reply can make two gateways act as the worker at once. That cannot corrupt data.
+//! Duties go through the same concurrency control as the statements of two clients, and a prepared
+//! transaction is only finished with the decision that the metadata service has recorded.
+//!
+//! Any gateway, worker or not, also resolves the abandoned transactions that a shard reports to it.
 
 use super::Gateway;
 use super::connections::new_job;
@@ -83,6 +95,7 @@ impl Gateway {
         self.router.send_metadata(&[call].into(), ctx);
     }
 
+    /// Handles the replies to the call `id`, unless that call is not an unanswered heartbeat.
     pub(super) fn on_heartbeat_reply(
         &mut self,
         id: CallId,

@@ -26,7 +26,9 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, Time};
 use shardlab_sharding::configuration::ShardId;
-use shardlab_sql::gateway::{Job, JobStep, ReshardPhase, Responses, Round, RoutedRequest};
+use shardlab_sql::gateway::{
+    Job, JobStep, ReshardPhase, ReshardProgress, Responses, Round, RoutedRequest,
+};
 use shardlab_sql::shard::ShardRequest;
 use shardlab_sql::txn::TxnId;
 use shardlab_sql::{SqlError, SqlResult, SqlState};
@@ -162,20 +164,7 @@ impl Gateway {
         let responses = round.map_or_else(Responses::default, PendingRound::into_responses);
         let step = task.job.step(&mut self.engine, responses);
 
-        // Resharding takes many rounds, so each of its steps extends the deadline.
-        if let Some(progress) = task.job.progress()
-            && let Some(request) = task.origin.statement()
-        {
-            let mut timeout = self.config.statement_timeout();
-            let holds_back_others = progress.phase == ReshardPhase::CutOver;
-            if !holds_back_others {
-                timeout = timeout.max(self.config.ticks(RESHARD_PATIENCE_TICKS));
-            }
-            task.deadline = ctx.now + timeout;
-            if Some(progress) != old_progress {
-                ctx.trace(SqlEvent::Resharding { text: request.text.clone(), progress });
-            }
-        }
+        self.track_resharding(&mut task, old_progress, ctx);
 
         // The step has been computed, but takes effect only when its CPU time has passed.
         let rows = received_rows + task.job.take_rows_processed();
@@ -188,7 +177,28 @@ impl Gateway {
         self.tasks.insert(task.id.task, task);
     }
 
-    /// Whether a client's statement is using the CPU or waiting for it.
+    /// Extends the deadline of a resharding, which takes many rounds, after each of its steps.
+    /// Traces the progress if it differs from `old_progress`. Other tasks are left alone.
+    fn track_resharding(
+        &self,
+        task: &mut Task,
+        old_progress: Option<ReshardProgress>,
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        let Some(progress) = task.job.progress() else { return };
+        let Some(request) = task.origin.statement() else { return };
+        let mut timeout = self.config.statement_timeout();
+        let holds_back_others = progress.phase == ReshardPhase::CutOver;
+        if !holds_back_others {
+            timeout = timeout.max(self.config.ticks(RESHARD_PATIENCE_TICKS));
+        }
+        task.deadline = ctx.now + timeout;
+        if Some(progress) != old_progress {
+            ctx.trace(SqlEvent::Resharding { text: request.text.clone(), progress });
+        }
+    }
+
+    /// Whether the statement of a client or a duty is using the CPU or waiting for it.
     pub(crate) fn is_computing_for_statement(&self) -> bool {
         self.tasks.values().any(|task| {
             matches!(task.state, State::Computing(_)) && task.origin.statement().is_some()
@@ -346,8 +356,8 @@ impl Gateway {
         }
     }
 
-    /// Handles a round that is incomplete at the deadline. With `partial`, a query continues
-    /// without the silent shards, and any other task fails.
+    /// Handles a round that is incomplete at the deadline. With the cluster option `partial`, an
+    /// autocommit query continues without the silent shards. In every other case the task fails.
     fn time_out(&mut self, mut task: Box<Task>, round: PendingRound, ctx: &mut ProcessContext<'_>) {
         let unresponsive = round.unresponsive();
         let allows_partial =

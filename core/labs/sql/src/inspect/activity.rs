@@ -7,6 +7,7 @@ use crate::{Message, Process};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::ops::Range;
 use serde::Serialize;
 use shardlab_base::{NodeId, Time};
 use shardlab_runtime::session::Session;
@@ -50,25 +51,37 @@ struct RowCopy {
     target: Option<ImportTarget>,
 }
 
+/// The trace events from which the activity is computed.
+struct Window {
+    seqs: Range<u32>,
+    /// The time that the events cover. It is below one second if there are too many of them.
+    covered_micros: u64,
+}
+
+impl Window {
+    fn ending_now(session: &Session) -> Self {
+        let now = session.now();
+        let end = session.seq_after(now);
+        let full_start = session.seq_after(Time(now.0.saturating_sub(WINDOW_MICROS)));
+        let start = full_start.max(end.saturating_sub(MAX_SCANNED_EVENTS));
+        let is_shortened = start > full_start;
+        let covered_micros = match session.timeline().trace().get(start) {
+            Some(oldest) if is_shortened => now.since(oldest.at).0.max(1),
+            _ => WINDOW_MICROS,
+        };
+        Self { seqs: start..end, covered_micros }
+    }
+}
+
 /// The activity of the last second.
 #[must_use]
 pub fn activity_view(session: &Session, cluster: usize) -> ActivityView {
-    // Find the range of events to read, and the time that it covers.
-    let (now, trace) = (session.now(), session.timeline().trace());
-    let end = session.seq_after(now);
-    let window_start = session.seq_after(Time(now.0.saturating_sub(WINDOW_MICROS)));
-    let start = window_start.max(end.saturating_sub(MAX_SCANNED_EVENTS));
-    let is_shortened = start > window_start;
-    let covered_micros = match trace.get(start) {
-        Some(oldest) if is_shortened => now.since(oldest.at).0.max(1),
-        _ => WINDOW_MICROS,
-    };
-
+    let Window { seqs, covered_micros } = Window::ending_now(session);
     let nodes = session.cluster_nodes::<Process>(cluster);
     let mut counts = BTreeMap::<usize, u64>::new();
     let mut copies = BTreeSet::new();
     let mut seen_calls = BTreeSet::new();
-    for event in trace.since(start).take((end - start) as usize) {
+    for event in session.timeline().trace().since(seqs.start).take(seqs.len()) {
         let SimEventKind::Sent { to, message, .. } = &event.kind else { continue };
         if !nodes.contains(event.node) {
             continue;

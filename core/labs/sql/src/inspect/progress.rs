@@ -61,13 +61,14 @@ impl ClusterState<'_> {
     /// The shard's latest move, unless its target already serves it.
     pub(super) fn unfinished_move(&self, shard: ShardId) -> Option<Move<'_>> {
         let to = self.configuration().owner(shard)?;
-        // The last two consecutive shard maps of which the first has another owner.
+        // Find the latest change of the shard map that gave the shard to its present owner.
         let change =
             self.configurations.windows(2).rfind(|pair| pair[0].owner(shard) != Some(to))?;
         let (from, configuration) = (change[0].owner(shard)?, &*change[1]);
         let is_unfinished = match self.holders.get(&shard) {
             Some(holder) => holder.group != to,
-            // The holder is down, so a running target has not received the shard.
+            // No running node has the shard. If the target runs and the source is down, the
+            // shard must still be at the source. Otherwise no move is shown.
             None => self.stores.contains_key(&to) && !self.stores.contains_key(&from),
         };
         is_unfinished.then_some(Move { from, to, configuration })

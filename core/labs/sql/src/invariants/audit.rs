@@ -1,9 +1,18 @@
 //! Compares the final state of the shards with the committed history.
 //!
 //! A shard can report every commit correctly and still lose the rows later, for example with its
-//! disk or in a migration. No client may ever read those rows. At the end of the run, the checker
-//! therefore compares every stored row and global index entry with its own copy of the database,
-//! and checks the unique and foreign keys in that copy.
+//! disk or in a migration. If no client happens to read those rows again, no result reveals the
+//! loss. The checkers therefore keep the *history*, their own copy of the database, which they
+//! build from the commits. At the end of the run, this module compares every stored row and every
+//! entry of a synchronous global index with the history. It also checks the history's unique and
+//! foreign keys.
+//!
+//! For example, if s1 commits an INSERT and its disk then loses the end of the log, the history has
+//! a row that s1 lacks. That violates `atomic-commits`, even if the scenario never queries the
+//! table.
+//!
+//! This *audit* is unrelated to the queries of the same name with which a workload checks its
+//! tables.
 
 use super::Check;
 use super::commits::CommitChecker;

@@ -1,20 +1,27 @@
 //! Decides whether a user's audit read anything that could have violated it.
 //!
-//! A user's *audit* consists of queries that the workload runs to look for inconsistent rows. It
-//! passes if they return nothing, which they trivially do on empty tables. At least one query must
-//! therefore read a table that had a row while the workload ran. One is enough, because another may
-//! well watch a table of errors that should stay empty.
+//! A user's *audit* consists of queries that the workload runs to look for inconsistent rows, such
+//! as `select * from accounts where balance < 0`. It passes if they return nothing. That pass
+//! proves nothing if `accounts` is empty, if the workload only inserts into `log`, or if it only
+//! updates `accounts.nickname`. The invariant `consistent-tables` must then be reported as
+//! untested.
 //!
-//! If the workload is meant to write, its traffic must also have made a write that could have
-//! changed the result of a query: an insert or a delete in a table that the query scans, or an
-//! update of a column in its `ReadSet`. For example, `select * from accounts where balance < 0`
-//! says nothing about a workload that only inserts into `log`, or only updates `accounts.nickname`.
+//! This module therefore records which tables have had rows and which writes the traffic has made.
+//! At each audit, it compares that record with the tables and columns that the queries read, their
+//! `ReadSet`. The [`Scope`] of the audit is sufficient under two conditions:
 //!
-//! A migration's backfill also copies the rows of the set-up, so it counts only once the traffic
-//! has updated the column that it copies.
+//! - Some query reads a table that had a row while the workload ran. One such query is enough,
+//!   because another may well watch a table of errors that should stay empty.
+//! - If the workload is meant to write, one of its writes could have changed the result of a query.
+//!   That is true of an insert or a delete in a table that the query scans, and of an update of a
+//!   column that the query reads.
 //!
-//! The queries are bound at each audit. Whatever happens to the tables after a workload's last
-//! audit therefore does not affect its verdict.
+//! A column migration also writes, when its *backfill* copies an old column into a new one. It
+//! would copy the initial rows even without any traffic, so its writes count only once the traffic
+//! has updated the old column.
+//!
+//! Only the last audit of each workload decides its scope. Whatever happens to the tables after
+//! that audit does not affect the verdict.
 
 use super::history::Epoch;
 use crate::parts::ColumnRename;

@@ -4,7 +4,7 @@
 //! The checker notes when each piece of work last made progress, and sorts what is unfinished at
 //! the end of the run into three classes:
 //!
-//! - Work that has just made progress was merely cut short, and is no violation.
+//! - Work that made progress in the last `ACTIVE_TICKS` was merely cut short, and is no violation.
 //! - Work is a leftover if its client has left it open, or if it has stood still for longer than
 //!   the database needs to detect and resolve an abandoned transaction.
 //! - Anything else might still have been cleaned up, which leaves the invariant untested.
@@ -18,9 +18,10 @@
 //! that is visibly waiting for something that ends by itself, such as a throttle or a backup,
 //! because that can take longer.
 //!
-//! A migration that never began leaves nothing behind either, so the invariant is also untested if
-//! the controllers did not execute an operator's command. The same goes for a replica that has not
-//! moved yet, because the logs do not show how its copy advances.
+//! Two further cases leave the invariant untested. If the controllers did not execute an operator's
+//! command, its migration never began and so had nothing to leave behind. If a replica has yet to
+//! move to another machine, the checker cannot tell whether it is stuck, because the logs do not
+//! show how its copy advances.
 
 use super::final_state::FinalState;
 use super::lookahead::stuck_work;
@@ -63,6 +64,18 @@ pub(super) struct Cleanup {
     pub(super) in_progress: u64,
     /// A description of each command that the controllers neither executed nor rejected.
     pub(super) lost_commands: Vec<String>,
+}
+
+/// The state of a piece of unfinished work at the end of the run, before the lookahead.
+enum WorkStatus {
+    /// Only a client could end the work, and its script has ended. The work is a leftover.
+    LeftOpen,
+    /// The work has stood still for longer than `cleanup_time`. The lookahead decides its class.
+    Overdue,
+    /// The work has made progress within `ACTIVE_TICKS`, and nothing has disturbed it since.
+    Advancing,
+    /// The work might still have been cleaned up.
+    Doubtful,
 }
 
 /// The state of a scripted client.
@@ -267,25 +280,15 @@ impl CleanupChecker {
         let Some(config) = cluster.nodes().find_map(|node| cluster.config(node)) else {
             return cleanup;
         };
-        let now = cluster.now();
-        let active_time = config.ticks(ACTIVE_TICKS);
-        let is_recent = |at: Time| now.since(at) <= active_time;
         let mut overdue = BTreeMap::new();
         for Unfinished { work, owner, description } in unfinished_work(state) {
-            let progress = self.progress.get(&work).copied().unwrap_or_default();
-            let is_undisturbed = self.disturbed_at <= progress;
-            let is_overdue = now.since(progress.max(self.disturbed_at)) > cleanup_time(config);
-            if self.is_left_open(&work, is_undisturbed, prepared) {
-                cleanup.leftovers.record(None, Err(description));
-            } else if is_overdue && !self.may_outlast_lookahead(&work, owner, config, cluster) {
-                overdue.insert(work, description);
-            } else if is_undisturbed
-                && is_recent(progress)
-                && !self.may_await_client(&work, prepared)
-            {
-                cleanup.in_progress += 1;
-            } else {
-                cleanup.doubtful.push(description);
+            match self.classify(&work, owner, prepared, config, cluster) {
+                WorkStatus::LeftOpen => cleanup.leftovers.record(None, Err(description)),
+                WorkStatus::Overdue => {
+                    overdue.insert(work, description);
+                }
+                WorkStatus::Advancing => cleanup.in_progress += 1,
+                WorkStatus::Doubtful => cleanup.doubtful.push(description),
             }
         }
         // Overdue work is a leftover only if it does not end in the lookahead either.
@@ -308,6 +311,30 @@ impl CleanupChecker {
             }
         }
         cleanup
+    }
+
+    fn classify(
+        &self,
+        work: &Work,
+        owner: Option<&TxnRef>,
+        prepared: &PreparedChecker,
+        config: &ClusterConfig,
+        cluster: &ClusterView<'_, Process>,
+    ) -> WorkStatus {
+        let now = cluster.now();
+        let progressed_at = self.progress.get(work).copied().unwrap_or_default();
+        let is_undisturbed = self.disturbed_at <= progressed_at;
+        let is_overdue = now.since(progressed_at.max(self.disturbed_at)) > cleanup_time(config);
+        let is_active = now.since(progressed_at) <= config.ticks(ACTIVE_TICKS);
+        if self.is_left_open(work, is_undisturbed, prepared) {
+            WorkStatus::LeftOpen
+        } else if is_overdue && !self.may_outlast_lookahead(work, owner, config, cluster) {
+            WorkStatus::Overdue
+        } else if is_undisturbed && is_active && !self.may_await_client(work, prepared) {
+            WorkStatus::Advancing
+        } else {
+            WorkStatus::Doubtful
+        }
     }
 
     /// Whether the work is waiting for something that advances. The lookahead cannot decide these

@@ -8,6 +8,10 @@
 //! A client may be told of a commit before every shard has applied it. Such a commit is *in
 //! flight*, and the end of the run may interrupt it. `settle` then completes it on a copy of each
 //! shard, which reveals a shard that has lost the transaction.
+//!
+//! The rows that each shard commits are added to the *history*, the checkers' own multi-version
+//! copy of the database. Other checkers ask this module how far that copy is complete. `mod.rs`
+//! defines the other terms.
 
 use super::final_state::ShardCopies;
 use super::history::History;
@@ -178,6 +182,7 @@ impl CommitChecker {
         Err(format!("transaction {txn} {first}, but {second}"))
     }
 
+    /// Handles a call that a shard has applied. After preparing, the shard owes an outcome.
     pub(super) fn on_applied(&mut self, applied: &AppliedCall) -> Check {
         let AppliedCall { call, response, effects } = applied;
         let (txn, shard) = (call.context.txn.id, call.shard.index());
@@ -189,8 +194,10 @@ impl CommitChecker {
         self.on_effects(txn, shard, effects)
     }
 
-    /// Adds a commit that a shard has yet to apply to the history, if it precedes the catalog
-    /// `version`.
+    /// Adds a commit that a shard has acknowledged but not applied to the history, if it precedes
+    /// the catalog `version`. The history needs such rows before it changes their schema (see
+    /// `early_acks`). The commit is listed in `lost`, so that it is not added a second time when
+    /// the shard applies it.
     pub(super) fn anticipate(&mut self, applied: &AppliedCall, version: Timestamp) -> Check {
         let (txn, shard) = (applied.call.context.txn.id, applied.call.shard.index());
         let is_earlier = applied.effects.changes.iter().any(|change| change.timestamp < version);
@@ -209,7 +216,8 @@ impl CommitChecker {
         let commit = ShardCommit { txn, shard };
         let was_in_flight = self.in_flight.remove(&commit);
         if !effects.changes.is_empty() && self.lost.remove(&commit) {
-            // The history has the changes already, but the shard has numbered them anew.
+            // The shard has caught up on a commit that the history has already. Only the record is
+            // updated, because `missing_commits` needs the new sequence numbers of the changes.
             let record = self.report(txn, outcome, Some(shard))?;
             if let Some(applied) = record.applied.iter_mut().find(|applied| applied.shard == shard)
             {
@@ -217,7 +225,8 @@ impl CommitChecker {
             }
             return Ok(());
         }
-        // A shard that holds only locks may release them without learning of a commit.
+        // An abort says nothing about the outcome if the shard had neither prepared nor
+        // acknowledged. A shard that holds only locks may release them although the rest commit.
         if !was_in_flight && outcome == Outcome::Aborted {
             return Ok(());
         }

@@ -1,9 +1,13 @@
 //! Decides whether a statement has only one correct outcome.
 //!
-//! The reference runs another plan on another copy of the rows. A statement whose outcome depends
-//! on the plan, on the order of rows or on session state may differ there without being wrong, and
-//! is left unchecked. The tests are conservative: they look at the statement's tokens, and do not
-//! ask whether the construct matters in this case. Only `write_may_vary` looks at the data.
+//! Results are checked by running each statement again on the *reference*, a single-node database
+//! with the same rows. The reference uses another plan, reads the rows in another order and lacks
+//! the session's state. A statement whose outcome depends on any of these may differ there without
+//! being wrong, and is left unchecked.
+//!
+//! The tests are conservative. Most look only at the statement's tokens, and do not ask whether the
+//! construct matters in this case. `reads_unknown_values` also looks at the plan, and
+//! `write_may_vary` at the data.
 //!
 //! For example, `insert into u select * from t limit 1` may copy any row, so the word LIMIT in a
 //! write is enough to leave it unchecked. A query with LIMIT is still checked, because `ordering`
@@ -148,6 +152,7 @@ impl StatementText {
     ) -> bool {
         match statement {
             Statement::Transaction(_) => true,
+            // An EXECUTE only gets here if its prepared statement is unknown.
             Statement::Execute(_) => false,
             _ if self.is_beyond_reference(step, statement, catalog) => false,
             // The IDs of a transaction's own new rows differ on the reference.

@@ -1,6 +1,6 @@
 //! The checker's copy of the database under each version of the catalog.
 //!
-//! To judge a query, the checker needs the rows at its snapshot, under the schema of that time. The
+//! To check a query, the checker needs the rows at its snapshot, under the schema of that time. The
 //! history is therefore a list of *epochs*, one for each catalog, in which every table keeps all
 //! its row versions (`versions`). Commits add versions to the current epoch. A schema change starts
 //! a new one, which shares the tables that it leaves alone. For example, a snapshot from before

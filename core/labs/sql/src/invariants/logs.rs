@@ -22,6 +22,7 @@ use super::commits::CommitChecker;
 use crate::Process;
 use crate::message::ShardCall;
 use crate::parts::PartId;
+use crate::server::SqlServer;
 use crate::service::{AppliedCall, LogCommand, SqlService};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -115,10 +116,6 @@ impl Logs {
             self.groups.insert(group, GroupLog { last: position, commits: CowLog::default() });
             return AppliedEntry::New { lost_commits: Vec::new() };
         };
-        // An index that was seen before is new only if a later leader has written it again.
-        let is_newer = |term: Option<Term>, seen: Position| {
-            term.zip(seen.term).is_some_and(|(new, old)| new > old)
-        };
         // A leader never truncates its own log, so a shorter one means that it has lost its disk's
         // latest writes and then won the same term again.
         let has_reused_term = replica.is_some_and(|replica| {
@@ -127,16 +124,17 @@ impl Logs {
                 && log.last.term == Some(raft.term())
                 && raft.log().last().index < log.last.index
         });
-        let has_new_term = has_reused_term || is_newer(position.term, log.last);
-        if index <= log.last.index && !has_new_term {
+        // An index that was seen before is new only if a later leader has written it again.
+        let has_new_leader = has_reused_term || is_newer(position.term, log.last);
+        if index <= log.last.index && !has_new_leader {
             return AppliedEntry::AlreadySeen;
         }
         log.last = position;
         // An earlier entry is lost if the new one is not after it, or if it has been overwritten.
         let is_lost = |seen: Position| {
-            has_new_term && (seen.index >= index || is_newer(term_at(seen.index), seen))
+            has_new_leader && (seen.index >= index || is_newer(term_at(seen.index), seen))
         };
-        if has_new_term {
+        if has_new_leader {
             for write in self.writes.values_mut().flatten().filter(|write| write.group == group) {
                 write.is_lost |= is_lost(write.position);
             }
@@ -145,7 +143,8 @@ impl Logs {
         AppliedEntry::New { lost_commits: lost.map(|entry| entry.commit).collect() }
     }
 
-    /// Notes the commit or the write in the latest entry of `group`.
+    /// Notes the commit or the write in the latest entry of `group`. The caller must just have
+    /// passed that entry to `on_applied`, which records its position.
     pub(super) fn on_call(&mut self, group: GroupId, applied: &AppliedCall) {
         let Some(log) = self.groups.get_mut(&group) else { return };
         let AppliedCall { call, effects, .. } = applied;
@@ -155,6 +154,7 @@ impl Logs {
             log.commits.push(CommitEntry { position: log.last, commit });
         }
         let mut writes = self.writes.remove(&commit).unwrap_or_default();
+        // A write that the shard still has, and now executes again, takes effect twice.
         if leaves_intents(applied)
             && writes.iter().any(|write| write.seq == context.seq && !write.is_lost)
             && let Some(part) = PartId::of_session(&context.txn.client)
@@ -180,34 +180,39 @@ impl Logs {
         }
     }
 
-    /// Notes the writes of `txn` that a shard has acknowledged before applying them. A copy of the
-    /// shard tells whether they affect any row.
+    /// Notes the writes of `txn` that a shard has acknowledged before applying them, as it does
+    /// with the planted bug `shard-ack-before-sync`. Such a write could otherwise be lost unseen.
     pub(super) fn on_acknowledged(&mut self, txn: TxnId, cluster: &ClusterView<'_, Process>) {
         for node in cluster.nodes() {
             let Some(Process::Server(server)) = cluster.machine(node) else { continue };
-            for (group, replica) in server.replicas() {
-                let (log, last) = (replica.node().log(), replica.node().applied_index());
-                if self.groups.get(&group).is_none_or(|seen| last < seen.last.index) {
-                    continue;
-                }
-                for IndexedEntry { index, entry } in log.iter_from(Index(last.0 + 1)) {
-                    let EntryData::Command(command) = &entry.data else { continue };
-                    let Some(call) = shard_call(command) else { continue };
-                    let store = replica.state().store.served_shard(call.shard);
-                    if call.context.txn.id == txn
-                        && store.is_some_and(|store| would_leave_intents(store, &call))
-                    {
-                        let commit = ShardCommit { txn, shard: call.shard.index() };
-                        let position = Position { index, term: log.term(index) };
-                        let write = Write {
-                            seq: call.context.seq,
-                            group,
-                            position,
-                            is_schema_change: false,
-                            is_lost: false,
-                        };
-                        self.writes.entry(commit).or_default().push(write);
-                    }
+            self.note_unapplied_writes(txn, server);
+        }
+    }
+
+    /// Searches the unapplied log entries of one server for writes of `txn`. A copy of the shard
+    /// tells whether a write affects any row.
+    fn note_unapplied_writes(&mut self, txn: TxnId, server: &SqlServer) {
+        for (group, replica) in server.replicas() {
+            let (log, applied) = (replica.node().log(), replica.node().applied_index());
+            // A replica that lags would offer entries that the checkers have already seen.
+            if self.groups.get(&group).is_none_or(|seen| applied < seen.last.index) {
+                continue;
+            }
+            for IndexedEntry { index, entry } in log.iter_from(Index(applied.0 + 1)) {
+                let EntryData::Command(command) = &entry.data else { continue };
+                let Some(call) = shard_call(command) else { continue };
+                let store = replica.state().store.served_shard(call.shard);
+                if call.context.txn.id == txn
+                    && store.is_some_and(|store| would_leave_intents(store, &call))
+                {
+                    let commit = ShardCommit { txn, shard: call.shard.index() };
+                    self.writes.entry(commit).or_default().push(Write {
+                        seq: call.context.seq,
+                        group,
+                        position: Position { index, term: log.term(index) },
+                        is_schema_change: false,
+                        is_lost: false,
+                    });
                 }
             }
         }
@@ -263,6 +268,11 @@ impl Logs {
     pub(super) fn last_indexes(&self) -> BTreeMap<GroupId, Index> {
         self.groups.iter().map(|(group, log)| (*group, log.last.index)).collect()
     }
+}
+
+/// Whether `term` is later than that of the entry `seen`. False if either term is unknown.
+fn is_newer(term: Option<Term>, seen: Position) -> bool {
+    term.zip(seen.term).is_some_and(|(new, old)| new > old)
 }
 
 pub(super) fn shard_call(command: &ShardCommand<SqlService>) -> Option<Rc<ShardCall>> {

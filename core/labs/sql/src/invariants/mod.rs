@@ -80,8 +80,8 @@ use audit_scope::AuditScopes;
 use cleanup::{Cleanup, CleanupChecker};
 use commits::CommitChecker;
 use early_acks::EarlyAcks;
-use final_state::FinalState;
-use logs::{AppliedEntry, Logs};
+use final_state::{FinalState, ShardCopies};
+use logs::{AppliedEntry, Logs, ShardCommit};
 use prepared::PreparedChecker;
 use refused_writes::RefusedWrites;
 use results::ResultChecker;
@@ -179,6 +179,14 @@ pub struct Checkers {
     audit: Option<audit::Audit>,
     /// The reason why the final state leaves `consistent-tables` untested, if there is one.
     workload_gap: Option<EvidenceGap>,
+}
+
+/// The database at the end of the run, once the commits in flight have been completed.
+struct Settled {
+    commits: CommitChecker,
+    copies: ShardCopies,
+    /// The commits that a shard had applied, but that one of its copies lacks.
+    missing_commits: Vec<ShardCommit>,
 }
 
 fn parse_one(text: &str) -> Option<Statement> {
@@ -448,6 +456,46 @@ impl Checkers {
         check
     }
 
+    /// Completes the commits that are in flight at the end of the run, on copies of the shards and
+    /// of the commit checker. The parts' observers never see these commits, so they keep reading
+    /// the original checker.
+    fn settle(&self, state: &FinalState, cluster: &ClusterView<'_, Process>) -> Settled {
+        let mut copies = state.shard_copies();
+        let mut commits = self.commits.clone();
+        let catalog_version = self.commits.history.current.catalog.version;
+        let early_acks = EarlyAcks::predict(&self.logs, &self.commits, catalog_version, cluster);
+        copies.extend(early_acks.shards.into_iter().map(|(shard, store)| (shard, vec![store])));
+        for applied in early_acks.calls {
+            let check = commits.on_applied(&applied);
+            commits.violations.record(None, check);
+        }
+        // This comes first, because settling advances the counters that reveal a missing commit.
+        let missing_commits = commits.missing_commits(&copies);
+        commits.settle(&mut copies);
+        Settled { commits, copies, missing_commits }
+    }
+
+    /// Compares the shards with the history, and looks for losses that the rows do not show. The
+    /// violations are recorded in `settled`.
+    fn audit_shards(
+        &self,
+        state: &FinalState,
+        settled: &mut Settled,
+        initial_shards: usize,
+    ) -> audit::Audit {
+        let Settled { commits, copies, missing_commits } = settled;
+        let kept_writes = self.logs.check_writes(commits).and(self.refused_writes.check(commits));
+        if kept_writes.is_err() {
+            commits.damaged_tables.insert(String::from(commits::UNKNOWN_TABLE));
+        }
+        let mut audit = audit::run(state, copies, commits, self.disk_fault_seq, initial_shards);
+        let kept_schema = audit::check_schema_versions(&commits.history, copies);
+        let kept_commits = audit.check_missing_commits(missing_commits, commits);
+        let kept_everything = kept_writes.and(kept_schema).and(kept_commits);
+        commits.violations.record(self.disk_fault_seq, kept_everything);
+        audit
+    }
+
     fn on_fault(&mut self, meta: EventMeta, fault: Fault) {
         if self.client_node == Some(meta.node) && matches!(fault, Fault::Crashed | Fault::Wiped) {
             self.prepared.on_clients_crashed();
@@ -505,31 +553,9 @@ impl Monitor<Process> for Checkers {
         let state = FinalState::collect(cluster, &self.logs.last_indexes());
         self.cleanup = self.progress.finish(&state, &self.prepared, cluster);
 
-        // Complete the commits in flight, on copies of the shards and of the commit checker. The
-        // parts' observers never see these commits, so they keep the original.
-        let mut copies = state.shard_copies();
-        let mut settled = self.commits.clone();
-        let catalog_version = self.commits.history.current.catalog.version;
-        let early_acks = EarlyAcks::predict(&self.logs, &self.commits, catalog_version, cluster);
-        copies.extend(early_acks.shards.into_iter().map(|(shard, store)| (shard, vec![store])));
-        for applied in early_acks.calls {
-            let check = settled.on_applied(&applied);
-            settled.violations.record(None, check);
-        }
-        let missing_commits = settled.missing_commits(&copies);
-        settled.settle(&mut copies);
-
-        // Compare the shards with the history, and look for losses that the rows do not show.
-        let kept_writes = self.logs.check_writes(&settled).and(self.refused_writes.check(&settled));
-        if kept_writes.is_err() {
-            settled.damaged_tables.insert(String::from(commits::UNKNOWN_TABLE));
-        }
-        let mut audit =
-            audit::run(&state, &copies, &mut settled, self.disk_fault_seq, initial_shards);
-        let kept_schema = audit::check_schema_versions(&settled.history, &copies);
-        let kept_commits = audit.check_missing_commits(&missing_commits, &settled);
-        let kept_everything = kept_writes.and(kept_schema).and(kept_commits);
-        settled.violations.record(self.disk_fault_seq, kept_everything);
+        let mut settled = self.settle(&state, cluster);
+        let mut audit = self.audit_shards(&state, &mut settled, initial_shards);
+        let Settled { commits: mut settled, copies, .. } = settled;
 
         // Run the checks that needed the outcome of every transaction.
         let mut violations = core::mem::take(&mut settled.violations);

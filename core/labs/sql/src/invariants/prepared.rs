@@ -9,7 +9,11 @@
 //! of her first decision may now commit the second transaction. The checker reports this, because
 //! no client was asking for that commit at the time.
 //!
-//! A request whose outcome is unknown stays outstanding forever, because it may still arrive.
+//! The checker therefore follows each prepared transaction, and each *request*: a COMMIT PREPARED
+//! or ROLLBACK PREPARED. When a shard ends the transaction, a request with that identifier and that
+//! decision must be outstanding, or must have succeeded for this transaction. A request whose
+//! outcome is unknown stays outstanding forever, because it may still arrive. Conversely, a request
+//! may succeed only if a matching transaction ends that way.
 
 use super::Check;
 use super::commits::CommitChecker;

@@ -16,8 +16,9 @@
 //! not learn the outcome of its transaction, as after PREPARE TRANSACTION or a timeout of COMMIT,
 //! the check also waits until the shards reveal that outcome.
 //!
-//! An asynchronous index is allowed to miss recent rows. A query that read one and differs from the
-//! reference is therefore a violation only if the index had caught up with its table.
+//! An asynchronous index may miss the changes since its last refresh. A query that read one and
+//! differs from the reference is therefore a violation only if the index had caught up with its
+//! table.
 
 use super::Violations;
 use super::client_state::ClientState;
@@ -136,22 +137,19 @@ impl ResultChecker {
             let restarted = Session { started_at: session.started_at, ..Session::default() };
             self.await_outcome(core::mem::replace(&mut session, restarted));
         }
-        if let Some(statement) = statement {
-            let client = self.clients.entry(Rc::clone(&outcome.client)).or_default();
-            client.observe(&statement, outcome);
-            if client.may_keep_snapshot && outcome.in_block {
-                session.began_at = session.began_at.or(session.started_at);
+        match statement {
+            Some(statement) => {
+                let step = self.new_step(seq, statement, outcome, &mut session);
+                self.add_step(&mut session, step, commits);
             }
-            let prepared = client.prepared_for(&statement);
-            let step = Step { seq, statement, prepared, outcome: Rc::clone(outcome) };
-            self.add_step(&mut session, step, commits);
-        } else {
-            self.unchecked += 1;
+            // The statement did not parse.
+            None => self.unchecked += 1,
         }
         if outcome.in_block {
             self.sessions.insert(Rc::clone(&outcome.client), session);
             return;
         }
+        // The transaction has ended for its client, who may not know whether it will commit.
         if is_prepare || matches!(outcome.result, StatementResult::Unknown(_)) {
             return self.await_outcome(session);
         }
@@ -162,6 +160,24 @@ impl ResultChecker {
                 session.writer.map(|txn| Commit { txn, timestamp: commit.timestamp });
         }
         self.end_transaction(session);
+    }
+
+    /// Describes a completed statement, and notes its effect on the state of its client.
+    fn new_step(
+        &mut self,
+        seq: u32,
+        statement: Rc<Statement>,
+        outcome: &Rc<StatementOutcome>,
+        session: &mut Session,
+    ) -> Step {
+        let client = self.clients.entry(Rc::clone(&outcome.client)).or_default();
+        client.observe(&statement, outcome);
+        // The client's default isolation level may give the whole block a single snapshot.
+        if client.may_keep_snapshot && outcome.in_block {
+            session.began_at = session.began_at.or(session.started_at);
+        }
+        let prepared = client.prepared_for(&statement);
+        Step { seq, statement, prepared, outcome: Rc::clone(outcome) }
     }
 
     /// Queues the replay of a transaction that wrote or locked. Other queries have their own
@@ -237,6 +253,8 @@ impl ResultChecker {
             _ if let Some(replay) = table_fill(&step, commits) => {
                 self.waiting.push_back(Rc::new(replay));
             }
+            // The rest is not replayed. A success without a result or a write, such as that of
+            // SET, leaves nothing to check.
             (statement, result) => {
                 session.has_diverged |= may_write_rows(statement);
                 let is_bare_success = result.reply().is_some_and(|reply| reply.columns.is_empty());

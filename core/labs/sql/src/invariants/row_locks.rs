@@ -1,17 +1,19 @@
 //! Checks that a row lock keeps other writers out until its holder commits.
 //!
-//! A transaction that overlaps another commit cannot be replayed, and that is exactly when an
-//! update can be lost. But at every isolation level, UPDATE, DELETE and SELECT FOR UPDATE lock
-//! their rows until the transaction ends. The checker therefore keeps its own list of the locks
-//! that shards have granted.
+//! Most results are checked by replaying their transactions on a single node (`results`). A
+//! transaction that overlaps another commit cannot be replayed, and that is exactly when an update
+//! can be lost. But at every isolation level, UPDATE, DELETE and SELECT FOR UPDATE lock their rows
+//! until the transaction ends. This checker therefore keeps its own list of the locks that shards
+//! have granted. A lock is *broken* if another transaction commits a write to its row. It is a
+//! violation if the holder of a broken lock commits after that write.
 //!
 //! For example, Bob increments a row, and the shard then moves and forgets his lock. Cy locks the
 //! row too, and commits. That is harmless if Bob aborts, or rolls back to a savepoint before the
 //! increment. If he commits instead, he erases Cy's update.
 //!
-//! Only writes under a conflicting lock count, because FOR KEY SHARE admits some updates, and
-//! because a write that needs no lock on its shard, such as an insert, is not ordered by that
-//! shard's locks.
+//! A write breaks a lock only if the writer has itself locked the row in a conflicting mode. Other
+//! writes are legal: FOR KEY SHARE admits updates that leave the key alone, and a write that needs
+//! no lock on its shard, such as an insert, is not ordered by that shard's locks.
 
 use super::Violations;
 use super::commits::CommitChecker;

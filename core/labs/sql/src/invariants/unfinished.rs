@@ -1,9 +1,14 @@
-//! Lists the work that the final state shows to be unfinished. `cleanup` decides whether it is
-//! stuck.
+//! Lists the work that the final state of a run shows to be unfinished.
 //!
-//! A group that is down counts with the state on its disk. For example, if the source of a
-//! migration crashes just after the handover, every shard is served again, but the source still has
-//! its copy.
+//! The invariant `cleaned-up` requires that no work is left behind, since it would block others or
+//! waste space forever. This module finds the candidates: transactions that are open on a shard,
+//! prepared transactions and schema changes that the metadata still lists, and shards or replicas
+//! that are moving. `cleanup` then decides whether each is stuck, or was only cut short by the end
+//! of the run.
+//!
+//! Open transactions are searched on running shards only. For migrations, a group that is down
+//! counts with the state on its disk. For example, if the source of a migration crashes just after
+//! the handover, every shard is served again, but the source still has a copy that it must delete.
 
 use super::final_state::FinalState;
 use crate::Process;

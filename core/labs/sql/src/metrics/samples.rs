@@ -2,7 +2,11 @@
 //!
 //! A cache that was never hit has no stale hits, and a backup that never ended has no duration.
 //! An expectation on either is untested: it neither passes on the zero nor fails on the absence.
-//! `keywords::METRICS` describes the metrics.
+//!
+//! A metric without samples shows in one of two ways. A duration or a ratio has no value at all. A
+//! count is simply zero, so another metric must reveal whether it could have grown:
+//! `lost-increments` had no samples if `buffered-writes` is zero. `keywords::METRICS` describes the
+//! metrics.
 
 use shardlab_base::number::Number;
 
@@ -24,6 +28,7 @@ pub(super) fn missing_reason(
         }
         "hottest-shard-share" => if_absent("no shard received a request"),
         "shard-downtime" => if_absent("no shard was migrated"),
+        // A resharding that reached its cut-over is a sample, even if it had no row to copy.
         "migrated-share" if value_of("cut-over-pause").is_none() => {
             if_zero(&[keyword, "shard-moves"], "no move or resharding has finished")
         }

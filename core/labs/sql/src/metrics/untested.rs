@@ -3,7 +3,7 @@
 //! An expectation must not pass merely because nothing happened. For example, `deadlocks` is zero
 //! in a run in which no request has ended, and `rows-migrated` is low while a move is still
 //! copying. Each function here gives the reason why such an expectation is *untested* instead.
-//! `samples` does the same for the metrics that can be judged from other metrics alone.
+//! `samples` does the same where the values of other metrics suffice to tell.
 
 use super::{SqlMetrics, samples};
 use shardlab_base::{Duration, Time};

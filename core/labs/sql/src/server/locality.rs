@@ -1,13 +1,18 @@
 //! Keeps pinned shards in their regions, and moves others towards their load.
 //!
-//! A request to a leader in another region pays a long round trip. With `follow-the-sun`, each
-//! leader therefore counts its requests by the sender's region. If one other region has sent two
-//! thirds of them at the end of a window, the data goes there. A group that has a replica in that
-//! region only transfers its leadership, which is cheap and is decided by the group's total.
-//! Otherwise each shard is judged alone, and moves to a group in that region.
+//! A request to a leader in another region pays a long round trip. With the option
+//! `follow-the-sun`, each leader therefore counts its requests by the sender's region. If one other
+//! region has sent two thirds of them at the end of a window, and at least `MIN_REQUESTS`, the data
+//! goes there. A group that has a replica in that region only transfers its leadership, which is
+//! cheap and is decided by the group's total. Otherwise each shard is considered alone, and moves
+//! to a group in that region.
 //!
 //! For example, if a leader in `eu` counts 10 requests from `eu` and 30 from `us`, its replica in
 //! `us` takes over. At 20 and 30, nothing happens, so that leadership does not flap.
+//!
+//! The option `placement` restricts moves instead. With `regional` or `pinned`, each group must
+//! stay within its region (`may_move_replica`). With `pinned`, a shard must stay there too, so the
+//! controllers refuse to move it to a group elsewhere (`admit`).
 
 use super::SqlServer;
 use crate::SqlEvent;

@@ -132,6 +132,8 @@ fn send(server: &SqlServer, id: CallId, ctx: &mut ProcessContext<'_>) {
     }
 }
 
+/// Handles the reply to the outstanding request. Only the tenures that began before the request
+/// count as synced, because a later one may follow a leader that has served a newer snapshot.
 pub(super) fn on_reply(
     server: &mut SqlServer,
     from: NodeId,

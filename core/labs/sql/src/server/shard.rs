@@ -173,7 +173,7 @@ impl Requests {
     }
 }
 
-/// Accepts a call, unless it is a retransmission or this node cannot serve it.
+/// Accepts a call, unless this node is still handling it or remembers its result.
 pub(super) fn on_call(
     server: &mut SqlServer,
     from: NodeId,
@@ -191,24 +191,34 @@ pub(super) fn on_call(
         received_at: ctx.now,
         memory_hit: None,
     };
-    let (call, handler) = (&*pending.call, &mut server.handler);
-    let is_lock_wait = matches!(call.request, ShardRequest::AwaitLock(_));
-
-    // A retransmission is not executed again.
-    let is_new = handler.requests.unanswered.insert(pending.key());
+    let is_new = server.handler.requests.unanswered.insert(pending.key());
     if !is_new {
-        // Answering a retransmitted lock wait tells the gateway that the shard is alive.
-        if is_lock_wait {
-            handler.requests.parked.retain(|parked| parked.key() != pending.key());
-            serve_read(server, &pending, ctx);
-        }
-        return;
+        return on_retransmission(server, &pending, ctx);
     }
-    let mut recent = handler.requests.recent_reads.iter();
+    // A query that has been answered before gets the same reply without being executed again.
+    let requests = &mut server.handler.requests;
+    let mut recent = requests.recent_reads.iter();
     if let Some(earlier) = recent.find(|earlier| earlier.key() == pending.key()) {
         let message = Message::ShardReply(Rc::clone(&earlier.reply));
-        return handler.requests.answer(pending.key(), message, ctx);
+        return requests.answer(pending.key(), message, ctx);
     }
+    accept(server, pending, ctx);
+}
+
+/// Handles a copy of a call that is still unanswered. The copy is ignored, unless the call waits
+/// for a lock. That wait is answered now, which tells the gateway that the shard is alive.
+fn on_retransmission(server: &mut SqlServer, pending: &PendingCall, ctx: &mut ProcessContext<'_>) {
+    if matches!(pending.call.request, ShardRequest::AwaitLock(_)) {
+        server.handler.requests.parked.retain(|parked| parked.key() != pending.key());
+        serve_read(server, pending, ctx);
+    }
+}
+
+/// Raises the floor for a new call, and advances the call once this node may serve it. A follower
+/// rejects everything but follower reads of closed snapshots.
+fn accept(server: &mut SqlServer, pending: PendingCall, ctx: &mut ProcessContext<'_>) {
+    let (group, call, handler) = (pending.group, &*pending.call, &mut server.handler);
+    let is_lock_wait = matches!(call.request, ShardRequest::AwaitLock(_));
 
     // Raise the floor before the call is served, so that later commits land above it.
     let seen = match call.request {
