@@ -14,6 +14,8 @@ use serde::Serialize;
 use shardlab_base::{Duration, Time};
 use shardlab_sharding::configuration::ShardId;
 use shardlab_sql::distributed_planner::{ExplainNode as Plan, JoinStrategy};
+use shardlab_sql::parse::statement::Statement;
+use shardlab_sql::parse::{ParsedStatement, parse};
 use shardlab_sql::{Dialect, Reply, Value, csv};
 
 /// Rows sampled to decide which columns are numeric.
@@ -198,6 +200,17 @@ impl StatementView {
     }
 }
 
+/// Whether a statement with the command tag SELECT writes in a WITH clause. The text shows that
+/// even if no row matched this time, whereas for an EXECUTE only the cost does.
+fn writes_rows(outcome: &StatementOutcome) -> bool {
+    let has_writing_cte = |parsed: &ParsedStatement| match &parsed.statement {
+        Statement::Query(query) => query.has_writing_cte(),
+        _ => false,
+    };
+    outcome.cost.totals.rows_written > 0
+        || parse(&outcome.text, Dialect::Postgres).unwrap_or_default().iter().any(has_writing_cte)
+}
+
 impl CompletedStatement {
     /// The formatted cells of a result row; empty if out of range.
     #[must_use]
@@ -222,12 +235,12 @@ impl CompletedStatement {
         text
     }
 
-    /// Whether this is a successful read-only query, which is safe to run again.
+    /// Whether this is a successful query that changes no rows, so that it can be run again.
     #[must_use]
     pub fn is_rerunnable(&self) -> bool {
         let Some(reply) = self.outcome.result.reply() else { return false };
         let is_query = reply.command_tag.starts_with("SELECT") && !reply.columns.is_empty();
-        is_query && self.outcome.plan.is_some()
+        is_query && self.outcome.plan.is_some() && !writes_rows(&self.outcome)
     }
 
     #[must_use]
@@ -286,4 +299,19 @@ pub fn queries_around_ddl(completed: &[CompletedStatement]) -> Option<QueriesAro
         }
     }
     (!executions.is_empty()).then(|| QueriesAroundDdl { ddl: &completed[index], executions })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_select_can_write_in_its_with_clause() {
+        let writes = |sql: &str| {
+            let result = StatementResult::Done(Reply::default());
+            writes_rows(&StatementOutcome::new("ann".into(), sql.into(), result))
+        };
+        assert!(writes("with gone as (delete from t returning id) select count(*) from gone"));
+        assert!(!writes("with kept as (select id from t) select count(*) from kept"));
+    }
 }
