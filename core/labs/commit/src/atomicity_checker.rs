@@ -1,18 +1,24 @@
 //! Checks that each transfer takes effect on all of its shards or on none, and that its client is
-//! told the truth.
+//! told the truth. The crate root defines the terms.
 //!
-//! The checker keeps a record of what each shard did with each recent attempt. Events alone are not
-//! enough, because a shard that loses its disk reports nothing. For example, if n1 and n2 commit a
-//! transfer and n2 is then wiped, no shard has aborted, but half of the transfer is gone. After
-//! every fault, the checker therefore asks the `GlobalLedger` whether the shards still remember
-//! what they prepared and committed.
+//! The checker keeps one record per attempt, which lists the shards that prepared, committed or
+//! aborted it, and the response that its client received. A *partial commit* is an attempt that n1
+//! commits and n2 aborts, for example. A *false response* is one that contradicts what a shard did.
 //!
-//! A crash can also lose the event of a commit or abort that is nonetheless durable. At the end of
-//! the run, the missing outcomes are therefore read from the shards' state. A shard that never
-//! heard of a transfer reports no abort either, so the checker finally requires that each transfer
-//! on which no node is still working is on all of its shards or on none.
+//! Trace events alone cannot reveal all violations, so the checker also reads the nodes' state from
+//! the `GlobalLedger`:
 //!
-//! The crate root defines the terms.
+//! - A shard that loses its disk reports nothing. If n1 and n2 commit a transfer and n2 is then
+//!   wiped, no shard has aborted, but half of the transfer is gone. After every fault,
+//!   `recheck_all` therefore asks whether the shards still remember what they prepared and
+//!   committed.
+//! - A crash can lose the event of a commit or abort that is nonetheless durable. At the end of the
+//!   run, `finish` reads those outcomes from the shards.
+//! - A shard that never heard of a transfer reports no abort. `finish` therefore also requires that
+//!   each committed transfer is on all of its shards, unless some node is still working on it.
+//!
+//! To bound its memory, the checker evicts a client's old records once they can reveal nothing that
+//! a later record would not reveal too (`record_mut`).
 
 use super::display::txn_name;
 use super::invariants::{FirstViolation, Violation};
@@ -61,8 +67,10 @@ impl TransferRecord {
         self.lost_prepares.extend(lost);
     }
 
+    /// Sets `has_lost_commit` if a shard has lost a write that it reported, and cannot repeat it.
     fn detect_lost_commit(&mut self, txn: AttemptId, ledger: &GlobalLedger<'_>) {
-        // Sagas and Calvin can repeat a lost write for as long as their log has the transfer.
+        // A saga's coordinator and Calvin's sequencer resend a transfer for as long as their log
+        // has it, so the shard may yet repeat a write that it has lost.
         let protocol = ledger.settings.protocol;
         let is_repeatable =
             (is_saga(protocol) || protocol == Protocol::Calvin) && ledger.is_in_flight(txn);
@@ -98,8 +106,8 @@ impl TransferRecord {
         applied_legs.is_some_and(|count| (1..self.legs.len()).contains(&count))
     }
 
-    /// Whether a shard or the client knows of a commit that some shard has not performed. A saga's
-    /// steps can be compensated, so `is_partly_applied_saga` judges those instead.
+    /// Whether a shard or the client knows of a commit that some shard has not performed. Always
+    /// false for a saga, whose steps can be compensated; see `is_partly_applied_saga`.
     fn has_missing_commit(&self, txn: AttemptId, ledger: &GlobalLedger<'_>) -> bool {
         let is_committed = !self.applied_shards.is_empty() || self.reported_committed == Some(true);
         let lacks_write = |shard: &NodeId| {
@@ -206,7 +214,8 @@ impl AtomicityChecker {
         let attempts = self.transfers.entry(txn.client).or_default();
         let existing = attempts.iter().rposition(|record| record.attempt == txn.attempt);
         let index = existing.unwrap_or_else(|| {
-            // A partly applied transfer is judged only at the end of the run.
+            // A partly applied transfer is reported only at the end of the run, so its record must
+            // stay until then.
             let is_evictable = |index: &usize| {
                 let record = &attempts[*index];
                 let later = attempts.range(index + 1..);
@@ -287,7 +296,7 @@ impl AtomicityChecker {
         });
     }
 
-    /// Judges the transfers whose outcome no event has settled. `seq` is the number of the run's
+    /// Checks the transfers whose outcome no event has settled. `seq` is the number of the run's
     /// last event.
     pub(super) fn finish(&mut self, seq: u32, ledger: &GlobalLedger<'_>) {
         self.recheck_all(seq, ledger);

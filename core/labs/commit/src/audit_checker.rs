@@ -8,10 +8,13 @@
 //! therefore also report a sum in which each transfer has a weight of its own
 //! (`snapshot::weighted_change`).
 //!
-//! An audit is *stale* if a shard lacks a transfer that had been acknowledged when the audit began,
-//! or reports fewer writes than clients had observed by then. Later writes can make up for a lost
-//! one in these counts, so every audit that follows the loss of an acknowledged transfer is stale
-//! too.
+//! An audit is *stale* if it misses something that clients knew when it began. For example, a
+//! client is told at 1 s that its payment has committed, and an audit that begins at 2 s still sees
+//! the old balances. Each shard therefore reports how many writes it included, and the latest
+//! attempt of each client among them. The checker compares those with the acknowledged transfers
+//! and with the earlier audits (`Knowledge`). If a shard loses an acknowledged transfer, later
+//! writes can hide the loss in those numbers, so every audit that begins after such a loss counts
+//! as stale.
 //!
 //! An audit is *misordered* if it saw a transfer without an earlier one on the same account. It may
 //! then see only whole transfers, and yet a state that no serial execution passes through.

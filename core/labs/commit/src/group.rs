@@ -226,8 +226,9 @@ impl GroupMember {
     }
 }
 
-/// Prepares a step's effects for replication. Its WAL entries are combined into one write, which
-/// takes the place of the first of them. Without a lease, a fence needs a write too.
+/// Prepares a step's effects for replication. All its WAL entries are combined into one write,
+/// which takes the place of the first of them. Without a lease, a fence that follows no entry
+/// becomes an empty entry, whose commit proves that this replica still leads.
 fn classify_effects(
     effects: Vec<Effect<Process>>,
     has_lease: bool,

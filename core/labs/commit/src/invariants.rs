@@ -2,8 +2,8 @@
 //! told the truth. The crate root defines the terms.
 //!
 //! The runtime calls this module to turn the findings of the [`BankMonitor`] into verdicts. An
-//! invariant is untested unless the run gave it a chance to fail. A bank that aborts every
-//! transfer, for example, would trivially be atomic.
+//! invariant is reported as untested if nothing in the run could have violated it. A bank that
+//! aborts every transfer, for example, would trivially be atomic.
 
 use super::metrics::BankMetrics;
 pub use super::monitor::BankMonitor;

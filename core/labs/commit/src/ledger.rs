@@ -6,11 +6,14 @@
 //!
 //! Adding up the balances is not enough to check that money is conserved, because shards apply a
 //! transfer at different moments. For example, n1 has committed a debit of 30 while n2 is still
-//! prepared to credit it, so the balances are 30 short. `observed_total` therefore counts a
-//! prepared branch as applied once any node has recorded the commit. A saga has no such locks, and
-//! readers do see the shortfall. `eventual_total` corrects for that too, by leaving out the applied
-//! legs of unfinished sagas and Calvin transfers. It may do so because the legs of a finished
-//! transfer sum to zero.
+//! prepared to credit it, so the balances are 30 short. The ledger offers two corrected totals:
+//!
+//! - `observed_total` is the sum that a reader sees, which would wait for n2's lock. It counts a
+//!   prepared branch as applied once any node has recorded the commit.
+//! - `eventual_total` is the sum once all transfers have finished, and must never change. It
+//!   differs where no lock hides a partial transfer, as under a saga. It leaves out the applied
+//!   legs of unfinished sagas and Calvin transfers, which is right because all legs together sum to
+//!   zero. Under escrow, it adds the funds that are on their way from one shard to another.
 
 use super::Process;
 use super::escrow::SHARED_ACCOUNT;

@@ -1,6 +1,14 @@
 //! The metrics of a bank: throughput, latency, the cost of the protocol, lock times, and the
-//! timelines of recent transfers for the UI. The runtime passes every trace event to `BankMetrics`.
-//! The crate root defines the terms.
+//! timelines of the latest transfers for the UI. The crate root defines the terms.
+//!
+//! The runtime passes every trace event to `BankMetrics`, which reconstructs from the events who
+//! holds which lock. For example, `Prepared` on n1 at 10 ms and `Applied` at 14 ms make a lock time
+//! of 4 ms. A crash or a failover can lose such events, so the locks are then reset to those that
+//! the shard really holds (`resync_locks`).
+//!
+//! The events of a Raft group are recorded under the group's address, so that a lock taken by one
+//! leader can be released by the next. A deposed leader's late events still count toward the cost,
+//! but change no locks.
 
 use super::Process;
 use super::auditors::AuditResult;
@@ -216,6 +224,73 @@ impl BankMetrics {
         self.resync_locks(takeover.group, &takeover.prepared, at);
     }
 
+    /// Updates the locks, the imbalance and the audit counters. `meta.node` is the ID that
+    /// `logical_node` returned.
+    fn update_from_event(&mut self, meta: EventMeta, event: &BankEvent) {
+        let EventMeta { node, at, seq } = meta;
+        let txn = event.txn;
+        match &event.kind {
+            BankEventKind::Prepared => {
+                self.locks.insert((txn, node), HeldLock { since: at, in_doubt_since: None });
+                self.imbalance.update(txn, at, |partial| partial.locked_shard_count += 1);
+            }
+            BankEventKind::InDoubt => {
+                if let Some(lock) = self.locks.get_mut(&(txn, node)) {
+                    lock.in_doubt_since = Some(lock.since);
+                }
+                self.first_in_doubt_seq = self.first_in_doubt_seq.or(Some(seq));
+            }
+            BankEventKind::Applied { delta, .. } => self.finish_branch(txn, node, at, *delta),
+            BankEventKind::Aborted => self.finish_branch(txn, node, at, /* delta */ 0),
+            BankEventKind::Compensated { delta, .. } => {
+                self.imbalance.update(txn, at, |partial| partial.net_delta += delta);
+            }
+            BankEventKind::AuditStarted => {
+                self.audits_begun += 1;
+                self.audit_latency.begin(txn.client, at);
+            }
+            BankEventKind::AuditRestarted => self.audit_restarts += 1,
+            BankEventKind::AuditCompleted(audit) => {
+                self.audit_latency.succeed(txn.client, audit.latency, at);
+                self.last_audit = Some(audit.clone());
+            }
+            BankEventKind::ShareChanged(summary) => {
+                // A grant is missing from the total between being sent and being received. All
+                // share changes carry the same placeholder `txn`, so the two sides cancel out.
+                let previous_net_granted =
+                    self.shares.insert(node, **summary).map_or(0, |previous| previous.net_granted);
+                self.imbalance.update(txn, at, |partial| {
+                    partial.net_delta += previous_net_granted - summary.net_granted;
+                });
+            }
+            BankEventKind::BecameLeader(takeover) => self.record_takeover(takeover, at, seq),
+            BankEventKind::AuditFailed => {
+                self.failed_audits += 1;
+                self.audit_latency.abandon(txn.client, at);
+            }
+            BankEventKind::LockWait(_) | BankEventKind::Sequenced(_) => {}
+            BankEventKind::Requested(_)
+            | BankEventKind::Completed(..)
+            | BankEventKind::Abandoned
+            | BankEventKind::Rejected(_)
+            | BankEventKind::Decided { .. }
+            | BankEventKind::HeuristicDecision { .. }
+            | BankEventKind::NothingToResolve => {}
+        }
+    }
+
+    /// Records that a shard has ended its branch of `txn`, which changed its total by `delta`. The
+    /// branch held no lock if it was a saga step or a one-phase commit, for example.
+    fn finish_branch(&mut self, txn: AttemptId, node: NodeId, at: Time, delta: i64) {
+        let held_lock = self.unlock(txn, node, at);
+        self.imbalance.update(txn, at, |partial| {
+            partial.net_delta += delta;
+            if held_lock {
+                partial.locked_shard_count = partial.locked_shard_count.saturating_sub(1);
+            }
+        });
+    }
+
     /// The largest amount withdrawn from the shared account that some shard has not heard of.
     #[must_use]
     pub fn unseen_withdrawals(&self) -> u64 {
@@ -257,7 +332,6 @@ impl MetricsCollector for BankMetrics {
         event: &BankEvent,
         common: &mut CommonMetrics,
     ) {
-        let txn = event.txn;
         self.requests.record(at, event, common);
         self.protocol_messages += u64::from(event.messages);
         self.forced_writes += u64::from(event.forced_writes);
@@ -268,66 +342,8 @@ impl MetricsCollector for BankMetrics {
         if event.is_transfer_event() {
             self.append_to_timeline(EventMeta { node, at, seq }, event);
         }
-        self.waits_for.observe(txn, node, &event.kind);
-        match &event.kind {
-            BankEventKind::Prepared => {
-                self.locks.insert((txn, node), HeldLock { since: at, in_doubt_since: None });
-                self.imbalance.update(txn, at, |partial| partial.locked_shard_count += 1);
-            }
-            BankEventKind::InDoubt => {
-                if let Some(lock) = self.locks.get_mut(&(txn, node)) {
-                    lock.in_doubt_since = Some(lock.since);
-                }
-                self.first_in_doubt_seq = self.first_in_doubt_seq.or(Some(seq));
-            }
-            BankEventKind::Applied { delta, .. } => {
-                let unlocked = u32::from(self.unlock(txn, node, at));
-                self.imbalance.update(txn, at, |partial| {
-                    partial.net_delta += delta;
-                    partial.locked_shard_count -= unlocked.min(partial.locked_shard_count);
-                });
-            }
-            BankEventKind::Aborted => {
-                let unlocked = u32::from(self.unlock(txn, node, at));
-                self.imbalance.update(txn, at, |partial| {
-                    partial.locked_shard_count -= unlocked.min(partial.locked_shard_count);
-                });
-            }
-            BankEventKind::Compensated { delta, .. } => {
-                self.imbalance.update(txn, at, |partial| partial.net_delta += delta);
-            }
-            BankEventKind::AuditStarted => {
-                self.audits_begun += 1;
-                self.audit_latency.begin(txn.client, at);
-            }
-            BankEventKind::AuditRestarted => self.audit_restarts += 1,
-            BankEventKind::AuditCompleted(audit) => {
-                self.audit_latency.succeed(txn.client, audit.latency, at);
-                self.last_audit = Some(audit.clone());
-            }
-            BankEventKind::ShareChanged(summary) => {
-                // A grant is missing from the total between being sent and being received. All
-                // share changes carry the same placeholder `txn`, so the two sides cancel out.
-                let previous_net_granted =
-                    self.shares.insert(node, **summary).map_or(0, |previous| previous.net_granted);
-                self.imbalance.update(txn, at, |partial| {
-                    partial.net_delta += previous_net_granted - summary.net_granted;
-                });
-            }
-            BankEventKind::BecameLeader(takeover) => self.record_takeover(takeover, at, seq),
-            BankEventKind::AuditFailed => {
-                self.failed_audits += 1;
-                self.audit_latency.abandon(txn.client, at);
-            }
-            BankEventKind::LockWait(_) | BankEventKind::Sequenced(_) => {}
-            BankEventKind::Requested(_)
-            | BankEventKind::Completed(..)
-            | BankEventKind::Abandoned
-            | BankEventKind::Rejected(_)
-            | BankEventKind::Decided { .. }
-            | BankEventKind::HeuristicDecision { .. }
-            | BankEventKind::NothingToResolve => {}
-        }
+        self.waits_for.observe(event.txn, node, &event.kind);
+        self.update_from_event(EventMeta { node, at, seq }, event);
     }
 
     fn aggregate<'m>(

@@ -136,8 +136,13 @@ impl BankMonitor {
         violations.into_iter().flatten().count()
     }
 
-    /// Reads the state of all nodes. A coordinator that skips recovery forgets transfers only in
-    /// memory, so they must be removed from its log whenever the ledger reads that instead.
+    /// Reads the state of all nodes, without the transfers that a coordinator has abandoned.
+    ///
+    /// Under the planted bug `SkipCoordinatorRecovery`, a restarted coordinator forgets its
+    /// unfinished transfers in memory, although its log still has them. If it crashes again, the
+    /// ledger reads that log, and the transfers would seem to be in flight once more. The monitor
+    /// therefore notes which transfers a stopped node has logged. Any that the node lacks once it
+    /// runs again are abandoned, and are removed from the ledger's copy of its log from then on.
     fn read_ledger<'w>(&mut self, cluster: &ClusterView<'w, Process>) -> Option<GlobalLedger<'w>> {
         let mut ledger = GlobalLedger::from_cluster(cluster)?;
         for node in &mut ledger.nodes {
@@ -174,6 +179,13 @@ impl BankMonitor {
             return;
         }
         self.atomicity.observe(meta.seq, ledger.settings.group_address(meta.node), event, ledger);
+        self.record_evidence(meta, event);
+        self.check_overdraft(meta, event, ledger);
+    }
+
+    /// Counts a transfer's event as evidence that the invariants were tested, and notes the
+    /// possible commits that an audit has yet to cover.
+    fn record_evidence(&mut self, meta: EventMeta, event: &BankEvent) {
         // A transfer can commit without its client ever being told.
         let is_commit = matches!(
             event.kind,
@@ -196,6 +208,10 @@ impl BankMonitor {
             }
             _ => {}
         }
+    }
+
+    /// Records the first event that leaves a balance or the shared account below zero.
+    fn check_overdraft(&mut self, meta: EventMeta, event: &BankEvent, ledger: &GlobalLedger<'_>) {
         let is_overdraft = match event.kind {
             BankEventKind::Applied { min_balance, .. } => {
                 self.record_withdrawal(event.txn, ledger) || min_balance < 0
@@ -236,9 +252,11 @@ impl BankMonitor {
     }
 
     /// Counts an applied transfer against the shared account, if there is one, and returns whether
-    /// that account is now overdrawn. The ledger alone cannot tell, because it includes withdrawals
-    /// that other shards are still logging, and which a crash would undo before any client saw
-    /// them.
+    /// that account is now overdrawn.
+    ///
+    /// The ledger's balance alone does not prove an overdraft, because it includes withdrawals that
+    /// are still being logged. A crash would undo those before any client saw them. The withdrawals
+    /// that shards have reported as durable must therefore exceed the initial balance too.
     fn record_withdrawal(&mut self, txn: AttemptId, ledger: &GlobalLedger<'_>) -> bool {
         if !ledger.settings.protocol.has_shared_account() {
             return false;
@@ -248,6 +266,14 @@ impl BankMonitor {
         self.durable_withdrawals += legs.last().map_or(0, |leg| leg.delta);
         self.durable_withdrawals > ledger.settings.initial_shared_balance
             && ledger.shared_balance() < 0
+    }
+
+    /// Remembers `node` as the leader of `group` if the event is the newest takeover so far.
+    fn track_leadership(&mut self, group: NodeId, node: NodeId, event: &BankEvent) {
+        if let BankEventKind::BecameLeader(takeover) = &event.kind {
+            let newest = self.leaders.entry(group).or_insert(Leadership { term: 0, leader: group });
+            *newest = Leadership { term: takeover.term, leader: node }.max(*newest);
+        }
     }
 
     /// Records anomalies for `BankInvariant::Serializable`, which is evaluated at the end of the
@@ -274,10 +300,7 @@ impl BankMonitor {
                 | BankEventKind::Compensated { .. }
         );
         let shard = settings.group_address(meta.node);
-        if let BankEventKind::BecameLeader(takeover) = &event.kind {
-            let newest = self.leaders.entry(shard).or_insert(Leadership { term: 0, leader: shard });
-            *newest = Leadership { term: takeover.term, leader: meta.node }.max(*newest);
-        }
+        self.track_leadership(shard, meta.node, event);
         // A deposed leader may emit its events long after its successor has moved on.
         let is_stale_leader =
             self.leaders.get(&shard).is_some_and(|newest| newest.leader != meta.node);

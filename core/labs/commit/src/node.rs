@@ -187,8 +187,9 @@ impl BankNode {
         ctx.persist(DiskWrite::Wal(entry));
     }
 
-    /// Starts collecting records into one write. A step's second write would be issued only after
-    /// its first completes, so a later step's write could reach the log before it.
+    /// Starts collecting records into one write. A handler that logs several records must do this.
+    /// Its second write would be issued only after the first had completed, so the write of a later
+    /// handler could overtake it and reach the log out of order.
     pub(super) fn begin_batch(&mut self) {
         self.batch = Some(Vec::new());
     }
@@ -325,9 +326,13 @@ impl BankNode {
         ctx.send(to, Message::Timestamp { txn, timestamp: self.last_timestamp, purpose });
     }
 
-    /// Handles a client request. One addressed to an earlier incarnation must not start afresh: it
-    /// may already have run, and its votes and decisions may still be in flight.
-    /// Only parallel commit runs such a request again, because its votes cannot change.
+    /// Handles a client's request, which names the `incarnation` of this node that the client
+    /// knows.
+    ///
+    /// A request for an earlier incarnation may already have run before the restart, and its votes
+    /// and decisions may still be in flight. Running it again could mix those with the new ones.
+    /// Most protocols therefore refuse it, and Percolator asks its primary for the outcome. Only
+    /// parallel commits run it again, because their votes cannot change.
     fn on_transfer(
         &mut self,
         from: NodeId,

@@ -237,7 +237,8 @@ impl Builder<'_, '_> {
                 // The step describes the write better than the generic row does.
                 self.rows.remove(&RowKey::of_event(event.cause));
             }
-            // Under Raft, a commit and not a disk write causes the step, so its cost must tell.
+            // Under Raft, the step's cause is the commit of a log entry and not a disk write. The
+            // event's count of forced writes then shows whether the step logged anything.
             let has_replicated_write = self.ledger.settings.replicas(step.node).is_some()
                 && traced.get::<Process>().is_some_and(|bank_event| bank_event.forced_writes > 0);
             let kind = RowKind::Step { is_logged: follows_write || has_replicated_write, lock };

@@ -94,9 +94,10 @@ struct PartialTxn {
 impl PartialTxn {
     /// Takes on the successors of a transfer that this one, `own_txn`, precedes.
     ///
-    /// Each successor keeps its earliest origin, except that a write by `own_txn` is never
-    /// replaced. That is because `undo` removes successors by origin, and compensating another
-    /// transfer must leave this one's own writes in place.
+    /// `undo` removes the successors that originate from a compensated transfer. Each successor
+    /// therefore keeps its earliest origin, so that compensating a later write does not remove it.
+    /// An origin that is a write by `own_txn` is never replaced, because that write remains
+    /// whichever other transfer is compensated.
     fn inherit_successors(&mut self, own_txn: AttemptId, later: &Self) {
         for (successor, origin) in &later.successors {
             let earliest = self.successors.entry(*successor).or_insert(*origin);
@@ -434,8 +435,8 @@ impl SerializabilityChecker {
         if let Some(other) = current.committed_successor {
             return Some(describe_aborted_read(other));
         }
-        // A partial reader is an anomaly only if it goes on to commit. The dependencies that the
-        // undone writes created no longer exist.
+        // A partial transfer that read the undone step is an anomaly only if it goes on to commit.
+        // The dependencies that the undone writes created no longer exist.
         for (other, partial) in self.partials.iter_mut() {
             if current.successors.contains_key(&Successor::Transfer(*other)) {
                 partial.pending_anomaly.get_or_insert_with(|| describe_aborted_read(*other));
