@@ -1,5 +1,9 @@
-//! The uniqueness invariant. It needs no monitor (checker state of its own), because the metrics
-//! already index every ID.
+//! The uniqueness invariant: no two IDs of one cluster are equal.
+//!
+//! For example, a Snowflake generator violates it if its clock is set back and it issues the IDs of
+//! a past millisecond again. The metrics already insert every ID into a model index and count the
+//! duplicates, so this module only turns that count into a verdict. The lab therefore needs no
+//! *monitor*, which is the runtime's term for a checker with state of its own.
 
 use crate::Process;
 use alloc::format;

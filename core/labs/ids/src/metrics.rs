@@ -1,6 +1,12 @@
-//! Metrics of the ID generators. To measure insert locality, all IDs are inserted into a model
-//! of a B-tree index's leaf pages, in the order in which they are handed out. A generator hands out
-//! an ID only after a disk write, so a slow disk can put its IDs behind later ones of other nodes.
+//! Metrics of the ID generators: duplicates, ordering, the accuracy of embedded timestamps, and the
+//! cost of the IDs to a database index.
+//!
+//! The collector inserts every ID into a model of a B-tree index's leaf pages. Ascending IDs all go
+//! to the rightmost page, whereas random ones touch pages all over the index, which a real database
+//! would have to keep in its cache. The model holds every ID, so it also finds duplicates.
+//!
+//! IDs are inserted in the order in which they are handed out. A generator hands out an ID only
+//! after a disk write, so a slow disk can put its IDs behind later ones of other nodes.
 
 use super::generator::unix_millis;
 use super::message::{GeneratorEvent, IdBatch};
@@ -166,7 +172,7 @@ impl IdMetrics {
         self.generated_by_node.entry(node).or_default();
     }
 
-    /// Counts the nodes that have issued no ID, and so had no chance to collide with the others.
+    /// Counts the nodes that have issued no ID, and so could not have collided with the others.
     pub(super) fn idle_node_count(&self) -> usize {
         self.generated_by_node.values().filter(|generated| **generated == 0).count()
     }
