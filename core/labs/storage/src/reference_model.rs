@@ -10,8 +10,13 @@
 //! the model counts the loss once and keeps expecting that write, so every read that misses it is
 //! wrong until the key is written again.
 //!
-//! The model numbers the acknowledgements, and keeps the last two of each key. An entry whose
-//! `value_len` is `None` is a tombstone.
+//! The model numbers the acknowledgements, and each read reports how many occurred while it ran.
+//! That tells which writes had been acknowledged when the read began. The model keeps only the last
+//! two writes of each key. If both overlap a read that returns something older, the read is
+//! `Unchecked`.
+//!
+//! An entry whose `value_len` is `None` is a tombstone. An entry's `seq` is the engine's own
+//! sequence number for the write, which is unrelated to the model's numbers.
 
 use super::message::CompletedStorageOp;
 use core::ops::Bound;
@@ -46,8 +51,9 @@ impl AckedWrite {
         self.entry.value_len.is_some().then_some(self.entry)
     }
 
-    /// Checks a read that began after `acks_at_start` acknowledgements and returned `found`, which
-    /// no later write explains. Returns `None` if only an older write can decide.
+    /// Compares a read's result, `found`, with this write. The read began after `acks_at_start`
+    /// acknowledgements, and the caller has already ruled out the key's later writes. Returns
+    /// `None` if the read may have seen an older write, which the caller must then try.
     fn decide(self, acks_at_start: u64, found: Option<Entry>) -> Option<ReadCheck> {
         if self.visible() == found {
             return Some(ReadCheck::Correct);
