@@ -1,11 +1,21 @@
-//! Gives the checker's anomalies their common names.
+//! Gives the checker's anomalies their common names, such as lost update and write skew.
 //!
-//! The checker reports one cycle for each of Adya's classes, which count anti-dependencies and
-//! ignore rows. The common names are narrower, and one mistake often shows up in several classes.
-//! For example, four clients that lose each other's updates of one row form cycles with one
-//! anti-dependency (G-single), two in a row (G2) and two apart (G-nonadjacent). The last two are
-//! the classes of write skew and long fork, but both of those need two rows. This module therefore
-//! looks at the shape of a cycle, and omits those that only repeat a simpler finding.
+//! Most anomalies are cycles of dependencies between transactions. An *anti-dependency* leads from
+//! a transaction that read a version to the one that overwrote it. The checker reports one cycle
+//! for each of Adya's classes (1999), which differ in their anti-dependencies:
+//!
+//! - G0 and G1c have none.
+//! - G-single has exactly one.
+//! - G-nonadjacent has several, of which no two are consecutive.
+//! - G2 has several, and allows consecutive ones.
+//!
+//! The suffix `-item` means that no predicate read is involved.
+//!
+//! The common names are narrower than these classes, because they also depend on the rows involved.
+//! For example, four clients that lose each other's updates of one row can form cycles of the
+//! classes G-single, G2 and G-nonadjacent. The last two are the classes of write skew and long
+//! fork, but both of those need two rows, so reporting them would mislead. This module therefore
+//! looks at the shape of each cycle, and omits a cycle that only repeats a simpler finding.
 
 use super::verdict::{AnomalyFinding, Phenomenon};
 use alloc::collections::BTreeSet;
@@ -34,6 +44,7 @@ pub(super) fn classify_anomalies(
         let phenomenon = phenomenon(has_writes, name, &edges, rows.len());
         let is_compound_cycle = name.starts_with("G2") || name.starts_with("G-nonadjacent");
         let lacks_own_name = rows.len() == 1 || phenomenon == Phenomenon::Other;
+        // The G-single finding already describes such a cycle in simpler terms.
         if is_compound_cycle && lacks_own_name && has_g_single {
             continue;
         }
@@ -88,8 +99,8 @@ fn phenomenon(
     }
 }
 
-/// Whether the cycle's readers, all different, each saw a write of one row and missed a write of
-/// another.
+/// Whether the cycle is a long fork. No transaction may occur in it twice, and each one that missed
+/// a write of one row must have seen a write of another row.
 fn is_long_fork(cycle: &[DependencyEdge]) -> bool {
     let transactions: BTreeSet<u32> = cycle.iter().map(|edge| edge.from).collect();
     let mut consecutive_edges = cycle.iter().zip(cycle.iter().cycle().skip(1));

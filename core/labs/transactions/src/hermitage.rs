@@ -17,8 +17,17 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_isolation::IsolationLevel;
 
-/// The columns of the table: Adya's G phenomena, observed transaction vanishes (OTV),
-/// predicate-many-preceders (PMP) and lost update (P4).
+/// The columns of the table, under the names that Adya (1999) and Hermitage use:
+///
+/// - G0: dirty write.
+/// - G1a, G1b: a read of a write that is later rolled back, or overwritten by its own transaction.
+/// - G1c: transactions that each read the other's writes.
+/// - OTV, observed transaction vanishes: a reader sees one write of a transaction, then misses
+///   another.
+/// - PMP, predicate-many-preceders: two predicate reads of one transaction see different commits.
+/// - P4: lost update.
+/// - G-single: read skew.
+/// - G2-item, G2: write skew, on named rows or through predicates.
 pub const ANOMALIES: [&str; 10] =
     ["G0", "G1a", "G1b", "G1c", "OTV", "PMP", "P4", "G-single", "G2-item", "G2"];
 
@@ -27,7 +36,8 @@ pub const ANOMALIES: [&str; 10] =
 const CASES: [(&str, &str); 14] = [
     (
         "G0",
-        "t1: write x = 11; t2: write x = 12; t1: write y = 21; t1: commit; t2: write y = 22; t2: commit",
+        "t1: write x = 11; t2: write x = 12; t1: write y = 21; t1: commit; t2: write y = 22; \
+         t2: commit",
     ),
     ("G1a", "t1: write x = 101; t2: read all; t1: abort; t2: read all; t2: commit"),
     (
@@ -37,28 +47,35 @@ const CASES: [(&str, &str); 14] = [
     ("G1c", "t1: write x = 11; t2: write y = 22; t1: read y; t2: read x; t1: commit; t2: commit"),
     (
         "OTV",
-        "t1: write x = 11; t1: write y = 19; t2: write x = 12; t1: commit; t3: read x; t3: read y; t2: write y = 18; t3: read y; t2: commit; t3: read y; t3: read x; t3: commit",
+        "t1: write x = 11; t1: write y = 19; t2: write x = 12; t1: commit; t3: read x; \
+         t3: read y; t2: write y = 18; t3: read y; t2: commit; t3: read y; t3: read x; \
+         t3: commit",
     ),
     (
         "PMP",
-        "t1: read where value = 30; t2: insert z = 30; t2: commit; t1: read where value % 3 = 0; t1: commit",
+        "t1: read where value = 30; t2: insert z = 30; t2: commit; t1: read where value % 3 = 0; \
+         t1: commit",
     ),
     (
         "PMP",
-        "t1: write value = value + 10; t2: read where value = 20; t2: remove where value = 20; t1: commit; t2: read all; t2: commit",
+        "t1: write value = value + 10; t2: read where value = 20; t2: remove where value = 20; \
+         t1: commit; t2: read all; t2: commit",
     ),
     ("P4", "t1: read x; t2: read x; t1: write x = 11; t2: write x = 11; t1: commit; t2: commit"),
     (
         "G-single",
-        "t1: read x; t2: read x y; t2: write x = 12; t2: write y = 18; t2: commit; t1: read y; t1: commit",
+        "t1: read x; t2: read x y; t2: write x = 12; t2: write y = 18; t2: commit; t1: read y; \
+         t1: commit",
     ),
     (
         "G-single",
-        "t1: read where value % 5 = 0; t2: insert z = 30; t2: commit; t1: read where value % 3 = 0; t1: commit",
+        "t1: read where value % 5 = 0; t2: insert z = 30; t2: commit; \
+         t1: read where value % 3 = 0; t1: commit",
     ),
     (
         "G-single",
-        "t1: read x; t2: read all; t2: write x = 12; t2: write y = 18; t2: commit; t1: remove where value = 20; t1: commit",
+        "t1: read x; t2: read all; t2: write x = 12; t2: write y = 18; t2: commit; \
+         t1: remove where value = 20; t1: commit",
     ),
     (
         "G2-item",
@@ -66,11 +83,13 @@ const CASES: [(&str, &str); 14] = [
     ),
     (
         "G2",
-        "t1: read where value % 3 = 0; t2: read where value % 3 = 0; t1: insert z = 30; t2: insert w = 42; t1: commit; t2: commit",
+        "t1: read where value % 3 = 0; t2: read where value % 3 = 0; t1: insert z = 30; \
+         t2: insert w = 42; t1: commit; t2: commit",
     ),
     (
         "G2",
-        "t1: read all; t2: write y = y + 5; t2: commit; t3: read all; t3: commit; t1: write x = 0; t1: commit",
+        "t1: read all; t2: write y = y + 5; t2: commit; t3: read all; t3: commit; \
+         t1: write x = 0; t1: commit",
     ),
 ];
 
@@ -82,7 +101,10 @@ pub fn scenario(level: IsolationLevel, rows: &str, steps: &str) -> String {
     let end_seconds = steps.lines().count() + 1;
     let comma = if rows.is_empty() { "" } else { ", " };
     format!(
-        "title    {product} {level}\nend      {end_seconds}s\ndatabase like {product} {level}{comma}{rows}\n{steps}\n"
+        "title    {product} {level}\n\
+         end      {end_seconds}s\n\
+         database like {product} {level}{comma}{rows}\n\
+         {steps}\n"
     )
 }
 

@@ -11,8 +11,11 @@
 //! on t1. Had x come back with another value, it would be recorded as lost.
 //!
 //! Steps also serve as the clock: a field such as `end_step` holds the index of the most recently
-//! started step at that moment. The workload's lost updates are detected by comparing the sum of
-//! all rows with the changes that its clients intended.
+//! started step at that moment.
+//!
+//! The history also detects the workload's lost updates. Each workload commit states by how much it
+//! meant to change the sum of all rows, and `expected_total` adds those amounts up. If two clients
+//! both increment x from 10 to 11, `expected_total` grows by 2 but `total` only by 1.
 
 use super::log::{RowWrite, RowWrites};
 use super::message::{

@@ -249,43 +249,10 @@ pub struct RowVersionView {
 pub fn database(view: LabView<'_, Process>) -> Option<DatabaseView> {
     let (spec, metrics) = (view.spec.lab_spec.get::<Process>()?, view.lab_metrics()?);
     let (history, verdict) = (&metrics.history, &metrics.verdict);
-    let mut sessions: Vec<Arc<str>> = Vec::new();
-    let mut session_index = |name: &Arc<str>| {
-        sessions.iter().position(|existing| existing == name).unwrap_or_else(|| {
-            sessions.push(name.clone());
-            sessions.len() - 1
-        })
-    };
     let chains = VersionChains::new(history);
-    let steps = history.steps.iter().map(|record| {
-        let outcome = &record.outcome;
-        SessionStepView {
-            session: session_index(&outcome.session),
-            transaction: record.transaction.map(|index| index as usize),
-            at: record.at,
-            seq: record.seq,
-            step: outcome.step.clone(),
-            result: outcome.result.clone(),
-            blocked_by: record.blocked_by.clone(),
-            completed_during_step: record.completion_step,
-            reads: chains.reads(history, record),
-            writes: chains.writes(history, record),
-            examined: chains.examined(history, record),
-            conflict: outcome.conflict.clone(),
-        }
-    });
-    let steps = steps.collect();
-    let spans = history.transactions.iter().map(|txn| TxnSpanView {
-        session: session_index(&txn.session),
-        name: match txn.ordinal {
-            1 => String::from(&*txn.session),
-            ordinal => format!("{} ({ordinal})", txn.session),
-        },
-        start_step: txn.start_step,
-        end_step: txn.end_step,
-        status: txn.status,
-    });
-    let transactions = spans.collect();
+    let mut sessions: Vec<Arc<str>> = Vec::new();
+    let steps = step_views(history, &chains, &mut sessions);
+    let transactions = transaction_views(history, &mut sessions);
     let LevelName { product, keyword } = level::name_of(spec.level);
     // Locks and the watermark are shown only for scripted sessions, from the primary's live state.
     let scripted_primary = if spec.workload.is_none() { metrics.primary } else { None };
@@ -321,6 +288,54 @@ pub fn database(view: LabView<'_, Process>) -> Option<DatabaseView> {
             .unwrap_or_default(),
         is_serializable: !verdict.violated_levels.contains(&"serializable"),
     })
+}
+
+/// The index of `name` in `sessions`, to which it is appended if it is new.
+fn intern_session(sessions: &mut Vec<Arc<str>>, name: &Arc<str>) -> usize {
+    if let Some(index) = sessions.iter().position(|existing| existing == name) {
+        return index;
+    }
+    sessions.push(name.clone());
+    sessions.len() - 1
+}
+
+fn step_views(
+    history: &History,
+    chains: &VersionChains,
+    sessions: &mut Vec<Arc<str>>,
+) -> Vec<SessionStepView> {
+    let views = history.steps.iter().map(|record| {
+        let outcome = &record.outcome;
+        SessionStepView {
+            session: intern_session(sessions, &outcome.session),
+            transaction: record.transaction.map(|index| index as usize),
+            at: record.at,
+            seq: record.seq,
+            step: outcome.step.clone(),
+            result: outcome.result.clone(),
+            blocked_by: record.blocked_by.clone(),
+            completed_during_step: record.completion_step,
+            reads: chains.reads(history, record),
+            writes: chains.writes(history, record),
+            examined: chains.examined(history, record),
+            conflict: outcome.conflict.clone(),
+        }
+    });
+    views.collect()
+}
+
+fn transaction_views(history: &History, sessions: &mut Vec<Arc<str>>) -> Vec<TxnSpanView> {
+    let views = history.transactions.iter().map(|txn| TxnSpanView {
+        session: intern_session(sessions, &txn.session),
+        name: match txn.ordinal {
+            1 => String::from(&*txn.session),
+            ordinal => format!("{} ({ordinal})", txn.session),
+        },
+        start_step: txn.start_step,
+        end_step: txn.end_step,
+        status: txn.status,
+    });
+    views.collect()
 }
 
 fn snapshots(database: &Database, history: &History) -> Vec<SnapshotView> {

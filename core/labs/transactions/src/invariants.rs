@@ -3,8 +3,9 @@
 //! the terms.
 //!
 //! `DatabaseMetrics` records violations as they occur, and the runtime calls this module to turn
-//! them into verdicts. An invariant is untested unless the run gave it a chance to fail. For
-//! example, transactions that share no row are serializable at every level, and so prove nothing.
+//! them into verdicts. An invariant is reported as untested if nothing in the run could have
+//! violated it. For example, transactions that share no row are serializable at every level, and so
+//! prove nothing.
 
 use super::history::{History, TransactionStatus, TxnRecord};
 use super::keywords::{DURABILITY_INVARIANT, INVARIANTS, STRICT_SERIALIZABLE};

@@ -108,9 +108,10 @@ pub enum DatabaseWrite {
 
 /// Runs one step of an unreplicated database and persists all its commits in a single write.
 ///
-/// One step can commit several transactions by unblocking sessions. A write defers the step's
-/// remaining effects, so a second write would be issued late. A later step's write could then reach
-/// the disk first and be overwritten with older values.
+/// One step can commit several transactions, because a commit may unblock other sessions. A write
+/// holds back the step's remaining effects, so a second write would be issued only after the first
+/// had completed. A later step's write could then reach the disk in between, and the delayed write
+/// would overwrite it with older values.
 fn with_group_commit(
     database: &mut Database,
     ctx: &mut Context<'_, Process>,

@@ -38,7 +38,14 @@ pub enum Message {
     Redirect(Option<NodeId>),
 }
 
-tagged!(Message { 0 Request(payload), 1 Response(payload), 2 Raft(payload), 3 Step(payload), 4 StepAck { session, seq }, 5 Redirect(payload) });
+tagged!(Message {
+    0 Request(payload),
+    1 Response(payload),
+    2 Raft(payload),
+    3 Step(payload),
+    4 StepAck { session, seq },
+    5 Redirect(payload),
+});
 
 /// A session's step, on its way to the leader of a replicated database.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -191,7 +198,13 @@ pub enum Timer {
     ResendSteps,
 }
 
-tagged!(Timer { 0 NextTxn(payload), 1 Retry(payload), 2 Timeout(payload), 3 Raft(payload), 4 ResendSteps });
+tagged!(Timer {
+    0 NextTxn(payload),
+    1 Retry(payload),
+    2 Timeout(payload),
+    3 Raft(payload),
+    4 ResendSteps,
+});
 
 /// What the nodes report in the trace. The history, the checkers and the metrics are built on
 /// these.
@@ -213,7 +226,17 @@ pub enum DatabaseEvent {
     Wounded(Rc<WoundedTxn>),
 }
 
-tagged!(DatabaseEvent { 0 Opened(payload), 1 StepExecuted(payload), 2 WorkloadCommitted(payload), 3 AttemptEnded(payload), 4 RolledBackToSavepoint(payload), 5 Raft(payload), 6 CommitRecovered(index, record), 7 CommitStarted(commit), 8 Wounded(victim) });
+tagged!(DatabaseEvent {
+    0 Opened(payload),
+    1 StepExecuted(payload),
+    2 WorkloadCommitted(payload),
+    3 AttemptEnded(payload),
+    4 RolledBackToSavepoint(payload),
+    5 Raft(payload),
+    6 CommitRecovered(index, record),
+    7 CommitStarted(commit),
+    8 Wounded(victim),
+});
 
 /// A transaction that wound-wait aborted because an older one needed its lock.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -371,7 +394,15 @@ impl StepResult {
     }
 }
 
-tagged!(StepResult { 0 Begun, 1 Rows(payload), 2 RowsAffected(payload), 3 Blocked(payload), 4 Failed(payload), 5 Ended { committed }, 6 Savepoint });
+tagged!(StepResult {
+    0 Begun,
+    1 Rows(payload),
+    2 RowsAffected(payload),
+    3 Blocked(payload),
+    4 Failed(payload),
+    5 Ended { committed },
+    6 Savepoint,
+});
 
 /// Why a step failed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]

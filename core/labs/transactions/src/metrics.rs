@@ -5,10 +5,11 @@
 //! workload's metrics and the online checker. Whenever a session's transaction ends or the online
 //! checker finds something new, the verdict is recomputed.
 //!
-//! Under replication, several nodes may report on the same transaction, so events are filtered
-//! first. For example, a paused leader can wake up and acknowledge a commit that its successor has
-//! already found in the log. The commit must count once, so only the current primary's reports are
-//! taken.
+//! Under replication, several nodes may report on the same transaction, so `admit_event` filters
+//! the events first. For example, a paused leader can wake up and acknowledge a commit that its
+//! successor has already found in the log. The commit must count once, so commits are taken only
+//! from the current primary. A deposed leader's answers to other steps are still recorded, because
+//! a session has seen them.
 
 use super::DatabaseEvent;
 use super::history::{History, TransactionStatus};

@@ -1,12 +1,15 @@
 //! Checks the isolation of a workload's transactions while they run. The crate root defines the
 //! terms.
 //!
-//! A workload commits far too many transactions to search its whole history after each. A search is
-//! rarely needed, though. A new transaction can close a cycle only if it must be serialized before
-//! one that has already committed. For most transactions, `serial_order` shows either that this is
-//! not so, or that the transaction fits into that earlier position without a cycle. Only the
-//! remaining *suspects* and dirty reads trigger an exact check, which covers the transactions that
-//! their cycle could contain.
+//! A history is serializable if the dependencies between its transactions form no cycle. A workload
+//! commits far too many transactions to search for cycles after each, but a search is rarely
+//! needed. A new transaction can close a cycle only if it must be serialized before one that has
+//! already committed, which is then its *successor*.
+//!
+//! The checker therefore works in two stages. First, `serial_order` tries to fit the transaction
+//! into a serial order of the earlier ones, which is cheap and usually succeeds. A transaction that
+//! does not fit, or that takes part in a dirty read, is a *suspect*. Only a suspect triggers the
+//! second stage, an exact check of the transactions that its cycle could contain.
 //!
 //! Two limits bound the work: the checker retains a window of `WINDOW_SIZE` transactions, and
 //! examines `CHECK_BUDGET` in total. If either keeps it from clearing a suspect, the levels that
@@ -59,7 +62,7 @@ pub struct OnlineChecker {
     may_have_missed_long_cycle: bool,
     /// Commits of scripted sessions whose accesses have yet to arrive with a workload commit.
     pending_session_commits: u64,
-    /// Some such commit never arrived, because the database restarted first.
+    /// The accesses of a session's commit never arrived, because the database restarted first.
     pub(super) has_lost_session_commit: bool,
     /// The database restarted before the checker learned how the writer of a dirty read ended.
     has_unresolved_dirty_read: bool,

@@ -267,8 +267,9 @@ impl Primary {
             match effect {
                 Effect::Persist(DatabaseWrite::Rows(CommitBatch(rows))) => {
                     // Log a session's commit step with its rows, so that a later leader can report
-                    // the outcome and recognize a retransmission.
-                    // The database emits the event that reports a commit after its write.
+                    // the outcome and recognize a retransmission. The database emits the event that
+                    // reports a commit after the commit's write, so the step is among the remaining
+                    // effects.
                     let session_step =
                         remaining.as_slice().iter().find_map(|later| self.committed_step(later));
                     let commit = Rc::new(CommitRecord { rows, session_step });

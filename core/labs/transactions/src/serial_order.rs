@@ -12,8 +12,9 @@
 //! writer. A transaction that does not fit is *suspect*, and `online_checker` examines it exactly.
 //!
 //! A suspect goes to the end nonetheless, so one of its dependencies points backward. The positions
-//! that this dependency spans form a *disordered range*. Within it, a later transaction may close a
-//! cycle although it seems to fit, so such a transaction is suspect too.
+//! that this dependency spans form a *disordered range*, in which the order proves nothing. A later
+//! transaction that must go before the end of such a range may close a cycle although it seems to
+//! fit, so that transaction is suspect too.
 
 use super::row_catalog::{BEFORE_INSERT, VersionRef};
 use alloc::collections::BTreeMap;
@@ -26,12 +27,14 @@ use shardlab_storage::{CowTree, OrderedStore};
 /// room for others to be placed between them.
 const SPACING: u64 = 1 << 16;
 
-/// Why a transaction is suspect. Each reason can violate weaker levels than the one before.
+/// Why a transaction is suspect, from the mildest reason to the gravest. A graver reason can
+/// violate weaker isolation levels too.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Suspicion {
     /// The transaction read a version that had been replaced by the time it committed.
     StaleRead,
-    /// The transaction read a version that was not committed, or wrote one that was read so.
+    /// The transaction read an uncommitted version, or another transaction read one of its versions
+    /// while that was uncommitted.
     DirtyRead,
     /// The transaction wrote a version that is older than a committed one.
     OlderWrite,
@@ -53,6 +56,16 @@ struct Placed {
     /// Transactions are numbered from 1 as they finish. Zero stands for the initial rows.
     number: u64,
     position: u64,
+}
+
+/// The limits within which a transaction must be placed.
+struct Constraints {
+    /// The highest position that the transaction must follow.
+    last_predecessor: u64,
+    /// The committed transactions that it must precede.
+    successors: Vec<Placed>,
+    /// The gravest reason for which it has successors. Meaningless if it has none.
+    suspicion: Suspicion,
 }
 
 /// A serial order of the committed transactions, reduced to what is needed to place the next one.
@@ -96,37 +109,8 @@ impl SerialOrder {
         writes: &BTreeMap<Key, VersionId>,
         dirty_reader: Option<u64>,
     ) -> Option<Suspect> {
-        // Collect the constraints: the highest position that the transaction must follow, and the
-        // committed transactions that it must precede.
-        let mut last_predecessor = 0;
-        let mut successors = Vec::new();
-        let mut suspicion = Suspicion::StaleRead;
-        for &VersionRef { key, version } in reads {
-            let writer =
-                self.writers.get(&(key, version)).map(|(_, writer)| *writer).unwrap_or_default();
-            self.has_dependency |= writer.number > 0;
-            last_predecessor = last_predecessor.max(writer.position);
-            successors.extend(self.next_writer(key, version));
-        }
-        if let Some(reader) = dirty_reader {
-            // The reader's position is not kept, so assume the earliest possible one.
-            successors.push(Placed { number: reader, position: 0 });
-            suspicion = Suspicion::DirtyRead;
-        }
-        for (&key, &version) in writes {
-            let last_use = self.last_use.get(&key).copied();
-            self.has_dependency |= last_use.is_some();
-            last_predecessor = last_predecessor.max(last_use.unwrap_or(0));
-            if self.next_writer(key, BEFORE_INSERT).is_none() {
-                // The row is new, so any earlier transaction may have found it absent.
-                last_predecessor = number * SPACING;
-            }
-            if let Some(newer) = self.next_writer(key, version) {
-                successors.push(newer);
-                suspicion = Suspicion::OlderWrite;
-            }
-        }
-        self.has_dependency |= !successors.is_empty();
+        let Constraints { last_predecessor, successors, suspicion } =
+            self.collect_constraints(number, reads, writes, dirty_reader);
 
         // Choose the position: the end, or just before the first successor if there is room.
         let end = number * SPACING;
@@ -157,6 +141,47 @@ impl SerialOrder {
             self.writers.put(((key, version), Placed { number, position }));
         }
         suspect
+    }
+
+    /// Finds the dependencies between the transaction `number` and the committed ones. The
+    /// arguments are those of `place`.
+    fn collect_constraints(
+        &mut self,
+        number: u64,
+        reads: &[VersionRef],
+        writes: &BTreeMap<Key, VersionId>,
+        dirty_reader: Option<u64>,
+    ) -> Constraints {
+        let mut last_predecessor = 0;
+        let mut successors = Vec::new();
+        let mut suspicion = Suspicion::StaleRead;
+        for &VersionRef { key, version } in reads {
+            let writer =
+                self.writers.get(&(key, version)).map(|(_, writer)| *writer).unwrap_or_default();
+            self.has_dependency |= writer.number > 0;
+            last_predecessor = last_predecessor.max(writer.position);
+            successors.extend(self.next_writer(key, version));
+        }
+        if let Some(reader) = dirty_reader {
+            // The reader's position is not kept, so assume the earliest possible one.
+            successors.push(Placed { number: reader, position: 0 });
+            suspicion = Suspicion::DirtyRead;
+        }
+        for (&key, &version) in writes {
+            let last_use = self.last_use.get(&key).copied();
+            self.has_dependency |= last_use.is_some();
+            last_predecessor = last_predecessor.max(last_use.unwrap_or(0));
+            if self.next_writer(key, BEFORE_INSERT).is_none() {
+                // The row is new, so any earlier transaction may have found it absent.
+                last_predecessor = number * SPACING;
+            }
+            if let Some(newer) = self.next_writer(key, version) {
+                successors.push(newer);
+                suspicion = Suspicion::OlderWrite;
+            }
+        }
+        self.has_dependency |= !successors.is_empty();
+        Constraints { last_predecessor, successors, suspicion }
     }
 
     /// Merges the range with those that it overlaps, and returns the start of the result.

@@ -2,8 +2,15 @@
 //!
 //! A session must not lose a step or run it twice, even across a failover. It therefore numbers its
 //! steps, sends one at a time, and retransmits that one until the leader acknowledges it. The
-//! leader recognizes duplicates by their number (`replica.rs`). If a replica neither answers nor
-//! names a leader, the next retransmission goes to another one.
+//! leader recognizes duplicates by their number (`replica.rs`).
+//!
+//! For example, t1 sends its commit as step 3, and the leader crashes after replicating it. When no
+//! answer arrives, t1 sends step 3 to the next replica, which names the new leader. That leader
+//! finds step 3 in its log, and acknowledges it without running it again.
+//!
+//! Only commits are logged. Any other step dies with its leader, together with its transaction, and
+//! fails with a lost connection when it is resent, unless it begins a transaction or is the
+//! session's first.
 
 use super::database::Ctx;
 use super::message::{Message, StepRequest, Timer};

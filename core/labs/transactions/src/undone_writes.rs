@@ -1,15 +1,22 @@
-//! Decides how much a transaction has learned from a write that is blind or was undone.
+//! Decides whether a write also counts as a read of the value that it replaced.
 //!
-//! The engine logs every write as a read of the version that it replaced. A *blind* write, which
-//! assigns a constant or deletes, does not depend on that version's value. The session receives a
-//! row count, which shows only that the row matched.
+//! The engine logs every write as a read of the previous version. If the isolation checkers took
+//! all of these reads at face value, they would report lost updates that no session could observe.
+//! This module therefore tells them which statements *use* the values that they examined. Two kinds
+//! do not:
 //!
-//! The same is true of an increment that is rolled back to a savepoint. For example, T1 runs
-//! `write x = x + 1` and rolls it back, T2 commits a new value of x, and T1 then writes x again. No
-//! update is lost, because T1 would have seen the same results after T2.
+//! - A *blind* write, which assigns a constant or deletes. The session receives only a row count,
+//!   which shows that the row matched and nothing more.
+//! - An increment that is rolled back to a savepoint. For example, T1 runs `write x = x + 1` and
+//!   rolls it back, T2 commits a new value of x, and T1 then writes x again. No update is lost,
+//!   because T1 would have seen the same results had it run after T2.
 //!
-//! The exception is an increment whose result the transaction inspects before the rollback, since
-//! that result reveals the old value.
+//! An undone increment does use the old value if the transaction inspects its result before the
+//! rollback, with a read or with a condition on values, since that result reveals the old value.
+//!
+//! The rule is implemented twice, because the two checkers have different inputs:
+//! `step_uses_values` for the `History` of scripted sessions, and `read_uses_values` for the
+//! engine's access log.
 
 use super::history::{History, StepRecord};
 use super::step::{RowPredicate, SessionStep};

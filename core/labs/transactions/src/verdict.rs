@@ -261,7 +261,7 @@ fn outcomes_of(history: &History, txn: u32) -> impl Iterator<Item = &StepOutcome
     steps.map(|step| &*step.outcome)
 }
 
-/// Whether the step failed because of a concurrent transaction, and not through its own mistake.
+/// Whether the step failed because of a concurrent transaction, as opposed to being invalid.
 fn lost_conflict(outcome: &StepOutcome) -> bool {
     matches!(
         outcome.result,
@@ -298,7 +298,7 @@ pub(super) fn count_rolled_back_readers(history: &History) -> usize {
 /// Whether a committed transaction and another have statements on a common row, of which at least
 /// one writes. Without such a conflict, every isolation level behaves alike.
 ///
-/// Only the reads of committed transactions are judged. A statement of an open or rolled-back
+/// Only the reads of committed transactions are checked. A statement of an open or rolled-back
 /// transaction therefore counts only if the database intervened to isolate it, or if it is a write
 /// that the committed transaction could have seen.
 pub(super) fn has_conflict(history: &History) -> bool {
@@ -338,7 +338,7 @@ pub(super) fn has_conflict(history: &History) -> bool {
 }
 
 /// Whether a committed transaction saw a write of one that is still open. That read is an aborted
-/// read (G1a) unless the writer goes on to commit, so the history cannot be judged yet.
+/// read (G1a) unless the writer goes on to commit, so the verdict is not final yet.
 pub(super) fn depends_on_open_transaction(history: &History) -> bool {
     let status = |txn: u32| history.transactions[txn as usize].status;
     history.steps.iter().any(|step| {

@@ -1,9 +1,20 @@
-//! The exact check of a *window*: the latest transactions of a database with workload clients.
+//! The exact isolation check for a database with workload clients. The crate root defines the
+//! terms.
 //!
-//! `check_exact` expects a whole history, so this module builds one from the window. A version
-//! whose writer lies outside the window enters it as an initial version. That drops the
-//! dependencies on older transactions, and `online_checker` chooses a window for which they do not
-//! matter.
+//! A workload commits too many transactions to search them all for dependency cycles. When
+//! `online_checker` suspects an anomaly, it therefore picks a *window*: the transactions that
+//! finished last, back to the earliest one that the anomaly could involve, as far as its limits
+//! allow.
+//!
+//! The general checker, `check_exact`, expects a whole history, so this module presents the window
+//! as one. A version whose writer lies outside the window becomes an initial version. For example,
+//! if T7 and T9 both read the x that T2 wrote and then overwrite it, a window from T7 to T9 treats
+//! that x as initial, and still shows the lost update. Only a cycle through an older transaction
+//! would be missed, and `online_checker` notes when its limits make that possible.
+//!
+//! The checker works on interned strings (`Symbol`), and `ABSENT` is the value of a row that does
+//! not exist. `BEFORE_INSERT` is the version of a row that is yet to be inserted (`row_catalog`),
+//! and `SKIPPED_VERSION` marks a row that `skip locked` passed over.
 
 use super::classify::classify_anomalies;
 use super::row_catalog::{BEFORE_INSERT, RowCatalog, VersionRef};
