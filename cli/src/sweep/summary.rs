@@ -304,8 +304,11 @@ fn is_truncated(record: &Value) -> bool {
     record["truncated"].is_string()
 }
 
+/// An untested verdict may have a null `holds` too. It counts only as untested, as it does in the
+/// report of a single run.
 fn is_undecided(verdict: &Value) -> bool {
-    verdict["holds"].is_null() || verdict["outcome"] == UNDECIDED
+    let is_unknown = verdict["holds"].is_null() || verdict["outcome"] == UNDECIDED;
+    is_unknown && verdict["outcome"] != UNTESTED
 }
 
 /// Ignores `range`, which may differ between sweeps.
@@ -379,6 +382,18 @@ pub(super) mod tests {
             "{formatted}"
         );
         assert!(formatted.contains("3 of 4  expect lost = 0\n"), "{formatted}");
+    }
+
+    #[test]
+    fn untested_verdict_without_a_result_counts_once() {
+        let mut record: Value = serde_json::from_str(&seed_record(1, false)).unwrap();
+        record["verdicts"] = json!([{ "text": "fresh", "holds": null, "outcome": UNTESTED }]);
+        let summary = SweepSummary::from_lines([record.to_string().as_str()]).unwrap();
+        let output = summary.json();
+        let counts = &output["expectations"][0];
+        assert_eq!(counts["untested"], 1);
+        assert_eq!(counts["undecided"], 0);
+        assert_eq!(counts["failed"], 0);
     }
 
     #[test]
