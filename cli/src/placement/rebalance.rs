@@ -38,6 +38,8 @@ pub enum SyntaxError {
     RemovedSyntax,
     #[error("expected a non-negative integer, found `{found}`")]
     Number { found: String, source: ParseIntError },
+    #[error("a group cannot be named `-`, which marks unassigned shards")]
+    ReservedName,
     #[error("duplicate group `{0}`")]
     DuplicateGroup(String),
     #[error("expected `OWNER*COUNT`, found `{0}`; write `-*{0}` for unassigned shards")]
@@ -77,6 +79,8 @@ struct ClusterDescription {
     removed_groups: Vec<String>,
 }
 
+/// Stands in place of an owner on a `shards` line.
+const UNASSIGNED: &str = "-";
 const DEFAULT_CAPACITY: u32 = 100;
 const MAX_SHARDS: usize = 1_000_000;
 
@@ -121,6 +125,9 @@ impl ClusterDescription {
             [.., "zone", _] => return Err(SyntaxError::RemovedSyntax),
             _ => return Err(SyntaxError::Group),
         };
+        if name == UNASSIGNED {
+            return Err(SyntaxError::ReservedName);
+        }
         if self.group_index(name).is_some() {
             return Err(SyntaxError::DuplicateGroup(name.into()));
         }
@@ -143,7 +150,7 @@ impl ClusterDescription {
             return Err(SyntaxError::TooManyShards);
         }
         for _ in 0..count {
-            let owner = (name != "-").then(|| self.intern_owner(name));
+            let owner = (name != UNASSIGNED).then(|| self.intern_owner(name));
             self.owners.push(owner);
         }
         Ok(())
@@ -237,6 +244,12 @@ mod tests {
     fn rejects_an_empty_owner() {
         let error = format_chain(&render_plan("group a\nshards *3").expect_err("no owner"));
         assert!(error.contains("write `-*3`"), "{error}");
+    }
+
+    #[test]
+    fn rejects_the_unassigned_mark_as_a_group_name() {
+        let error = format_chain(&render_plan("group -\nshards -*4").expect_err("reserved name"));
+        assert!(error.contains("cannot be named `-`"), "{error}");
     }
 
     #[test]
