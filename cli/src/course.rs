@@ -1,8 +1,12 @@
 //! `shardlab course`: checks lessons against their runs, for the people who write them.
 //!
-//! A lesson is a Markdown document that embeds scenarios, states figures about their runs and sets
-//! tasks. This command runs each section with the checker of `shardlab-course`, and prints the
-//! claims that are no longer true. `docs/course.md` describes the format.
+//! A lesson is a Markdown document that embeds scenarios, quotes metrics of their runs and sets
+//! tasks. In a *task*, the learner chooses settings for a scenario so that it meets some goals, and
+//! one combination of settings is an *answer*.
+//!
+//! A change to the simulator can make a lesson wrong. This command runs each section with the
+//! checker of `shardlab-course`, and prints the claims that are no longer true. `docs/course.md`
+//! describes the format.
 
 use std::path::{Path, PathBuf};
 

@@ -1,10 +1,16 @@
-//! Verifies a section against its runs, so that a lesson cannot silently disagree with the
-//! simulator.
+//! Verifies a section of a lesson against its runs, so that the lesson cannot silently disagree
+//! with the simulator.
 //!
-//! The section's scenario must meet its expectations, prove the correct choice of each prediction,
-//! and supply every figure. A switch's expectations must hold without the mistake, and one must
-//! fail with it. A task's solution must pass, while its starting state and its listed wrong answers
-//! must fail.
+//! A section may have three parts that make claims about runs, and each is checked by running it:
+//!
+//! - Its *scenario* is the simulation that the section shows. The scenario's own expectations must
+//!   hold. A *prediction* is a multiple-choice question about that run, and the expectation
+//!   attached to the correct choice must hold too. Every `{{metric}}` placeholder in the prose must
+//!   name a metric of the run.
+//! - A *switch* lets the learner plant a bug, called a mistake in lessons, in another scenario. All
+//!   expectations must hold without the bug, and at least one must fail with it.
+//! - A *task* lets the learner choose settings to meet some goals. The author's solution must pass,
+//!   while the starting state and the listed wrong answers must fail.
 //!
 //! For example, if a change to the simulator makes a task pass before the learner has touched a
 //! control, the check reports that the starting state passes.
@@ -61,22 +67,23 @@ pub fn deciding_run(labs: Registry, task: &Task, answer: &Answer) -> SeedResult 
 
 impl Report {
     /// Runs the section's scenario, extended with the expectation of each prediction's correct
-    /// choice, and measures the figures in the prose.
+    /// choice, and measures the metrics that the prose quotes.
     fn check_run(&mut self, labs: Registry, section: &Section) -> Result<(), String> {
         let mut scenario = section.scenario.clone();
         for prediction in section.predictions() {
-            let proofs = prediction.choices.iter().filter_map(|choice| choice.expect.as_ref());
-            let [proof] = Vec::from_iter(proofs)[..] else {
+            let expectations =
+                prediction.choices.iter().filter_map(|choice| choice.expect.as_ref());
+            let [expectation] = Vec::from_iter(expectations)[..] else {
                 return Err("exactly one choice of a prediction needs `expect`".into());
             };
             let text = scenario.as_mut().ok_or("a prediction needs a scenario")?;
-            text.push_str(&format!("expect {proof}\n"));
+            text.push_str(&format!("expect {expectation}\n"));
         }
         let session = scenario.map(|text| run(labs, &text)).transpose()?;
         if let Some(session) = &session {
             self.check_verdicts(session);
         }
-        // The substitution only serves to visit each figure; its output is discarded.
+        // The substitution only serves to visit each placeholder; its output is discarded.
         figure::substitute(&String::from_iter(section.prose()), |name| {
             match session.as_ref().and_then(|session| figure::measure(session, name)) {
                 Some(value) => self.notes.push(format!("{name} = {value}")),

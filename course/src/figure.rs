@@ -1,8 +1,8 @@
-//! Fills in the figures in a section's prose.
+//! Fills in the numbers that a lesson's prose quotes from a simulation.
 //!
-//! An author writes a placeholder such as `{{moved(a)}}` instead of a number. Its value is the
-//! metric of that name at the end of the section's run, so the text stays correct when the
-//! simulator changes.
+//! An author writes a placeholder such as `{{moved(a)}}` instead of a number. It stands for the
+//! metric `moved` of the cluster `a` at the end of the section's run, so the text stays correct
+//! when the simulator changes.
 
 use shardlab_runtime::scenario::MetricName;
 use shardlab_runtime::session::Session;

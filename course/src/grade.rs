@@ -1,7 +1,11 @@
-//! Grades an answer by running it.
+//! Grades a learner's answer to a task by running it.
 //!
-//! A run must meet the task's goals and keep the invariants that its lab checks implicitly. An
-//! answer that is fast because it returns wrong results therefore does not pass.
+//! A task is a scenario with open settings and a list of *goals*, and an *answer* chooses the
+//! settings. Each goal becomes an `expect` line of the scenario, whose result is a *verdict*.
+//!
+//! Meeting the goals is not enough. The simulated system also has *implicit invariants*, which are
+//! checked in every run without an `expect` line, and the run must violate none of them. An answer
+//! that meets a latency goal by returning wrong results therefore does not pass.
 
 use serde::{Deserialize, Serialize};
 use shardlab_runtime::lab::Registry;

@@ -7,6 +7,10 @@
 //! loss and partitions (`network`), and sends them random requests (`client`). At the end, it
 //! checks the clients' history for linearizability or transaction isolation.
 //!
+//! With `--move-interval`, the harness also tests shard migration, by an extension of the protocol.
+//! It sends `move` requests to the nodes, which answer with `moved` when a shard has arrived at its
+//! new replica group. Such a run fails if no shard moved, since it then tested no migration.
+//!
 //! Nodes are named `n1`, `n2` and so on, and clients `c1`, `c2` and so on. The harness itself is
 //! `c0`. Unlike a simulation, a run takes real time, and the same seed does not reproduce it.
 
@@ -35,7 +39,12 @@ const DRAIN_TIME: Duration = Duration::from_secs(2);
 /// Bounds on one wait for output. The lower prevents spinning, and the upper keeps faults on time.
 const MIN_WAIT: Duration = Duration::from_micros(200);
 const MAX_WAIT: Duration = Duration::from_millis(10);
+/// A `--move-interval`, `--rate` or `--seconds` beyond these limits is replaced by the limit.
 const MIN_MOVE_INTERVAL_SECS: f64 = 0.01;
+const MIN_OPS_PER_SEC: f64 = 0.1;
+const MAX_OPS_PER_SEC: f64 = 10_000.0;
+const MIN_RUN_SECS: f64 = 1.0;
+const MAX_RUN_SECS: f64 = 3_600.0;
 
 /// The run ended without a verdict.
 #[derive(Debug, thiserror::Error)]
@@ -187,7 +196,7 @@ impl<'a> Harness<'a> {
             network.send(json!({ "src": "c0", "dest": name, "body": body }));
         }
         let load = LoadConfig {
-            rate: args.rate.clamp(0.1, 10_000.0),
+            rate: args.rate.clamp(MIN_OPS_PER_SEC, MAX_OPS_PER_SEC),
             keys: args.keys,
             workload: args.workload,
         };
@@ -207,7 +216,8 @@ impl<'a> Harness<'a> {
 
     /// The event loop. Runs for the requested time, and then until no request is outstanding.
     fn run_workload(&mut self) -> Result<(), MaelstromError> {
-        let end = self.start + Duration::from_secs_f64(self.args.seconds.clamp(1.0, 3_600.0));
+        let run_secs = self.args.seconds.clamp(MIN_RUN_SECS, MAX_RUN_SECS);
+        let end = self.start + Duration::from_secs_f64(run_secs);
         let spinner = terminal::spinner("maelstrom");
         loop {
             let now = Instant::now();

@@ -8,6 +8,10 @@
 //! group  g2 200        # twice the default capacity of 100
 //! shards g1*6 g2*4 -*2 # shard owners in order; `-` means unassigned
 //! ```
+//!
+//! Here `g1` should own 4 of the 12 shards and `g2` should own 8, so `g2` receives two shards of
+//! `g1` and the two unassigned ones. This module parses the description and prints the moves. The
+//! algorithm is [`shardlab::placement::rebalance::rebalance`].
 
 use std::fmt::Write;
 use std::num::ParseIntError;

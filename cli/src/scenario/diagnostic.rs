@@ -31,8 +31,8 @@ impl SourceDiagnostic<'_> {
     /// Only the first line of the span is shown. An empty span gets one caret.
     #[must_use]
     pub fn render(&self) -> String {
-        let start = floor_char_boundary(self.text, self.span.start);
-        let end = floor_char_boundary(self.text, self.span.end).max(start);
+        let start = self.text.floor_char_boundary(self.span.start);
+        let end = self.text.floor_char_boundary(self.span.end).max(start);
         let line_start = self.text[..start].rfind('\n').map_or(0, |offset| offset + 1);
         let line_end =
             self.text[start..].find('\n').map_or(self.text.len(), |offset| start + offset);
@@ -48,14 +48,12 @@ impl SourceDiagnostic<'_> {
         };
         let carets = format!("{}{}", " ".repeat(column), "^".repeat(width));
         format!(
-            "{file}:{line_number}:{}: {severity}: {message}\n {line_number} | {line}\n {margin} | {carets}\n",
+            "{file}:{line_number}:{}: {severity}: {message}\n \
+             {line_number} | {line}\n \
+             {margin} | {carets}\n",
             column + 1
         )
     }
-}
-
-fn floor_char_boundary(text: &str, byte: usize) -> usize {
-    (0..=byte.min(text.len())).rev().find(|offset| text.is_char_boundary(*offset)).unwrap_or(0)
 }
 
 #[cfg(test)]

@@ -1,8 +1,13 @@
 //! Runs one scenario to its end, and reports the result as text or JSON.
 //!
-//! `shardlab run` prints the report, and `shardlab sweep` collects one for each seed. A report has
-//! the verdicts (see the crate's documentation), warnings, the main events and the final metrics.
-//! *Static* warnings are found before the run, and the others during it.
+//! A *scenario* is the text that describes a simulation, and a `Session` is one simulation of it.
+//! Each `expect` line of the scenario gets a *verdict*. Besides holding or failing, a verdict can
+//! be *undecided*, if the run was cut short or the checker gave up, or *untested*, if the run never
+//! exercised the invariant. For example, `expect durable` is untested in a run without writes.
+//!
+//! A report has the verdicts, warnings, the main events and the final metrics. *Static* warnings
+//! are found before the run, and the others during it. `shardlab run` prints the report, and
+//! `shardlab sweep` collects one for each seed.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;

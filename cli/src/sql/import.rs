@@ -3,7 +3,8 @@
 //! Each column starts with a list of candidate types. A type is dropped as soon as some cell would
 //! not survive conversion to it and back to text. The column gets the narrowest type that remains,
 //! or TEXT if none does. For example, `1` and `2.5` make a decimal column, but `1` and `01234` make
-//! a text column, because a number would lose the leading zero.
+//! a text column, because a number would lose the leading zero. A NULL converts to every type, so
+//! a column without values gets the narrowest one, BIGINT.
 
 use shardlab::sql::value::{Type, cast};
 use shardlab::sql::{
@@ -22,50 +23,66 @@ fn round_trips(data_type: Type, cell: &Value) -> bool {
         .is_ok_and(|value| value.to_text(dialect) == cell.to_text(dialect))
 }
 
+/// A column of the CSV file.
+struct CsvColumn {
+    name: String,
+    /// The types that preserve every cell read so far, narrowest first.
+    candidates: Vec<Type>,
+}
+
 /// Loads CSV with a header row, creating the table with inferred types if necessary.
 pub fn import(cluster: &mut Cluster, table: &str, text: &str) -> SqlResult<Reply> {
     let existing = cluster.gateway().catalog().tables.get(table).cloned();
     let dialect = cluster.gateway().settings.dialect;
-    let (mut names, mut candidates_by_column) = (Vec::new(), Vec::new());
+    let is_new_table = existing.is_none();
+    let mut columns = read_columns(text, dialect, is_new_table)?;
+    // Fold names to lowercase like unquoted identifiers, unless they match a column as they are.
+    for CsvColumn { name, .. } in &mut columns {
+        let is_existing_column =
+            existing.as_ref().is_some_and(|table| table.column_position(name.as_str()).is_some());
+        if !is_existing_column {
+            *name = name.to_lowercase();
+        }
+    }
+    if is_new_table {
+        cluster.run(&create_table_sql(table, &columns))?;
+    }
+    let names: Vec<String> = columns.into_iter().map(|column| column.name).collect();
+    copy(cluster, table, &names, text.to_owned())
+}
+
+/// Reads the header row. If `infers_types` is set, the other rows narrow down the candidates.
+fn read_columns(text: &str, dialect: Dialect, infers_types: bool) -> SqlResult<Vec<CsvColumn>> {
+    // SQLite has no date, timestamp or UUID types.
+    let is_available = |data_type: &Type| data_type.is_number() || !dialect.is_sqlite();
+    let available_types: Vec<Type> = CANDIDATE_TYPES.into_iter().filter(is_available).collect();
+    let mut columns: Vec<CsvColumn> = Vec::new();
     csv::read(text, &mut |cells| {
-        let is_header_row = names.is_empty();
+        let is_header_row = columns.is_empty();
         if is_header_row {
-            let is_existing_column = |name: &str| {
-                existing.as_ref().is_some_and(|table| table.column_position(name).is_some())
-            };
-            let header = cells.iter().map(|cell| cell.to_text(dialect));
-            // Fold names to lowercase like unquoted identifiers, unless they match a column as is.
-            let fold =
-                |name: String| if is_existing_column(&name) { name } else { name.to_lowercase() };
-            names.extend(header.map(fold));
-            // SQLite has no date, timestamp or UUID types.
-            let candidates = CANDIDATE_TYPES
-                .into_iter()
-                .filter(|data_type| data_type.is_number() || !dialect.is_sqlite());
-            candidates_by_column = vec![candidates.collect::<Vec<_>>(); cells.len()];
-        } else if existing.is_none() {
-            for (types, cell) in candidates_by_column.iter_mut().zip(cells) {
-                types.retain(|data_type| round_trips(*data_type, cell));
+            for cell in cells {
+                let name = cell.to_text(dialect);
+                columns.push(CsvColumn { name, candidates: available_types.clone() });
+            }
+        } else if infers_types {
+            for (column, cell) in columns.iter_mut().zip(cells) {
+                column.candidates.retain(|data_type| round_trips(*data_type, cell));
             }
         }
         Ok(())
     })?;
-    if names.is_empty() {
-        return Err(SqlError::new(
-            SqlState::BadCopyFileFormat,
-            "expected a header row with column names",
-        ));
+    if columns.is_empty() {
+        let message = "expected a header row with column names";
+        return Err(SqlError::new(SqlState::BadCopyFileFormat, message));
     }
-    if existing.is_none() {
-        let column = |(name, types): (&String, &Vec<Type>)| {
-            format!("{} {}", quote_identifier(name), types.first().unwrap_or(&Type::Text).name())
-        };
-        let columns: Vec<String> = names.iter().zip(&candidates_by_column).map(column).collect();
-        cluster.run(&format!(
-            "create table {} ({})",
-            quote_identifier(table),
-            columns.join(", ")
-        ))?;
-    }
-    copy(cluster, table, &names, text.to_owned())
+    Ok(columns)
+}
+
+fn create_table_sql(table: &str, columns: &[CsvColumn]) -> String {
+    let definition = |column: &CsvColumn| {
+        let data_type = column.candidates.first().copied().unwrap_or(Type::Text);
+        format!("{} {}", quote_identifier(&column.name), data_type.name())
+    };
+    let definitions: Vec<String> = columns.iter().map(definition).collect();
+    format!("create table {} ({})", quote_identifier(table), definitions.join(", "))
 }

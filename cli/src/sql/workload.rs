@@ -209,7 +209,8 @@ pub fn workload(args: &WorkloadArgs) -> Result<bool, WorkloadError> {
         let (rounds, messages) =
             (per_transaction(stats.round_trips), per_transaction(stats.messages));
         println!(
-            "{kind:18}{count:7}{rolled_back:13}{distributed_percent:11.1} %{all_shard_reads:10}{rounds:13.1}{messages:15.1}"
+            "{kind:18}{count:7}{rolled_back:13}{distributed_percent:11.1} %\
+             {all_shard_reads:10}{rounds:13.1}{messages:15.1}"
         );
     }
     println!("the tables are consistent");

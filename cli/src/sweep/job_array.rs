@@ -1,13 +1,18 @@
 //! Works out which part of a sweep a task of a Slurm or Kubernetes job array should run.
 //!
-//! A *job array* starts the same command many times, and passes each task its index in an
-//! environment variable. Task `i` of `N`, counted from 0, runs part `i + 1` of `N`. For example,
-//! the pod with `JOB_COMPLETION_INDEX=2` and `SHARDLAB_PART_COUNT=4` runs part 3/4.
+//! A *sweep* runs a scenario with many seeds, and part `K/N` of it takes every Nth seed. A *job
+//! array* starts the same command many times, and passes each task its index in an environment
+//! variable. Task `i` of `N`, counted from 0, runs part `i + 1` of `N`. For example, the pod with
+//! `JOB_COMPLETION_INDEX=2` and `SHARDLAB_PART_COUNT=4` runs part 3/4.
 //!
-//! The difficulty is to learn `N`. Kubernetes does not pass it, so the user sets
-//! `SHARDLAB_PART_COUNT`. Slurm passes the bounds of the array, but they shrink when only some
-//! tasks are resubmitted. A wrong `N` would silently skip seeds, so variables that are incomplete
-//! or contradict each other are an error. Other schedulers must pass `--part K/N` themselves.
+//! The difficulty is to learn `N`, since a wrong value would skip some seeds and repeat others.
+//! Kubernetes does not pass it, so the user must set `SHARDLAB_PART_COUNT`. Under Slurm that
+//! variable is optional. Without it, the submitted array is taken to be the whole sweep, and `N` is
+//! inferred from the array's bounds. To resubmit only some tasks, the user must therefore set it.
+//! An array that is evidently incomplete, such as `3,7,8`, is refused without it.
+//!
+//! Variables that contradict each other are an error. As a last check, `shardlab merge` fails if a
+//! seed has no result. Under other schedulers, the user passes `--part K/N`.
 
 use super::seed::SweepPart;
 
@@ -37,7 +42,10 @@ pub enum JobArrayError {
     MissingIndex,
     #[error("{variables}: the parts are numbered 0 to {last}")]
     OutOfRange { variables: String, last: u64 },
-    #[error("{} selects part {}, but {} selects part {}; pass --part K/N", .0.source, .0.part, .1.source, .1.part)]
+    #[error(
+        "{} selects part {}, but {} selects part {}; pass --part K/N",
+        .0.source, .0.part, .1.source, .1.part
+    )]
     ConflictingParts(DetectedPart, DetectedPart),
     #[error("{SLURM_MAX}={max}, but {PART_COUNT}={count}; number the tasks 0-{}", count - 1)]
     SlurmTooManyTasks { max: u64, count: u64 },

@@ -20,7 +20,11 @@ pub enum MergeError {
     File(#[from] fs::FileError),
     #[error("{file}:{line}")]
     Parse { file: String, line: usize, source: SummaryError },
-    #[error("cannot merge {file}{}{}", if earlier.is_empty() { "" } else { " with " }, earlier.join(", "))]
+    #[error(
+        "cannot merge {file}{}{}",
+        if earlier.is_empty() { "" } else { " with " },
+        earlier.join(", ")
+    )]
     Conflict { file: String, earlier: Vec<String>, source: SummaryError },
     #[error("no results to merge in {}", .0.join(", "))]
     Empty(Vec<String>),

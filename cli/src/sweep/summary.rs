@@ -16,7 +16,9 @@
 //! | `truncated` | The reason why the run stopped early, or null |
 //! | `hash` | A hash of the run's events |
 //!
-//! The crate's documentation defines undecided and untested verdicts.
+//! A *verdict* is the result of one `expect` line in one run. It is *untested* if the run never
+//! exercised the invariant, and *undecided* if the run was cut short or the checker gave up.
+//! Neither is a pass or a failure, so each is counted separately.
 
 mod display;
 
@@ -38,7 +40,10 @@ pub enum SummaryError {
     DifferentVersions { title: String },
     #[error("the results come from two scenarios, `{0}` and `{1}`")]
     DifferentScenarios(String, String),
-    #[error("seed {seed} has conflicting results (traces {}); run all parts with the same version", hashes.join(" and "))]
+    #[error(
+        "seed {seed} has conflicting results (traces {}); run all parts with the same version",
+        hashes.join(" and ")
+    )]
     ConflictingSeed { seed: u64, hashes: [String; 2] },
 }
 
@@ -358,9 +363,14 @@ pub(super) mod tests {
     fn untested_invariant_neither_passes_nor_fails() {
         let record_with_untested = |seed, other_outcome: &str| {
             json!({
-                "title": "t", "text": "a1", "range": [1, 5], "seed": seed, "holds": false, "truncated": null,
+                "title": "t", "text": "a1", "range": [1, 5], "seed": seed, "holds": false,
+                "truncated": null,
                 "verdicts": [
-                    { "text": "expect lost = 0", "holds": other_outcome == "holds", "outcome": other_outcome },
+                    {
+                        "text": "expect lost = 0",
+                        "holds": other_outcome == "holds",
+                        "outcome": other_outcome,
+                    },
                     { "text": "expect fresh", "holds": false, "outcome": "untested" },
                 ],
             })

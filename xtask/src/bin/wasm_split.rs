@@ -58,19 +58,22 @@ fn main() -> Result<()> {
     optimize(&dist.join(&main), &dist.join(&main))?;
     optimize(chunk, &dist.join(&labs))?;
 
-    // Use the bytes that static/load.mjs downloaded with a progress bar. Workers fetch their own.
-    let chunk_name = chunk.file_name().unwrap_or_default().display();
-    let script = replace_once(
-        &shell::read(&work_dir.join(&loader))?,
-        &format!(r#"fetch(new URL("./{chunk_name}", import.meta.url))"#),
-        &format!(
-            r#"Promise.resolve(globalThis.shardlabLabsBytes ?? fetch(new URL("{labs}", import.meta.url)).then((response) => response.arrayBuffer()))"#
-        ),
-    )?;
-    shell::write(
-        &dist.join(loader),
-        replace_once(&script, "instantiateStreaming(src", "instantiate(await src")?,
-    )
+    let chunk_name = chunk.file_name().unwrap_or_default().to_string_lossy();
+    let script = patch_loader(&shell::read(&work_dir.join(&loader))?, &chunk_name, &labs)?;
+    shell::write(&dist.join(loader), script)
+}
+
+/// Rewrites the splitter's loader script, which fetches the second module as `chunk_name`.
+///
+/// The page has already downloaded that module with a progress bar (see `static/load.mjs`), so the
+/// script uses those bytes. A web worker lacks them, and fetches the module from `labs_url`.
+fn patch_loader(script: &str, chunk_name: &str, labs_url: &str) -> Result<String> {
+    let fetch = |url: &str| format!(r#"fetch(new URL("{url}", import.meta.url))"#);
+    let fetch_bytes = format!("{}.then((response) => response.arrayBuffer())", fetch(labs_url));
+    let bytes = format!("Promise.resolve(globalThis.shardlabLabsBytes ?? {fetch_bytes})");
+    let script = replace_once(script, &fetch(&format!("./{chunk_name}")), &bytes)?;
+    // The source is now a promise of bytes, which cannot be streamed like a response.
+    replace_once(&script, "instantiateStreaming(src", "instantiate(await src")
 }
 
 /// Optimizes a module for size.

@@ -42,11 +42,30 @@ pub(crate) fn run(dist: &Path) -> Result<()> {
         course_attributes += &format!(r#"data-{name}="{url}" "#);
     }
 
-    // List the files. `fingerprint` covers them all, so the build ID changes whenever one does.
+    let FileListing { urls, wasm_attributes, build_id } = list_files(dist, &index, &html)?;
+    let other_attributes = format!(
+        r#"data-worker="{worker_url}" data-previews="{previews_url}" data-build="{build_id}""#
+    );
+    let attributes = format!("{wasm_attributes}{course_attributes}{other_attributes}");
+    shell::write(&index, complete_html(&html, &attributes)?)?;
+    write_service_worker(dist, &build_id, &urls)
+}
+
+/// The finished files of the page, other than its HTML.
+struct FileListing {
+    urls: Vec<String>,
+    /// The `data-` attributes with the sizes of the wasm modules and the URL of the labs' module.
+    wasm_attributes: String,
+    /// A hash that changes whenever the HTML or one of the files does.
+    build_id: String,
+}
+
+/// Lists the files in `dist` except `index`, whose contents are `html`.
+fn list_files(dist: &Path, index: &Path, html: &str) -> Result<FileListing> {
     let mut urls = Vec::new();
     let mut wasm_attributes = String::new();
-    let mut fingerprint = html.clone();
-    for file in shell::files(dist)?.iter().filter(|file| **file != index) {
+    let mut fingerprint = html.to_owned();
+    for file in shell::files(dist)?.iter().filter(|file| file.as_path() != index) {
         let url = format!("./{}", file.strip_prefix(dist)?.display());
         let size = fs::metadata(file)?.len();
         // The wasm files need no fingerprint: the HTML already contains their hash, in a URL.
@@ -59,21 +78,20 @@ pub(crate) fn run(dist: &Path) -> Result<()> {
         }
         urls.push(url);
     }
-    let build_id = short_hash(fingerprint);
+    Ok(FileListing { urls, wasm_attributes, build_id: short_hash(fingerprint) })
+}
 
-    // Write the URLs and the policy into the HTML.
+/// Adds `attributes` to the engine's link element, and inserts the Content-Security-Policy.
+fn complete_html(html: &str, attributes: &str) -> Result<String> {
     let link = r#"<link rel="engine""#;
-    let data = format!(
-        r#"{wasm_attributes}{course_attributes}data-worker="{worker_url}" data-previews="{previews_url}" data-build="{build_id}""#
-    );
-    let html = replace_once(&html, link, &format!("{link} {data}"))?;
-    let meta = format!(
-        r#"<meta http-equiv="Content-Security-Policy" content="{}" />"#,
-        content_security_policy(&html)
-    );
-    shell::write(&index, replace_once(&html, "<!-- Content-Security-Policy -->", &meta)?)?;
+    let html = replace_once(html, link, &format!("{link} {attributes}"))?;
+    let policy = content_security_policy(&html);
+    let meta = format!(r#"<meta http-equiv="Content-Security-Policy" content="{policy}" />"#);
+    replace_once(&html, "<!-- Content-Security-Policy -->", &meta)
+}
 
-    // Tell the service worker what to cache.
+/// Writes the service worker, preceded by the constants that tell it what to cache.
+fn write_service_worker(dist: &Path, build_id: &str, urls: &[String]) -> Result<()> {
     let constants = format!("const BUILD = \"{build_id}\";\nconst FILES = {};\n", json!(urls));
     let service_worker = shell::read(&root().join("static/offline.js"))?;
     shell::write(&dist.join("offline.js"), constants + &service_worker)

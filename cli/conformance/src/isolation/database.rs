@@ -1,4 +1,8 @@
-//! The two databases that isolation specs run on, behind one interface.
+//! The two databases that PostgreSQL's isolation tests (*specs*) run on, behind one interface.
+//!
+//! A spec interleaves the statements of several sessions on one thread, so a statement that waits
+//! for a lock must not block its caller. [`Database::start`] instead reports that it is blocked,
+//! and the caller later collects its result from [`Database::resume_next_blocked`].
 //!
 //! The in-process [`Cluster`] tests the SQL engine alone. The replicated one adds the simulated
 //! network and Raft, and is much slower.
@@ -38,7 +42,8 @@ pub(super) trait Database {
     /// Runs a statement to completion in session 0.
     fn run(&mut self, sql: &str) -> SqlResult<Reply>;
 
-    /// Runs a statement until it completes or waits for another session.
+    /// Runs a statement until it completes or waits for another session. `sql` must not contain
+    /// more than one statement, and the session must not be blocked.
     fn start(&mut self, session: u32, sql: &str) -> Progress;
 
     /// Completes the oldest blocked statement that can now complete, if there is one.

@@ -1,5 +1,8 @@
 //! Runs one permutation of a PostgreSQL isolation spec, and compares what happens.
 //!
+//! A *spec* defines concurrent sessions, each with named *steps* of SQL. A *permutation* is one
+//! order of those steps, together with the events that PostgreSQL produced for it.
+//!
 //! The runner starts the steps in the permutation's order, on one thread. A step that waits for a
 //! lock is recorded as blocked, and the runner goes on to the next. After each step, it resumes the
 //! blocked steps that can now continue. The resulting events must equal PostgreSQL's.
@@ -171,9 +174,10 @@ impl PermutationRunner {
         })
     }
 
-    /// Whether the difference from PostgreSQL can be blamed on the choice of whom to abort, and
-    /// when. That requires two things: we aborted some transaction, so we did not simply miss a
-    /// conflict, and the first events that differ include an abort on either side.
+    /// Whether the difference from PostgreSQL can be blamed on the choice of which transaction to
+    /// abort, and when. An abort here means a serialization failure. Two things are required: we
+    /// aborted some transaction, so we did not simply miss a conflict, and the first events that
+    /// differ include an abort on either side.
     pub(super) fn differs_first_by_an_abort(
         &self,
         spec: &IsolationSpec,

@@ -68,7 +68,8 @@ pub struct NodeArgs {
     #[arg(long, conflicts_with = "reads", value_parser = clap::value_parser!(u32).range(1..=1000))]
     shards: Option<u32>,
     /// Number of Raft groups.
-    #[arg(long, requires = "shards", default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=100))]
+    #[arg(long, requires = "shards", default_value_t = 3)]
+    #[arg(value_parser = clap::value_parser!(u32).range(1..=100))]
     groups: u32,
     /// Migration strategy: stop-copy, catch-up, on-demand, dual-write or atomic-slot.
     #[arg(long, alias = "way", requires = "shards", default_value = "catch-up")]
@@ -278,6 +279,8 @@ impl<S: Service> MaelstromNode<S> {
         }
     }
 
+    /// Passes a move to this node's controller. The host drops the request if this node has none.
+    /// Only an invalid request gets a reply; success is reported later, by a `moved` message.
     fn handle_move(&mut self, from: &str, msg_id: &Json, body: &Json) {
         let [Some(command_id), Some(shard), Some(group)] =
             [msg_id, &body["shard"], &body["group"]].map(Json::as_u64)
@@ -348,29 +351,33 @@ impl<S: Service> MaelstromNode<S> {
         }
     }
 
+    /// Sends `moved` to the subscriber, if there is one and the event ends a migration.
+    fn announce_move(&mut self, event: &S::TraceEvent) {
+        let Some(to) = &self.move_subscriber else { return };
+        let Some(InstalledShard { shard, config_number }) = S::installed_shard(event) else {
+            return;
+        };
+        let body = json!({ "type": "moved", "shard": shard, "configuration": config_number });
+        self.outbox.push(json!({ "src": self.name, "dest": to, "body": body }));
+    }
+
+    /// Turns the machines' output into Maelstrom messages, and writes all queued messages.
     fn flush_output(&mut self) -> std::io::Result<()> {
         for output in self.host.take_output() {
             match output {
                 HostOutput::Send { from, to, message } => {
                     let Some(dest) = self.node_names.get(hosting_node_index(to)) else { continue };
                     let payload = wire::encode(&message);
-                    let body = json!({ "type": "internal", "from": from.0, "to": to.0, "payload": payload });
+                    let body = json!({
+                        "type": "internal", "from": from.0, "to": to.0, "payload": payload,
+                    });
                     self.outbox.push(json!({ "src": self.name, "dest": dest, "body": body }));
                 }
                 HostOutput::Reply { id, reply: Reply::Completed(outcome), op_outcomes } => {
                     self.complete(id, &outcome, &op_outcomes);
                 }
                 HostOutput::Reply { .. } => {}
-                HostOutput::Trace(event) => {
-                    let Some(to) = &self.move_subscriber else { continue };
-                    let Some(InstalledShard { shard, config_number }) = S::installed_shard(&event)
-                    else {
-                        continue;
-                    };
-                    let body =
-                        json!({ "type": "moved", "shard": shard, "configuration": config_number });
-                    self.outbox.push(json!({ "src": self.name, "dest": to, "body": body }));
-                }
+                HostOutput::Trace(event) => self.announce_move(&event),
             }
         }
         let mut out = std::io::stdout().lock();

@@ -1,7 +1,13 @@
-//! The stores that node processes can run: a single Raft group, or a sharded store.
+//! The stores that `shardlab conformance node` can run: a single Raft group, or a sharded store.
 //!
-//! A *node process* is an operating system process that runs the simulator's state machines in real
-//! time. In the sharded store, *controllers* form the Raft group that assigns shards to groups.
+//! That command runs the simulator's state machines in real time, in several operating system
+//! processes, so that Maelstrom (Jepsen's test harness) can test them. In a simulation, a scenario
+//! configures the machines. Here each process knows only its own index and the number of processes,
+//! so a [`Service`] derives the configurations from those two numbers. The derivation is
+//! deterministic, and the processes therefore agree on the cluster without communicating.
+//!
+//! For example, process 1 of a sharded store hosts storage node 1 and controller `MAX_NODES + 1`.
+//! The *controllers* form the Raft group that assigns shards to the other groups.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;

@@ -1,13 +1,19 @@
 //! Checks a history file for linearizability and reports in JSON.
 //!
+//! A *history* records when each client operation was invoked and what it returned. It is
+//! linearizable if every operation can be given one instant between its invocation and its response
+//! so that the results are those of a sequential store. For example, a history is not linearizable
+//! if `put 1` returns, then `put 2` runs and returns, and a later `get` returns 1.
+//!
 //! This module only connects the history readers to the checker in `core/check`, which explains the
 //! search. The report is JSON so that it can also leave a wasm module.
+
+use std::rc::Rc;
 
 use serde_json::{Value, json};
 use shardlab::check::linear::SearchCost;
 use shardlab::check::reader::{Format, HistoryParseError};
 use shardlab::check::{Budget, History, Input, LinearizabilityChecker, MissingEvidence, Verdict};
-use std::rc::Rc;
 
 /// Names of the supported history formats.
 pub fn history_formats() -> impl Iterator<Item = &'static str> {
@@ -45,17 +51,7 @@ pub(super) fn check_history(
     let start = clock();
     let mut checker = match LinearizabilityChecker::new(history.clone(), format.model(), budget) {
         Ok(checker) => checker,
-        Err(unsupported) => {
-            let operation_index = unsupported.0 as usize;
-            let operation = &history.operations[operation_index];
-            let problem = match operation.input {
-                Input::Transaction(_) => {
-                    "use `elle-append` or `elle-register` to check transactions for cycles"
-                }
-                _ => "this history format does not support the operation",
-            };
-            return json!({ "error": problem, "line": operation.call_ref });
-        }
+        Err(unsupported) => return unsupported_operation_error(&history, unsupported.0),
     };
     let verdict = checker.decide();
     let elapsed = clock() - start;
@@ -72,12 +68,7 @@ pub(super) fn check_history(
         "states": states,
     });
     if verdict == Verdict::Linearizable {
-        if let Some(missing) = MissingEvidence::in_imported(&history) {
-            report["verdict"] = json!(Verdict::Unknown.to_string());
-            report["note"] = json!(missing.reason());
-        } else if !history.has_reads() {
-            report["note"] = json!("no read succeeded, so any order of the writes is legal");
-        }
+        qualify_pass(&mut report, &history);
     }
     if verdict == Verdict::Unknown {
         // Partitions are groups of keys checked independently. Count those with no linearization.
@@ -85,18 +76,42 @@ pub(super) fn check_history(
         let undecided = partitions.iter().filter(|partition| partition.linearization.is_empty());
         report["undecided"] = json!(undecided.count());
     }
-    if let Some(violation) = checker.violation() {
-        let multi_key = violation.keys.len() > 1;
-        report["key"] = json!(history.format_keys(&violation.keys));
-        report["culprit"] = operation_json(&history, violation.culprit, multi_key);
-        report["linearized_prefix"] = json!(violation.prefix_linearization.len());
-        let counterexample = violation
-            .counterexample
-            .iter()
-            .map(|index| operation_json(&history, *index, multi_key));
-        report["counterexample"] = counterexample.collect();
-    }
+    add_violation(&mut report, &history, &checker);
     report
+}
+
+/// The report on a history whose operation at this index the checker has no model for.
+fn unsupported_operation_error(history: &History, operation_index: u32) -> Value {
+    let operation = &history.operations[operation_index as usize];
+    let problem = match operation.input {
+        Input::Transaction(_) => {
+            "use `elle-append` or `elle-register` to check transactions for cycles"
+        }
+        _ => "this history format does not support the operation",
+    };
+    json!({ "error": problem, "line": operation.call_ref })
+}
+
+/// A history that could not have revealed a violation is trivially linearizable. Its verdict
+/// becomes unknown if it has [`MissingEvidence`]. If it merely lacks reads, it passes with a note.
+fn qualify_pass(report: &mut Value, history: &History) {
+    if let Some(missing) = MissingEvidence::in_imported(history) {
+        report["verdict"] = json!(Verdict::Unknown.to_string());
+        report["note"] = json!(missing.reason());
+    } else if !history.has_reads() {
+        report["note"] = json!("no read succeeded, so any order of the writes is legal");
+    }
+}
+
+/// Adds the fields that describe the checker's violation, if it found one.
+fn add_violation(report: &mut Value, history: &History, checker: &LinearizabilityChecker) {
+    let Some(violation) = checker.violation() else { return };
+    let multi_key = violation.keys.len() > 1;
+    let describe = |operation: &u32| operation_json(history, *operation, multi_key);
+    report["key"] = json!(history.format_keys(&violation.keys));
+    report["culprit"] = describe(&violation.culprit);
+    report["linearized_prefix"] = json!(violation.prefix_linearization.len());
+    report["counterexample"] = violation.counterexample.iter().map(describe).collect();
 }
 
 /// Describes the operation at this index. Keys are named only if the violation involves several.

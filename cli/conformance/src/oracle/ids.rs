@@ -1,14 +1,18 @@
-//! Test vectors for unique IDs: decoding, re-encoding, monotonic increment and rejection.
+//! Checks our unique ID formats (UUID, ULID, Snowflake and others) against test vectors.
 //!
-//! Most vectors give an ID and some of its components, such as its timestamp. We decode the ID, and
-//! return each component under every name that a vector might use for it; the parent module
-//! compares the names that this vector has. Vectors come from third parties, so one field may have
-//! several names. A numeric suffix is the field's width in bits (`sequence12`) or characters
-//! (`time_prefix10`).
+//! A *test vector* is a JSON object with a published input and its expected outputs. This module
+//! returns our values as named fields, and the parent module compares each with the vector's field
+//! of the same name, if there is one. Vectors come from third parties, so one value is returned
+//! under all its known names. A numeric suffix is the field's width in bits (`sequence12`) or in
+//! characters (`time_prefix10`).
 //!
-//! Some vectors expect no value, but only that an ID is rejected or that a counter overflows. Such
-//! a check passes by echoing one of the vector's fields, and fails by returning something else for
-//! it.
+//! Most vectors give an ID and some of its components. For example, a vector of the kind `ulid` may
+//! have the fields `ulid` and `unix_ts_ms`. We decode the ID to compute `unix_ts_ms`, and encode
+//! the components again to compute `ulid`.
+//!
+//! Other vectors expect no value, but only that an ID is rejected or that a counter overflows. The
+//! parent can only compare fields, so we report success by *echoing* one of the vector's own
+//! fields, which then matches. We report failure by returning another value for that field.
 
 use serde_json::{Value, json};
 use shardlab::base::Rng;

@@ -22,7 +22,9 @@ for name, text in json.load(sys.stdin):
 def timed(query):
     start = time.perf_counter()
     rows = db.execute(query).fetchall()
-    return time.perf_counter() - start, ["|".join("" if cell is None else str(cell) for cell in row) for row in rows]
+    seconds = time.perf_counter() - start
+    lines = ["|".join("" if cell is None else str(cell) for cell in row) for row in rows]
+    return seconds, lines
 print(json.dumps([min(timed(query) for _ in range(3)) for query in sys.argv[2:]]))
 "#;
 

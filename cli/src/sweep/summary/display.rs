@@ -1,7 +1,9 @@
 //! Renders the summary of a sweep as text or JSON, for `shardlab sweep` and `shardlab merge`.
 //!
-//! [`SeedOutcome`] defines the outcomes that are counted. A *missing* seed is in the sweep's range
-//! but has no record.
+//! A sweep runs one scenario with many seeds, and keeps a JSON record of each run. A seed that
+//! neither passed nor failed is *undecided* if its run stopped early or a checker gave up, and
+//! *untested* if its run never exercised some invariant (see [`SeedOutcome`]). A *missing* seed is
+//! in the sweep's range but has no record.
 
 use std::fmt::Write as _;
 
@@ -45,7 +47,10 @@ impl SweepSummary {
                 .map(|percent| percentile(&samples, percent).map(|sample| sample.value));
             (name, json!({ "min": min, "median": median, "max": max }))
         };
-        let warning = |(Warning { line, message }, seeds): (Warning, u64)| json!({ "line": line, "message": message, "seeds": seeds });
+        let warning = |(warning, seeds): (Warning, u64)| {
+            let Warning { line, message } = warning;
+            json!({ "line": line, "message": message, "seeds": seeds })
+        };
         let passed =
             self.seeds_where(|record| SeedOutcome::from_record(record) == SeedOutcome::Passed);
         json!({
