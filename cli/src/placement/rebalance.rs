@@ -8,6 +8,10 @@
 //! group  g2 200        # twice the default capacity of 100
 //! shards g1*6 g2*4 -*2 # shard owners in order; `-` means unassigned
 //! ```
+//!
+//! Here `g1` should own 4 of the 12 shards and `g2` should own 8, so `g2` receives two shards of
+//! `g1` and the two unassigned ones. This module parses the description and prints the moves. The
+//! algorithm is [`shardlab::placement::rebalance::rebalance`].
 
 use std::fmt::Write;
 use std::num::ParseIntError;
@@ -38,6 +42,8 @@ pub enum SyntaxError {
     RemovedSyntax,
     #[error("expected a non-negative integer, found `{found}`")]
     Number { found: String, source: ParseIntError },
+    #[error("a group cannot be named `-`, which marks unassigned shards")]
+    ReservedName,
     #[error("duplicate group `{0}`")]
     DuplicateGroup(String),
     #[error("expected `OWNER*COUNT`, found `{0}`; write `-*{0}` for unassigned shards")]
@@ -77,6 +83,8 @@ struct ClusterDescription {
     removed_groups: Vec<String>,
 }
 
+/// Stands in place of an owner on a `shards` line.
+const UNASSIGNED: &str = "-";
 const DEFAULT_CAPACITY: u32 = 100;
 const MAX_SHARDS: usize = 1_000_000;
 
@@ -121,6 +129,9 @@ impl ClusterDescription {
             [.., "zone", _] => return Err(SyntaxError::RemovedSyntax),
             _ => return Err(SyntaxError::Group),
         };
+        if name == UNASSIGNED {
+            return Err(SyntaxError::ReservedName);
+        }
         if self.group_index(name).is_some() {
             return Err(SyntaxError::DuplicateGroup(name.into()));
         }
@@ -143,7 +154,7 @@ impl ClusterDescription {
             return Err(SyntaxError::TooManyShards);
         }
         for _ in 0..count {
-            let owner = (name != "-").then(|| self.intern_owner(name));
+            let owner = (name != UNASSIGNED).then(|| self.intern_owner(name));
             self.owners.push(owner);
         }
         Ok(())
@@ -237,6 +248,12 @@ mod tests {
     fn rejects_an_empty_owner() {
         let error = format_chain(&render_plan("group a\nshards *3").expect_err("no owner"));
         assert!(error.contains("write `-*3`"), "{error}");
+    }
+
+    #[test]
+    fn rejects_the_unassigned_mark_as_a_group_name() {
+        let error = format_chain(&render_plan("group -\nshards -*4").expect_err("reserved name"));
+        assert!(error.contains("cannot be named `-`"), "{error}");
     }
 
     #[test]

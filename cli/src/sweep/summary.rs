@@ -16,7 +16,9 @@
 //! | `truncated` | The reason why the run stopped early, or null |
 //! | `hash` | A hash of the run's events |
 //!
-//! The crate's documentation defines undecided and untested verdicts.
+//! A *verdict* is the result of one `expect` line in one run. It is *untested* if the run never
+//! exercised the invariant, and *undecided* if the run was cut short or the checker gave up.
+//! Neither is a pass or a failure, so each is counted separately.
 
 mod display;
 
@@ -38,7 +40,10 @@ pub enum SummaryError {
     DifferentVersions { title: String },
     #[error("the results come from two scenarios, `{0}` and `{1}`")]
     DifferentScenarios(String, String),
-    #[error("seed {seed} has conflicting results (traces {}); run all parts with the same version", hashes.join(" and "))]
+    #[error(
+        "seed {seed} has conflicting results (traces {}); run all parts with the same version",
+        hashes.join(" and ")
+    )]
     ConflictingSeed { seed: u64, hashes: [String; 2] },
 }
 
@@ -304,8 +309,11 @@ fn is_truncated(record: &Value) -> bool {
     record["truncated"].is_string()
 }
 
+/// An untested verdict may have a null `holds` too. It counts only as untested, as it does in the
+/// report of a single run.
 fn is_undecided(verdict: &Value) -> bool {
-    verdict["holds"].is_null() || verdict["outcome"] == UNDECIDED
+    let is_unknown = verdict["holds"].is_null() || verdict["outcome"] == UNDECIDED;
+    is_unknown && verdict["outcome"] != UNTESTED
 }
 
 /// Ignores `range`, which may differ between sweeps.
@@ -355,9 +363,14 @@ pub(super) mod tests {
     fn untested_invariant_neither_passes_nor_fails() {
         let record_with_untested = |seed, other_outcome: &str| {
             json!({
-                "title": "t", "text": "a1", "range": [1, 5], "seed": seed, "holds": false, "truncated": null,
+                "title": "t", "text": "a1", "range": [1, 5], "seed": seed, "holds": false,
+                "truncated": null,
                 "verdicts": [
-                    { "text": "expect lost = 0", "holds": other_outcome == "holds", "outcome": other_outcome },
+                    {
+                        "text": "expect lost = 0",
+                        "holds": other_outcome == "holds",
+                        "outcome": other_outcome,
+                    },
                     { "text": "expect fresh", "holds": false, "outcome": "untested" },
                 ],
             })
@@ -379,6 +392,18 @@ pub(super) mod tests {
             "{formatted}"
         );
         assert!(formatted.contains("3 of 4  expect lost = 0\n"), "{formatted}");
+    }
+
+    #[test]
+    fn untested_verdict_without_a_result_counts_once() {
+        let mut record: Value = serde_json::from_str(&seed_record(1, false)).unwrap();
+        record["verdicts"] = json!([{ "text": "fresh", "holds": null, "outcome": UNTESTED }]);
+        let summary = SweepSummary::from_lines([record.to_string().as_str()]).unwrap();
+        let output = summary.json();
+        let counts = &output["expectations"][0];
+        assert_eq!(counts["untested"], 1);
+        assert_eq!(counts["undecided"], 0);
+        assert_eq!(counts["failed"], 0);
     }
 
     #[test]
