@@ -17,7 +17,8 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 /// Keywords that start a column option, and so end the previous one, such as a DEFAULT expression.
-const COLUMN_OPTION_KEYWORDS: [&str; 14] = [
+const COLUMN_OPTION_KEYWORDS: [&str; 15] = [
+    "default",
     "not",
     "null",
     "primary",
@@ -262,7 +263,8 @@ impl SchemaImporter {
                     &object,
                     &format!("unrecognized column option {}", token.text.to_uppercase()),
                 );
-                reader.next();
+                // The value of these options may be DEFAULT, which must not start another option.
+                reader.eat_any(&["storage", "compression", "column_format"]);
                 reader.take_until(&COLUMN_OPTION_KEYWORDS);
             }
         }

@@ -522,3 +522,16 @@ fn a_replayed_drop_takes_public_for_the_default_schema() {
     assert_eq!(names, ["c"]);
     assert!(definitions.views().is_empty());
 }
+
+#[test]
+fn skipped_column_option_does_not_swallow_the_next_one() {
+    let Imported { text, .. } = import_and_run(
+        "create table t (id int invisible primary key, a int invisible not null, \
+         b int storage default not null, \
+         c int on update current_timestamp default 7) engine=InnoDB",
+    );
+    assert_contains_all(
+        &text,
+        &["id integer primary key", "a integer not null", "b integer not null", "default 7"],
+    );
+}
