@@ -12,38 +12,48 @@ use alloc::string::String;
 use alloc::vec;
 use shardlab_sql_query::storage::VendorHash;
 
-/// The string in the argument at `index` of a call.
-fn string_argument<'t>(args: &[&'t [Token]], index: usize) -> Option<&'t str> {
-    let arg: &'t [Token] = args.get(index).copied()?;
-    let literal = arg.iter().find(|token| token.kind == TokenKind::StringLiteral)?;
-    Some(literal.text.as_str())
+/// The functions by which Citus distributes a table.
+pub(crate) const CITUS_FUNCTIONS: [&str; 3] =
+    ["create_distributed_table", "create_distributed_table_concurrently", "create_reference_table"];
+
+/// The parameters of `create_distributed_table`, in order. `create_reference_table` has only the
+/// first.
+const PARAMETERS: [&str; 4] =
+    ["table_name", "distribution_column", "distribution_type", "colocate_with"];
+
+/// The parameter that an argument names, as in `name => value` or `name := value`.
+fn parameter_name(arg: &[Token]) -> Option<&str> {
+    let [name, operator, ..] = arg else { return None };
+    let is_named = name.kind != TokenKind::StringLiteral
+        && matches!(operator.text.as_str(), "=>" | "=" | ":=" | ":");
+    is_named.then_some(name.text.as_str())
 }
 
-/// The value of the argument `name => value` of a call.
-fn named_argument<'t>(args: &[&'t [Token]], name: &str) -> Option<&'t str> {
-    args.iter().copied().find_map(|arg| match arg {
-        [first, _, .., value] if first.text == name => Some(value.text.as_str()),
-        _ => None,
-    })
+/// The string that a call passes for one of `PARAMETERS`, by name or by position.
+fn string_argument<'t>(args: &[&'t [Token]], parameter: &str) -> Option<&'t str> {
+    for (position, &arg) in args.iter().enumerate() {
+        let name = parameter_name(arg).or(PARAMETERS.get(position).copied());
+        if name == Some(parameter) {
+            let literal = arg.iter().find(|token| token.kind == TokenKind::StringLiteral)?;
+            return Some(literal.text.as_str());
+        }
+    }
+    None
 }
 
 impl SchemaImporter {
     /// Applies a call such as `SELECT create_distributed_table('users', 'id')`, by which Citus
     /// shards a table. Returns false if the statement is no such call.
     pub(crate) fn read_citus_call(&mut self, mut reader: TokenReader<'_>, line: u32) -> bool {
-        let calls = [
-            "create_distributed_table",
-            "create_distributed_table_concurrently",
-            "create_reference_table",
-        ];
-        if !reader.skip_to(&calls) {
+        if !reader.skip_to(&CITUS_FUNCTIONS) {
             return false;
         }
         let is_reference = reader.at(&["create_reference_table"]);
         reader.next();
         let args = reader.bracketed().map(split_commas).unwrap_or_default();
-        // The first argument is a string that holds a possibly quoted table name.
-        let tokens = crate::lexer::tokenize(string_argument(&args, 0).unwrap_or_default());
+        // The table is given as a string, which holds a possibly quoted name.
+        let tokens =
+            crate::lexer::tokenize(string_argument(&args, "table_name").unwrap_or_default());
         let path = TokenReader::new(&tokens).qualified_name();
         let Some(index) = path.as_ref().and_then(|path| self.draft_index(path)) else {
             let name = path.map_or_else(String::new, |path| path.name);
@@ -51,7 +61,7 @@ impl SchemaImporter {
             return true;
         };
         let name = self.drafts[index].name.clone();
-        if named_argument(&args, "colocate_with") == Some("none") {
+        if string_argument(&args, "colocate_with") == Some("none") {
             let reason = "colocate_with is ignored; hash-sharded tables are always colocated";
             self.warn(line, &name, reason);
         }
@@ -61,15 +71,11 @@ impl SchemaImporter {
         let distribution = if is_reference {
             TableDistribution::Reference
         } else {
-            // The positional arguments are the table, the shard key column and the method.
-            // A named argument has several tokens, and may be something other than the method.
-            let is_third_arg_named = args.get(2).is_some_and(|arg| arg.len() > 1);
-            let positional = if is_third_arg_named { None } else { string_argument(&args, 2) };
-            let method = named_argument(&args, "distribution_type").or(positional);
+            let method = string_argument(&args, "distribution_type");
             if method.is_some_and(|method| method != "hash") {
                 self.warn(line, &name, "distribution type is not supported; using hash sharding");
             }
-            match string_argument(&args, 1) {
+            match string_argument(&args, "distribution_column") {
                 Some(column) => TableDistribution::VendorHash(
                     vec![column.trim_matches('"').into()],
                     VendorHash::Citus,

@@ -5,6 +5,7 @@
 //! contain, another system's way of sharding, or a type or option that this engine lacks. For
 //! example, `CREATE TABLE t (id inet)` is imported, but `CREATE TABLE t (id intt)` is not.
 
+use crate::citus::CITUS_FUNCTIONS;
 use crate::dump::{Entry, split};
 use crate::lexer::TokenKind;
 use crate::reader::{TokenReader, split_commas};
@@ -97,8 +98,7 @@ pub(crate) fn is_mysql(entries: &[Entry<'_>]) -> bool {
 }
 
 fn is_citus_call(mut statement: TokenReader<'_>) -> bool {
-    statement.eat(&["select"])
-        && statement.skip_to(&["create_distributed_table", "create_reference_table"])
+    statement.eat(&["select"]) && statement.skip_to(&CITUS_FUNCTIONS)
 }
 
 fn is_mysql_set(mut statement: TokenReader<'_>) -> bool {

@@ -535,3 +535,16 @@ fn skipped_column_option_does_not_swallow_the_next_one() {
         &["id integer primary key", "a integer not null", "b integer not null", "default 7"],
     );
 }
+
+#[test]
+fn citus_calls_are_detected_and_take_named_arguments_in_any_order() {
+    for call in [
+        "create_distributed_table_concurrently('t', 'a')",
+        "create_distributed_table('t', colocate_with => 'id', distribution_column => 'a')",
+        "create_distributed_table(distribution_column := 'a', table_name := 't')",
+    ] {
+        let Imported { text, .. } =
+            import_and_run(&format!("create table t (id int, a int); select {call};"));
+        assert_contains_all(&text, &["shard by hash (a)"]);
+    }
+}
