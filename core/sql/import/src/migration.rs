@@ -45,6 +45,7 @@ impl SchemaImporter {
     /// Applies the rest of a DROP statement. Objects other than tables, indexes and views are
     /// ignored.
     pub(crate) fn read_drop(&mut self, mut reader: TokenReader<'_>) {
+        reader.eat(&["materialized"]);
         let kind = reader.eat_any(&["table", "index", "view"]);
         reader.eat(&["concurrently"]);
         reader.eat(&["if", "exists"]);

@@ -548,3 +548,10 @@ fn citus_calls_are_detected_and_take_named_arguments_in_any_order() {
         assert_contains_all(&text, &["shard by hash (a)"]);
     }
 }
+
+#[test]
+fn definitions_forget_a_dropped_materialized_view() {
+    let mut definitions = crate::Definitions::default();
+    definitions.read("create materialized view v as select 1; drop materialized view v");
+    assert!(definitions.views().is_empty());
+}
