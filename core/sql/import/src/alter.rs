@@ -1,5 +1,13 @@
-//! Applies the ALTER statements of a dump to the drafts. ALTER DATABASE matters only for the list
-//! of CockroachDB's regions, which is also read here. The crate's documentation defines the terms.
+//! Applies the ALTER statements of a dump to the drafts.
+//!
+//! A dump creates a bare table, and adds its defaults and keys in later statements. Each of those
+//! amends the table's draft, so that the output has one complete CREATE TABLE. For example,
+//! `ALTER TABLE ONLY t ALTER COLUMN n SET DEFAULT 0` becomes `default 0` in the definition of `n`.
+//! An action that cannot be applied is skipped with a warning. The ALTER TABLE statements that must
+//! keep their place in a script do not arrive here (see `deferred`).
+//!
+//! ALTER DATABASE matters only for the list of CockroachDB's regions, which is also read here. The
+//! crate's documentation defines the terms.
 
 use crate::deferred::Effect;
 use crate::draft::{TableDistribution, TableDraft};

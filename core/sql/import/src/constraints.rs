@@ -1,5 +1,8 @@
-//! Reads the keys, foreign keys and checks of a table into its draft, whether they are written on a
-//! column or on their own. The crate's documentation defines the terms.
+//! Reads the keys, foreign keys and checks of a table into its draft.
+//!
+//! A constraint may be written on a column, as in `a int UNIQUE`, or on its own, as in
+//! `UNIQUE (a)`. The two forms differ only in where the columns come from, so one reader serves
+//! both, and the draft does not tell them apart. The crate's documentation defines the terms.
 
 use crate::SchemaImporter;
 use crate::draft::{CheckDraft, ForeignKeyDraft, TableDraft, UniqueKeyDraft};
@@ -14,7 +17,8 @@ pub(crate) fn read_nulls(reader: &mut TokenReader<'_>) -> &'static str {
     if reader.eat(&["nulls", "not", "distinct"]) { " nulls not distinct" } else { "" }
 }
 
-/// Reads `DEFERRABLE` and `INITIALLY …` in either order, and returns them as `read_nulls` does.
+/// Reads `DEFERRABLE` and `INITIALLY …` in either order. Returns their SQL with a leading space, or
+/// nothing for a constraint that is not deferrable.
 fn read_timing(reader: &mut TokenReader<'_>) -> &'static str {
     let is_deferrable = !reader.eat(&["not", "deferrable"]) && reader.eat(&["deferrable"]);
     if reader.eat(&["initially", "deferred"]) {
@@ -26,7 +30,8 @@ fn read_timing(reader: &mut TokenReader<'_>) -> &'static str {
 
 impl SchemaImporter {
     /// Reads a constraint on `column`, or a table constraint. Returns false if none follows, in
-    /// which case a leading `CONSTRAINT name` has still been consumed.
+    /// which case a leading `CONSTRAINT name` has still been consumed. A malformed constraint
+    /// counts as read, so that the caller does not mistake it for a column.
     pub(crate) fn read_constraint(
         &mut self,
         draft: &mut TableDraft,

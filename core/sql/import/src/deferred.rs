@@ -154,6 +154,7 @@ fn conflicts(mut action: TokenReader<'_>, table: &str, earlier: &DeferredStateme
 }
 
 impl SchemaImporter {
+    /// Keeps a statement to run as written, in input order.
     pub(crate) fn defer(&mut self, statement: &[Token], line: u32) {
         let mut action = TokenReader::new(statement);
         if let Some(table) = read_altered_table(&mut action)
@@ -189,6 +190,7 @@ impl SchemaImporter {
         self.deferred.iter().any(|deferred| deferred.effect >= effect)
     }
 
+    /// Notes that `table` is dropped or renamed, so that its name may refer to a new table later.
     fn release_name(&mut self, table: &QualifiedName) {
         if let Some(draft) = self.find_draft_mut(table) {
             draft.has_lost_name = true;
@@ -260,8 +262,16 @@ impl SchemaImporter {
     }
 
     /// Whether DDL must run in input order, as a deferred statement, instead of being folded into a
-    /// draft. DDL that this engine cannot parse is generally folded anyway, since that at least
-    /// imports the parts that are understood. If that may change a result, it causes a warning.
+    /// draft. This can apply to four kinds of statement:
+    ///
+    /// - CREATE TABLE AS, whose query reads the tables as they are at that point.
+    /// - CREATE TABLE with LIKE, if the draft of the copied table is missing or out of date.
+    /// - ALTER TABLE, as `must_defer_alter` decides.
+    /// - CREATE INDEX that follows a deferred statement other than a view.
+    ///
+    /// A deferred statement runs as written, so deferring one that the engine cannot parse would
+    /// lose it. Such DDL is folded instead, unless its table's draft is out of date. A folded LIKE
+    /// or ALTER TABLE that should have kept its place causes a warning.
     pub(crate) fn must_keep_order(&mut self, statement: &[Token], line: u32) -> bool {
         let mut reader = TokenReader::new(statement);
         let is_order_dependent = if reader.eat(&["create", "table"]) {
@@ -311,7 +321,8 @@ impl SchemaImporter {
         if actions.iter().copied().any(is_migration) && self.parses(statement) {
             return true;
         }
-        // Folding would move the statement before all that run after the table is created.
+        // Folding moves the ALTER into the CREATE TABLE, so it overtakes the deferred statements
+        // between the two. That is allowed only if it changes none of their results.
         let mut overtaken =
             self.deferred.iter().filter(|deferred| draft.is_created_before(deferred.number));
         let has_conflict = overtaken

@@ -158,8 +158,8 @@ impl SchemaImporter {
         Some(postponed)
     }
 
-    /// Tries each clause together with those accepted before it. A rejected foreign key gets
-    /// another chance later, and so goes to `postponed` without a warning.
+    /// Tries each clause together with those accepted before it. A rejected foreign key is
+    /// tried again later, and so goes to `postponed` without a warning.
     fn accepted_clauses(
         &mut self,
         draft: &TableDraft,

@@ -4,6 +4,9 @@
 //! that they refer to. `pg_dump` therefore adds the foreign keys last, and `mysqldump` turns them
 //! off with `SET FOREIGN_KEY_CHECKS = 0`. As part of CREATE TABLE, such a key would reject those
 //! rows. It is taken out of its draft instead, and an ALTER TABLE adds it after the rows.
+//!
+//! Statements are numbered by their position in the input. The crate's documentation defines drafts
+//! and deferred statements, and `deferred` defines the `Effect` of a statement.
 
 use crate::deferred::Effect;
 use crate::draft::{ForeignKeyDraft, TableDraft};
@@ -69,15 +72,18 @@ impl SchemaImporter {
     }
 }
 
-/// The number of the statement after which `key` takes effect, or `None` if its table has no rows
-/// by then, so that the key can be created with the table.
+/// The number of the statement after which `key` must be added, or `None` if the key can be created
+/// with its table.
+///
+/// The source ran a statement without the key if the key was declared later, or if checks were off.
+/// If any such statement may have added rows to the table, the key goes after the last of them, and
+/// never before its own declaration. The search stops at the first statement that needs the key.
 fn awaited_statement(
     deferred: &[DeferredStatement],
     draft: &TableDraft,
     key: &ForeignKeyDraft,
 ) -> Option<usize> {
     let child = &draft.source_name.name;
-    // The statements that the source ran without the key, up to the first that needs it.
     let mut unchecked = deferred
         .iter()
         .filter(|statement| draft.is_created_before(statement.number))

@@ -219,7 +219,8 @@ impl SchemaImporter {
         });
     }
 
-    /// Returns false, with a warning, if the engine rejects the statement.
+    /// Adds a statement that defines the type or sequence `object`. Returns false, with a warning,
+    /// if the engine rejects it.
     fn add_prerequisite(&mut self, sql: &str, object: &str, line: u32) -> bool {
         // A deferred statement may drop or rename an earlier object of the same name.
         let may_free_name = |deferred: &DeferredStatement| {

@@ -1,8 +1,11 @@
 //! Applies DROP, RENAME and changes of type to the drafts.
 //!
 //! A directory of migrations describes a schema by its history. An import leaves such statements
-//! for the engine to run, but `Definitions` runs nothing, and so replays them here. The crate's
-//! documentation defines the terms.
+//! for the engine to run, but `Definitions` runs nothing, and so replays them here. For example,
+//! after `CREATE TABLE t (a int UNIQUE, b int)`, the action `RENAME a TO c` changes the name in the
+//! column and in its key. `DROP COLUMN c` then removes both, as PostgreSQL would.
+//!
+//! The crate's documentation defines the terms.
 
 use crate::SchemaImporter;
 use crate::draft::TableDraft;
@@ -61,14 +64,14 @@ impl SchemaImporter {
                 Some("view") => self.deferred.retain(|view| {
                     !view.view_name.as_ref().is_some_and(|name| name.is_same_object(&path))
                 }),
-                Some(_) => {
+                Some("index") => {
                     for draft in &mut self.drafts {
                         if table.as_ref().is_none_or(|table| *table == draft.name) {
                             draft.indexes.retain(|index| index.name != path.name);
                         }
                     }
                 }
-                None => {}
+                _ => {}
             }
         }
     }

@@ -158,7 +158,8 @@ fn read_builtin_type(mut name: &str, reader: &mut TokenReader<'_>) -> MappedType
     if !is_unsigned {
         return mapped;
     }
-    // An unsigned integer needs the next wider type to hold its upper half.
+    // An unsigned integer needs the next wider type to hold its upper half. No integer type is
+    // wider than `bigint`, so that stays, and the warning tells the user.
     let widened = match mapped.name.as_str() {
         "smallint" => "integer",
         "integer" => "bigint",
