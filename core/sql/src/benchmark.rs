@@ -14,7 +14,8 @@ pub const QUERIES: [(&str, &str); 4] = [
     ),
     (
         "join and group by country",
-        "select u.country, count(*), sum(o.amount) from orders o join users u on o.user_id = u.id group by u.country",
+        "select u.country, count(*), sum(o.amount) \
+         from orders o join users u on o.user_id = u.id group by u.country",
     ),
     ("top 10 by amount", "select id, amount from orders order by amount desc, id limit 10"),
 ];
@@ -35,13 +36,18 @@ impl OrdersBenchmark {
         // `uniform(seed, low, high)` is a pseudo-random integer seeded by all three arguments.
         let sql = format!(
             "create table users (id int primary key, country text, email text); \
-             create table orders (id int, user_id int, product_id int, amount int, status text, created_at int, {key_constraint}) \
+             create table orders (id int, user_id int, product_id int, amount int, \
+             status text, created_at int, {key_constraint}) \
              shard by hash (user_id); create index on orders (user_id); \
-             insert into users select i, 'c' || uniform(i, 1, 20), 'user' || i || '@example.com' from generate_series(1, 100000) i; \
-             insert into orders select i, uniform(i, 1, 100000), uniform(i, 1, 1000), uniform(i, 0, 99999), \
-             case uniform(i, 0, 3) when 0 then 'new' when 1 then 'paid' when 2 then 'sent' else 'back' end, 1700000000 + i \
+             insert into users select i, 'c' || uniform(i, 1, 20), 'user' || i \
+             || '@example.com' from generate_series(1, 100000) i; \
+             insert into orders select i, uniform(i, 1, 100000), uniform(i, 1, 1000), \
+             uniform(i, 0, 99999), \
+             case uniform(i, 0, 3) when 0 then 'new' when 1 then 'paid' when 2 then 'sent' \
+             else 'back' end, 1700000000 + i \
              from generate_series(1, 1000000) i"
         );
+        // If loading fails, the orders are missing, and `run_query` reports queries without rows.
         drop(cluster.run(&sql));
         Self(cluster)
     }

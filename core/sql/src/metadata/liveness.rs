@@ -34,6 +34,8 @@ impl MetadataService {
         {
             *latest = ReceivedReport { received_at: now, report: Rc::clone(report) };
         }
+        // The report no longer lists these transactions, and may have overtaken their commit
+        // requests. They must be marked as committed before `expire_txns` takes them for aborted.
         for txn in &report.serializable_commits {
             // Fails if the certifier has already forgotten the transaction.
             let _ = self.ssi.commit(*txn, self.clock);
@@ -42,7 +44,8 @@ impl MetadataService {
             Estimates::merge(&mut self.estimates, estimates);
         }
         self.expire_txns(now);
-        // A grant begins like a transaction, so a schema change holds it back too.
+        // A grant lets the gateway run single-shard statements without calling this service. It is
+        // requested through `begin`, so that a schema change holds it back like a transaction.
         let is_grant = report.wants_grant
             && matches!(self.begin(/* mode */ None, now), Ok(MetadataResponse::Timestamp(_)));
         // The live gateway with the lowest number does the cluster's background work. Comparing
@@ -56,8 +59,8 @@ impl MetadataService {
         }
     }
 
-    /// Returns the live transactions, once every gateway has reported after seeing the timestamp
-    /// `since`.
+    /// Returns the live transactions, once every gateway with a current lease has reported after
+    /// receiving a reply with a timestamp of at least `since`. Until then, the caller must retry.
     pub(super) fn survey(&mut self, since: Timestamp, now: Time) -> MetadataResponse {
         if self.current_reports(now).any(|report| report.informed_at < since) {
             return MetadataResponse::RetryLater;

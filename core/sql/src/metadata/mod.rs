@@ -73,7 +73,7 @@ pub struct Metadata {
     /// The transactions of PREPARE TRANSACTION, by the names that their clients gave them.
     prepared: BTreeMap<String, prepared::Registration>,
     schema_lock: schema_lock::SchemaLock,
-    /// The recent calls that changed this state.
+    /// The replies to the calls that changed this state and may still be retransmitted.
     calls: calls::CallLog,
 }
 
@@ -123,7 +123,7 @@ pub struct ServiceConfig {
 pub struct MetadataService {
     config: ServiceConfig,
     durable: Rc<Metadata>,
-    /// All recent calls, including those in `durable`.
+    /// The replies to all calls that may still be retransmitted, including those in `durable`.
     calls: calls::CallLog,
     /// The latest timestamp issued.
     clock: Timestamp,
@@ -178,6 +178,7 @@ impl MetadataService {
         self.clock
     }
 
+    /// The replicated state, for a change. Counting a revision makes the driver replicate it.
     fn durable_mut(&mut self) -> &mut Metadata {
         let durable = Rc::make_mut(&mut self.durable);
         durable.revision += 1;
@@ -272,9 +273,11 @@ impl MetadataService {
             return Ok(MetadataResponse::RetryLater);
         }
         if let Some(mode) = mode {
+            // The certifier could not detect a conflict with a transaction whose reads it has lost.
             if self.has_uncertified_prepared() {
                 return Err(restart_error(
-                    "a serializable transaction was prepared before the controller failed over, and must be finished first",
+                    "a serializable transaction was prepared before the controller failed over, \
+                     and must be finished first",
                 ));
             }
             self.ssi.register(self.clock, mode);

@@ -1,10 +1,16 @@
 //! The registry of the transactions that PREPARE TRANSACTION has detached from their sessions.
 //!
-//! Any session on any gateway may later finish such a transaction by name, so the service stores
-//! what is needed for that, and keeps the transaction live meanwhile. An entry is first registered,
-//! then decided by COMMIT PREPARED or ROLLBACK PREPARED, and forgotten once a gateway has carried
-//! out the decision. Replies to heartbeats list the decided entries, so that another gateway can
-//! take over if the deciding one crashes.
+//! Any session on any gateway may later finish such a transaction by name, even after the gateway
+//! that prepared it has crashed. The metadata service therefore replicates what is needed to finish
+//! it, and keeps it live, so that no shard rolls it back as abandoned. An entry has three stages:
+//!
+//! 1. PREPARE TRANSACTION *registers* it.
+//! 2. COMMIT PREPARED or ROLLBACK PREPARED *decides* it. A decision never changes.
+//! 3. A gateway carries out the decision on the shards, and the service then *forgets* the entry.
+//!
+//! For example, gateway A decides to commit `x` and crashes before it has told any shard. A
+//! `ROLLBACK PREPARED 'x'` now fails. Replies to heartbeats list the decided entries, so another
+//! gateway learns of `x` and completes the commit. The crate root defines the terms.
 
 use super::{DecidedTxn, Metadata, MetadataService, PreparedTxn};
 use crate::txn::{Timestamp, TxnId, restart_error};
@@ -83,8 +89,8 @@ impl MetadataService {
         Ok(())
     }
 
-    /// Records the decision. Repeating it succeeds, but for the opposite decision the transaction
-    /// counts as gone already.
+    /// Records the decision. Repeating the same decision succeeds, so that a client can retry. The
+    /// opposite decision fails as if the transaction had already been finished.
     pub(super) fn decide_prepared(&mut self, name: &str, commit: bool) -> SqlResult<DecidedTxn> {
         let registration = self.durable_mut().prepared.get_mut(name);
         let Some(registration) = registration.filter(|entry| entry.decision != Some(!commit))
@@ -98,6 +104,7 @@ impl MetadataService {
 
     pub(super) fn forget_prepared(&mut self, txn: TxnId) {
         self.durable_mut().prepared.retain(|_, registration| registration.id() != txn);
+        // After a commit, the certifier keeps the transaction, and this call does nothing.
         self.ssi.abort(txn, &mut self.clock);
     }
 }

@@ -1,6 +1,13 @@
-//! The current positions of SQL sequences. Gateways reserve values here in blocks, and hand them
-//! out to `nextval` (see `gateway::dml::sequence_calls`). As in PostgreSQL, an update takes effect
-//! at once and is not undone if its transaction rolls back.
+//! The current positions of SQL sequences.
+//!
+//! Asking the metadata service for every `nextval` would cost a round trip and a replicated write.
+//! A gateway therefore reserves a block of values here, and hands them out on its own (see
+//! `gateway::dml::sequence_calls`). For example, if gateways A and B each reserve 10 values of a
+//! new sequence, A gets 1 to 10 and B gets 11 to 20. The values are unique, but not ordered across
+//! gateways. B can give back its unused values, but A cannot, because later ones are reserved.
+//!
+//! As in PostgreSQL, an update takes effect at once and is not undone if its transaction rolls
+//! back.
 
 use super::{MetadataResponse, MetadataService};
 use crate::txn::restart_error;
@@ -54,6 +61,7 @@ impl MetadataService {
             SequenceUpdate::Reserve(count) => state.position = sequence.skip(before, count),
             SequenceUpdate::Set(position) => {
                 state.position = position;
+                // Every reply carries this time, from which gateways learn to discard their blocks.
                 let now = self.clock;
                 Rc::make_mut(&mut self.durable_mut().setval_times).insert(sequence.id.clone(), now);
             }

@@ -13,6 +13,15 @@
 //! off call. Each misses the other's write, which gives `T1 -> T2 -> T1`. When T1 commits, the
 //! pivot T2 is *doomed*: its next request to the certifier fails.
 //!
+//! Two kinds of transaction need special treatment:
+//!
+//! - A transaction that commits in *one phase* gets its commit timestamp from its only shard, after
+//!   the certifier has approved it. Until the gateway reports back, the certifier knows only that
+//!   this timestamp lies between the approval and a deadline, which the shard enforces.
+//! - A READ ONLY DEFERRABLE transaction stays out of the graph. It waits for a *safe snapshot*: one
+//!   whose concurrent writers have all ended without an rw-conflict out to a commit that the
+//!   snapshot sees. No dangerous structure can start at a reader of such a snapshot.
+//!
 //! `predicate_lock` decides whether a read and a write concern the same data.
 
 use super::{PredicateLock, SerializableMode, WrittenRow};
@@ -340,7 +349,8 @@ impl SsiTracker {
         }
     }
 
-    /// Drops committed transactions that every active snapshot sees, except as noted below.
+    /// Drops the committed transactions that can no longer be part of a dangerous structure. A
+    /// commit that every active snapshot sees can gain no new rw-conflict.
     fn collect_garbage(&mut self) {
         let oldest_active = self.txns.iter().find(|(_, txn)| txn.commit_ts.is_none());
         let oldest_snapshot = oldest_active.map_or(Timestamp::MAX, |(id, _)| *id);

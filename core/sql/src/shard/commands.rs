@@ -169,6 +169,7 @@ impl ShardStore {
         }
     }
 
+    /// Executes a command that is neither a duplicate nor late.
     fn execute(
         &mut self,
         context: &TxnContext,
@@ -182,19 +183,7 @@ impl ShardStore {
                 return Ok(self.lock_all(context, locks, *wait, effects));
             }
             ShardRequest::Write { writes, claim_keys, commit } => {
-                for write in writes {
-                    effects.rows_processed += write.rows.len() as u64;
-                    // Charge for all rows first, so that a cancellation does not interrupt the
-                    // write.
-                    for position in 0..write.rows.len() {
-                        report_write_progress(context.settings.budget, position)?;
-                    }
-                    if *claim_keys && !self.claim_keys(context, write)? {
-                        return Ok(ShardResponse::Conflict);
-                    }
-                    self.txn_mut(context).write(write, context.seq);
-                }
-                return Ok(self.complete_write(context, *commit, Receipt::default(), effects));
+                return self.write_all(context, writes, *claim_keys, *commit, effects);
             }
             ShardRequest::Modify(modification) => {
                 return self.modify(context, modification, effects);
@@ -211,19 +200,13 @@ impl ShardStore {
             ShardRequest::Prepare => return Ok(self.prepare(context)),
             ShardRequest::Commit { timestamp, one_phase, deadline, forget } => {
                 forget.iter().for_each(|id| self.pin_record(*id, /* is_pinned */ false));
-                self.close(*timestamp);
-                // The certifier assumes that the commit, if it happens, precedes the deadline.
-                if deadline.is_some_and(|deadline| self.state.closed >= deadline) {
-                    return Err(restart_error("its SSI certification expired"));
-                }
-                // No prepare phase has made readers wait for a one-phase commit, so it must come
-                // after every snapshot that the shard has served.
-                let timestamp = if *one_phase { self.state.closed.successor() } else { *timestamp };
-                let outcome = Outcome::Committed(timestamp);
-                let response = self.finish(context.txn.id, outcome, Receipt::default(), effects);
-                // After two phases, the other participants depend on this record.
-                self.pin_record(context.txn.id, /* is_pinned */ !one_phase);
-                return Ok(response);
+                return self.commit_as_primary(
+                    context.txn.id,
+                    *timestamp,
+                    *one_phase,
+                    *deadline,
+                    effects,
+                );
             }
             ShardRequest::Fence(timestamp) => {
                 self.state.oldest_txn = self.state.oldest_txn.max(*timestamp);
@@ -243,6 +226,55 @@ impl ShardStore {
         Ok(ShardResponse::Done)
     }
 
+    /// Records write intents. With `claim_keys`, it answers `Conflict` at the first table in which
+    /// a new unique key is locked or exists.
+    fn write_all(
+        &mut self,
+        context: &TxnContext,
+        writes: &[TableWrite],
+        claim_keys: bool,
+        commit: bool,
+        effects: &mut Effects,
+    ) -> SqlResult<ShardResponse> {
+        for write in writes {
+            effects.rows_processed += write.rows.len() as u64;
+            // Charge for all rows first, so that a cancellation does not interrupt the write.
+            for position in 0..write.rows.len() {
+                report_write_progress(context.settings.budget, position)?;
+            }
+            if claim_keys && !self.claim_keys(context, write)? {
+                return Ok(ShardResponse::Conflict);
+            }
+            self.txn_mut(context).write(write, context.seq);
+        }
+        Ok(self.complete_write(context, commit, Receipt::default(), effects))
+    }
+
+    /// Writes the transaction record that is the commit point. `timestamp` is exact after a prepare
+    /// phase, and a lower bound for a one-phase commit.
+    fn commit_as_primary(
+        &mut self,
+        id: TxnId,
+        timestamp: Timestamp,
+        one_phase: bool,
+        deadline: Option<Timestamp>,
+        effects: &mut Effects,
+    ) -> SqlResult<ShardResponse> {
+        self.close(timestamp);
+        // The certifier assumes that the commit, if it happens, precedes the deadline.
+        if deadline.is_some_and(|deadline| self.state.closed >= deadline) {
+            return Err(restart_error("its SSI certification expired"));
+        }
+        // No prepare phase has made readers wait for a one-phase commit, so it must come after
+        // every snapshot that the shard has served.
+        let timestamp = if one_phase { self.state.closed.successor() } else { timestamp };
+        let response = self.finish(id, Outcome::Committed(timestamp), Receipt::default(), effects);
+        // After two phases, the other participants depend on this record.
+        self.pin_record(id, /* is_pinned */ !one_phase);
+        Ok(response)
+    }
+
+    /// Sets whether garbage collection must keep a transaction's record.
     fn pin_record(&mut self, id: TxnId, is_pinned: bool) {
         self.state.records.entry(id).and_modify(|record| record.is_pinned = is_pinned);
     }

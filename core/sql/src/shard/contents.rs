@@ -1,5 +1,9 @@
 //! Enumerates the user data in messages and stores, for checkers that trace where it goes.
 //!
+//! A rule such as "the rows of European users stay in Europe" is broken by any message or replica
+//! that takes such data elsewhere. Whole rows are not the only way: in `WHERE email = 'a@b.eu'`, a
+//! constant of the plan carries a user's address to every shard that the query reaches.
+//!
 //! Each `visit_values` calls its visitor with slices of values. The visitor also gets the name of
 //! the table if the slice is one of that table's rows, and `None` for anything else, such as a key,
 //! a result row or a constant in a plan.

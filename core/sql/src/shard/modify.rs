@@ -50,6 +50,7 @@ pub struct Modification {
 }
 
 impl Modification {
+    /// The ID in a row of `fragment`. A stored row always has an integer ID, so 0 is never used.
     fn row_id(&self, row: &Row) -> i64 {
         if let Some(Value::Integer(row_id)) = row.get(self.row_id_position) { *row_id } else { 0 }
     }
@@ -136,23 +137,43 @@ impl ShardStore {
             }
             changed.push(row_id);
         }
-        // Recheck the changed rows. Those that no longer match the query drop out.
         if !changed.is_empty() {
-            // `changed` is sorted, because the rows were locked in row ID order.
-            let is_changed = |row: &Row| changed.binary_search(&modification.row_id(row)).is_ok();
-            let recheck = TxnContext {
-                recheck_rows: vec![RecheckRows {
-                    table: Rc::clone(&table),
-                    row_ids: changed.clone(),
-                }],
-                ..context.clone()
-            };
-            rows.retain(|row| !is_changed(row));
-            rows.extend(
-                self.target_rows(&recheck, modification, effects)?.into_iter().filter(is_changed),
-            );
+            self.recheck_targets(context, modification, &mut rows, &changed, effects)?;
         }
-        // Compute the new versions and record them.
+        self.write_targets(context, modification, &rows, effects)
+    }
+
+    /// Replaces the `changed` rows among `rows` with the result of the query on their latest
+    /// versions. Those that no longer match drop out. `changed` is a sorted list of row IDs.
+    fn recheck_targets(
+        &mut self,
+        context: &TxnContext,
+        modification: &Modification,
+        rows: &mut Vec<Row>,
+        changed: &[i64],
+        effects: &mut Effects,
+    ) -> SqlResult<()> {
+        let table = modification.table.name.as_str().into();
+        let recheck = TxnContext {
+            recheck_rows: vec![RecheckRows { table, row_ids: changed.to_vec() }],
+            ..context.clone()
+        };
+        let latest = self.target_rows(&recheck, modification, effects)?;
+        let is_changed = |row: &Row| changed.binary_search(&modification.row_id(row)).is_ok();
+        rows.retain(|row| !is_changed(row));
+        rows.extend(latest.into_iter().filter(is_changed));
+        Ok(())
+    }
+
+    /// Computes the new versions of the locked `rows`, and records them as write intents.
+    fn write_targets(
+        &mut self,
+        context: &TxnContext,
+        modification: &Modification,
+        rows: &[Row],
+        effects: &mut Effects,
+    ) -> SqlResult<ShardResponse> {
+        let table = modification.table.name.as_str().into();
         let mut receipt = Receipt { modified_rows: rows.len(), ..Receipt::default() };
         let memory = self.memory_allowance(context);
         let mut write = TableWrite { table, rows: Vec::with_capacity(rows.len()) };

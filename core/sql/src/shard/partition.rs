@@ -1,11 +1,17 @@
 //! The latest committed rows of one table on one shard, with their B-tree indexes.
 //!
-//! The trees are persistent, so Raft snapshots and simulation checkpoints share unchanged rows.
+//! One tree holds the rows by row ID. Each index is another tree, whose key is the indexed values
+//! followed by the row ID. For example, rows 4 and 9 with `city = 'Lima'` have the keys
+//! `('Lima', 4)` and `('Lima', 9)`, so a lookup scans from `('Lima', i64::MIN)` until the city
+//! changes. An index entry shares the row itself, so no second lookup follows. The trees are
+//! copy-on-write, so Raft snapshots and simulation checkpoints share unchanged rows too.
 //!
-//! A table with time partitions keeps its rows in one child `TablePartition` for each range of time
-//! (see `time_partitions`). Methods named `own_*` ignore the children, and those named `pruned_*`
-//! visit only the children in a given range. Iterators yield the entries of the trees, as pairs of
-//! a key and a row.
+//! A table that is divided into ranges of time keeps its rows in one child `TablePartition` for
+//! each range (see `time_partitions`). Methods named `own_*` ignore the children, and those named
+//! `pruned_*` skip the children outside a given range.
+//!
+//! Invariant: an index has exactly one entry for each row that it includes, and that entry holds
+//! the row's latest version. `replace` maintains this for every write.
 
 use super::time_partitions::Children;
 use alloc::format;

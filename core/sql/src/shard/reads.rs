@@ -1,13 +1,15 @@
 //! Serves snapshot reads.
 //!
 //! The tables hold the latest committed rows, and the version history holds the before image of
-//! each recent change. To read at a snapshot, the shard undoes the later changes in an overlay (see
-//! `read_view`), and adds the transaction's own write intents. If a row went from a to b at
-//! timestamp 12 and to c at 15, a read at 10 sees a, the before image of the first later change.
+//! each change that a running transaction may not see. To read at a snapshot, the shard undoes the
+//! later changes in an overlay (see `read_view`), and adds the transaction's own write intents. If
+//! a row went from a to b at timestamp 12 and to c at 15, a read at 10 sees a, the before image of
+//! the first later change.
 //!
-//! The intents of other transactions are ignored. That is safe because `waiting` has held the read
-//! back until none of those that matter can commit into its snapshot. The crate root defines the
-//! terms.
+//! The intents of other transactions are ignored. A transaction that has not prepared yet will
+//! commit after the snapshot, so ignoring it is safe. A prepared one might commit before the
+//! snapshot, so `waiting` holds back the reads that its writes could affect until its outcome
+//! arrives. The crate root defines the terms.
 
 use super::read_view::{Overlays, ReadView, RowOverrides};
 use super::store::unknown_table;
@@ -305,7 +307,8 @@ impl ShardStore {
         }
     }
 
-    /// Calls `read` with a table as the transaction sees it at `snapshot`.
+    /// Calls `read` with a table as the transaction sees it at `snapshot`. A uniqueness check
+    /// passes `Timestamp::MAX`, to see the latest rows and the current statement's own writes.
     pub(super) fn with_table<T>(
         &self,
         context: &TxnContext,

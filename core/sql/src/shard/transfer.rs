@@ -9,6 +9,10 @@
 //! next round sends the retained changes 38 to 41. The destination adds all four to its history,
 //! but applies only 41 to its rows.
 //!
+//! The scan spans many batches, so it reads no consistent snapshot and may already see change 41.
+//! That is safe because a change carries the whole new row. Replaying all changes after 40 in order
+//! leaves each row at its latest version, whichever version the scan has copied.
+//!
 //! The copy starts over if the schema changes, or if garbage collection removes a change that the
 //! destination still needs.
 

@@ -66,14 +66,16 @@ impl ShardStore {
                 let Some(index) = partition.table().indexes.get(*index) else { return false };
                 self.images(other, table).any(|row| keys.contains(&index.key(row).into()))
             }
-            // A row that is moving here is locked only on the shard that it left.
+            // An update of the shard key moves a row here, but locks it only on the shard that it
+            // left. The lock table here would not block the request, so it waits for the outcome.
             ShardRequest::Lock { locks, .. } if is_prepared => locks.iter().any(|lock| {
                 let LockTarget::Row { row_id, table } = &lock.target else { return false };
                 other.has_written(table, *row_id)
                     && self.state.locks.holders(&lock.target).all(|holder| holder != other.txn.id)
             }),
-            // Index entries and copies of reference rows are also locked on another shard, where
-            // the previous writer may have finished earlier than here.
+            // An index entry or a copy of a reference row is protected by a lock on another shard.
+            // The previous writer may have released that lock before its commit has arrived here.
+            // The new write waits, so that the two are applied in the right order.
             ShardRequest::Write { writes, .. } if is_prepared => writes.iter().any(|write| {
                 write.rows.iter().any(|(row_id, _)| other.has_written(&write.table, *row_id))
             }),
