@@ -176,7 +176,8 @@ impl<'a> Script<'a> {
         self.effects.deltas.push(Total { name: total, amount: delta });
     }
 
-    pub(crate) fn percent_chance(&mut self, percent: u64) -> bool {
+    /// Returns true with a probability of `percent` in 100.
+    pub(crate) fn bernoulli_percent(&mut self, percent: u64) -> bool {
         self.rng.below(100) < percent
     }
 }

@@ -1,28 +1,29 @@
-//! Decides `consistent-tables`: whether an audit found a violation, and whether the audits suffice.
+//! Decides the invariant `consistent-tables`: the workload's tables satisfy their conditions.
 //!
-//! An audit speaks only for the state that it read. The invariant therefore holds only if a
-//! complete audit succeeded after the last commit and after the last loss of a disk. When the
-//! traffic stops in time, the driver's final audit provides that evidence. Otherwise the caller
-//! offers the final state of the database, and the same queries run on that.
+//! An *audit* is a read-only transaction that searches for rows that break a condition, and reads
+//! totals that `ledger` compares with the clients' results. For example, transfers between accounts
+//! must preserve the sum of all balances. If only the debit of one transfer has committed, the next
+//! audit finds money missing, which is a violation.
 //!
-//! For example, suppose that an audit passes at 0.5 s, a disk is wiped at 1 s, and all later audits
-//! time out. The first audit says nothing about the rows that are left, so it cannot make a pass.
+//! Finding nothing proves less, because an audit speaks only for the state that it read. Suppose
+//! that an audit passes at 0.5 s, a disk is wiped at 1 s, and all later audits time out. Nobody has
+//! then checked the rows that are left. A pass therefore needs a complete audit that began after
+//! the last commit and the last loss of a disk. If the traffic stops in time, the driver's final
+//! audit is one. Otherwise the caller offers the final state of the database, and the same queries
+//! run on that. Failing both, the invariant is *untested*.
 //!
-//! A `final-audit` is a condition that need only hold once the traffic has stopped. The end of the
-//! run also stops the traffic, so the condition normally applies to the final state. The exception
-//! is a request of several transactions, which the end may have cut in half. While such a request
-//! is open, a `final-audit` that fails on the final state proves nothing.
+//! A correct database can also fail an audit, in four cases:
 //!
-//! Background work, such as that of a write buffer or an asynchronous index, may still change what
-//! an audit reads after the traffic has stopped. A pass, or the failure of a `final-audit`, may then
-//! merely be too early, so the audit of such tables is repeated on the final state. Only the caller
-//! can tell whether work was actually pending during the last audit.
+//! - Someone else has written to the tables (see `foreign_writes`). The invariant is then untested.
+//! - A component in front of the database, called a *part*, has sent the workload's writes to a
+//!   place that the audit does not read (see `diversion`). The invariant is untested here too.
+//! - A user's `final-audit` is a condition that need only hold once the traffic has stopped. The
+//!   end of the run may interrupt a request between two of its transactions. A `final-audit` that
+//!   fails while such a request is open proves nothing.
+//! - Background work, such as flushing a write buffer, may continue after the traffic. A failed
+//!   `final-audit` may then be too early, and so may a pass. Both are repeated on the final state.
 //!
-//! An audit can neither pass nor fail once a part has sent the workload's writes to a place that
-//! the audit does not read, such as a promoted standby (see `diversion`).
-//!
-//! The evidence is kept per *subject*, which is one set of tables (see `subject`). `lib.rs` defines
-//! audits, requests and parts.
+//! The evidence is kept per *subject*, which is one set of tables (see `subject`).
 
 use super::foreign_writes::ForeignWrites;
 use super::ledger::Ledger;
@@ -31,7 +32,7 @@ use super::{Diversion, EvidenceGap, Violation};
 use crate::driver::error_text;
 use crate::script::Row;
 use crate::workloads::{AuditRound, FINAL_AUDIT};
-use crate::{Outcome, TrafficEvent, Workload};
+use crate::{Outcome, Total, TrafficEvent, Workload};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::{format, rc::Rc, string::String, vec, vec::Vec};
 use shardlab_base::{Time, number::pluralize};
@@ -91,16 +92,7 @@ impl Audits {
             }
             TrafficEvent::Committing { txn, effects } => self.ledger.on_committing(*txn, effects),
             TrafficEvent::Ended { client, txn, outcome, .. } => {
-                if !matches!(outcome, Outcome::Retrying(_)) {
-                    self.clients_mid_request.remove(client);
-                }
-                self.ledger.on_ended(*txn, outcome);
-                self.note_outcome(*client, outcome);
-                if *outcome == Outcome::Committed
-                    && let Some(subject) = self.subjects.last_mut()
-                {
-                    subject.on_commit(&self.diversions, &self.catalog);
-                }
+                self.on_attempt_ended(*client, *txn, outcome);
             }
             TrafficEvent::AuditStarted { is_final } => {
                 self.ledger.on_audit_started();
@@ -108,24 +100,7 @@ impl Audits {
                 self.is_audit_conclusive = is_final.0;
             }
             TrafficEvent::AuditFinished { totals } => {
-                let coverage = if !self.is_audit_conclusive {
-                    Coverage::Unaudited
-                } else if self.has_background_work {
-                    Coverage::Provisional
-                } else {
-                    Coverage::Audited
-                };
-                let audit_seq = self.audit_start_seq;
-                self.passed += 1;
-                self.update_current(|subject| {
-                    subject.coverage = coverage;
-                    subject.audit_seq = Some(audit_seq);
-                    subject.failure = None;
-                });
-                if let Err(problem) = self.ledger.check(totals) {
-                    let evidence = vec![self.audit_start_seq, seq];
-                    self.report_current(time, &problem, evidence, foreign);
-                }
+                self.on_audit_finished(seq, time, totals, foreign);
             }
             TrafficEvent::AuditFailed { error } => {
                 self.failed += 1;
@@ -143,6 +118,47 @@ impl Audits {
                 self.report_current(time, description, vec![seq], foreign);
             }
             _ => {}
+        }
+    }
+
+    fn on_attempt_ended(&mut self, client: u32, txn: u64, outcome: &Outcome) {
+        if !matches!(outcome, Outcome::Retrying(_)) {
+            self.clients_mid_request.remove(&client);
+        }
+        self.ledger.on_ended(txn, outcome);
+        self.note_outcome(client, outcome);
+        if *outcome == Outcome::Committed
+            && let Some(subject) = self.subjects.last_mut()
+        {
+            subject.on_commit(&self.diversions, &self.catalog);
+        }
+    }
+
+    /// Records how far an audit that ran all its queries covers the tables, and checks its totals.
+    fn on_audit_finished(
+        &mut self,
+        seq: u32,
+        time: Time,
+        totals: &[Total],
+        foreign: &ForeignWrites,
+    ) {
+        let coverage = if !self.is_audit_conclusive {
+            Coverage::Unaudited
+        } else if self.has_background_work {
+            Coverage::Provisional
+        } else {
+            Coverage::Audited
+        };
+        let audit_seq = self.audit_start_seq;
+        self.passed += 1;
+        self.update_current(|subject| {
+            subject.coverage = coverage;
+            subject.audit_seq = Some(audit_seq);
+            subject.failure = None;
+        });
+        if let Err(problem) = self.ledger.check(totals) {
+            let evidence = vec![self.audit_start_seq, seq];
+            self.report_current(time, &problem, evidence, foreign);
         }
     }
 
@@ -166,6 +182,7 @@ impl Audits {
         }
     }
 
+    /// Notes that a request has changed a row, so that audits see more than the set-up's rows.
     pub(super) fn on_traffic_write(&mut self) {
         self.update_current(|subject| {
             subject.has_changed_rows |= subject.coverage != Coverage::Closed;
@@ -192,8 +209,9 @@ impl Audits {
         }
     }
 
-    /// The positions of the subjects whose conditions still apply. Those of earlier templates ended
-    /// with them, because the next workload may use the same tables differently.
+    /// The positions of the subjects whose conditions still apply. The conditions of a built-in
+    /// workload last for the whole run. A user's conditions end when another workload starts,
+    /// because that one may use the same tables differently.
     fn live_subjects(&self) -> impl Iterator<Item = usize> {
         (0..self.subjects.len()).filter(|position| {
             let subject = &self.subjects[*position];
@@ -307,6 +325,7 @@ impl Audits {
         Err(AuditError::Inconclusive(EvidenceGap::with_detail(reason, problem)))
     }
 
+    /// The audit queries of the current workload, if it is a user's and still needs an audit.
     pub(super) fn pending_user_queries(&self) -> Vec<String> {
         let is_pending =
             |subject: &&Subject| subject.needs_audit() && !subject.workload.is_built_in();
@@ -317,6 +336,7 @@ impl Audits {
         self.subjects.last().map(Subject::queries).unwrap_or_default()
     }
 
+    /// Whether the current workload has a `final-audit` that applies to the final state.
     pub(super) fn has_open_final_audit(&self) -> bool {
         self.subjects.last().is_some_and(|Subject { workload, coverage, .. }| {
             *coverage != Coverage::Closed
@@ -325,6 +345,7 @@ impl Audits {
         })
     }
 
+    /// The events that began the last audits of the workloads that others have since replaced.
     pub(super) fn closing_audits(&self) -> Vec<u32> {
         let closed =
             self.auditable_subjects().filter(|subject| subject.coverage == Coverage::Closed);

@@ -1,24 +1,25 @@
-//! Records one history per dataset and passes it to the isolation checker.
+//! Decides the invariant `isolated-transactions`, by recording a history and checking it.
 //!
-//! Each write of a built-in workload stores its attempt's number in the row, so a read reveals
-//! whose write it saw. From those reads and writes, `shardlab_check` derives the dependencies
-//! between transactions and searches them for anomalies. For example, if T5 and T6 both replace
-//! version 3 of a row and commit, one update is lost.
+//! A client cannot see the order in which a database has run its transactions. Each write of a
+//! built-in workload therefore stores its attempt's number in the row as a *version*, so that a
+//! read reveals whose write it saw. From those reads and writes, `shardlab_check` derives the
+//! dependencies between transactions and searches them for anomalies. For example, if T5 and T6
+//! both replace version 3 of a row and commit, one update is lost. Each *dataset*, which is the set
+//! of tables of one workload, has its own history.
 //!
-//! Successive workloads may use the same dataset at different isolation levels. The whole history
-//! then need only satisfy the weakest of them. Each phase at a stronger level is also checked on
+//! Above READ COMMITTED, the history must also respect *real-time order*: a transaction sees every
+//! commit that ended before it began. Two kinds of read promise less, and are recorded as if they
+//! had begun earlier (see `freshness`). A follower read moves back by its staleness bound. A read
+//! that a cache has answered moves to the start of the run, unless the level is SERIALIZABLE.
+//!
+//! Some wrong results leave no trace in the versions. The sum of a large bank does not say which
+//! versions it added up, and a row that was lost reads as version 0, just like an unchanged one.
+//! The client recognizes these *wrong reads* itself, and they are kept beside the history.
+//!
+//! Successive workloads may use one dataset at different isolation levels, each in its own *phase*.
+//! The whole history need only satisfy the weakest level. Each stronger phase is also checked on
 //! its own (see `projection`), so that a few READ COMMITTED transactions cannot excuse an anomaly
 //! among serializable ones.
-//!
-//! A cache answers a query for one row with a value that may be as old as its TTL. That is no fault
-//! of the database, so such a hit is exempt from real-time order. A miss is answered by a shard and
-//! gets no such exemption, and neither does a history that must be serializable. A follower read is
-//! exempt only within its staleness bound (see `freshness`). The verdict counts both kinds of read.
-//!
-//! An aggregate, such as the sum of a large bank, does not reveal which versions it has read. Its
-//! client can still tell that no committed state has that sum, so that it came from no snapshot.
-//! Likewise, only the client notices that a row of the set-up is missing, because the history gives
-//! version 0 both to such a row and to an absent one.
 
 mod analysis;
 
@@ -222,6 +223,7 @@ impl Histories {
     fn note_wrong_read(&mut self, seq: u32, attempt: &Attempt, effects: &Effects) {
         let Some(description) = attempt.wrong_result.clone() else { return };
         let is_forbidden = if effects.accesses.is_empty() {
+            // Without versions, the result counts at the levels that promise one snapshot.
             self.phases
                 .get(attempt.phase)
                 .is_some_and(|phase| phase.level > Isolation::ReadCommitted)
@@ -255,25 +257,17 @@ impl Histories {
                 let whole = Phase { dataset, level: *level };
                 check(whole, self.attempts_on(dataset).collect(), bound, foreign, &mut verdict);
             }
-            let mut has_unchecked_reads = false;
             for (position, phase) in self.phases.iter().enumerate() {
-                let weakest = self.levels.get(phase.dataset);
-                if weakest.is_some_and(|weakest| phase.level > *weakest) {
+                if self.is_above_weakest_level(phase) {
                     let attempts = self.project_phase(position);
                     check(*phase, attempts.iter().collect(), bound, foreign, &mut verdict);
-                    // A projection cannot tell the versions of earlier phases apart, and the whole
-                    // history reveals a stale one only if its level has real-time order.
-                    let is_first = self.phases[..position]
-                        .iter()
-                        .all(|earlier| earlier.dataset != phase.dataset);
-                    has_unchecked_reads |= !is_first && weakest == Some(&Isolation::ReadCommitted);
                 }
                 if let Some(violation) = self.wrong_read_violation(position) {
                     verdict.report_wrong_read(violation, phase.dataset, foreign);
                 }
             }
             verdict.gap = verdict.gap.take().or_else(|| self.coverage_gap(&verdict));
-            if has_unchecked_reads {
+            if (0..self.phases.len()).any(|position| self.may_hide_stale_reads(position)) {
                 let note = "not checked: the freshness of rows that an earlier workload wrote";
                 verdict.passed.push(note.into());
             }
@@ -283,6 +277,22 @@ impl Histories {
             }
             verdict
         })
+    }
+
+    fn is_above_weakest_level(&self, phase: &Phase) -> bool {
+        self.levels.get(phase.dataset).is_some_and(|weakest| phase.level > *weakest)
+    }
+
+    /// Whether neither check would notice that the phase at `position` read an outdated version
+    /// from an earlier phase. Its projection turns all such versions into the initial one, and a
+    /// whole history that is checked as READ COMMITTED has no real-time order.
+    fn may_hide_stale_reads(&self, position: usize) -> bool {
+        let phase = &self.phases[position];
+        let has_earlier_phase =
+            self.phases[..position].iter().any(|earlier| earlier.dataset == phase.dataset);
+        has_earlier_phase
+            && self.is_above_weakest_level(phase)
+            && self.levels.get(phase.dataset) == Some(&Isolation::ReadCommitted)
     }
 
     /// The wrong read of the phase at `position`, if it has one.

@@ -1,10 +1,15 @@
-//! The black-box checker, which judges a database only by what the workload's clients saw.
+//! The black-box checker, which checks a database only by what the workload's clients saw.
 //!
-//! `audits` decides `consistent-tables` from the results of audits, with a `ledger` of the totals
-//! that they may find. `history` decides `isolated-transactions` by searching the recorded reads
-//! and writes for anomalies. Both must allow for what the database is not to blame for:
-//! `foreign_writes` by users, and the `diversion` of writes by parts. `read_set` finds the columns
-//! on which an audit depends, and `lib.rs` defines the terms.
+//! It decides two invariants. `audits` decides `consistent-tables` from queries that read the
+//! tables, with a `ledger` of the totals that they may find. For example, the sum of all balances
+//! must not change. `history` decides `isolated-transactions` by searching the recorded reads and
+//! writes for anomalies, such as a lost update.
+//!
+//! An invariant has three possible results. It is *violated*, it holds, or it is *untested*: no
+//! violation was found, but an [`EvidenceGap`] explains why that proves nothing. Clients alone
+//! cannot recognize every gap. The caller therefore also reports writes by other users
+//! (`foreign_writes`), and writes that a component has sent to a place that audits do not read
+//! (`diversion`, `read_set`). `lib.rs` defines the other terms.
 //!
 //! One instance must observe all workloads that run on a cluster.
 
@@ -108,8 +113,9 @@ impl TrafficChecker {
         self.audits.invalidate();
     }
 
-    /// Reports that the latest write was made by or on behalf of a request. Its time cannot tell
-    /// that, because a shard may apply the set-up's last commit after the traffic has begun.
+    /// Reports that the latest write was made by or on behalf of a request. The checker cannot
+    /// infer this from the time of the write, because a shard may apply the set-up's last commit
+    /// after the traffic has begun.
     pub fn on_traffic_write(&mut self) {
         self.audits.on_traffic_write();
     }

@@ -51,7 +51,8 @@ impl ClientPool {
         self.remaining_arrivals = spec.max_requests.unwrap_or(u64::MAX);
         self.deadline = spec.duration.map(|duration| start + duration);
         self.arrival_rng = spec.start.map(|_| Rng::derive(seed, start.0));
-        // Starting at the clock keeps IDs apart from those that an earlier driver left in tables.
+        // Attempt numbers are stored in rows as versions. Counting on from the time in microseconds
+        // keeps them apart from the versions that an earlier driver has left in the tables.
         self.last_txn = self.last_txn.max(cx.now.0);
         self.schedule_arrival(start, cx);
     }

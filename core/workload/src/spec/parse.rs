@@ -24,6 +24,8 @@ const MAX_RATE: u64 = 100_000;
 const MAX_WAREHOUSES: u64 = 128;
 const MAX_ROWS: u64 = 100_000;
 const MAX_COUNT: u64 = 1_000_000_000;
+/// In thousandths.
+const MAX_ZIPF_EXPONENT: u64 = 4_000;
 const COUNTED_NOUNS: [&str; 6] =
     ["clients", "transactions", "warehouses", "accounts", "records", "lists"];
 
@@ -225,7 +227,7 @@ fn parse_distribution(reader: &mut Reader<'_, '_>) -> ParseResult<Distribution> 
         // The caller has seen one of `DISTRIBUTIONS`, so only `zipf` remains.
         _ if reader.peek_text() == "of" => YCSB_ZIPF_EXPONENT,
         _ => match reader.quantity_millionths("an exponent or `of`", Unit::Unitless)? / 1_000 {
-            thousandths @ 0..=4_000 => thousandths as u32,
+            thousandths @ 0..=MAX_ZIPF_EXPONENT => thousandths as u32,
             _ => return reader.expected("an exponent from 0 to 4"),
         },
     };

@@ -41,7 +41,7 @@ fn mixed(txn: &mut Script<'_>, lists: u64) -> Step {
     let mut last_appended = 0;
     for _ in 0..txn.rng.between(2, 4) {
         let key = draw_key(txn, lists);
-        if key > last_appended && txn.percent_chance(60) {
+        if key > last_appended && txn.bernoulli_percent(60) {
             last_appended = key;
             let sql = prepare_append(txn, key);
             txn.query(sql)?;

@@ -1,7 +1,13 @@
 //! The tables, transactions and audits of each workload.
 //!
-//! Set-up statements only add what is missing, and every audited total is zero on fresh tables of
-//! any size. A workload can therefore be started again on the data that it left.
+//! A [`Workload`] supplies three things: the *set-up* statements that create and load its tables,
+//! the transactions that clients run (see `generator`), and the queries of an *audit*, which checks
+//! the tables. An audit looks for rows that break a condition, and reads *totals* whose values the
+//! clients can predict. For example, after 10 transfers the bank must have counted 20 updates.
+//!
+//! The set-up of a built-in workload only adds what is missing, and each of its totals is zero on
+//! fresh tables of any size. Such a workload can therefore be started again on the data that it
+//! left. A user's own set-up must ensure this itself.
 
 mod append;
 mod bank;
@@ -211,7 +217,10 @@ fn create_and_load(table: &str, columns: &str, values: &str, count: u64) -> Vec<
     let mut statements = vec![format!("create table if not exists {table} ({columns})")];
     // Without the WHERE, ON CONFLICT could be read as the condition of a join.
     statements.extend(batches(count, ROWS_PER_LOAD).map(|series| {
-        format!("insert into {table} select {values} from {series} as i where true on conflict do nothing")
+        format!(
+            "insert into {table} select {values} from {series} as i \
+             where true on conflict do nothing"
+        )
     }));
     statements
 }

@@ -1,6 +1,13 @@
 //! SmallBank (Alomari et al., 2008), with H-Store's SendPayment transaction and transaction mix.
 //!
-//! WriteCheck reads a savings balance that it does not lock, so snapshot isolation is not enough.
+//! Each customer has a savings and a checking account, which six short transactions read and
+//! update. The benchmark is designed so that snapshot isolation is not enough. WriteCheck reads
+//! both balances to decide on an overdraft penalty, but writes only the checking account.
+//!
+//! For example, WriteCheck sees too little money while a concurrent TransactSavings makes a deposit
+//! and commits. A Balance transaction then sees the deposit but not the check, and yet the check is
+//! charged a penalty. No serial order explains both results, so the isolation checker reports them.
+//!
 //! In the history, customer `c` has rows `2c` (savings) and `2c + 1` (checking).
 
 use super::{AuditQuery, VERSION_COLUMNS, count_missing, create_and_load, other_than, set_version};
@@ -121,7 +128,7 @@ pub(super) fn run(txn: &mut Script<'_>, accounts: u64) -> Step {
 
 /// Looks up a random customer by name, and a different one if the transaction `has_recipient`.
 fn look_up(txn: &mut Script<'_>, accounts: u64, has_recipient: bool) -> Step<Customers> {
-    let range = if txn.percent_chance(90) { accounts.min(HOTSPOT) } else { accounts };
+    let range = if txn.bernoulli_percent(90) { accounts.min(HOTSPOT) } else { accounts };
     let customer = txn.rng.between(1, range);
     let select = "select custid from account_names where name";
     if !has_recipient {
@@ -146,6 +153,7 @@ fn read_balances(txn: &mut Script<'_>, id: u64) -> Step<Balances> {
     ))?;
     txn.record(Access::Read { key: history_key(id, Savings), version: integer(row, 2)? });
     txn.record(Access::Read { key: history_key(id, Checking), version: integer(row, 3)? });
+    // Reading 32 bits keeps later sums from overflowing, even if the rows hold absurd values.
     Ok(Balances {
         savings: integer::<i32>(row, 0)?.into(),
         checking: integer::<i32>(row, 1)?.into(),

@@ -1,9 +1,17 @@
 //! TPC-C's five transactions (clauses 2.4 to 2.8) in the standard mix, without think times.
 //!
+//! TPC-C models a wholesaler. Each warehouse has ten districts, whose customers place orders, pay
+//! and receive deliveries. `tpcc_tables` shards the rows by warehouse, so a transaction stays on
+//! one shard unless an order line or a payment involves a *remote* warehouse.
+//!
+//! READ COMMITTED is enough, because a writer computes each new value in the statement that locks
+//! the row. For example, New-Order takes its order number from `UPDATE … RETURNING`, so two orders
+//! cannot get the same one. Unlike in the specification, an order's items are distinct, and an
+//! invalid item is detected before the first write.
+//!
 //! Variables follow the specification's column prefixes: `w`, `d`, `c` and `o` are warehouse,
-//! district, customer and order IDs. Writers read mutable columns only through the statements that
-//! lock them, so READ COMMITTED is enough. An order's items are distinct, and an invalid item is
-//! detected before the first write.
+//! district, customer and order IDs. Each function is replayed until it has the results of all its
+//! statements (see `script`).
 
 use super::other_than;
 use super::tpcc_tables::{
@@ -86,7 +94,7 @@ impl Tpcc {
         let count = txn.rng.between(5, 15) as usize;
         // One order in a hundred has an item that does not exist.
         let mut items = BTreeSet::new();
-        if txn.percent_chance(1) {
+        if txn.bernoulli_percent(1) {
             items.insert(INVALID_ITEM);
         }
         while items.len() < count {
@@ -188,7 +196,7 @@ fn values_for(rows: &[Row], id: u64) -> Vec<String> {
 
 /// Selects a customer by ID (40 %) or as the median match of a last name (clause 2.5.2.2).
 fn pick_customer(txn: &mut Script<'_>, w: u64, d: u64) -> Step<u64> {
-    if txn.percent_chance(40) {
+    if txn.bernoulli_percent(40) {
         return Ok(nurand(txn, CUSTOMER_MASK, CUSTOMERS_PER_DISTRICT));
     }
     let name = nurand(txn, LAST_NAME_MASK, LAST_NAMES) - 1;

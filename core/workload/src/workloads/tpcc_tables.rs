@@ -1,8 +1,13 @@
 //! TPC-C's tables (clause 1.3) and consistency conditions (clause 3.3.2).
 //!
-//! There are 1,000 items, and a district starts with 10 customers and 10 orders. Values are
-//! deterministic and addresses are empty. `history` has a primary key, so that loads can be
-//! retried.
+//! TPC-C stores many amounts twice, which lets an audit detect a transaction that was applied only
+//! in part. For example, a payment is added both to its warehouse and to its district. If only one
+//! of the updates commits, the warehouse no longer equals the sum of its districts. Each condition
+//! is a query for the offending rows, often of the form `actual EXCEPT expected`.
+//!
+//! The tables are scaled down: there are 1,000 items, and a district starts with 10 customers and
+//! 10 orders. Values are deterministic and addresses are empty. `history` has a primary key, so
+//! that loads can be retried.
 
 use super::{AuditQuery, AuditRound, batches};
 use crate::script::join;
@@ -21,7 +26,8 @@ pub(super) const ORDER_LINES: &str = "stock updates";
 pub(super) const PAYMENTS: &str = "payments";
 pub(super) const DELIVERIES: &str = "delivered orders";
 
-const LOAD_ITEMS: &str = "insert into item select i, i, 'item ' || i, 1 + i * 37 % 9900 / 100.0, 'data' \
+const LOAD_ITEMS: &str = "insert into item select i, i, 'item ' || i, \
+    1 + i * 37 % 9900 / 100.0, 'data' \
     from generate_series(1, 1000) as i where true on conflict do nothing";
 
 /// The statements that create and load the tables, with an equal range of warehouses on each shard.
@@ -62,7 +68,8 @@ const TOTALS: [(&[&str], &str); 3] = [
 const CONDITIONS: [(&str, &str); 7] = [
     (
         "TPC-C condition 1 (a warehouse's payments equal its districts')",
-        "select w_id, w_ytd from warehouse except select d_w_id, sum(d_ytd) from district group by 1",
+        "select w_id, w_ytd from warehouse \
+         except select d_w_id, sum(d_ytd) from district group by 1",
     ),
     (
         "TPC-C condition 2 (orders are numbered up to the district's counter)",
@@ -103,7 +110,8 @@ const CONDITIONS: [(&str, &str); 7] = [
 const FINAL_CONDITIONS: [(&str, &str); 2] = [
     (
         "TPC-C condition 8 (a warehouse's payments equal its history)",
-        "select w_id, w_ytd from warehouse except select h_w_id, sum(h_amount) from history group by 1",
+        "select w_id, w_ytd from warehouse \
+         except select h_w_id, sum(h_amount) from history group by 1",
     ),
     (
         "the equality of stock sold and quantities ordered",
