@@ -522,3 +522,36 @@ fn a_replayed_drop_takes_public_for_the_default_schema() {
     assert_eq!(names, ["c"]);
     assert!(definitions.views().is_empty());
 }
+
+#[test]
+fn skipped_column_option_does_not_swallow_the_next_one() {
+    let Imported { text, .. } = import_and_run(
+        "create table t (id int invisible primary key, a int invisible not null, \
+         b int storage default not null, \
+         c int on update current_timestamp default 7) engine=InnoDB",
+    );
+    assert_contains_all(
+        &text,
+        &["id integer primary key", "a integer not null", "b integer not null", "default 7"],
+    );
+}
+
+#[test]
+fn citus_calls_are_detected_and_take_named_arguments_in_any_order() {
+    for call in [
+        "create_distributed_table_concurrently('t', 'a')",
+        "create_distributed_table('t', colocate_with => 'id', distribution_column => 'a')",
+        "create_distributed_table(distribution_column := 'a', table_name := 't')",
+    ] {
+        let Imported { text, .. } =
+            import_and_run(&format!("create table t (id int, a int); select {call};"));
+        assert_contains_all(&text, &["shard by hash (a)"]);
+    }
+}
+
+#[test]
+fn definitions_forget_a_dropped_materialized_view() {
+    let mut definitions = crate::Definitions::default();
+    definitions.read("create materialized view v as select 1; drop materialized view v");
+    assert!(definitions.views().is_empty());
+}
