@@ -47,8 +47,8 @@ pub struct GeneratorsView {
     pub rejected: u64,
     /// Requests that had to wait for the clock to advance.
     pub deferred: u64,
-    /// Each node's name and its most recent ID.
-    pub last_ids: Vec<(String, String)>,
+    /// One entry for each node that is up and has issued an ID.
+    pub last_ids: Vec<LastId>,
     /// IDs per leaf page.
     pub page_capacity: u32,
     /// The fill factor of each sampled leaf, in thousandths. At most `MAX_SAMPLED_LEAVES` leaves
@@ -59,6 +59,14 @@ pub struct GeneratorsView {
     pub splits: u64,
     /// Insert locality: the mean number of distinct leaves per 1,000 inserts, times 1,000,000.
     pub leaves_per_window_millionths: u64,
+}
+
+/// The ID that a node has issued most recently.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct LastId {
+    pub node_name: String,
+    /// The ID in its scheme's text form.
+    pub id: String,
 }
 
 /// The most leaves that a view lists, since the page draws each of them.
@@ -72,7 +80,7 @@ pub fn generators(view: LabView<'_, Process>) -> Option<GeneratorsView> {
     let last_ids = cluster.nodes().filter_map(|node| {
         let generator = cluster.machine(node)?;
         let id = generator.last_id()?;
-        Some((cluster.node_table().name(node), generator.scheme().format(id)))
+        Some(LastId { node_name: cluster.node_table().name(node), id: generator.scheme().format(id) })
     });
     let leaf_count = metrics.leaves.leaf_count();
     let step = (leaf_count as usize).div_ceil(MAX_SAMPLED_LEAVES).max(1);

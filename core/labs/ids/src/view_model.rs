@@ -6,7 +6,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_runtime::session::Session;
 
-pub use crate::inspect::GeneratorsView;
+pub use crate::inspect::{GeneratorsView, LastId};
 
 /// The counters and B-tree index statistics of one cluster of ID generators.
 #[must_use]
@@ -31,7 +31,7 @@ pub fn recent_ids(session: &Session) -> Vec<RecentId> {
     let clusters = session.lab_views().filter_map(inspect::generators);
     clusters
         .filter_map(|cluster| {
-            let (_node_name, id) = cluster.last_ids.into_iter().next()?;
+            let LastId { id, .. } = cluster.last_ids.into_iter().next()?;
             Some(RecentId { cluster_name: cluster.name, id })
         })
         .collect()

@@ -8,7 +8,7 @@ pub mod decoder;
 
 use leptos::prelude::*;
 use shardlab_lab_ids as ids;
-use shardlab_lab_ids::view_model::{self, GeneratorsView};
+use shardlab_lab_ids::view_model::{self, GeneratorsView, LastId};
 use shardlab_layout::point::{format_fixed, format_px};
 use shardlab_layout::unit;
 use shardlab_ui::lab::{LabUi, Panel};
@@ -65,16 +65,12 @@ const MAX_LATEST_IDS: usize = 8;
 /// The part of its slot that a bar fills; the rest is the gap to the next bar.
 const BAR_WIDTH_FRACTION: f64 = 0.86;
 
-/// The latest ID of each node, keyed by the node's name.
-fn latest_id_list(latest_ids: Memo<Vec<(String, String)>>) -> impl IntoView {
-    view! {
-        <ul class="latest">
-            {move || {
-                let rows = latest_ids.get().into_iter();
-                rows.map(|(node, id)| view! { <li><span>{node}", latest"</span><code>{id}</code></li> }).collect_view()
-            }}
-        </ul>
-    }
+/// Lists each node with its latest ID.
+fn latest_id_list(latest_ids: Memo<Vec<LastId>>) -> impl IntoView {
+    let item = |LastId { node_name, id }: LastId| {
+        view! { <li><span>{node_name}", latest"</span><code>{id}</code></li> }
+    };
+    view! { <ul class="latest">{move || latest_ids.get().into_iter().map(item).collect_view()}</ul> }
 }
 
 fn title(ids: &GeneratorsView) -> String {
