@@ -220,8 +220,21 @@ pub fn index_of(placement: &AnalysisView, node: NodeId) -> Option<usize> {
     placement.nodes.iter().position(|candidate| candidate.node == node)
 }
 
+/// The index of a node's color in the palette. It depends on the node's ID rather than on its index
+/// in `placement.nodes`, so that a node keeps its color when another one leaves.
+#[must_use]
+pub fn node_hue(node: NodeId) -> usize {
+    node.0 as usize % ring::HUES
+}
+
+/// A color of the palette, as a CSS variable reference.
+#[must_use]
+pub fn hue_color(hue: usize) -> String {
+    format!("var(--node-{})", hue + 1)
+}
+
 /// The node's color, as a CSS variable reference.
 #[must_use]
 pub fn node_color(node: NodeId) -> String {
-    format!("var(--node-{})", node.0 as usize % ring::HUES + 1)
+    hue_color(node_hue(node))
 }

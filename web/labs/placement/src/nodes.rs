@@ -7,7 +7,7 @@
 use leptos::either::Either;
 use leptos::prelude::*;
 use shardlab_lab_placement::view_model::AnalysisView;
-use shardlab_layout::{ring, unit};
+use shardlab_layout::unit;
 use shardlab_ui::cluster::pointer_position;
 use shardlab_ui::player::SelectedItem;
 use shardlab_ui::widgets::keyboard::navigate_index;
@@ -15,7 +15,7 @@ use web_sys::{KeyboardEvent, MouseEvent, PointerEvent};
 
 use crate::diagram::{self, paths_by_hue, rects_path};
 use crate::drag::DragPurpose;
-use crate::geometry::{Geometry, node_color};
+use crate::geometry::{Geometry, node_color, node_hue};
 use crate::{PlacementLayout, StageState, derive_from_layout, qualified_node_name, redraw};
 
 const MIN_HIGHLIGHT_WIDTH_PX: f64 = 14.0;
@@ -152,10 +152,9 @@ fn NodeMark(
     })
 }
 
-/// The bars that represent the nodes, merged into one SVG path per hue. Node IDs cycle through a
-/// palette of `ring::HUES` colors.
+/// The bars that represent the nodes, merged into one SVG path per hue.
 fn merged_bars(placement: &AnalysisView, geometry: &Geometry) -> impl IntoView + use<> {
-    let hue_of = |index: usize| placement.nodes[index].node.0 as usize % ring::HUES;
+    let hue_of = |index: usize| node_hue(placement.nodes[index].node);
     paths_by_hue("placement-bar", &|hue| {
         rects_path(&geometry.node_bounds, |index| hue_of(index) == hue)
     })

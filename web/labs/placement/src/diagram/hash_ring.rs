@@ -7,9 +7,10 @@
 //! A ring can have many thousands of tokens, so the detail depends on the zoom: tick marks, token
 //! labels and dots appear once they can be told apart. The crate root defines the other terms.
 
+use leptos::either::Either;
 use leptos::prelude::*;
 use shardlab_lab_placement::view_model::{self, AnalysisView};
-use shardlab_layout::point::{Circle, format_px, ring_angle};
+use shardlab_layout::point::{Circle, Point, format_px, ring_angle};
 use shardlab_layout::ring::{self, RingSlice};
 use shardlab_layout::ring_layout::RingGeometry;
 use shardlab_layout::unit;
@@ -18,8 +19,8 @@ use web_sys::{PointerEvent, WheelEvent};
 
 use super::flows::key_flows;
 use super::zoom::{TouchPhase, track_pinch, zoom_on_wheel};
-use super::{BASELINE_OFFSET, drop_target, node_path};
-use crate::geometry::{Geometry, index_of};
+use super::{BASELINE_OFFSET, drop_target, hue_path, node_path};
+use crate::geometry::{Geometry, index_of, node_hue};
 use crate::{StageState, key, svg_label};
 
 /// Above this count, keys are drawn as a density plot. A zoomed ring shows only a part of the
@@ -32,9 +33,7 @@ const DOT_INSET: f64 = 9.0;
 const SMALL_RING_RADIUS: f64 = 80.0;
 /// How far the density plot reaches inward, as a fraction of the radius.
 const DENSITY_DEPTH: f64 = 0.22;
-/// The number of paths, and so of hues, into which a crowded ring's arcs are merged. The other
-/// diagrams use the whole palette of `ring::HUES`.
-const MERGED_RING_HUES: usize = 8;
+const MIN_MERGED_ARC_LENGTH: f64 = 1.0;
 /// Above this many slices, arcs are styled as dense unless the ring is zoomed in enough.
 const DENSE_SLICE_COUNT: usize = 300;
 const ZOOM_FOR_SEPARATE_ARCS: f64 = 4.0;
@@ -51,6 +50,34 @@ const TOKEN_LABEL_GAP: f64 = 14.0;
 /// A zoomed ring is clipped by these margins, so that it does not cover the title or the metrics.
 const CLIP_TOP: f64 = 42.0;
 const CLIP_BOTTOM: f64 = 70.0;
+
+/// The band in which the arcs are drawn, after zooming.
+#[derive(Clone, Copy)]
+struct Band {
+    center: Point,
+    /// The radius halfway between the band's edges.
+    radius: f64,
+    width: f64,
+}
+
+impl Band {
+    fn new(center: Point, radius: f64, width: f64) -> Self {
+        Self { center, radius, width }
+    }
+
+    fn inner_radius(self) -> f64 {
+        self.radius - self.width / 2.0
+    }
+
+    fn outer_radius(self) -> f64 {
+        self.radius + self.width / 2.0
+    }
+
+    /// Appends the part of the band between two angles to `path`.
+    fn push_sector(self, path: &mut String, start: f64, end: f64) {
+        ring::push_sector(path, self.center, self.inner_radius(), self.outer_radius(), start, end);
+    }
+}
 
 /// `ring_geometry` describes the ring before zooming, and `geometry` has its zoomed position.
 pub(super) fn ring_diagram(
@@ -144,43 +171,45 @@ fn arcs(
     band_width: f64,
     merge_by_hue: bool,
 ) -> impl IntoView + use<> {
-    let radius = geometry.ring.radius;
-    let path_count = if merge_by_hue { MERGED_RING_HUES } else { placement.nodes.len() };
-    let mut paths = vec![String::new(); path_count];
+    let is_dense = slices.len() > DENSE_SLICE_COUNT && geometry.zoom < ZOOM_FOR_SEPARATE_ARCS;
+    let class = if is_dense { "arc dense" } else { "arc" };
+    let Circle { center, radius } = geometry.ring;
+    let band = Band::new(center, radius, band_width);
+    if merge_by_hue {
+        let node_ids: Vec<NodeId> = placement.nodes.iter().map(|owner| owner.node).collect();
+        let paths = merged_arc_paths(slices, &node_ids, band).into_iter().enumerate();
+        // A merged path has no single owner, so it has no tooltip.
+        let arcs = paths.map(|(hue, path)| hue_path(class, hue, path, String::new()));
+        return Either::Left(arcs.collect_view());
+    }
+    let mut paths = vec![String::new(); placement.nodes.len()];
+    for slice in slices {
+        band.push_sector(&mut paths[slice.owner], slice.start, slice.end);
+    }
+    let arcs = placement.nodes.iter().zip(paths).map(|(owner, path)| {
+        let share = unit::percent(f64::from(owner.key_space_ppm) / 1e6);
+        node_path(class, owner.node, path, format!("{}: {share} of the ring", owner.name))
+    });
+    Either::Right(arcs.collect_view())
+}
+
+/// The path data of the arcs of each hue. A slice's `owner` is an index into `node_ids`.
+///
+/// Slices that are too short to see are skipped until they add up to a pixel, and are then drawn as
+/// one arc in the hue of the last. This relies on each slice starting where the previous one ends.
+fn merged_arc_paths(slices: &[RingSlice], node_ids: &[NodeId], band: Band) -> Vec<String> {
+    let mut paths = vec![String::new(); ring::HUES];
     // The angle up to which the ring has been drawn.
     let mut drawn_until = slices.first().map_or(0.0, |slice| slice.start);
     for slice in slices {
-        // With many nodes, skip slices until they add up to a pixel, then draw them as one sector
-        // in the hue of the last.
-        let undrawn_length = (slice.end - drawn_until) * radius;
-        if merge_by_hue && (0.0..1.0).contains(&undrawn_length) {
-            continue;
+        let undrawn_length = (slice.end - drawn_until) * band.radius;
+        if undrawn_length >= MIN_MERGED_ARC_LENGTH {
+            let hue = node_hue(node_ids[slice.owner]);
+            band.push_sector(&mut paths[hue], drawn_until, slice.end);
+            drawn_until = slice.end;
         }
-        let start = if merge_by_hue { drawn_until.min(slice.start) } else { slice.start };
-        drawn_until = slice.end;
-        ring::push_sector(
-            &mut paths[slice.owner % path_count],
-            geometry.ring.center,
-            radius - band_width / 2.0,
-            radius + band_width / 2.0,
-            start,
-            slice.end,
-        );
     }
-
-    let is_dense = slices.len() > DENSE_SLICE_COUNT && geometry.zoom < ZOOM_FOR_SEPARATE_ARCS;
-    let class = if is_dense { "arc dense" } else { "arc" };
-    let arc = |(index, path): (usize, String)| {
-        // A merged path has no single owner, so it has no tooltip and its index selects the hue.
-        let owner = if merge_by_hue { None } else { placement.nodes.get(index) };
-        let hue = owner.map_or(NodeId(index as u32), |owner| owner.node);
-        let title = owner.map(|owner| {
-            let share = unit::percent(f64::from(owner.key_space_ppm) / 1e6);
-            format!("{}: {share} of the ring", owner.name)
-        });
-        node_path(class, hue, path, title.unwrap_or_default())
-    };
-    paths.into_iter().enumerate().map(arc).collect_view()
+    paths
 }
 
 /// Draws each visible key as a dot in its owner's hue, and marks those that the last change moved.
@@ -196,7 +225,7 @@ fn key_dots(
         if geometry.contains(point) {
             let path_offset = if key.node == key.previous_node { 0 } else { ring::HUES };
             // A line of length zero (`h0`) is drawn as a dot.
-            paths[path_offset + key.node.0 as usize % ring::HUES] +=
+            paths[path_offset + node_hue(key.node)] +=
                 &format!("M{} {}h0", format_px(point.x), format_px(point.y));
         }
     }
@@ -208,8 +237,7 @@ fn key_dots(
     };
     let dots = |(index, path): (usize, String)| {
         let class = if index < ring::HUES { unmoved_class } else { moved_class };
-        // The ID only selects the hue, modulo `HUES`; it does not name a real node.
-        node_path(class, NodeId(index as u32), path, String::new())
+        hue_path(class, index % ring::HUES, path, String::new())
     };
     paths.into_iter().enumerate().filter(|(_, path)| !path.is_empty()).map(dots).collect_view()
 }
@@ -238,4 +266,18 @@ fn token_labels(
             Some(svg_label("client-name", point.x, point.y + BASELINE_OFFSET, name))
         })
         .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn merged_arc_has_the_hue_of_its_owners_keys() {
+        let node_ids = [NodeId(3), NodeId(8)];
+        let slices = [RingSlice { start: 0.0, end: 1.0, owner: 1 }];
+        let band = Band::new(Point::default(), 100.0, 10.0);
+        let paths = merged_arc_paths(&slices, &node_ids, band);
+        assert_eq!(paths.iter().position(|path| !path.is_empty()), Some(node_hue(NodeId(8))));
+    }
 }

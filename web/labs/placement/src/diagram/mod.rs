@@ -21,7 +21,7 @@ use shardlab_ui::player::session::NodeId;
 use self::hash_ring::ring_diagram;
 use self::ranges::range_bars;
 use self::slots::slot_map;
-use crate::geometry::{DiagramKind, Geometry, node_color};
+use crate::geometry::{DiagramKind, Geometry, hue_color, node_hue};
 use crate::{StageState, svg_label};
 
 /// The approximate width of one character in a node's name.
@@ -70,8 +70,13 @@ fn drop_target(frame: Rect) -> impl IntoView {
 
 /// A path in the hue of `node`, with a tooltip.
 fn node_path(class: &'static str, node: NodeId, path: String, title: String) -> impl IntoView {
+    hue_path(class, node_hue(node), path, title)
+}
+
+/// A path in one hue of the palette, with a tooltip.
+fn hue_path(class: &'static str, hue: usize, path: String, title: String) -> impl IntoView {
     view! {
-        <path class=class d=path style=("--hue", node_color(node))><title>{title}</title></path>
+        <path class=class d=path style=("--hue", hue_color(hue))><title>{title}</title></path>
     }
 }
 
@@ -133,8 +138,8 @@ pub(super) fn paths_by_hue(
     class: &'static str,
     path: &dyn Fn(usize) -> String,
 ) -> impl IntoView + use<> {
-    let hue_path = |hue: usize| {
-        view! { <path class=class d=path(hue) style=("--hue", format!("var(--node-{})", hue + 1))></path> }
+    let draw = |hue: usize| {
+        view! { <path class=class d=path(hue) style=("--hue", hue_color(hue))></path> }
     };
-    (0..ring::HUES).map(hue_path).collect_view()
+    (0..ring::HUES).map(draw).collect_view()
 }

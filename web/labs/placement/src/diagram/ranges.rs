@@ -7,10 +7,10 @@ use leptos::either::Either;
 use leptos::prelude::*;
 use shardlab_lab_placement::view_model::{AnalysisView, KeyRangeView};
 use shardlab_layout::point::Rect;
-use shardlab_layout::{ring, unit};
+use shardlab_layout::unit;
 
 use super::{drop_target, node_path, paths_by_hue, rects_path};
-use crate::geometry::{Geometry, index_of};
+use crate::geometry::{Geometry, index_of, node_hue};
 use crate::{StageState, svg_label};
 
 /// The approximate width of one character in a start key.
@@ -27,7 +27,7 @@ pub(super) fn range_bars(
 ) -> impl IntoView + use<> {
     if stage_state.has_too_many_nodes(placement) {
         let owner_hue = |index: usize| {
-            placement.ranges.get(index).map(|range| range.node.0 as usize % ring::HUES)
+            placement.ranges.get(index).map(|range| node_hue(range.node))
         };
         let cells = paths_by_hue("placement-cells", &|hue| {
             rects_path(bars, |index| owner_hue(index) == Some(hue))
