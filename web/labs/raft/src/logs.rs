@@ -74,11 +74,18 @@ struct CellPosition {
     index: u64,
 }
 
+/// The replica with whose log the others are compared. A deposed leader may still claim the role,
+/// so the highest term decides.
+fn newest_leader(replicas: &[ReplicaView], cluster: usize) -> Option<&ReplicaView> {
+    let members = replicas.iter().filter(|replica| replica.cluster as usize == cluster);
+    members.filter(|replica| replica.is_leader()).max_by_key(|replica| replica.term)
+}
+
 /// The text below the grid about one cell; `None` if the cell no longer exists.
 fn describe_cell(replicas: &[ReplicaView], cluster: usize, cell: CellPosition) -> Option<String> {
     let CellPosition { node_id, index } = cell;
     let replica = replicas.iter().find(|replica| replica.id.0 == node_id)?;
-    let leader = leader_or_most_recent_replica(replicas, cluster);
+    let leader = newest_leader(replicas, cluster);
     let row = replica_log(replica, leader, /* first_index */ index);
     let cell = row.cells.into_iter().find(|cell| cell.index == index)?;
     Some(format!("{}: {}", replica.name, cell.description))
@@ -251,8 +258,7 @@ fn LogRow(
     let log = Memo::new(move |_| {
         replicas(player).with(|replicas| {
             let replica = replicas.iter().find(|replica| replica.id.0 == id)?;
-            let peers = replicas.iter().filter(|peer| peer.cluster as usize == cluster);
-            let leader = peers.filter(|peer| peer.is_leader()).max_by_key(|peer| peer.term);
+            let leader = newest_leader(replicas, cluster);
             let mut row = replica_log(replica, leader, first_index.get());
             row.cells.retain(|cell| cell.index <= visible_range.get().last_index);
             Some(row)
@@ -395,5 +401,29 @@ fn move_focus(event: &KeyboardEvent) {
     let cell = row.and_then(|row| row.query_selector(&format!("[data-index='{index}']")).ok()?);
     if let Some(cell) = cell.and_then(|cell| cell.dyn_into::<web_sys::HtmlElement>().ok()) {
         let _ = cell.focus();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::tests::LABS;
+    use shardlab_lab_raft::view_model::{self, RaftRole};
+    use shardlab_ui::player::session::{Session, Time};
+
+    #[test]
+    fn no_entry_differs_from_the_leader_while_there_is_none() {
+        let mut session = Session::open(LABS, "raft a: 3 nodes\nat 1s c1: put x 1\nend 3s\n");
+        session.seek(Time(2_500_000));
+        let mut replicas = view_model::replicas(&session);
+        for replica in &mut replicas {
+            replica.role = Some(RaftRole::Follower);
+        }
+        // The replica with the highest term lacks the entry, but it does not lead.
+        replicas[1].term += 1;
+        replicas[1].entries.clear();
+        let cell = CellPosition { node_id: replicas[0].id.0, index: replicas[0].last_index };
+        let description = describe_cell(&replicas, 0, cell).expect("the entry exists");
+        assert!(!description.contains("differs"), "{description}");
     }
 }
