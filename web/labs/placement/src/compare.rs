@@ -219,26 +219,36 @@ pub fn Compare(player: Player) -> impl IntoView {
             </Show>
             <p role="status" data-role="compare-status">{move || table.status(is_stale)}</p>
             <Show when=move || !table.rows.with(Vec::is_empty)>
-                <Tables title="Strategies">
-                    <div class="compare-scroll" tabindex="0" role="region" aria-label="Comparison of strategies">
-                        <table class="metrics compare-table">
-                            <thead><tr>
-                                {sortable_header(table, Column::Name, NAME_HEADING)}
-                                {headings().into_iter().enumerate().map(|(index, heading)| sortable_header(table, Column::Metric(index), heading)).collect_view()}
-                            </tr></thead>
-                            <tbody>
-                                {move || table.sorted_rows().into_iter().map(row).collect_view()}
-                            </tbody>
-                        </table>
-                    </div>
-                </Tables>
-                <div class="button-row">
-                    <Button label="Export CSV" class="small" data_role="compare-csv"
-                        on_press=move |()| export::download_text("strategies.csv", "text/csv", &csv(&table.export_rows())) />
-                    <Button label="Export Markdown" class="small" data_role="compare-markdown"
-                        on_press=move |()| export::download_text("strategies.md", "text/markdown", &markdown(&table.export_rows())) />
-                </div>
+                {results(table)}
             </Show>
+        </div>
+    }
+}
+
+/// The sortable table, and the buttons that export it.
+fn results(table: Comparison) -> impl IntoView {
+    let metric_header = move |(index, heading): (usize, Heading)| {
+        sortable_header(table, Column::Metric(index), heading)
+    };
+    view! {
+        <Tables title="Strategies">
+            <div class="compare-scroll" tabindex="0" role="region" aria-label="Comparison of strategies">
+                <table class="metrics compare-table">
+                    <thead><tr>
+                        {sortable_header(table, Column::Name, NAME_HEADING)}
+                        {headings().into_iter().enumerate().map(metric_header).collect_view()}
+                    </tr></thead>
+                    <tbody>
+                        {move || table.sorted_rows().into_iter().map(row).collect_view()}
+                    </tbody>
+                </table>
+            </div>
+        </Tables>
+        <div class="button-row">
+            <Button label="Export CSV" class="small" data_role="compare-csv"
+                on_press=move |()| export::download_text("strategies.csv", "text/csv", &csv(&table.export_rows())) />
+            <Button label="Export Markdown" class="small" data_role="compare-markdown"
+                on_press=move |()| export::download_text("strategies.md", "text/markdown", &markdown(&table.export_rows())) />
         </div>
     }
 }

@@ -12,7 +12,7 @@ use super::qualified_node_name;
 use shardlab_lab_placement::view_model::NodeLoadView;
 use shardlab_layout::unit;
 use shardlab_ui::player::Player;
-use shardlab_ui::views::action::{Actions, action};
+use shardlab_ui::views::action::{Actions, ScenarioAction, action};
 use shardlab_ui::views::row::{Field, Rows};
 
 /// The view model stores weights in hundredths.
@@ -26,6 +26,39 @@ struct NodeDetails {
     keys_gained: u64,
     /// Keys handed off in the last membership change.
     keys_handed_off: u64,
+}
+
+impl NodeDetails {
+    fn weight(&self) -> f64 {
+        f64::from(self.node.weight) / WEIGHT_SCALE
+    }
+
+    fn into_rows(self) -> Vec<Field> {
+        let share = f64::from(self.node.key_space_ppm) / 1e6;
+        let mut rows = vec![
+            Field::new("Keys", unit::with_commas(u64::from(self.node.keys))),
+            Field::new("Share of key space", unit::percent(share)),
+            Field::new("Weight", unit::significant(self.weight())),
+        ];
+        if self.keys_gained + self.keys_handed_off > 0 {
+            let keys = |count: u64| format!("{} keys", unit::with_commas(count));
+            rows.push(Field::new("Gained in last change", keys(self.keys_gained)));
+            rows.push(Field::new("Lost in last change", keys(self.keys_handed_off)));
+        }
+        rows
+    }
+
+    /// The buttons that remove the node from all placements, or from its own only.
+    fn actions(&self, has_multiple_placements: bool) -> Vec<ScenarioAction> {
+        let Self { placement_name, node, .. } = self;
+        let icon = "leave";
+        let mut actions = vec![action("Remove", icon, format!("leave {}", node.name))];
+        if has_multiple_placements && !placement_name.is_empty() {
+            let text = format!("Remove from cluster “{placement_name}” only");
+            actions.push(action(&text, icon, format!("leave {placement_name}.{}", node.name)));
+        }
+        actions
+    }
 }
 
 /// `None` if the node is not a member at the playback position.
@@ -56,6 +89,7 @@ pub fn is_placement_node(player: Player, qualified_name: &str) -> bool {
         .with_untracked(|placements| placements.values().any(|placement| placement.name == cluster))
 }
 
+/// A node's key counts, with buttons that remove it and a slider for its weight.
 #[component]
 pub fn PlacementNodePanel(
     player: Player,
@@ -66,53 +100,16 @@ pub fn PlacementNodePanel(
     let details = Memo::new(move |_| find_node(player, &qualified_name));
     let has_multiple_placements =
         Memo::new(move |_| placements(player).with(|placements| placements.len() > 1));
-    let rows = Memo::new(move |_| {
-        let Some(NodeDetails { node, keys_gained, keys_handed_off, .. }) = details.get() else {
-            return Vec::new();
-        };
-        let mut rows = vec![
-            Field::new("Keys", unit::with_commas(u64::from(node.keys))),
-            Field::new("Share of key space", unit::percent(f64::from(node.key_space_ppm) / 1e6)),
-            Field::new("Weight", unit::significant(f64::from(node.weight) / WEIGHT_SCALE)),
-        ];
-        if keys_gained + keys_handed_off > 0 {
-            rows.push(Field::new(
-                "Gained in last change",
-                format!("{} keys", unit::with_commas(keys_gained)),
-            ));
-            rows.push(Field::new(
-                "Lost in last change",
-                format!("{} keys", unit::with_commas(keys_handed_off)),
-            ));
-        }
-        rows
+    let rows = Memo::new(move |_| details.get().map(NodeDetails::into_rows).unwrap_or_default());
+    let actions = Memo::new(move |_| match details.get() {
+        Some(details) => details.actions(has_multiple_placements.get()),
+        None => Vec::new(),
     });
-    let actions = Memo::new(move |_| {
-        let Some(NodeDetails { placement_name, node, .. }) = details.get() else {
-            return Vec::new();
-        };
-        let icon = "leave";
-        let mut actions = vec![action("Remove", icon, format!("leave {}", node.name))];
-        if has_multiple_placements.get() && !placement_name.is_empty() {
-            let text = format!("Remove from cluster “{placement_name}” only");
-            actions.push(action(&text, icon, format!("leave {placement_name}.{}", node.name)));
-        }
-        actions
-    });
-    let weight = move || {
-        unit::significant(
-            details
-                .get()
-                .map_or(1.0, |NodeDetails { node, .. }| f64::from(node.weight) / WEIGHT_SCALE),
-        )
-    };
+    let weight = move || unit::significant(details.get().map_or(1.0, |details| details.weight()));
     let set_weight = move |event: Event| {
         if let Some(NodeDetails { node, .. }) = details.get_untracked() {
-            player.inject_statement(&format!(
-                "weight {} {}",
-                node.name,
-                event_target_value(&event)
-            ));
+            let weight = event_target_value(&event);
+            player.inject_statement(&format!("weight {} {weight}", node.name));
         }
     };
     view! {

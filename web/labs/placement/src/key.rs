@@ -91,18 +91,31 @@ pub(super) fn highlight(
     } else {
         format!("{key} → {}, replicas: {}", location.owner, location.other_replicas.join(", "))
     };
+    let caption = super::labels::truncate_to_width(caption, geometry.frame.width);
+    let caption_y = geometry.frame.y + CAPTION_OFFSET_PX;
+    let replica_bounds = location.other_replicas.iter().filter_map(|name| node_bounds(name));
     Some(view! {
         <g class="key-mark" data-role="key-mark" data-owner=location.owner.clone()>
-            {show_owners.then(|| location.other_replicas.iter().filter_map(|name| node_bounds(name)).map(|frame| outline("key-replica", frame)).collect_view())}
+            {show_owners.then(|| replica_bounds.map(|frame| outline("key-replica", frame)).collect_view())}
             {owner.map(|frame| outline("key-owner", frame))}
-            {key_point.zip(owner).map(|(from, frame)| {
-                let to = if is_ring { frame.center() } else { Point::new(frame.center().x, frame.y) };
-                view! { <path class="key-path" d=format!("M{} {}L{} {}", format_px(from.x), format_px(from.y), format_px(to.x), format_px(to.y))></path> }
-            })}
-            {key_point.map(|point| view! { <path class="key-position" d=format!("M{} {}l5 5l-5 5l-5 -5z", format_px(point.x), format_px(point.y - 5.0))></path> })}
-            {geometry.has_labels.then(|| svg_label("key-label", center, geometry.frame.y + CAPTION_OFFSET_PX, super::labels::truncate_to_width(caption, geometry.frame.width)))}
+            {key_point.zip(owner).map(|(from, frame)| line_to_owner(from, frame, is_ring))}
+            {key_point.map(diamond)}
+            {geometry.has_labels.then(|| svg_label("key-label", center, caption_y, caption))}
         </g>
     })
+}
+
+/// The line ends at the center of a ring's node, or else at the top of the owner's bar.
+fn line_to_owner(from: Point, owner: Rect, is_ring: bool) -> impl IntoView {
+    let to = if is_ring { owner.center() } else { Point::new(owner.center().x, owner.y) };
+    let [from, to] = [from, to].map(|end| format!("{} {}", format_px(end.x), format_px(end.y)));
+    view! { <path class="key-path" d=format!("M{from}L{to}")></path> }
+}
+
+/// The mark at the key's position. Its corners are 5 pixels from `center`.
+fn diamond(center: Point) -> impl IntoView {
+    let path = format!("M{} {}l5 5l-5 5l-5 -5z", format_px(center.x), format_px(center.y - 5.0));
+    view! { <path class="key-position" d=path></path> }
 }
 
 /// Selects the sampled key nearest to the pointer on the ring around `center`. More keys are

@@ -8,7 +8,7 @@
 use leptos::prelude::*;
 use web_sys::{FocusEvent, KeyboardEvent};
 
-use super::geometry::DiagramKind;
+use super::geometry::{DiagramKind, Geometry};
 use super::key::{HASH_SPACE_SIZE, locate};
 use super::{PlacementLayout, derive_from_layout, display_name};
 use shardlab_lab_placement::view_model::{self, AnalysisView, SampledKey};
@@ -18,6 +18,9 @@ use shardlab_ui::player::Player;
 use shardlab_ui::player::session::Session;
 
 const MAX_SAMPLED_KEYS: usize = 300;
+/// Pixels between the frame's edges and the rectangle, whose outline shows the focus.
+const INSET_X: f64 = 6.0;
+const INSET_Y: f64 = 3.0;
 
 /// Sampled keys in navigation order: by key for range partitioning, otherwise by hash position.
 fn ordered_keys(session: &Session, cluster: usize, placement: &AnalysisView) -> Vec<SampledKey> {
@@ -75,6 +78,26 @@ fn next_index(keys: &[SampledKey], from: Option<usize>, pressed: &str) -> Option
     })
 }
 
+/// The text that a screen reader announces for the selected key.
+fn describe_key(player: Player, cluster: usize, key: &str, geometry: &Geometry) -> String {
+        let Some(location) = locate(player, cluster, key) else {
+            return "no key selected".to_owned();
+        };
+        let is_ring = matches!(geometry.diagram, DiagramKind::Ring(_));
+        let fraction = location.position as f64 / HASH_SPACE_SIZE;
+        let ring_position = if is_ring {
+            format!(", at {} of the ring", unit::percent(fraction))
+        } else {
+            String::new()
+        };
+        let replicas = if location.other_replicas.is_empty() {
+            String::new()
+        } else {
+            format!(", replicas on {}", location.other_replicas.join(" and "))
+        };
+        format!("{key}{ring_position}, on {}{replicas}", location.owner)
+}
+
 /// The slider of one placement. It selects the first key when it gains focus, and Escape deselects.
 #[component]
 pub fn KeyNavigator(
@@ -93,23 +116,7 @@ pub fn KeyNavigator(
         player.lookup_key.with(|key| keys.read().iter().position(|sample| sample.key == *key))
     });
     let description = derive_from_layout(layout, move |_, geometry| {
-        let key = player.lookup_key.get();
-        let Some(location) = locate(player, cluster, &key) else {
-            return "no key selected".to_owned();
-        };
-        let is_ring = matches!(geometry.diagram, DiagramKind::Ring(_));
-        let fraction = location.position as f64 / HASH_SPACE_SIZE;
-        let ring_position = if is_ring {
-            format!(", at {} of the ring", unit::percent(fraction))
-        } else {
-            String::new()
-        };
-        let replicas = if location.other_replicas.is_empty() {
-            String::new()
-        } else {
-            format!(", replicas on {}", location.other_replicas.join(" and "))
-        };
-        format!("{key}{ring_position}, on {}{replicas}", location.owner)
+        describe_key(player, cluster, &player.lookup_key.get(), geometry)
     });
     // Returns whether `pressed` was handled.
     let navigate = move |pressed: &str| {
@@ -124,7 +131,7 @@ pub fn KeyNavigator(
         let name = display_name(placement);
         format!(
             "Keys of {name}. Arrow keys select the adjacent key; Page Up and Page Down skip \
-         to another node."
+             to another node."
         )
     });
     let frame = derive_from_layout(layout, |_, geometry| geometry.frame);
@@ -139,10 +146,10 @@ pub fn KeyNavigator(
             aria-valuemax=move || keys.with(Vec::len)
             aria-valuenow=move || selected_index.get().map_or(1, |index| index + 1).to_string()
             aria-valuetext=description
-            x=move || format_px(frame.get().x + 6.0)
-            y=move || format_px(frame.get().y + 3.0)
-            width=move || format_px((frame.get().width - 12.0).max(0.0))
-            height=move || format_px((frame.get().height - 6.0).max(0.0))
+            x=move || format_px(frame.get().x + INSET_X)
+            y=move || format_px(frame.get().y + INSET_Y)
+            width=move || format_px((frame.get().width - 2.0 * INSET_X).max(0.0))
+            height=move || format_px((frame.get().height - 2.0 * INSET_Y).max(0.0))
             rx="6"
             on:focus=move |_: FocusEvent| if player.lookup_key.with_untracked(String::is_empty) {
                 navigate("Home");

@@ -57,6 +57,11 @@ pub(crate) fn title(placement: &AnalysisView, geometry: &Geometry) -> impl IntoV
 const MAX_MOVED_BAR_WIDTH: f64 = 220.0;
 /// The caption below that bar has a wider font than `max_chars` assumes.
 const CAPTION_CHAR_WIDTH: f64 = 8.0;
+// The heights of the bar and the three lines of text above the bottom of the frame.
+const MOVED_BAR_RISE: f64 = 62.0;
+const CAPTION_RISE: f64 = 42.0;
+const COST_LINE_RISE: f64 = 25.0;
+const CHANGE_LINE_RISE: f64 = 9.0;
 
 /// The metrics at the bottom of a frame. A bar shows the share of keys moved so far, with a tick at
 /// the share that theory predicts. Two lines follow on balance, cost and the last change.
@@ -98,14 +103,20 @@ pub(crate) fn metric_labels(
         format!("variation {} · {last_change}", placement.load_cv.format()),
         last_change.to_owned(),
     ];
+
+    let bar_top = y - MOVED_BAR_RISE;
+    let moved_width = bar_width * moved / full_scale;
+    // The tick sticks out by 3 pixels on both sides of the bar, which is 5 high.
+    let expected_x = left + bar_width * expected / full_scale;
+    let expected_tick = format!("M{} {}v11", format_px(expected_x), format_px(bar_top - 3.0));
     view! {
-        <rect class="placement-track" x=format_px(left) y=format_px(y - 62.0) width=format_px(bar_width) height="5"></rect>
-        <rect class="placement-moved" x=format_px(left) y=format_px(y - 62.0) width=format_px(bar_width * moved / full_scale) height="5"></rect>
-        <path class="placement-expected" d=format!("M{} {}v11", format_px(left + bar_width * expected / full_scale), format_px(y - 65.0))></path>
-        <text class="placement-metric" text-anchor="middle" x=format_px(x) y=format_px(y - 42.0) data-role="placement-moved"
+        <rect class="placement-track" x=format_px(left) y=format_px(bar_top) width=format_px(bar_width) height="5"></rect>
+        <rect class="placement-moved" x=format_px(left) y=format_px(bar_top) width=format_px(moved_width) height="5"></rect>
+        <path class="placement-expected" d=expected_tick></path>
+        <text class="placement-metric" text-anchor="middle" x=format_px(x) y=format_px(y - CAPTION_RISE) data-role="placement-moved"
             data-moved=placement.total_moved data-expected=placement.expected_total_moved_ppm>{caption}</text>
-        {svg_label("ring-subtitle", x, y - 25.0, longest_fitting(&cost_line_variants, frame_width))}
-        {svg_label("ring-subtitle", x, y - 9.0, longest_fitting(&change_line_variants, frame_width))}
+        {svg_label("ring-subtitle", x, y - COST_LINE_RISE, longest_fitting(&cost_line_variants, frame_width))}
+        {svg_label("ring-subtitle", x, y - CHANGE_LINE_RISE, longest_fitting(&change_line_variants, frame_width))}
     }
 }
 

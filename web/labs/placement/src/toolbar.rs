@@ -46,20 +46,27 @@ pub fn PlacementToolbar(stage_state: StageState) -> impl IntoView {
                 <VnodesSlider stage_state=stage_state vnodes=Signal::derive(move || vnodes.get().unwrap_or(1)) />
             </Show>
             <Show when=move || has_rings.get()>
-                <span class="toolbar-zoom" role="group" aria-label="Ring zoom">
-                    <Button label="Zoom out" icon="minus" icon_only=true class="small" data_role="zoom-out" on_press=move |()| zoom_by(stage_state.ring_zoom, 0.5) />
-                    <Button label="Zoom in" icon="plus" icon_only=true class="small" data_role="zoom-in" on_press=move |()| zoom_by(stage_state.ring_zoom, 2.0) />
-                    <output data-role="zoom">{move || format!("{}×", stage_state.ring_zoom.get().zoom.round() as i64)}</output>
-                    <input type="range" class="toolbar-zoom-position" min="0" max="359" aria-label="Zoom position on the ring, in degrees"
-                        prop:value=move || angle_degrees(stage_state.ring_zoom.get()).to_string()
-                        on:input=move |event: Event| {
-                            let degrees: i32 = event_target_value(&event).parse().unwrap_or(0);
-                            stage_state.ring_zoom.update(|ring_zoom| ring_zoom.angle = f64::from(degrees).to_radians());
-                        } />
-                </span>
+                {zoom_controls(stage_state.ring_zoom)}
             </Show>
             {move || stage_state.drag_controller.drag.get().filter(|drag| drag.past_drag_threshold).map(|drag| drag_ghost(&drag))}
         </div>
+    }
+}
+
+/// Buttons that halve and double the zoom, and a slider for the part of the ring to show.
+fn zoom_controls(ring_zoom: RwSignal<RingZoom>) -> impl IntoView {
+    view! {
+        <span class="toolbar-zoom" role="group" aria-label="Ring zoom">
+            <Button label="Zoom out" icon="minus" icon_only=true class="small" data_role="zoom-out" on_press=move |()| zoom_by(ring_zoom, 0.5) />
+            <Button label="Zoom in" icon="plus" icon_only=true class="small" data_role="zoom-in" on_press=move |()| zoom_by(ring_zoom, 2.0) />
+            <output data-role="zoom">{move || format!("{}×", ring_zoom.get().zoom.round() as i64)}</output>
+            <input type="range" class="toolbar-zoom-position" min="0" max="359" aria-label="Zoom position on the ring, in degrees"
+                prop:value=move || angle_degrees(ring_zoom.get()).to_string()
+                on:input=move |event: Event| {
+                    let degrees: i32 = event_target_value(&event).parse().unwrap_or(0);
+                    ring_zoom.update(|ring_zoom| ring_zoom.angle = f64::from(degrees).to_radians());
+                } />
+        </span>
     }
 }
 

@@ -5,7 +5,8 @@
 //! position, or a density plot stands in for the keys if there are too many.
 //!
 //! A ring can have many thousands of tokens, so the detail depends on the zoom: tick marks, token
-//! labels and dots appear once they can be told apart. The crate root defines the other terms.
+//! labels and dots appear once they can be told apart. Lengths are in pixels, and the crate root
+//! defines the other terms.
 
 use leptos::either::Either;
 use leptos::prelude::*;
@@ -33,6 +34,7 @@ const DOT_INSET: f64 = 9.0;
 const SMALL_RING_RADIUS: f64 = 80.0;
 /// How far the density plot reaches inward, as a fraction of the radius.
 const DENSITY_DEPTH: f64 = 0.22;
+/// On a ring with too many nodes to draw individually, no arc is shorter than this.
 const MIN_MERGED_ARC_LENGTH: f64 = 1.0;
 /// Above this many slices, arcs are styled as dense unless the ring is zoomed in enough.
 const DENSE_SLICE_COUNT: usize = 300;
@@ -50,6 +52,9 @@ const TOKEN_LABEL_GAP: f64 = 14.0;
 /// A zoomed ring is clipped by these margins, so that it does not cover the title or the metrics.
 const CLIP_TOP: f64 = 42.0;
 const CLIP_BOTTOM: f64 = 70.0;
+const CLIP_SIDE: f64 = 4.0;
+/// The style sheet's class for a small name with a halo, which the names of clients also use.
+const TOKEN_LABEL_CLASS: &str = "client-name";
 
 /// The band in which the arcs are drawn, after zooming.
 #[derive(Clone, Copy)]
@@ -61,10 +66,6 @@ struct Band {
 }
 
 impl Band {
-    fn new(center: Point, radius: f64, width: f64) -> Self {
-        Self { center, radius, width }
-    }
-
     fn inner_radius(self) -> f64 {
         self.radius - self.width / 2.0
     }
@@ -79,6 +80,8 @@ impl Band {
     }
 }
 
+/// Draws the ring's layers from back to front, and lets the user zoom and point at keys.
+///
 /// `ring_geometry` describes the ring before zooming, and `geometry` has its zoomed position.
 pub(super) fn ring_diagram(
     stage_state: StageState,
@@ -88,79 +91,125 @@ pub(super) fn ring_diagram(
     geometry: &Geometry,
 ) -> impl IntoView + use<> {
     let Circle { center, radius } = geometry.ring;
-    let band_width = ring_geometry.band_width;
-    let (inner_radius, outer_radius) = (radius - band_width / 2.0, radius + band_width / 2.0);
-    let zoomed = geometry.zoom > 1.0;
-
-    // The arcs, and a tick mark at each token.
-    let tokens: Vec<ring::Token> = placement
-        .ring_tokens
-        .iter()
-        .filter_map(|token| {
-            Some(ring::Token { position: token.position, owner: index_of(placement, token.node)? })
-        })
-        .collect();
-    let slices = ring::token_slices(&tokens);
-    // Arcs need a path per node only if the nodes are drawn individually.
-    let merge_by_hue = geometry.node_bounds.is_empty() || stage_state.has_too_many_nodes(placement);
-    let has_thin_arcs = slices.len() > THIN_SLICE_COUNT;
-    let positions: Vec<u64> = placement.ring_tokens.iter().map(|token| token.position).collect();
-    let has_ticks = positions.len() <= MAX_TOKEN_TICKS || geometry.zoom > ZOOM_FOR_TICKS;
-
-    // The keys.
-    let has_many_keys = placement.keys as usize > MAX_KEY_DOTS;
-    let has_density_plot = has_many_keys && !zoomed;
-    let dots = if stage_state.is_thumbnail || has_density_plot {
+    let band = Band { center, radius, width: ring_geometry.band_width };
+    let is_zoomed = geometry.zoom > 1.0;
+    let has_density_plot = placement.keys as usize > MAX_KEY_DOTS && !is_zoomed;
+    let dotted_keys = if stage_state.is_thumbnail || has_density_plot {
         Vec::new()
     } else {
-        let dots_factor = if has_many_keys { geometry.zoom } else { 1.0 };
-        let sample_count = ((MAX_KEY_DOTS as f64 * dots_factor) as usize).min(MAX_SAMPLED_KEYS);
-        stage_state.player.read(|session| view_model::sample_keys(session, cluster, sample_count))
+        let count = key_sample_size(placement, geometry.zoom);
+        stage_state.player.read(|session| view_model::sample_keys(session, cluster, count))
     };
-    let densities: Vec<f64> =
-        placement.hash_histogram.iter().map(|count| f64::from(*count)).collect();
-    let max_density = densities.iter().copied().fold(0.0, f64::max);
-
-    // A zoomed ring is larger than its frame.
-    let clip_id = format!("lens-{cluster}");
+    let slices = slices(placement);
+    // Arcs need a path per node only if the nodes are drawn individually.
+    let merge_by_hue = geometry.node_bounds.is_empty() || stage_state.has_too_many_nodes(placement);
+    let clip_id = format!("zoom-clip-{cluster}");
     let clip_url = format!("url(#{clip_id})");
-    let frame = geometry.frame;
-    let (top_margin, bottom_margin) =
-        if geometry.has_labels { (CLIP_TOP, CLIP_BOTTOM) } else { (0.0, 0.0) };
+
+    let on_press = move |event: PointerEvent| {
+        track_pinch(stage_state, center, &event, TouchPhase::Pressed);
+    };
+    let on_release = move |event: PointerEvent| {
+        track_pinch(stage_state, center, &event, TouchPhase::Released);
+    };
+    let on_move = move |event: PointerEvent| {
+        if !stage_state.is_thumbnail {
+            track_pinch(stage_state, center, &event, TouchPhase::Pressed);
+            key::select_nearest(stage_state, cluster, center, &event);
+        }
+    };
+    let on_wheel = move |event: WheelEvent| {
+        if !stage_state.is_thumbnail {
+            zoom_on_wheel(stage_state, center, &event);
+        }
+    };
     view! {
-        {zoomed.then(|| view! {
-            <clipPath id=clip_id><rect x=format_px(frame.x + 4.0) y=format_px(frame.y + top_margin) width=format_px(frame.width - 8.0) height=format_px((frame.height - top_margin - bottom_margin).max(1.0))></rect></clipPath>
-        })}
-        <g clip-path=zoomed.then_some(clip_url)
-            on:pointermove=move |event: PointerEvent| if !stage_state.is_thumbnail {
-                track_pinch(stage_state, center, &event, TouchPhase::Pressed);
-                key::select_nearest(stage_state, cluster, center, &event);
-            }
-            on:pointerdown=move |event: PointerEvent| track_pinch(stage_state, center, &event, TouchPhase::Pressed)
-            on:pointerup=move |event: PointerEvent| track_pinch(stage_state, center, &event, TouchPhase::Released)
-            on:pointercancel=move |event: PointerEvent| track_pinch(stage_state, center, &event, TouchPhase::Released)
-            on:pointerleave=move |event: PointerEvent| track_pinch(stage_state, center, &event, TouchPhase::Released)
-            on:wheel=move |event: WheelEvent| if !stage_state.is_thumbnail { zoom_on_wheel(stage_state, center, &event) }
+        {is_zoomed.then(|| frame_clip(clip_id, geometry))}
+        <g clip-path=is_zoomed.then_some(clip_url)
+            on:pointermove=on_move on:pointerdown=on_press on:pointerup=on_release
+            on:pointercancel=on_release on:pointerleave=on_release on:wheel=on_wheel
         >
             // A zoomed ring fills its frame, so a pinch may start anywhere in it.
-            {zoomed.then(|| drop_target(frame))}
-            <circle class="placement-background" data-role="placement-background" cx=format_px(center.x) cy=format_px(center.y)
-                r=format_px(radius + band_width + ring_geometry.node_radius)></circle>
-            {has_thin_arcs.then(|| view! {
-                <circle class="placement-thin-arcs" cx=format_px(center.x) cy=format_px(center.y) r=format_px(radius) stroke-width=format_px(band_width)></circle>
-            })}
-            {arcs(placement, geometry, &slices, band_width, merge_by_hue)}
-            {has_ticks.then(|| view! {
-                <path class="arc-ticks" d=ring::ticks_path(&positions, center, inner_radius - TICK_OVERHANG, outer_radius + TICK_OVERHANG)></path>
-            })}
-            {has_density_plot.then(|| view! {
-                <path class="placement-density" d=ring::density_path(&densities, center, inner_radius - TICK_OVERHANG, radius * DENSITY_DEPTH, max_density)></path>
-            })}
-            {key_dots(&dots, geometry, band_width)}
-            {zoomed.then(|| token_labels(placement, geometry, outer_radius + TOKEN_LABEL_GAP))}
+            {is_zoomed.then(|| drop_target(geometry.frame))}
+            {background(band, ring_geometry.node_radius)}
+            {(slices.len() > THIN_SLICE_COUNT).then(|| thin_arc_backdrop(band))}
+            {arcs(placement, geometry, &slices, band, merge_by_hue)}
+            {token_ticks(placement, geometry.zoom, band)}
+            {has_density_plot.then(|| density_plot(placement, band))}
+            {key_dots(&dotted_keys, geometry, band.width)}
+            {is_zoomed.then(|| token_labels(placement, geometry, band))}
         </g>
-        {(!zoomed).then(|| key_flows(placement, geometry, ring_geometry.center))}
+        {(!is_zoomed).then(|| key_flows(placement, geometry, ring_geometry.center))}
     }
+}
+
+/// How many keys to sample for the dots.
+fn key_sample_size(placement: &AnalysisView, zoom: f64) -> usize {
+    if placement.keys as usize <= MAX_KEY_DOTS {
+        return MAX_KEY_DOTS;
+    }
+    ((MAX_KEY_DOTS as f64 * zoom) as usize).min(MAX_SAMPLED_KEYS)
+}
+
+/// The ring's slices in clockwise order. Each `owner` is an index into `placement.nodes`.
+fn slices(placement: &AnalysisView) -> Vec<RingSlice> {
+    let tokens = placement.ring_tokens.iter().filter_map(|token| {
+        Some(ring::Token { position: token.position, owner: index_of(placement, token.node)? })
+    });
+    ring::token_slices(&tokens.collect::<Vec<_>>())
+}
+
+/// The clip path that confines a zoomed ring, which is larger than its frame.
+fn frame_clip(id: String, geometry: &Geometry) -> impl IntoView + use<> {
+    let frame = geometry.frame;
+    let (top, bottom) = if geometry.has_labels { (CLIP_TOP, CLIP_BOTTOM) } else { (0.0, 0.0) };
+    let (x, y) = (frame.x + CLIP_SIDE, frame.y + top);
+    let width = frame.width - 2.0 * CLIP_SIDE;
+    let height = (frame.height - top - bottom).max(1.0);
+    view! {
+        <clipPath id=id>
+            <rect x=format_px(x) y=format_px(y) width=format_px(width) height=format_px(height)>
+            </rect>
+        </clipPath>
+    }
+}
+
+/// The disk behind the ring, which receives pointer gestures and dragged nodes.
+fn background(band: Band, node_radius: f64) -> impl IntoView {
+    view! {
+        <circle class="placement-background" data-role="placement-background"
+            cx=format_px(band.center.x) cy=format_px(band.center.y)
+            r=format_px(band.radius + band.width + node_radius)></circle>
+    }
+}
+
+fn thin_arc_backdrop(band: Band) -> impl IntoView {
+    view! {
+        <circle class="placement-thin-arcs" cx=format_px(band.center.x) cy=format_px(band.center.y)
+            r=format_px(band.radius) stroke-width=format_px(band.width)></circle>
+    }
+}
+
+/// A tick mark across the band at each token; `None` if they would be too close together.
+fn token_ticks(placement: &AnalysisView, zoom: f64, band: Band) -> Option<impl IntoView + use<>> {
+    if placement.ring_tokens.len() > MAX_TOKEN_TICKS && zoom <= ZOOM_FOR_TICKS {
+        return None;
+    }
+    let positions: Vec<u64> = placement.ring_tokens.iter().map(|token| token.position).collect();
+    let inner_radius = band.inner_radius() - TICK_OVERHANG;
+    let outer_radius = band.outer_radius() + TICK_OVERHANG;
+    let path = ring::ticks_path(&positions, band.center, inner_radius, outer_radius);
+    Some(view! { <path class="arc-ticks" d=path></path> })
+}
+
+/// A histogram of the keys' hashes, whose bars point inward from the tick marks.
+fn density_plot(placement: &AnalysisView, band: Band) -> impl IntoView + use<> {
+    let counts: Vec<f64> = placement.hash_histogram.iter().map(|count| f64::from(*count)).collect();
+    let max_count = counts.iter().copied().fold(0.0, f64::max);
+    let base_radius = band.inner_radius() - TICK_OVERHANG;
+    let depth = band.radius * DENSITY_DEPTH;
+    let path = ring::density_path(&counts, band.center, base_radius, depth, max_count);
+    view! { <path class="placement-density" d=path></path> }
 }
 
 /// Draws the slices, with one path for each node or, if `merge_by_hue`, for each hue.
@@ -168,13 +217,11 @@ fn arcs(
     placement: &AnalysisView,
     geometry: &Geometry,
     slices: &[RingSlice],
-    band_width: f64,
+    band: Band,
     merge_by_hue: bool,
 ) -> impl IntoView + use<> {
     let is_dense = slices.len() > DENSE_SLICE_COUNT && geometry.zoom < ZOOM_FOR_SEPARATE_ARCS;
     let class = if is_dense { "arc dense" } else { "arc" };
-    let Circle { center, radius } = geometry.ring;
-    let band = Band::new(center, radius, band_width);
     if merge_by_hue {
         let node_ids: Vec<NodeId> = placement.nodes.iter().map(|owner| owner.node).collect();
         let paths = merged_arc_paths(slices, &node_ids, band).into_iter().enumerate();
@@ -242,17 +289,17 @@ fn key_dots(
     paths.into_iter().enumerate().filter(|(_, path)| !path.is_empty()).map(dots).collect_view()
 }
 
-/// Labels the visible tokens with their node, at `radius`, unless there are too many.
+/// Labels the visible tokens with their node, outside the band, unless there are too many.
 fn token_labels(
     placement: &AnalysisView,
     geometry: &Geometry,
-    radius: f64,
+    band: Band,
 ) -> impl IntoView + use<> {
-    let center = geometry.ring.center;
+    let radius = band.outer_radius() + TOKEN_LABEL_GAP;
     let visible: Vec<_> = placement
         .ring_tokens
         .iter()
-        .map(|token| (center.polar(ring_angle(token.position), radius), token.node))
+        .map(|token| (band.center.polar(ring_angle(token.position), radius), token.node))
         .filter(|(point, _)| geometry.contains(*point))
         .take(MAX_TOKEN_LABELS + 1)
         .collect();
@@ -263,7 +310,7 @@ fn token_labels(
         .into_iter()
         .filter_map(|(point, node)| {
             let name = placement.nodes.get(index_of(placement, node)?)?.name.clone();
-            Some(svg_label("client-name", point.x, point.y + BASELINE_OFFSET, name))
+            Some(svg_label(TOKEN_LABEL_CLASS, point.x, point.y + BASELINE_OFFSET, name))
         })
         .collect()
 }
@@ -276,7 +323,7 @@ mod tests {
     fn merged_arc_has_the_hue_of_its_owners_keys() {
         let node_ids = [NodeId(3), NodeId(8)];
         let slices = [RingSlice { start: 0.0, end: 1.0, owner: 1 }];
-        let band = Band::new(Point::default(), 100.0, 10.0);
+        let band = Band { center: Point::default(), radius: 100.0, width: 10.0 };
         let paths = merged_arc_paths(&slices, &node_ids, band);
         assert_eq!(paths.iter().position(|path| !path.is_empty()), Some(node_hue(NodeId(8))));
     }

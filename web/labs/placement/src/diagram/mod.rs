@@ -14,7 +14,8 @@ mod zoom;
 use leptos::either::{Either, EitherOf5};
 use leptos::prelude::*;
 use shardlab_lab_placement::view_model::AnalysisView;
-use shardlab_layout::point::{Rect, format_px};
+use shardlab_layout::point::{Point, Rect, format_px};
+use shardlab_layout::ring_layout::RingGeometry;
 use shardlab_layout::{ring, unit};
 use shardlab_ui::player::session::NodeId;
 
@@ -33,6 +34,9 @@ const MIN_BAR_WIDTH_FOR_NAME: f64 = 15.0;
 const MIN_BAR_WIDTH_FOR_COUNT: f64 = 30.0;
 /// Lowering a label's baseline by this much centers it on a point.
 const BASELINE_OFFSET: f64 = 4.0;
+/// How far the halo that highlights a node extends beyond its disk or bar.
+const RING_HALO_WIDTH: f64 = 6.0;
+const BAR_HALO_WIDTH: f64 = 3.0;
 
 /// Draws a placement's diagram without its nodes, which `node_shape` draws.
 pub(super) fn draw(
@@ -87,39 +91,52 @@ pub(super) fn node_shape(
     index: usize,
     frame: Rect,
 ) -> impl IntoView + use<> {
-    let node_view = &placement.nodes[index];
-    let keys = unit::count(f64::from(node_view.keys));
     let point = frame.center();
     if let DiagramKind::Ring(ring_geometry) = &geometry.diagram {
-        let node_position = &ring_geometry.nodes[index];
-        // Lowering the baseline by 0.36 of the font size centers the name vertically.
-        let name = ring_geometry.name_font_size(&node_view.name).map(|size| view! {
-            <text class="node-name" text-anchor="middle" x=format_px(point.x) y=format_px(point.y + size * 0.36) style:font-size=format!("{}px", format_px(size))>{node_view.name.clone()}</text>
-        });
-        let share = unit::percent(f64::from(node_view.key_space_ppm) / 1e6);
-        let show_metrics = geometry.has_labels && ring_geometry.show_labels;
-        return Either::Left(view! {
-            <circle class="node-halo" cx=format_px(point.x) cy=format_px(point.y) r=format_px(ring_geometry.node_radius + 6.0)></circle>
-            <circle class="node-disk" cx=format_px(point.x) cy=format_px(point.y) r=format_px(ring_geometry.node_radius)></circle>
-            {name}
-            {show_metrics.then(|| view! {
-                <text class="node-metric" text-anchor=node_position.anchor x=format_px(node_position.label.x) y=format_px(node_position.label.y)>
-                    <tspan>{format!("{keys} keys")}</tspan>
-                    <tspan class="node-status" x=format_px(node_position.label.x) dy="1.25em">{share}</tspan>
-                </text>
-            })}
-        });
+        return Either::Left(ring_node(placement, ring_geometry, index, point, geometry.has_labels));
     }
+    let node_view = &placement.nodes[index];
+    let keys = unit::count(f64::from(node_view.keys));
     let fits_labels = geometry.has_labels && frame.width > MIN_BAR_WIDTH_FOR_NAME;
     let name_width = NAME_CHAR_WIDTH * node_view.name.chars().count() as f64;
     let fits_name = fits_labels && frame.width * NAME_OVERHANG > name_width;
     let fits_count = fits_labels && frame.width > MIN_BAR_WIDTH_FOR_COUNT;
     Either::Right(view! {
-        <rect class="node-halo" x=format_px(frame.x - 3.0) y=format_px(frame.y - 3.0) width=format_px(frame.width + 6.0) height=format_px(frame.height + 6.0) rx="3"></rect>
+        <rect class="node-halo" x=format_px(frame.x - BAR_HALO_WIDTH) y=format_px(frame.y - BAR_HALO_WIDTH) width=format_px(frame.width + 2.0 * BAR_HALO_WIDTH) height=format_px(frame.height + 2.0 * BAR_HALO_WIDTH) rx="3"></rect>
         <rect class="placement-bar" x=format_px(frame.x) y=format_px(frame.y) width=format_px(frame.width) height=format_px(frame.height)></rect>
         {fits_name.then(|| svg_label("node-name placement-name", point.x, geometry.baseline + 13.0, node_view.name.clone()))}
         {fits_count.then(|| svg_label("placement-note strong", point.x, frame.y - 4.0, keys))}
     })
+}
+
+/// Draws node `index` of a ring as a disk around `point`, labelled with its keys if there is room.
+fn ring_node(
+    placement: &AnalysisView,
+    ring_geometry: &RingGeometry,
+    index: usize,
+    point: Point,
+    has_labels: bool,
+) -> impl IntoView + use<> {
+    let node_view = &placement.nodes[index];
+    let keys = unit::count(f64::from(node_view.keys));
+    let node_position = &ring_geometry.nodes[index];
+    // Lowering the baseline by 0.36 of the font size centers the name vertically.
+    let name = ring_geometry.name_font_size(&node_view.name).map(|size| view! {
+        <text class="node-name" text-anchor="middle" x=format_px(point.x) y=format_px(point.y + size * 0.36) style:font-size=format!("{}px", format_px(size))>{node_view.name.clone()}</text>
+    });
+    let share = unit::percent(f64::from(node_view.key_space_ppm) / 1e6);
+    let show_metrics = has_labels && ring_geometry.show_labels;
+    view! {
+        <circle class="node-halo" cx=format_px(point.x) cy=format_px(point.y) r=format_px(ring_geometry.node_radius + RING_HALO_WIDTH)></circle>
+        <circle class="node-disk" cx=format_px(point.x) cy=format_px(point.y) r=format_px(ring_geometry.node_radius)></circle>
+        {name}
+        {show_metrics.then(|| view! {
+            <text class="node-metric" text-anchor=node_position.anchor x=format_px(node_position.label.x) y=format_px(node_position.label.y)>
+                <tspan>{format!("{keys} keys")}</tspan>
+                <tspan class="node-status" x=format_px(node_position.label.x) dy="1.25em">{share}</tspan>
+            </text>
+        })}
+    }
 }
 
 /// SVG path data for those of `frames` whose index passes `include`.
