@@ -123,7 +123,7 @@ pub struct ReplicaAppearance {
 
 /// Describes how to draw `replica`, which runs on `node`.
 ///
-/// A removed replica may never learn of its removal, so `removed` is judged by the membership
+/// A removed replica may never learn of its removal, so `removed` is based on the membership
 /// of `membership_source`, the replica that the caller treats as authoritative. Without such a
 /// replica, `removed` is false.
 #[must_use]

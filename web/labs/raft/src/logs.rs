@@ -109,36 +109,12 @@ pub fn Logs(
     let visible_range =
         Memo::new(move |_| replicas(player).with(|replicas| LogWindow::new(replicas, cluster)));
 
-    // Interaction. `hovered` is the cell that was last hovered or focused.
+    // The cell that was last hovered or focused.
     let hovered = RwSignal::new(None::<CellPosition>);
     let hovered_description = Memo::new(move |_| {
         let cell = hovered.get()?;
         replicas(player).with(|replicas| describe_cell(replicas, cluster, cell))
     });
-    let on_hover = move |event: Event| {
-        if let Some(position) = event_cell(&event) {
-            hovered.set(Some(position));
-        }
-    };
-    let select_entry = move |event: &Event| {
-        let Some(CellPosition { node_id: id, index }) = event_cell(event) else { return };
-        event.stop_propagation();
-        let name = replicas(player).with_untracked(|replicas| {
-            replicas.iter().find(|replica| replica.id.0 == id).map(|replica| replica.name.clone())
-        });
-        if let Some(name) = name {
-            let extend_selection = false;
-            player.toggle_selection(SelectedItem::LogEntry { node: name, index }, extend_selection);
-        }
-    };
-    let on_keydown = move |event: KeyboardEvent| {
-        if matches!(event.key().as_str(), "Enter" | " ") {
-            event.prevent_default();
-            select_entry(&event);
-        } else {
-            move_focus(&event);
-        }
-    };
     // Roving tabindex: one cell is a tab stop, and arrow keys reach the others.
     let tab_stop = Memo::new(move |_| {
         hovered.get().or_else(|| {
@@ -149,7 +125,6 @@ pub fn Logs(
         })
     });
 
-    // Layout.
     let grid_frame = move || split_frame(frame.get(), ids.with(Vec::len)).logs;
     let has_room = Memo::new(move |_| grid_frame().height >= 1.0);
     // With few columns, cells are wide enough to show their commands.
@@ -159,16 +134,42 @@ pub fn Logs(
         available.clamp(MIN_CELL_WIDTH, MAX_CELL_WIDTH) as u32
     });
     let show_commands = Memo::new(move |_| column_width.get() >= MIN_CELL_WIDTH_FOR_COMMANDS);
+    let grid = Grid { player, cluster, ids, visible_range, hovered, tab_stop, column_width, show_commands };
     let window_caption = move || {
-        visible_range.with(|visible_range| {
-            shardlab_layout::replica_group::window_caption(
-                visible_range.first_index,
-                visible_range.last_index,
-                visible_range.longest_log_end,
-            )
-        })
+        let LogWindow { first_index, last_index, longest_log_end } = visible_range.get();
+        shardlab_layout::replica_group::window_caption(first_index, last_index, longest_log_end)
     };
     let drawing_frame = move || split_frame(frame.get(), ids.with(Vec::len)).ring;
+    view! {
+        {add_node_button(player, cluster, drawing_frame)}
+        <Show when=move || has_room.get()><div
+            class="logs"
+            data-role="logs"
+            style:left=move || format!("{}px", format_px(grid_frame().x))
+            style:top=move || format!("{}px", format_px(grid_frame().y))
+            style:width=move || format!("{}px", format_px(grid_frame().width))
+            style:height=move || format!("{}px", format_px(grid_frame().height))
+        >
+            <div class="logs-scroll">
+                {grid.render()}
+            </div>
+            <p class="logs-detail" data-role="cell-detail">
+                {move || match hovered_description.get() {
+                    Some(text) => Either::Left(view! { <span>{text}". "</span> }),
+                    None => Either::Right(legend()),
+                }}
+                <span class="muted">{window_caption}</span>
+            </p>
+        </div></Show>
+    }
+}
+
+/// The "Add a node" button, in the top left corner of the drawing of the group's nodes.
+fn add_node_button(
+    player: Player,
+    cluster: usize,
+    drawing_frame: impl Fn() -> Rect + Copy + Send + Sync + 'static,
+) -> impl IntoView {
     let is_narrow = move || drawing_frame().width < NARROW_GROUP_WIDTH;
     let add_button_left = move || drawing_frame().x + if is_narrow() { 4.0 } else { 12.0 };
     let add_node = move |()| {
@@ -186,47 +187,68 @@ pub fn Logs(
         >
             <Button label="Add a node" icon="plus" class="small" data_role="group-add" on_press=add_node />
         </div>
-        <Show when=move || has_room.get()><div
-            class="logs"
-            data-role="logs"
-            style:left=move || format!("{}px", format_px(grid_frame().x))
-            style:top=move || format!("{}px", format_px(grid_frame().y))
-            style:width=move || format!("{}px", format_px(grid_frame().width))
-            style:height=move || format!("{}px", format_px(grid_frame().height))
-        >
-            <div class="logs-scroll">
-                <div
-                    class="logs-grid"
-                    role="grid"
-                    aria-label="Logs"
-                    style=("--columns", move || visible_range.get().column_count().to_string())
-                    style=("--column-width", move || format!("{}px", column_width.get()))
-                    on:mouseover=move |event: MouseEvent| on_hover(event.into())
-                    on:focusin=move |event| on_hover(event.into())
-                    on:click=move |event: MouseEvent| select_entry(&event)
-                    on:keydown=on_keydown
-                >
-                    <div class="log-row head" role="row">
-                        <span role="columnheader" class="log-name">"Log"</span>
-                        {move || {
-                            let visible_range = visible_range.get();
-                            (visible_range.first_index..=visible_range.last_index).map(|index| view! { <span role="columnheader">{index.to_string()}</span> }).collect_view()
-                        }}
-                    </div>
-                    <For each=move || ids.get() key=|id| *id let:id>
-                        <LogRow player=player cluster=cluster id=id visible_range=visible_range tab_stop=tab_stop show_commands=show_commands />
-                    </For>
-                </div>
-            </div>
-            <p class="logs-detail" data-role="cell-detail">
-                {move || match hovered_description.get() {
-                    Some(text) => Either::Left(view! { <span>{text}". "</span> }),
-                    None => Either::Right(legend()),
-                }}
-                <span class="muted">{window_caption}</span>
-            </p>
-        </div></Show>
     }
+}
+
+/// The reactive state that the rows of one grid share.
+#[derive(Clone, Copy)]
+struct Grid {
+    player: Player,
+    cluster: usize,
+    /// The node ID of each row.
+    ids: Memo<Vec<u32>>,
+    visible_range: Memo<LogWindow>,
+    hovered: RwSignal<Option<CellPosition>>,
+    tab_stop: Memo<Option<CellPosition>>,
+    column_width: Memo<u32>,
+    show_commands: Memo<bool>,
+}
+
+impl Grid {
+    /// The header row and the replicas' rows, inside the element that handles their events.
+    fn render(self) -> impl IntoView {
+        let Self { player, cluster, ids, visible_range, hovered, .. } = self;
+        let Self { tab_stop, column_width, show_commands, .. } = self;
+        let on_hover = move |event: Event| {
+            if let Some(position) = event_cell(&event) {
+                hovered.set(Some(position));
+            }
+        };
+        let on_keydown = move |event: KeyboardEvent| {
+            if matches!(event.key().as_str(), "Enter" | " ") {
+                event.prevent_default();
+                select_entry(player, &event);
+            } else {
+                move_focus(&event);
+            }
+        };
+        view! {
+            <div
+                class="logs-grid"
+                role="grid"
+                aria-label="Logs"
+                style=("--columns", move || visible_range.get().column_count().to_string())
+                style=("--column-width", move || format!("{}px", column_width.get()))
+                on:mouseover=move |event: MouseEvent| on_hover(event.into())
+                on:focusin=move |event| on_hover(event.into())
+                on:click=move |event: MouseEvent| select_entry(player, &event)
+                on:keydown=on_keydown
+            >
+                <div class="log-row head" role="row">
+                    <span role="columnheader" class="log-name">"Log"</span>
+                    {move || index_headers(&visible_range.get())}
+                </div>
+                <For each=move || ids.get() key=|id| *id let:id>
+                    <LogRow player=player cluster=cluster id=id visible_range=visible_range tab_stop=tab_stop show_commands=show_commands />
+                </For>
+            </div>
+        }
+    }
+}
+
+fn index_headers(window: &LogWindow) -> impl IntoView + use<> {
+    let header = |index: u64| view! { <span role="columnheader">{index.to_string()}</span> };
+    (window.first_index..=window.last_index).map(header).collect_view()
 }
 
 fn legend() -> impl IntoView {
@@ -382,6 +404,19 @@ fn event_cell(event: &Event) -> Option<CellPosition> {
     let element = element.closest("[data-index]").ok()??;
     let index = element.get_attribute("data-index")?.parse().ok()?;
     Some(CellPosition { node_id: element.get_attribute("data-node")?.parse().ok()?, index })
+}
+
+/// Toggles the selection of the entry in the event's target cell.
+fn select_entry(player: Player, event: &Event) {
+    let Some(CellPosition { node_id: id, index }) = event_cell(event) else { return };
+    event.stop_propagation();
+    let name = replicas(player).with_untracked(|replicas| {
+        replicas.iter().find(|replica| replica.id.0 == id).map(|replica| replica.name.clone())
+    });
+    if let Some(name) = name {
+        let extend_selection = false;
+        player.toggle_selection(SelectedItem::LogEntry { node: name, index }, extend_selection);
+    }
 }
 
 /// Moves the focus to the neighboring cell in the direction of an arrow key, if there is one.

@@ -26,6 +26,8 @@ use shardlab_ui::views::gauge::Gauge;
 
 /// The gap between the mark and the arc of its timer or lease.
 const ARC_GAP: f64 = 5.0;
+/// How far the halo that highlights a mark extends beyond it.
+const HALO_WIDTH: f64 = 9.0;
 /// A smaller clock error is not labelled.
 const MIN_LABELLED_OFFSET_MICROS: u64 = 1_000;
 
@@ -80,6 +82,11 @@ fn arrow_path(mark: Circle, to: Point) -> String {
     format!("M{}L{tip}L{}Z", point(base, -half_width), point(base, half_width))
 }
 
+/// A replica's name grows with its mark, within the sizes that are readable and fit.
+fn name_font_size(radius: f64) -> f64 {
+    (radius * 0.66).clamp(7.0, 14.0)
+}
+
 fn format_clock_offset(offset_micros: i64) -> Option<String> {
     (offset_micros.unsigned_abs() >= MIN_LABELLED_OFFSET_MICROS).then(|| {
         let sign = if offset_micros < 0 { "−" } else { "+" };
@@ -111,18 +118,12 @@ pub fn ReplicaMark(
     });
     let term = Memo::new(move |_| read_appearance(display, |replica| replica.term).unwrap_or(0));
 
-    // Where to show it. `storage_ids` lists the replicas in the order of `geometry.nodes`.
+    // Where to show it.
     let circle = Memo::new(move |_| {
         layout.with(|layout| layout.node_circles.get(&id).copied().unwrap_or_default())
     });
     let center = move || circle.get().center;
     let radius = Memo::new(move |_| circle.get().radius);
-    let node_position = Memo::new(move |_| {
-        layout.with(|layout| {
-            let index = layout.storage_ids.iter().position(|other| *other == id)?;
-            layout.geometry.nodes.get(index).copied()
-        })
-    });
     let has_labels =
         Memo::new(move |_| !is_thumbnail && layout.with(|layout| layout.geometry.show_labels));
 
@@ -144,39 +145,12 @@ pub fn ReplicaMark(
         }
     };
 
-    // The parts of the mark. An arc shows the remaining fraction of the election timeout or lease
-    // at `render_time`, the simulated time being drawn.
-    let countdown_arc = move |countdown_of: fn(&ReplicaAppearance) -> Option<Countdown>| {
-        let arc_radius = radius.get() + ARC_GAP;
-        let remaining = match read_appearance(display, countdown_of).flatten() {
-            Some(countdown) => countdown.remaining_fraction(player.render_time()),
-            None => 0.0,
-        };
-        arc_path(arc_radius, remaining)
-    };
-    let timer_arc = move || countdown_arc(|replica| replica.election_timer);
-    let lease_arc = move || countdown_arc(|replica| replica.lease);
-    // The arrow points at the candidate that this replica voted for.
-    let vote_arrow = move || {
-        let candidate = read_appearance(display, |replica| replica.voted_for_peer).flatten()?;
-        let to = layout.with(|layout| layout.node_circles.get(&candidate).copied())?;
-        Some(arrow_path(circle.get(), to.center))
-    };
-    let label_offset = move || {
-        node_position.get().map_or_else(Point::default, |node_position| {
-            Point::new(
-                node_position.label.x - node_position.center.x,
-                node_position.label.y - node_position.center.y,
-            )
-        })
-    };
-    let status = move || read_appearance(display, |replica| replica.status.clone());
-    let faults = move || read_appearance(display, |replica| replica.fault_labels.clone());
     let has_faults = move || {
         read_appearance(display, |replica| !replica.fault_labels.is_empty()).unwrap_or(false)
     };
-    let clock_offset_label = move || {
-        read_appearance(display, |replica| replica.clock_offset).and_then(format_clock_offset)
+    let title = move || {
+        let display = display.read();
+        display.as_ref().map(|display| display.accessible_label.clone()).unwrap_or_default()
     };
     let class = move || {
         let state = state.get();
@@ -199,14 +173,12 @@ pub fn ReplicaMark(
             on:click=on_click
             on:keydown=on_keydown
         >
-            <title>{move || display.with(|display| display.as_ref().map(|display| display.accessible_label.clone()).unwrap_or_default())}</title>
-            <circle class="node-halo" r=move || format_px(radius.get() + 9.0)></circle>
+            <title>{title}</title>
+            <circle class="node-halo" r=move || format_px(radius.get() + HALO_WIDTH)></circle>
             <path class="node-disk" d=move || outline(state.get(), radius.get())></path>
-            <path class="replica-election-timer" d=timer_arc></path>
-            <path class="replica-lease" d=lease_arc></path>
-            <path class="replica-vote" d=vote_arrow></path>
+            {timers_and_vote(player, display, layout, circle, radius)}
             <Show when=move || state.get() == ReplicaState::Leader><path class="replica-crown" d=move || crown(radius.get())></path></Show>
-            <text class="node-name" text-anchor="middle" dy="0.36em" style:font-size=move || format!("{}px", format_px((radius.get() * 0.66).clamp(7.0, 14.0)))>
+            <text class="node-name" text-anchor="middle" dy="0.36em" style:font-size=move || format!("{}px", format_px(name_font_size(radius.get())))>
                 {move || name.with(|name| display::short_name(name).to_owned())}
             </text>
             // The gauge shows the node's utilization and queue length.
@@ -217,18 +189,82 @@ pub fn ReplicaMark(
                 sign => sign,
             }) />
             <Show when=move || has_labels.get()>
-                <text
-                    class="node-metric"
-                    text-anchor=move || node_position.get().map_or("start", |node_position| node_position.anchor)
-                    x=move || format_px(label_offset().x)
-                    y=move || format_px(label_offset().y)
-                >
-                    <tspan>{move || format!("term {}", term.get())}</tspan>
-                    <tspan class="node-status" x=move || format_px(label_offset().x) dy="1.25em">{status}</tspan>
-                    <tspan class="node-status" x=move || format_px(label_offset().x) dy=move || clock_offset_label().map(|_| "1.25em")>{clock_offset_label}</tspan>
-                    <tspan class="node-degraded" x=move || format_px(label_offset().x) dy="1.25em">{faults}</tspan>
-                </text>
+                {side_labels(display, term, layout, id)}
             </Show>
         </g>
+    }
+}
+
+/// The arcs of the election timer and the lease around a mark, and the arrow of its vote.
+fn timers_and_vote(
+    player: Player,
+    display: Memo<Option<ReplicaDisplay>>,
+    layout: Memo<ClusterLayout>,
+    circle: Memo<Circle>,
+    radius: Memo<f64>,
+) -> impl IntoView {
+    // An arc shows the fraction that remains at `render_time`, the simulated time being drawn.
+    let countdown_arc = move |countdown_of: fn(&ReplicaAppearance) -> Option<Countdown>| {
+        let arc_radius = radius.get() + ARC_GAP;
+        let remaining = match read_appearance(display, countdown_of).flatten() {
+            Some(countdown) => countdown.remaining_fraction(player.render_time()),
+            None => 0.0,
+        };
+        arc_path(arc_radius, remaining)
+    };
+    let timer_arc = move || countdown_arc(|replica| replica.election_timer);
+    let lease_arc = move || countdown_arc(|replica| replica.lease);
+    // The arrow points at the candidate that this replica voted for.
+    let vote_arrow = move || {
+        let candidate = read_appearance(display, |replica| replica.voted_for_peer).flatten()?;
+        let to = layout.with(|layout| layout.node_circles.get(&candidate).copied())?;
+        Some(arrow_path(circle.get(), to.center))
+    };
+    view! {
+        <path class="replica-election-timer" d=timer_arc></path>
+        <path class="replica-lease" d=lease_arc></path>
+        <path class="replica-vote" d=vote_arrow></path>
+    }
+}
+
+/// The lines of text beside a mark: its term, status, clock error and faults.
+fn side_labels(
+    display: Memo<Option<ReplicaDisplay>>,
+    term: Memo<u32>,
+    layout: Memo<ClusterLayout>,
+    id: u32,
+) -> impl IntoView {
+    // `storage_ids` lists the replicas in the order of `geometry.nodes`.
+    let node_position = Memo::new(move |_| {
+        layout.with(|layout| {
+            let index = layout.storage_ids.iter().position(|other| *other == id)?;
+            layout.geometry.nodes.get(index).copied()
+        })
+    });
+    let label_offset = move || {
+        node_position.get().map_or_else(Point::default, |node_position| {
+            Point::new(
+                node_position.label.x - node_position.center.x,
+                node_position.label.y - node_position.center.y,
+            )
+        })
+    };
+    let status = move || read_appearance(display, |replica| replica.status.clone());
+    let faults = move || read_appearance(display, |replica| replica.fault_labels.clone());
+    let clock_offset_label = move || {
+        read_appearance(display, |replica| replica.clock_offset).and_then(format_clock_offset)
+    };
+    view! {
+        <text
+            class="node-metric"
+            text-anchor=move || node_position.get().map_or("start", |node_position| node_position.anchor)
+            x=move || format_px(label_offset().x)
+            y=move || format_px(label_offset().y)
+        >
+            <tspan>{move || format!("term {}", term.get())}</tspan>
+            <tspan class="node-status" x=move || format_px(label_offset().x) dy="1.25em">{status}</tspan>
+            <tspan class="node-status" x=move || format_px(label_offset().x) dy=move || clock_offset_label().map(|_| "1.25em")>{clock_offset_label}</tspan>
+            <tspan class="node-degraded" x=move || format_px(label_offset().x) dy="1.25em">{faults}</tspan>
+        </text>
     }
 }

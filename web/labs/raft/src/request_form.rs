@@ -8,7 +8,7 @@ use leptos::prelude::*;
 use web_sys::{Event, SubmitEvent};
 
 use shardlab_lab_raft::{self as raft, view_model};
-use shardlab_ui::player::session::Session;
+use shardlab_ui::player::session::{Session, quote_if_needed};
 use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::views::event::EventList;
 
@@ -18,6 +18,49 @@ const MAX_LISTED_EVENTS: usize = 6;
 const MAX_LISTED_CLIENTS: usize = 20;
 /// The form has no field for the number of keys that a scan returns.
 const SCAN_LIMIT: u32 = 10;
+
+/// The contents of the fields that describe the operation.
+#[derive(Clone, Copy)]
+struct OperationFields {
+    /// One of `OPERATIONS`.
+    verb: RwSignal<String>,
+    key: RwSignal<String>,
+    value: RwSignal<String>,
+    /// The value that a compare-and-set (`cas`) must find.
+    expected: RwSignal<String>,
+    /// Empty for the cluster's default.
+    read_mode: RwSignal<String>,
+}
+
+impl OperationFields {
+    fn new() -> Self {
+        Self {
+            verb: RwSignal::new("put".to_owned()),
+            key: RwSignal::new("x".to_owned()),
+            value: RwSignal::new("1".to_owned()),
+            expected: RwSignal::new("null".to_owned()),
+            read_mode: RwSignal::new(String::new()),
+        }
+    }
+
+    /// The operation as a scenario writes it, such as `put x 1` or `get x by lease`.
+    fn operation(self) -> String {
+        // Quoting fails only on a double quote, which the inputs' `pattern` rejects. A field that
+        // is hidden for this operation escapes that check, but is unused, so a default is harmless.
+        let quote = |field: RwSignal<String>| {
+            quote_if_needed(&field.get_untracked()).unwrap_or_default()
+        };
+        let [key, expected, value] = [self.key, self.expected, self.value].map(quote);
+        let read_mode = self.read_mode.get_untracked();
+        match self.verb.get_untracked().as_str() {
+            "cas" => format!("cas {key} {expected} {value}"),
+            verb @ ("put" | "append") => format!("{verb} {key} {value}"),
+            "scan" => format!("scan {key} {SCAN_LIMIT}"),
+            "get" if !read_mode.is_empty() => format!("get {key} by {read_mode}"),
+            verb => format!("{verb} {key}"),
+        }
+    }
+}
 
 /// The form shows only the fields that the chosen operation takes.
 #[component]
@@ -36,33 +79,11 @@ pub fn RequestForm(player: Player) -> impl IntoView {
         let dropdown_client = Some(dropdown_client.get()).filter(|name| clients.contains(name));
         stage_selection.or(dropdown_client).or_else(|| clients.first().cloned()).unwrap_or_default()
     });
-    let verb = RwSignal::new("put".to_owned());
-    let key = RwSignal::new("x".to_owned());
-    let value = RwSignal::new("1".to_owned());
-    let expected = RwSignal::new("null".to_owned());
-    let read_mode = RwSignal::new(String::new());
+    let fields = OperationFields::new();
+    let OperationFields { verb, key, value, expected, read_mode } = fields;
     let submit = move |event: SubmitEvent| {
         event.prevent_default();
-        // Quoting fails only on a double quote, which the inputs' `pattern` rejects. A field that
-        // is hidden for this operation escapes that check, but is unused, so a default is harmless.
-        let quote = |field: RwSignal<String>| {
-            shardlab_ui::player::session::quote_if_needed(&field.get_untracked())
-        };
-        let [key, expected, value] =
-            [key, expected, value].map(|field| quote(field).unwrap_or_default());
-        let operation = match verb.get_untracked().as_str() {
-            "cas" => format!("cas {key} {expected} {value}"),
-            verb @ ("put" | "append") => format!("{verb} {key} {value}"),
-            "scan" => format!("scan {key} {SCAN_LIMIT}"),
-            verb => format!("{verb} {key}"),
-        };
-        let mode = read_mode.get_untracked();
-        let has_mode = !mode.is_empty() && verb.with_untracked(|verb| verb == "get");
-        let read_mode_clause = if has_mode { format!(" by {mode}") } else { String::new() };
-        player.inject_statement(&format!(
-            "{}: {operation}{read_mode_clause}",
-            client.get_untracked()
-        ));
+        player.inject_statement(&format!("{}: {}", client.get_untracked(), fields.operation()));
     };
     // `watch_text` reruns only when the scenario's text changes. `coarse_revision` changes a few
     // times a second during playback, so tracking it keeps these current without a rerun per frame.
