@@ -49,5 +49,8 @@ pub fn Page() -> impl IntoView {
         });
         view! { <main class="shell-body" node_ref=main></main> }
     };
-    view! { <App start_page_labs=&labs::START_PAGE all_labs=all_labs learn_page=learn_page advisor_page=advisor_page loading=loading /> }
+    view! {
+        <App start_page_labs=&labs::START_PAGE all_labs=all_labs learn_page=learn_page
+            advisor_page=advisor_page loading=loading />
+    }
 }

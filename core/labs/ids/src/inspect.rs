@@ -80,7 +80,10 @@ pub fn generators(view: LabView<'_, Process>) -> Option<GeneratorsView> {
     let last_ids = cluster.nodes().filter_map(|node| {
         let generator = cluster.machine(node)?;
         let id = generator.last_id()?;
-        Some(LastId { node_name: cluster.node_table().name(node), id: generator.scheme().format(id) })
+        Some(LastId {
+            node_name: cluster.node_table().name(node),
+            id: generator.scheme().format(id),
+        })
     });
     let leaf_count = metrics.leaves.leaf_count();
     let step = (leaf_count as usize).div_ceil(MAX_SAMPLED_LEAVES).max(1);

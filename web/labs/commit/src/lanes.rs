@@ -58,7 +58,11 @@ pub(crate) fn Transfers(
             <h3 data-role="transfer-summary">{protocol}": "{summary}</h3>
             {figure::responsive("sequence", draw)}
             {move || selected.read().as_ref().map(transfer_details)}
-            <ol class="recent-transfers" reversed=true aria-label="Transfers, newest first" data-role="transfers-list">{items}</ol>
+            <ol class="recent-transfers" reversed=true aria-label="Transfers, newest first"
+                data-role="transfers-list"
+            >
+                {items}
+            </ol>
         </section>
     }
 }
@@ -87,8 +91,12 @@ fn transfer_item(
     let on_click = move |_| selected_name.set(Some(name.clone()));
     view! {
         <li>
-            <button type="button" class="link" aria-pressed=is_selected.to_string() on:click=on_click>
-                <b>{transfer.name.clone()}</b><code>{transfer.description.clone()}</code><span>{transfer.summary.clone()}</span>
+            <button type="button" class="link" aria-pressed=is_selected.to_string()
+                on:click=on_click
+            >
+                <b>{transfer.name.clone()}</b>
+                <code>{transfer.description.clone()}</code>
+                <span>{transfer.summary.clone()}</span>
             </button>
         </li>
     }
@@ -101,8 +109,14 @@ fn transfer_details(transfer: &TransferView) -> impl IntoView + use<> {
     });
     view! {
         <ul class="figure-legend" aria-label="Legend">
-            <li class="moved">"log write"</li><li class="waiting">"locks held"</li><li class="fault">"locks held in doubt"</li>
+            <li class="moved">"log write"</li>
+            <li class="waiting">"locks held"</li>
+            <li class="fault">"locks held in doubt"</li>
         </ul>
-        <ul class="participant-summaries" aria-label="Participant shards" data-role="transfer-lanes">{shards.collect_view()}</ul>
+        <ul class="participant-summaries" aria-label="Participant shards"
+            data-role="transfer-lanes"
+        >
+            {shards.collect_view()}
+        </ul>
     }
 }

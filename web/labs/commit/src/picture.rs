@@ -38,7 +38,8 @@ pub(crate) fn BankPicture(
     });
     view! {
         <ClusterPicture picture is_thumbnail max_height=MAX_HEIGHT>
-            <For each=move || in_doubt_nodes.get() key=String::clone children=move |node: String| resolve_buttons(player, &node) />
+            <For each=move || in_doubt_nodes.get() key=String::clone
+                children=move |node: String| resolve_buttons(player, &node) />
         </ClusterPicture>
     }
 }
@@ -48,7 +49,13 @@ fn resolve_buttons(player: Player, node: &str) -> impl IntoView + use<> {
     let buttons = ["commit", "abort"].map(|decision| {
         let command = format!("resolve {node} {decision}");
         let label = format!("Force {decision} on {}", short_name(node));
-        view! { <button type="button" class="button small" data-role="resolve" on:click=move |_| player.inject_statement(&command)>{label}</button> }
+        view! {
+            <button type="button" class="button small" data-role="resolve"
+                on:click=move |_| player.inject_statement(&command)
+            >
+                {label}
+            </button>
+        }
     });
     view! { <span class="button-row">{buttons}</span> }
 }

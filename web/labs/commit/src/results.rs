@@ -40,12 +40,21 @@ fn Table(
     rows: Signal<Vec<[String; 4]>>,
 ) -> impl IntoView {
     let row = |[name, cells @ ..]: [String; 4]| {
-        view! { <tr><th scope="row">{name}</th>{cells.map(|cell| view! { <td>{cell}</td> }).collect_view()}</tr> }
+        view! {
+            <tr>
+                <th scope="row">{name}</th>
+                {cells.map(|cell| view! { <td>{cell}</td> }).collect_view()}
+            </tr>
+        }
     };
     view! {
         <Tables title=label>
             <table class="metrics">
-                <thead><tr>{columns.map(|name| view! { <th scope="col">{name}</th> }).collect_view()}</tr></thead>
+                <thead>
+                    <tr>
+                        {columns.map(|name| view! { <th scope="col">{name}</th> }).collect_view()}
+                    </tr>
+                </thead>
                 <tbody>{move || rows.get().into_iter().map(row).collect_view()}</tbody>
             </table>
         </Tables>
@@ -99,14 +108,20 @@ pub(crate) fn Charts(player: Player) -> impl IntoView {
         <Show when=move || !costs.read().is_empty()>
             <Chart player plot time_axis=true />
             <div data-role="transfer-costs">
-                <Table label="Cost per transfer" columns=["Protocol", "Shards (n)", "Messages", "Forced writes"] rows=cost_rows />
+                <Table label="Cost per transfer"
+                    columns=["Protocol", "Shards (n)", "Messages", "Forced writes"]
+                    rows=cost_rows />
                 <p class="muted">
-                    "In parentheses: the cost without conflicts or faults. Gray and Lamport count 3n − 3 messages and n + 1 writes "
-                    "for two-phase commit with the coordinator on a participant. Here each shard also logs and acknowledges the decision, so that the coordinator can discard it."
+                    "In parentheses: the cost without conflicts or faults. Gray and Lamport count \
+                     3n − 3 messages and n + 1 writes "
+                    "for two-phase commit with the coordinator on a participant. Here each shard \
+                     also logs and acknowledges the decision, so that the coordinator can discard \
+                     it."
                 </p>
             </div>
             <div data-role="transfer-times">
-                <Table label="Latency by participants" columns=["Protocol", "Shards", "Mean", "p99"] rows=latencies />
+                <Table label="Latency by participants"
+                    columns=["Protocol", "Shards", "Mean", "p99"] rows=latencies />
                 <p class="muted">"The Spanner rows are from Table 4 of the Spanner paper (OSDI \
                  2012). The network differs, so compare only the trend."</p>
             </div>

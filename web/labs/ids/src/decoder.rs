@@ -49,8 +49,8 @@ pub fn IdDecoder(player: Player) -> impl IntoView {
         <div class="lookup" data-role="id-decoder">
             <label class="lookup-field">
                 "ID (integer, UUID or ULID)"
-                <input class="field" type="text" data-role="id" spellcheck="false" autocomplete="off"
-                    prop:value=move || text.get()
+                <input class="field" type="text" data-role="id" spellcheck="false"
+                    autocomplete="off" prop:value=move || text.get()
                     on:input=move |event: Event| text.set(event_target_value(&event)) />
             </label>
             <Show when=is_empty>
@@ -59,13 +59,21 @@ pub fn IdDecoder(player: Player) -> impl IntoView {
                     {EXAMPLES.into_iter().map(example_button).collect_view()}
                 </div>
             </Show>
-            {move || (!is_empty()).then(|| match decodings.get() {
-                Ok(decodings) => {
-                    let numbered = decodings.iter().enumerate();
-                    Either::Left(numbered.map(|(index, decoded)| interpretation(decoded, index == 0)).collect_view())
-                }
-                Err(error) => Either::Right(view! { <p class="state fault" role="alert">{error.message()}</p> }),
-            })}
+            {move || {
+                (!is_empty()).then(|| match decodings.get() {
+                    Ok(decodings) => {
+                        let numbered = decodings.iter().enumerate();
+                        Either::Left(
+                            numbered
+                                .map(|(index, decoded)| interpretation(decoded, index == 0))
+                                .collect_view(),
+                        )
+                    }
+                    Err(error) => Either::Right(
+                        view! { <p class="state fault" role="alert">{error.message()}</p> },
+                    ),
+                })
+            }}
         </div>
     }
 }
@@ -84,24 +92,28 @@ fn interpretation(decoded: &DecodedId, open: bool) -> impl IntoView + use<> {
         summary += " (unlikely)";
     }
     let (id, total_bits) = (decoded.id, decoded.bits);
+    let bar_parts = decoded.fields.iter().enumerate().map(|(index, field)| {
+        view! {
+            <li class="bits-part" style=("flex-grow", field.bits.to_string())
+                style=("--hue", field_color(index))
+            >
+                <span>{if has_room_for_name(field) { field.name } else { "" }}</span>
+            </li>
+        }
+    });
+    let rows = decoded.fields.iter().enumerate().map(|(index, field)| {
+        view! {
+            <div style=("--hue", field_color(index))>
+                <dt><i class="bits-legend"></i>{field.name}<small>{bit_range(field)}</small></dt>
+                <dd>{field.description.clone()}<code>{field_bits(field, id, total_bits)}</code></dd>
+            </div>
+        }
+    });
     view! {
         <details class="id-decoded" data-role="id-decoded" open=open>
             <summary>{summary}</summary>
-            <ol class="bits" aria-hidden="true">
-                {decoded.fields.iter().enumerate().map(|(index, field)| view! {
-                    <li class="bits-part" style=("flex-grow", field.bits.to_string()) style=("--hue", field_color(index))>
-                        <span>{if has_room_for_name(field) { field.name } else { "" }}</span>
-                    </li>
-                }).collect_view()}
-            </ol>
-            <dl class="rows bits-rows">
-                {decoded.fields.iter().enumerate().map(|(index, field)| view! {
-                    <div style=("--hue", field_color(index))>
-                        <dt><i class="bits-legend"></i>{field.name}<small>{bit_range(field)}</small></dt>
-                        <dd>{field.description.clone()}<code>{field_bits(field, id, total_bits)}</code></dd>
-                    </div>
-                }).collect_view()}
-            </dl>
+            <ol class="bits" aria-hidden="true">{bar_parts.collect_view()}</ol>
+            <dl class="rows bits-rows">{rows.collect_view()}</dl>
         </details>
     }
 }

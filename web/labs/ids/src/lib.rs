@@ -49,7 +49,9 @@ fn Generators(player: Player, cluster: usize, is_thumbnail: bool) -> impl IntoVi
         <section class="sheet" data-sheet="ids">
             <h3>{text_of(title)}</h3>
             <p class="muted">{text_of(counter_summary)}</p>
-            <svg class="leaves" viewBox="0 0 400 100" preserveAspectRatio="none" role="img" aria-label=text_of(index_summary)>
+            <svg class="leaves" viewBox="0 0 400 100" preserveAspectRatio="none" role="img"
+                aria-label=text_of(index_summary)
+            >
                 <path d=text_of(leaf_bars) />
             </svg>
             {(!is_thumbnail)
@@ -70,7 +72,9 @@ fn latest_id_list(latest_ids: Memo<Vec<LastId>>) -> impl IntoView {
     let item = |LastId { node_name, id }: LastId| {
         view! { <li><span>{node_name}", latest"</span><code>{id}</code></li> }
     };
-    view! { <ul class="latest">{move || latest_ids.get().into_iter().map(item).collect_view()}</ul> }
+    view! {
+        <ul class="latest">{move || latest_ids.get().into_iter().map(item).collect_view()}</ul>
+    }
 }
 
 fn title(ids: &GeneratorsView) -> String {
@@ -99,7 +103,8 @@ fn counter_summary(ids: &GeneratorsView) -> String {
 
 fn index_summary(ids: &GeneratorsView) -> String {
     format!(
-        "Index (bars show page fill): {} leaf pages of capacity {}, {} splits; 1,000 inserts touch {} leaves",
+        "Index (bars show page fill): {} leaf pages of capacity {}, {} splits; \
+         1,000 inserts touch {} leaves",
         unit::with_commas(ids.leaf_count),
         ids.page_capacity,
         unit::with_commas(ids.splits),

@@ -211,11 +211,14 @@ pub fn Compare(player: Player) -> impl IntoView {
                 <Button label=label class="small" data_role="compare-start" on_press=move |()| {
                     if table.worker.is_running() { table.worker.stop() } else { table.start() }
                 } />
-                <Button label="Compare all strategies on these keys" class="small" data_role="compare-all"
+                <Button label="Compare all strategies on these keys" class="small"
+                    data_role="compare-all"
                     on_press=move |()| declare_all_strategies(player) />
             </div>
             <Show when=move || table.worker.is_running()>
-                <progress aria-label="Strategies measured" max="200" prop:value=move || table.progress().to_string()></progress>
+                <progress aria-label="Strategies measured" max="200"
+                    prop:value=move || table.progress().to_string()
+                ></progress>
             </Show>
             <p role="status" data-role="compare-status">{move || table.status(is_stale)}</p>
             <Show when=move || !table.rows.with(Vec::is_empty)>
@@ -232,7 +235,9 @@ fn results(table: Comparison) -> impl IntoView {
     };
     view! {
         <Tables title="Strategies">
-            <div class="compare-scroll" tabindex="0" role="region" aria-label="Comparison of strategies">
+            <div class="compare-scroll" tabindex="0" role="region"
+                aria-label="Comparison of strategies"
+            >
                 <table class="metrics compare-table">
                     <thead><tr>
                         {sortable_header(table, Column::Name, NAME_HEADING)}
@@ -246,9 +251,17 @@ fn results(table: Comparison) -> impl IntoView {
         </Tables>
         <div class="button-row">
             <Button label="Export CSV" class="small" data_role="compare-csv"
-                on_press=move |()| export::download_text("strategies.csv", "text/csv", &csv(&table.export_rows())) />
+                on_press=move |()| {
+                    export::download_text("strategies.csv", "text/csv", &csv(&table.export_rows()));
+                } />
             <Button label="Export Markdown" class="small" data_role="compare-markdown"
-                on_press=move |()| export::download_text("strategies.md", "text/markdown", &markdown(&table.export_rows())) />
+                on_press=move |()| {
+                    export::download_text(
+                        "strategies.md",
+                        "text/markdown",
+                        &markdown(&table.export_rows()),
+                    );
+                } />
         </div>
     }
 }
@@ -266,10 +279,16 @@ fn sortable_header(table: Comparison, column: Column, heading: Heading) -> impl 
     };
     view! {
         <th scope="col" aria-sort=aria_sort>
-            <button type="button" title=tooltip data-role="compare-sort" on:click=move |_| {
-                let was_ascending = table.sort.get_untracked() == Some(SortOrder { column, descending: false });
-                table.sort.set(Some(SortOrder { column, descending: was_ascending }));
-            }>{name}{arrow}</button>
+            <button type="button" title=tooltip data-role="compare-sort"
+                on:click=move |_| {
+                    let was_ascending =
+                        table.sort.get_untracked() == Some(SortOrder { column, descending: false });
+                    table.sort.set(Some(SortOrder { column, descending: was_ascending }));
+                }
+            >
+                {name}
+                {arrow}
+            </button>
         </th>
     }
 }

@@ -116,13 +116,22 @@ pub fn PlacementNodePanel(
         <article class="panel-section" data-role="placement-node-panel" data-node=name>
             <header class="panel-section-head">
                 <h3>{heading}</h3>
-                <span class="state neutral">{move || if details.with(Option::is_some) { "placement analysis" } else { "not currently a member" }}</span>
+                <span class="state neutral">
+                    {move || {
+                        if details.with(Option::is_some) {
+                            "placement analysis"
+                        } else {
+                            "not currently a member"
+                        }
+                    }}
+                </span>
             </header>
             <Actions player=player actions=actions />
             <Show when=move || details.with(Option::is_some)>
                 <label class="toolbar-slider">
                     "Weight"
-                    <input type="range" data-role="weight" min="0.25" max="4" step="0.25" prop:value=weight on:change=set_weight />
+                    <input type="range" data-role="weight" min="0.25" max="4" step="0.25"
+                        prop:value=weight on:change=set_weight />
                 </label>
             </Show>
             <Rows rows=rows />

@@ -80,7 +80,9 @@ pub(super) fn highlight(
         let corner_radius = if is_ring { frame.width } else { 3.0 };
         view! {
             <rect class=class x=format_px(frame.x - padding) y=format_px(frame.y - padding)
-                width=format_px(frame.width + padding * 2.0) height=format_px(frame.height + padding * 2.0) rx=format_px(corner_radius)></rect>
+                width=format_px(frame.width + padding * 2.0)
+                height=format_px(frame.height + padding * 2.0) rx=format_px(corner_radius)
+            ></rect>
         }
     };
     let center = geometry.frame.center().x;
@@ -96,7 +98,8 @@ pub(super) fn highlight(
     let replica_bounds = location.other_replicas.iter().filter_map(|name| node_bounds(name));
     Some(view! {
         <g class="key-mark" data-role="key-mark" data-owner=location.owner.clone()>
-            {show_owners.then(|| replica_bounds.map(|frame| outline("key-replica", frame)).collect_view())}
+            {show_owners
+                .then(|| replica_bounds.map(|frame| outline("key-replica", frame)).collect_view())}
             {owner.map(|frame| outline("key-owner", frame))}
             {key_point.zip(owner).map(|(from, frame)| line_to_owner(from, frame, is_ring))}
             {key_point.map(diamond)}

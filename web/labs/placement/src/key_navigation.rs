@@ -80,22 +80,22 @@ fn next_index(keys: &[SampledKey], from: Option<usize>, pressed: &str) -> Option
 
 /// The text that a screen reader announces for the selected key.
 fn describe_key(player: Player, cluster: usize, key: &str, geometry: &Geometry) -> String {
-        let Some(location) = locate(player, cluster, key) else {
-            return "no key selected".to_owned();
-        };
-        let is_ring = matches!(geometry.diagram, DiagramKind::Ring(_));
-        let fraction = location.position as f64 / HASH_SPACE_SIZE;
-        let ring_position = if is_ring {
-            format!(", at {} of the ring", unit::percent(fraction))
-        } else {
-            String::new()
-        };
-        let replicas = if location.other_replicas.is_empty() {
-            String::new()
-        } else {
-            format!(", replicas on {}", location.other_replicas.join(" and "))
-        };
-        format!("{key}{ring_position}, on {}{replicas}", location.owner)
+    let Some(location) = locate(player, cluster, key) else {
+        return "no key selected".to_owned();
+    };
+    let is_ring = matches!(geometry.diagram, DiagramKind::Ring(_));
+    let fraction = location.position as f64 / HASH_SPACE_SIZE;
+    let ring_position = if is_ring {
+        format!(", at {} of the ring", unit::percent(fraction))
+    } else {
+        String::new()
+    };
+    let replicas = if location.other_replicas.is_empty() {
+        String::new()
+    } else {
+        format!(", replicas on {}", location.other_replicas.join(" and "))
+    };
+    format!("{key}{ring_position}, on {}{replicas}", location.owner)
 }
 
 /// The slider of one placement. It selects the first key when it gains focus, and Escape deselects.

@@ -21,8 +21,13 @@ pub(crate) fn compact_labels(
     let name = display_name(placement);
     view! {
         {svg_label("placement-label", x, geometry.frame.y + 14.0, name.to_owned())}
-        <text class="placement-note strong" text-anchor="middle" x=format_px(x) y=format_px(geometry.frame.y + geometry.frame.height - 7.0)
-            data-role="placement-moved" data-moved=placement.total_moved data-expected=placement.expected_total_moved_ppm>{format!("moved {}", unit::percent(moved))}</text>
+        <text class="placement-note strong" text-anchor="middle" x=format_px(x)
+            y=format_px(geometry.frame.y + geometry.frame.height - 7.0)
+            data-role="placement-moved" data-moved=placement.total_moved
+            data-expected=placement.expected_total_moved_ppm
+        >
+            {format!("moved {}", unit::percent(moved))}
+        </text>
     }
 }
 
@@ -110,13 +115,31 @@ pub(crate) fn metric_labels(
     let expected_x = left + bar_width * expected / full_scale;
     let expected_tick = format!("M{} {}v11", format_px(expected_x), format_px(bar_top - 3.0));
     view! {
-        <rect class="placement-track" x=format_px(left) y=format_px(bar_top) width=format_px(bar_width) height="5"></rect>
-        <rect class="placement-moved" x=format_px(left) y=format_px(bar_top) width=format_px(moved_width) height="5"></rect>
+        <rect class="placement-track" x=format_px(left) y=format_px(bar_top)
+            width=format_px(bar_width) height="5"
+        ></rect>
+        <rect class="placement-moved" x=format_px(left) y=format_px(bar_top)
+            width=format_px(moved_width) height="5"
+        ></rect>
         <path class="placement-expected" d=expected_tick></path>
-        <text class="placement-metric" text-anchor="middle" x=format_px(x) y=format_px(y - CAPTION_RISE) data-role="placement-moved"
-            data-moved=placement.total_moved data-expected=placement.expected_total_moved_ppm>{caption}</text>
-        {svg_label("ring-subtitle", x, y - COST_LINE_RISE, longest_fitting(&cost_line_variants, frame_width))}
-        {svg_label("ring-subtitle", x, y - CHANGE_LINE_RISE, longest_fitting(&change_line_variants, frame_width))}
+        <text class="placement-metric" text-anchor="middle" x=format_px(x)
+            y=format_px(y - CAPTION_RISE) data-role="placement-moved"
+            data-moved=placement.total_moved data-expected=placement.expected_total_moved_ppm
+        >
+            {caption}
+        </text>
+        {svg_label(
+            "ring-subtitle",
+            x,
+            y - COST_LINE_RISE,
+            longest_fitting(&cost_line_variants, frame_width),
+        )}
+        {svg_label(
+            "ring-subtitle",
+            x,
+            y - CHANGE_LINE_RISE,
+            longest_fitting(&change_line_variants, frame_width),
+        )}
     }
 }
 

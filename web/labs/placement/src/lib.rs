@@ -138,11 +138,17 @@ fn stage(context: StageContext) -> StageLayers {
     StageLayers {
         drawing: view! {
             <For each=move || clusters.get() key=|cluster| *cluster let:cluster>
-                <PlacementDiagram stage_state=stage_state cluster=cluster frame=context.frame(cluster) />
+                <PlacementDiagram stage_state=stage_state cluster=cluster
+                    frame=context.frame(cluster) />
             </For>
         }
         .into_any(),
-        overlay: view! { <Show when=move || show_toolbar.get()><toolbar::PlacementToolbar stage_state=stage_state /></Show> }.into_any(),
+        overlay: view! {
+            <Show when=move || show_toolbar.get()>
+                <toolbar::PlacementToolbar stage_state=stage_state />
+            </Show>
+        }
+        .into_any(),
         ..StageLayers::default()
     }
 }
@@ -269,17 +275,28 @@ pub fn PlacementDiagram(
     });
     view! {
         <g class="placement" data-role="placement" data-cluster=cluster>
-            {redraw(layout, |placement, geometry| geometry.has_labels.then(|| title(placement, geometry)))}
-            {redraw(layout, |placement, geometry| geometry.compact.then(|| compact_labels(placement, geometry)))}
+            {redraw(layout, |placement, geometry| {
+                geometry.has_labels.then(|| title(placement, geometry))
+            })}
+            {redraw(layout, |placement, geometry| {
+                geometry.compact.then(|| compact_labels(placement, geometry))
+            })}
             <Show when=move || shows_diagram.get()>
                 <Show when=move || has_key_navigation.get()>
-                    <key_navigation::KeyNavigator player=stage_state.player cluster=cluster layout=layout />
+                    <key_navigation::KeyNavigator player=stage_state.player cluster=cluster
+                        layout=layout />
                 </Show>
-                {redraw(layout, move |placement, geometry| diagram::draw(stage_state, cluster, placement, geometry))}
+                {redraw(layout, move |placement, geometry| {
+                    diagram::draw(stage_state, cluster, placement, geometry)
+                })}
                 <nodes::Nodes stage_state=stage_state layout=layout />
             </Show>
-            {redraw(layout, |placement, geometry| geometry.has_labels.then(|| metric_labels(placement, geometry)))}
-            {redraw(layout, move |placement, geometry| key::highlight(stage_state.player, cluster, placement, geometry))}
+            {redraw(layout, |placement, geometry| {
+                geometry.has_labels.then(|| metric_labels(placement, geometry))
+            })}
+            {redraw(layout, move |placement, geometry| {
+                key::highlight(stage_state.player, cluster, placement, geometry)
+            })}
         </g>
     }
 }

@@ -34,8 +34,14 @@ pub fn PlacementToolbar(stage_state: StageState) -> impl IntoView {
         <div class="placement-toolbar" role="group" aria-label="Controls for all placements">
             <button type="button" class="button small toolbar-add-node" data-role="add-node"
                 title="Click, or drag onto a diagram"
-                on:click=move |_: MouseEvent| if !drag_controller.take_just_dragged() { player.inject_statement(&join_statement()) }
-                on:pointerdown=move |event: PointerEvent| drag_controller.start(&event, join_statement(), DragPurpose::AddNode)
+                on:click=move |_: MouseEvent| {
+                    if !drag_controller.take_just_dragged() {
+                        player.inject_statement(&join_statement());
+                    }
+                }
+                on:pointerdown=move |event: PointerEvent| {
+                    drag_controller.start(&event, join_statement(), DragPurpose::AddNode);
+                }
                 on:pointermove=move |event: PointerEvent| drag_controller.move_to(&event)
                 on:pointerup=move |_: PointerEvent| drag_controller.release(player)
             >
@@ -43,12 +49,20 @@ pub fn PlacementToolbar(stage_state: StageState) -> impl IntoView {
                 {move || format!("Add {}", new_node_name.get())}
             </button>
             <Show when=move || vnodes.with(Option::is_some)>
-                <VnodesSlider stage_state=stage_state vnodes=Signal::derive(move || vnodes.get().unwrap_or(1)) />
+                <VnodesSlider stage_state=stage_state
+                    vnodes=Signal::derive(move || vnodes.get().unwrap_or(1)) />
             </Show>
             <Show when=move || has_rings.get()>
                 {zoom_controls(stage_state.ring_zoom)}
             </Show>
-            {move || stage_state.drag_controller.drag.get().filter(|drag| drag.past_drag_threshold).map(|drag| drag_ghost(&drag))}
+            {move || {
+                stage_state
+                    .drag_controller
+                    .drag
+                    .get()
+                    .filter(|drag| drag.past_drag_threshold)
+                    .map(|drag| drag_ghost(&drag))
+            }}
         </div>
     }
 }
@@ -57,10 +71,15 @@ pub fn PlacementToolbar(stage_state: StageState) -> impl IntoView {
 fn zoom_controls(ring_zoom: RwSignal<RingZoom>) -> impl IntoView {
     view! {
         <span class="toolbar-zoom" role="group" aria-label="Ring zoom">
-            <Button label="Zoom out" icon="minus" icon_only=true class="small" data_role="zoom-out" on_press=move |()| zoom_by(ring_zoom, 0.5) />
-            <Button label="Zoom in" icon="plus" icon_only=true class="small" data_role="zoom-in" on_press=move |()| zoom_by(ring_zoom, 2.0) />
-            <output data-role="zoom">{move || format!("{}×", ring_zoom.get().zoom.round() as i64)}</output>
-            <input type="range" class="toolbar-zoom-position" min="0" max="359" aria-label="Zoom position on the ring, in degrees"
+            <Button label="Zoom out" icon="minus" icon_only=true class="small"
+                data_role="zoom-out" on_press=move |()| zoom_by(ring_zoom, 0.5) />
+            <Button label="Zoom in" icon="plus" icon_only=true class="small" data_role="zoom-in"
+                on_press=move |()| zoom_by(ring_zoom, 2.0) />
+            <output data-role="zoom">
+                {move || format!("{}×", ring_zoom.get().zoom.round() as i64)}
+            </output>
+            <input type="range" class="toolbar-zoom-position" min="0" max="359"
+                aria-label="Zoom position on the ring, in degrees"
                 prop:value=move || angle_degrees(ring_zoom.get()).to_string()
                 on:input=move |event: Event| {
                     let degrees: i32 = event_target_value(&event).parse().unwrap_or(0);
@@ -80,7 +99,9 @@ fn drag_ghost(drag: &Drag) -> impl IntoView + use<> {
     };
     view! {
         <span class=class data-role="drag-ghost"
-            style:left=format!("{}px", drag.position.x as i64) style:top=format!("{}px", drag.position.y as i64)>
+            style:left=format!("{}px", drag.position.x as i64)
+            style:top=format!("{}px", drag.position.y as i64)
+        >
             {hint}
         </span>
     }
@@ -111,13 +132,17 @@ fn VnodesSlider(stage_state: StageState, vnodes: Signal<u32>) -> impl IntoView {
     view! {
         <label class="toolbar-slider">
             {label}
-            <input type="range" data-role="vnodes" min="0" max=(VNODE_STOPS.len() - 1).to_string() step="1"
-                prop:value=move || step().to_string()
-                aria-valuetext=label
+            <input type="range" data-role="vnodes" min="0"
+                max=(VNODE_STOPS.len() - 1).to_string() step="1"
+                prop:value=move || step().to_string() aria-valuetext=label
                 on:input=move |event: Event| dragged_value.set(Some(event_value(&event)))
                 on:change=move |event: Event| {
                     dragged_value.set(None);
-                    stage_state.player.apply_edit(&Edit::NumberBeforeOption { keyword: "place", option: "vnodes", value: event_value(&event) });
+                    stage_state.player.apply_edit(&Edit::NumberBeforeOption {
+                        keyword: "place",
+                        option: "vnodes",
+                        value: event_value(&event),
+                    });
                 } />
         </label>
     }

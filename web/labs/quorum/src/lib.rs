@@ -107,8 +107,8 @@ pub fn KeyReplicas(player: Player) -> impl IntoView {
         <div class="lookup" data-role="key-replicas">
             <label class="lookup-field">
                 "Key"
-                <input class="field" type="text" data-role="key-replicas-input" spellcheck="false" autocomplete="off"
-                    placeholder=move || key.get()
+                <input class="field" type="text" data-role="key-replicas-input"
+                    spellcheck="false" autocomplete="off" placeholder=move || key.get()
                     prop:value=move || player.lookup_key.get()
                     on:input=move |event: Event| player.lookup_key.set(event_target_value(&event)) />
             </label>
@@ -117,17 +117,33 @@ pub fn KeyReplicas(player: Player) -> impl IntoView {
                 fallback=|| view! { <p class="muted">"No keys have been written yet."</p> }
             >
                 <p class="key-replicas-summary" data-role="key-replicas-summary">
-                    {move || key_state.get().map(|key_state| view! { <code>{key_state.key}</code> ": " {key_state.summary} })}
+                    {move || {
+                        key_state.get().map(|key_state| view! {
+                            <code>{key_state.key}</code>": "{key_state.summary}
+                        })
+                    }}
                 </p>
-                <Tables title="Replicas"><table class="metrics key-replicas">
-                    <thead><tr><th scope="col">"Role"</th><th scope="col">"Node"</th><th scope="col">"Values"</th></tr></thead>
-                    <tbody>
-                        {move || {
-                            let rows = key_state.get().map_or_else(Vec::new, |key_state| key_state.copies);
-                            rows.into_iter().map(|replica| replica_row(player, replica)).collect_view()
-                        }}
-                    </tbody>
-                </table></Tables>
+                <Tables title="Replicas">
+                    <table class="metrics key-replicas">
+                        <thead>
+                            <tr>
+                                <th scope="col">"Role"</th>
+                                <th scope="col">"Node"</th>
+                                <th scope="col">"Values"</th>
+                            </tr>
+                        </thead>
+                        <tbody>
+                            {move || {
+                                let rows = key_state
+                                    .get()
+                                    .map_or_else(Vec::new, |key_state| key_state.copies);
+                                rows.into_iter()
+                                    .map(|replica| replica_row(player, replica))
+                                    .collect_view()
+                            }}
+                        </tbody>
+                    </table>
+                </Tables>
             </Show>
             <merkle::MerkleDiffs player=player />
         </div>
@@ -168,10 +184,22 @@ fn replica_row(player: Player, replica: KeyReplicaView) -> impl IntoView {
     view! {
         <tr class=row_class data-role="key-replica" data-node=replica.name>
             <th scope="row">{role}</th>
-            <td><button type="button" class="link" on:click=move |_| player.toggle_selection(SelectedItem::Node(name.clone()), /* extend */ false)>{label}</button></td>
+            <td>
+                <button type="button" class="link"
+                    on:click=move |_| {
+                        player.toggle_selection(
+                            SelectedItem::Node(name.clone()),
+                            /* extend */ false,
+                        );
+                    }
+                >
+                    {label}
+                </button>
+            </td>
             <td>
                 <code>{contents}</code>
-                {(!notes.is_empty()).then(|| view! { <span class="key-replica-notes">{notes.join(", ")}</span> })}
+                {(!notes.is_empty())
+                    .then(|| view! { <span class="key-replica-notes">{notes.join(", ")}</span> })}
             </td>
         </tr>
     }

@@ -28,8 +28,12 @@ pub fn MerkleDiffs(player: Player) -> impl IntoView {
         <h3>"Merkle trees"</h3>
         <div class="trees" data-role="trees">
             {move || match diffs.get() {
-                None => EitherOf3::A(view! { <p class="muted">"Too many records to compare the trees here."</p> }),
-                Some(pairs) if pairs.is_empty() => EitherOf3::B(view! { <p class="good">"All Merkle trees match: the replicas are in sync."</p> }),
+                None => EitherOf3::A(
+                    view! { <p class="muted">"Too many records to compare the trees here."</p> },
+                ),
+                Some(pairs) if pairs.is_empty() => EitherOf3::B(view! {
+                    <p class="good">"All Merkle trees match: the replicas are in sync."</p>
+                }),
                 Some(pairs) => {
                     let omitted = pairs.len().saturating_sub(MAX_PAIRS);
                     let rows = pairs.into_iter().take(MAX_PAIRS).map(pair_row).collect_view();
@@ -37,7 +41,11 @@ pub fn MerkleDiffs(player: Player) -> impl IntoView {
                         <p class="muted">{format!("Each row shows the keys that two nodes share, \
                          as {MERKLE_LEAVES} leaves. Dark leaves differ.")}</p>
                         {rows}
-                        {(omitted > 0).then(|| view! { <p class="muted">{format!("{omitted} more pairs differ.")}</p> })}
+                        {(omitted > 0).then(|| {
+                            view! {
+                                <p class="muted">{format!("{omitted} more pairs differ.")}</p>
+                            }
+                        })}
                     })
                 }
             }}
@@ -57,7 +65,9 @@ fn pair_row(diff: MerkleDiffView) -> impl IntoView {
     view! {
         <div class="tree-pair" data-role="tree-pair">
             <span>{format!("{node} – {peer}")}</span>
-            <svg viewBox=format!("0 0 {} {height}", MERKLE_LEAVES * width) role="img" aria-label=label preserveAspectRatio="none">
+            <svg viewBox=format!("0 0 {} {height}", MERKLE_LEAVES * width) role="img"
+                aria-label=label preserveAspectRatio="none"
+            >
                 <rect class="tree-track" width=MERKLE_LEAVES * width height=height></rect>
                 <path class="tree-differs" d=path></path>
             </svg>

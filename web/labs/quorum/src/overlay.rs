@@ -135,23 +135,41 @@ pub fn RingOverlay(player: Player, cluster: usize, layout: Memo<ClusterLayout>) 
     });
     view! {
         <g class="quorum-lines">
-            {move || hint_lines.get().into_iter().map(|line| view! {
-                <g class="hint" data-role="hint">
-                    <title>{line.tooltip}</title>
-                    <path class="hint-line" d=line.path></path>
-                    <text class="hint-count" x=format_px(line.label_position.x) y=format_px(line.label_position.y) text-anchor="middle">{line.count.to_string()}</text>
-                </g>
-            }).collect_view()}
-            {move || preference_lines.get().map(|replicas| view! {
-                <g class="preference-list" data-role="preference-list">
-                    {replicas.lines.iter().map(|PreferenceLine { path, label_position, rank }| view! {
-                        <path class="preference-line" d=path.clone()></path>
-                        <text class="preference-rank" x=format_px(label_position.x) y=format_px(label_position.y) text-anchor="middle">{rank.to_string()}</text>
-                    }).collect_view()}
-                    <circle class="preference-key" cx=format_px(replicas.key_position.x) cy=format_px(replicas.key_position.y) r="4"></circle>
-                    <text class="preference-rank" x=format_px(replicas.key_position.x) y=format_px(replicas.key_position.y - 8.0) text-anchor="middle">{replicas.key.clone()}</text>
-                </g>
-            })}
+            {move || hint_lines.get().into_iter().map(draw_hint_line).collect_view()}
+            {move || preference_lines.get().map(draw_preference_lines)}
         </g>
     }
+}
+
+fn draw_hint_line(line: HintLine) -> impl IntoView {
+    view! {
+        <g class="hint" data-role="hint">
+            <title>{line.tooltip}</title>
+            <path class="hint-line" d=line.path></path>
+            {label("hint-count", line.label_position, line.count.to_string())}
+        </g>
+    }
+}
+
+fn draw_preference_lines(preference_lines: PreferenceLines) -> impl IntoView {
+    let PreferenceLines { key, key_position, lines } = preference_lines;
+    let lines = lines.into_iter().map(|line| {
+        view! {
+            <path class="preference-line" d=line.path></path>
+            {label("preference-rank", line.label_position, line.rank.to_string())}
+        }
+    });
+    let Point { x, y } = key_position;
+    view! {
+        <g class="preference-list" data-role="preference-list">
+            {lines.collect_view()}
+            <circle class="preference-key" cx=format_px(x) cy=format_px(y) r="4"></circle>
+            {label("preference-rank", Point::new(x, y - 2.0 * KEY_RADIUS), key)}
+        </g>
+    }
+}
+
+fn label(class: &'static str, position: Point, text: String) -> impl IntoView {
+    let (x, y) = (format_px(position.x), format_px(position.y));
+    view! { <text class=class x=x y=y text-anchor="middle">{text}</text> }
 }

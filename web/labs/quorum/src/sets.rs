@@ -79,10 +79,16 @@ pub(crate) fn QuorumSets(player: Player, cluster: usize, frame: Memo<Rect>) -> i
         Some(diagram(&sets, width, height))
     };
     view! {
-        <div class="quorum-sets" class:tall=is_tall data-role="quorum-sets" hidden=move || bounds().is_none()
-            tabindex="0" role="group" aria-label="Read and write sets"
-            style:left=px(|rect| rect.x) style:top=px(|rect| rect.y) style:width=px(|rect| rect.width) style:height=px(|rect| rect.height)>
-            <p class="quorum-rule" data-role="quorum-rule"><b>{move || sets.with(inequality)}</b>{move || sets.with(guarantee)}</p>
+        <div class="quorum-sets" class:tall=is_tall data-role="quorum-sets"
+            hidden=move || bounds().is_none() tabindex="0" role="group"
+            aria-label="Read and write sets" style:left=px(|rect| rect.x)
+            style:top=px(|rect| rect.y) style:width=px(|rect| rect.width)
+            style:height=px(|rect| rect.height)
+        >
+            <p class="quorum-rule" data-role="quorum-rule">
+                <b>{move || sets.with(inequality)}</b>
+                {move || sets.with(guarantee)}
+            </p>
             {figure::responsive("quorum-venn", draw)}
             <p class="quorum-outcome" data-role="quorum-outcome">{move || sets.with(outcome)}</p>
         </div>

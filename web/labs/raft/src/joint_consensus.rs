@@ -72,9 +72,20 @@ pub fn JointConsensus(
             <g class="outlines" data-role="joint">
                 <path class="voters-new" d=new_outline></path>
                 <path class="voters-old" d=old_outline></path>
-                <Show when=move || !is_thumbnail && layout.with(|layout| layout.geometry.radius_y > MIN_Y_RADIUS_FOR_LEGEND_PX)>
-                    <text class="outline-label" x=x y=move || y(-6.0) text-anchor="middle">"old voters ╌╌"</text>
-                    <text class="outline-label" x=x y=move || y(10.0) text-anchor="middle">"new voters ──"</text>
+                <Show
+                    when=move || {
+                        !is_thumbnail
+                            && layout.with(|layout| {
+                                layout.geometry.radius_y > MIN_Y_RADIUS_FOR_LEGEND_PX
+                            })
+                    }
+                >
+                    <text class="outline-label" x=x y=move || y(-6.0) text-anchor="middle">
+                        "old voters ╌╌"
+                    </text>
+                    <text class="outline-label" x=x y=move || y(10.0) text-anchor="middle">
+                        "new voters ──"
+                    </text>
                 </Show>
             </g>
         </Show>

@@ -125,7 +125,8 @@ fn stage(context: StageContext) -> StageLayers {
         background: trail_canvases(context).into_any(),
         drawing: view! {
             <For each=move || clusters.get() key=|cluster| *cluster let:cluster>
-                <GroupView player=player cluster=cluster frame=context.frame(cluster) is_thumbnail=is_thumbnail />
+                <GroupView player=player cluster=cluster frame=context.frame(cluster)
+                    is_thumbnail=is_thumbnail />
             </For>
         }
         .into_any(),
@@ -172,14 +173,22 @@ pub fn GroupView(
     view! {
         <g class="group" data-role="group" data-cluster=move || name.get()>
             <Show when=move || !is_thumbnail>
-                <text class="ring-title" x=x y=move || format_px(title_y.get()) text-anchor="middle">
+                <text class="ring-title" x=x y=move || format_px(title_y.get())
+                    text-anchor="middle"
+                >
                     {move || title.get()}
                 </text>
-                <text class="ring-subtitle" display=move || is_short.get().then_some("none") x=x y=move || format_px(title_anchor.get().y - 10.0) text-anchor="middle" data-role="group-state">
+                <text class="ring-subtitle"
+                    display=move || is_short.get().then_some("none")
+                    x=x
+                    y=move || format_px(title_anchor.get().y - 10.0)
+                    text-anchor="middle" data-role="group-state"
+                >
                     {move || status_text.get()}
                 </text>
             </Show>
-            <joint_consensus::JointConsensus player=player cluster=cluster layout=layout is_thumbnail=is_thumbnail />
+            <joint_consensus::JointConsensus player=player cluster=cluster layout=layout
+                is_thumbnail=is_thumbnail />
             <client_links::ClientLinks player=player layout=layout />
             <PartitionLines player=player layout=layout />
             // `InnerNodes` draws the clients inside the circle of replicas.

@@ -134,7 +134,16 @@ pub fn Logs(
         available.clamp(MIN_CELL_WIDTH, MAX_CELL_WIDTH) as u32
     });
     let show_commands = Memo::new(move |_| column_width.get() >= MIN_CELL_WIDTH_FOR_COMMANDS);
-    let grid = Grid { player, cluster, ids, visible_range, hovered, tab_stop, column_width, show_commands };
+    let grid = Grid {
+        player,
+        cluster,
+        ids,
+        visible_range,
+        hovered,
+        tab_stop,
+        column_width,
+        show_commands,
+    };
     let window_caption = move || {
         let LogWindow { first_index, last_index, longest_log_end } = visible_range.get();
         shardlab_layout::replica_group::window_caption(first_index, last_index, longest_log_end)
@@ -178,14 +187,19 @@ fn add_node_button(
         player.inject_statement(&format!("join {name}"));
     };
     view! {
-        <div
-            class="group-tools"
-            class:narrow=is_narrow
-            style:display=move || if drawing_frame().width < MIN_WIDTH_FOR_ADD_BUTTON { "none" } else { "block" }
+        <div class="group-tools" class:narrow=is_narrow
+            style:display=move || {
+                if drawing_frame().width < MIN_WIDTH_FOR_ADD_BUTTON {
+                    "none"
+                } else {
+                    "block"
+                }
+            }
             style:left=move || format!("{}px", format_px(add_button_left()))
             style:top=move || format!("{}px", format_px(drawing_frame().y + 8.0))
         >
-            <Button label="Add a node" icon="plus" class="small" data_role="group-add" on_press=add_node />
+            <Button label="Add a node" icon="plus" class="small" data_role="group-add"
+                on_press=add_node />
         </div>
     }
 }
@@ -239,7 +253,8 @@ impl Grid {
                     {move || index_headers(&visible_range.get())}
                 </div>
                 <For each=move || ids.get() key=|id| *id let:id>
-                    <LogRow player=player cluster=cluster id=id visible_range=visible_range tab_stop=tab_stop show_commands=show_commands />
+                    <LogRow player=player cluster=cluster id=id visible_range=visible_range
+                        tab_stop=tab_stop show_commands=show_commands />
                 </For>
             </div>
         }
@@ -317,10 +332,14 @@ fn LogRow(
     });
     view! {
         <div class="log-row" role="row" data-log=name>
-            <span role="rowheader" class="log-name" class:fault=move || is_down.get()>{name}<small>{term}</small></span>
+            <span role="rowheader" class="log-name" class:fault=move || is_down.get()>
+                {name}
+                <small>{term}</small>
+            </span>
             {move || snapshot_block(snapshot_index.get(), first_index.get())}
             <For each=move || indices.get() key=|index| *index let:index>
-                <LogCell id=id index=index log=log first_index=first_index tab_stop=tab_stop selected_index=selected_index show_commands=show_commands />
+                <LogCell id=id index=index log=log first_index=first_index tab_stop=tab_stop
+                    selected_index=selected_index show_commands=show_commands />
             </For>
             {move || progress.get().map(|progress| progress_marks(progress, first_index.get()))}
         </div>
@@ -345,19 +364,22 @@ fn LogCell(
     });
     let description = move || cell.read().description.clone();
     view! {
-        <span
-            role="gridcell"
-            class=move || cell.read().class.clone() + if selected_index.get() == Some(index) { " selected" } else { "" }
-            tabindex=move || if tab_stop.get() == Some(CellPosition { node_id: id, index }) { "0" } else { "-1" }
+        <span role="gridcell"
+            class=move || {
+                cell.read().class.clone()
+                    + if selected_index.get() == Some(index) { " selected" } else { "" }
+            }
+            tabindex=move || {
+                if tab_stop.get() == Some(CellPosition { node_id: id, index }) { "0" } else { "-1" }
+            }
             style:grid-column=move || grid_column(index, first_index.get()).to_string()
             style=("--hue", move || term_color(cell.read().term))
-            data-node=id
-            data-index=index
-            title=description
-            aria-label=description
+            data-node=id data-index=index title=description aria-label=description
         >
             <b>{move || cell.read().term}</b>
-            {move || show_commands.get().then(|| view! { <small>{cell.read().text.clone()}</small> })}
+            {move || {
+                show_commands.get().then(|| view! { <small>{cell.read().text.clone()}</small> })
+            }}
         </span>
     }
 }
@@ -380,7 +402,13 @@ fn snapshot_block(snapshot_index: u64, first_index: u64) -> impl IntoView {
     (snapshot_index >= first_index).then(|| {
         let label = format!("snapshot up to {snapshot_index}");
         let title = label.clone();
-        view! { <span role="gridcell" class="log-snapshot" style:grid-column=columns_through(snapshot_index, first_index) title=title>{label}</span> }
+        view! {
+            <span role="gridcell" class="log-snapshot"
+                style:grid-column=columns_through(snapshot_index, first_index) title=title
+            >
+                {label}
+            </span>
+        }
     })
 }
 
@@ -389,10 +417,19 @@ fn snapshot_block(snapshot_index: u64, first_index: u64) -> impl IntoView {
 fn progress_marks(progress: FollowerProgress, first_index: u64) -> impl IntoView {
     let FollowerProgress { match_index, next_index } = progress;
     let line = (match_index >= first_index).then(|| {
-        view! { <i class="log-match-index" style:grid-column=columns_through(match_index, first_index) aria-hidden="true"></i> }
+        view! {
+            <i class="log-match-index"
+                style:grid-column=columns_through(match_index, first_index) aria-hidden="true"
+            ></i>
+        }
     });
     let marker = (next_index >= first_index && next_index > match_index + 1).then(|| {
-        view! { <i class="log-next-index" style:grid-column=grid_column(next_index, first_index).to_string() aria-hidden="true"></i> }
+        view! {
+            <i class="log-next-index"
+                style:grid-column=grid_column(next_index, first_index).to_string()
+                aria-hidden="true"
+            ></i>
+        }
     });
     (line, marker)
 }

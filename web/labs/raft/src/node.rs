@@ -145,9 +145,6 @@ pub fn ReplicaMark(
         }
     };
 
-    let has_faults = move || {
-        read_appearance(display, |replica| !replica.fault_labels.is_empty()).unwrap_or(false)
-    };
     let title = move || {
         let display = display.read();
         display.as_ref().map(|display| display.accessible_label.clone()).unwrap_or_default()
@@ -159,40 +156,52 @@ pub fn ReplicaMark(
         format!("node replica {} {}{selected}{out}", state.dom_name(), state.css_class())
     };
     view! {
-        <g
-            class=class
-            data-node=move || name.get()
-            data-role="replica"
-            data-state=move || state.get().dom_name()
-            data-term=move || term.get().to_string()
-            role=(!is_thumbnail).then_some("button")
-            tabindex=(!is_thumbnail).then_some("0")
+        <g class=class data-node=move || name.get() data-role="replica"
+            data-state=move || state.get().dom_name() data-term=move || term.get().to_string()
+            role=(!is_thumbnail).then_some("button") tabindex=(!is_thumbnail).then_some("0")
             aria-pressed=move || (!is_thumbnail).then(|| is_selected.get().to_string())
-            style:transform=move || format!("translate({}px,{}px)", format_px(center().x), format_px(center().y))
+            style:transform=move || {
+                format!("translate({}px,{}px)", format_px(center().x), format_px(center().y))
+            }
             style=("--hue", move || term_color(term.get()))
-            on:click=on_click
-            on:keydown=on_keydown
+            on:click=on_click on:keydown=on_keydown
         >
             <title>{title}</title>
             <circle class="node-halo" r=move || format_px(radius.get() + HALO_WIDTH)></circle>
             <path class="node-disk" d=move || outline(state.get(), radius.get())></path>
             {timers_and_vote(player, display, layout, circle, radius)}
-            <Show when=move || state.get() == ReplicaState::Leader><path class="replica-crown" d=move || crown(radius.get())></path></Show>
-            <text class="node-name" text-anchor="middle" dy="0.36em" style:font-size=move || format!("{}px", format_px(name_font_size(radius.get())))>
+            <Show when=move || state.get() == ReplicaState::Leader>
+                <path class="replica-crown" d=move || crown(radius.get())></path>
+            </Show>
+            <text class="node-name" text-anchor="middle" dy="0.36em"
+                style:font-size=move || format!("{}px", format_px(name_font_size(radius.get())))
+            >
                 {move || name.with(|name| display::short_name(name).to_owned())}
             </text>
             // The gauge shows the node's utilization and queue length.
             {(!is_thumbnail).then(|| view! { <Gauge player=player id=id radius=radius /> })}
-            // The badge shows the symbol of the state or, failing that, `!` for an active fault.
-            <Badge radius=radius symbol=Memo::new(move |_| match state.get().badge() {
-                "" if has_faults() => "!",
-                sign => sign,
-            }) />
+            {badge(display, state, radius)}
             <Show when=move || has_labels.get()>
                 {side_labels(display, term, layout, id)}
             </Show>
         </g>
     }
+}
+
+/// The badge shows the symbol of the state or, failing that, `!` for an active fault.
+fn badge(
+    display: Memo<Option<ReplicaDisplay>>,
+    state: Memo<ReplicaState>,
+    radius: Memo<f64>,
+) -> impl IntoView {
+    let has_faults = move || {
+        read_appearance(display, |replica| !replica.fault_labels.is_empty()).unwrap_or(false)
+    };
+    let symbol = Memo::new(move |_| match state.get().badge() {
+        "" if has_faults() => "!",
+        sign => sign,
+    });
+    view! { <Badge radius=radius symbol=symbol /> }
 }
 
 /// The arcs of the election timer and the lease around a mark, and the arrow of its vote.
@@ -255,16 +264,24 @@ fn side_labels(
         read_appearance(display, |replica| replica.clock_offset).and_then(format_clock_offset)
     };
     view! {
-        <text
-            class="node-metric"
-            text-anchor=move || node_position.get().map_or("start", |node_position| node_position.anchor)
-            x=move || format_px(label_offset().x)
-            y=move || format_px(label_offset().y)
+        <text class="node-metric"
+            text-anchor=move || {
+                node_position.get().map_or("start", |node_position| node_position.anchor)
+            }
+            x=move || format_px(label_offset().x) y=move || format_px(label_offset().y)
         >
             <tspan>{move || format!("term {}", term.get())}</tspan>
-            <tspan class="node-status" x=move || format_px(label_offset().x) dy="1.25em">{status}</tspan>
-            <tspan class="node-status" x=move || format_px(label_offset().x) dy=move || clock_offset_label().map(|_| "1.25em")>{clock_offset_label}</tspan>
-            <tspan class="node-degraded" x=move || format_px(label_offset().x) dy="1.25em">{faults}</tspan>
+            <tspan class="node-status" x=move || format_px(label_offset().x) dy="1.25em">
+                {status}
+            </tspan>
+            <tspan class="node-status" x=move || format_px(label_offset().x)
+                dy=move || clock_offset_label().map(|_| "1.25em")
+            >
+                {clock_offset_label}
+            </tspan>
+            <tspan class="node-degraded" x=move || format_px(label_offset().x) dy="1.25em">
+                {faults}
+            </tspan>
         </text>
     }
 }

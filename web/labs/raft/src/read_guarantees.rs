@@ -46,16 +46,36 @@ pub fn ReadGuarantees(player: Player) -> impl IntoView {
         };
         view! {
             <tr>
-                <th scope="row">{mode.keyword()}{(!cluster_name.is_empty() && cluster_name != mode.keyword()).then(|| format!(" ({cluster_name})"))}</th>
+                <th scope="row">
+                    {mode.keyword()}
+                    {(!cluster_name.is_empty() && cluster_name != mode.keyword())
+                        .then(|| format!(" ({cluster_name})"))}
+                </th>
                 <td class="text-cell">{description}</td>
                 <td>{stale_reads.to_owned()}</td>
             </tr>
         }
     };
     view! {
-        <Tables title="Reads: guaranteed and observed"><table class="metrics" data-role="read-guarantees">
-            <thead><tr><th scope="col">"Read mode"</th><th scope="col">"Guarantee"</th><th scope="col">"Stale reads observed"</th></tr></thead>
-            <tbody>{move || modes.with(|modes| metrics.with(|metrics| modes.iter().map(|cluster| row(cluster, metrics)).collect_view()))}</tbody>
-        </table></Tables>
+        <Tables title="Reads: guaranteed and observed">
+            <table class="metrics" data-role="read-guarantees">
+                <thead>
+                    <tr>
+                        <th scope="col">"Read mode"</th>
+                        <th scope="col">"Guarantee"</th>
+                        <th scope="col">"Stale reads observed"</th>
+                    </tr>
+                </thead>
+                <tbody>
+                    {move || {
+                        modes.with(|modes| {
+                            metrics.with(|metrics| {
+                                modes.iter().map(|cluster| row(cluster, metrics)).collect_view()
+                            })
+                        })
+                    }}
+                </tbody>
+            </table>
+        </Tables>
     }
 }

@@ -47,9 +47,8 @@ impl OperationFields {
     fn operation(self) -> String {
         // Quoting fails only on a double quote, which the inputs' `pattern` rejects. A field that
         // is hidden for this operation escapes that check, but is unused, so a default is harmless.
-        let quote = |field: RwSignal<String>| {
-            quote_if_needed(&field.get_untracked()).unwrap_or_default()
-        };
+        let quote =
+            |field: RwSignal<String>| quote_if_needed(&field.get_untracked()).unwrap_or_default();
         let [key, expected, value] = [self.key, self.expected, self.value].map(quote);
         let read_mode = self.read_mode.get_untracked();
         match self.verb.get_untracked().as_str() {
@@ -104,13 +103,21 @@ pub fn RequestForm(player: Player) -> impl IntoView {
     let verb_is_one_of = move |verbs: &[&str]| verb.with(|verb| verbs.contains(&verb.as_str()));
     view! {
         <form class="request-form" data-role="request-form" on:submit=submit>
-            <Select label="Client" data_role="request-client" options=clients value=client set_value=dropdown_client.write_only() />
-            <Select label="Operation" data_role="request-operation" options=OPERATIONS.map(str::to_owned).to_vec() value=verb set_value=verb.write_only() />
+            <Select label="Client" data_role="request-client" options=clients value=client
+                set_value=dropdown_client.write_only() />
+            <Select label="Operation" data_role="request-operation"
+                options=OPERATIONS.map(str::to_owned).to_vec() value=verb
+                set_value=verb.write_only() />
             {field("Key", "request-key", key)}
-            <Show when=move || verb_is_one_of(&["cas"])>{field("Expected value", "request-expected", expected)}</Show>
-            <Show when=move || verb_is_one_of(&["put", "cas", "append"])>{field("Value", "request-value", value)}</Show>
+            <Show when=move || verb_is_one_of(&["cas"])>
+                {field("Expected value", "request-expected", expected)}
+            </Show>
+            <Show when=move || verb_is_one_of(&["put", "cas", "append"])>
+                {field("Value", "request-value", value)}
+            </Show>
             <Show when=move || verb_is_one_of(&["get"])>
-                <Select label="Read mode" data_role="request-read-mode" options=read_modes() value=read_mode set_value=read_mode.write_only() />
+                <Select label="Read mode" data_role="request-read-mode" options=read_modes()
+                    value=read_mode set_value=read_mode.write_only() />
             </Show>
             <button type="submit" class="button small main" data-role="request-send">"Send"</button>
         </form>
@@ -121,7 +128,9 @@ pub fn RequestForm(player: Player) -> impl IntoView {
             </div>
         </Show>
         <Show when=paused_with_pending_request>
-            <p class="muted" data-role="request-pending">"Resume playback to receive the response."</p>
+            <p class="muted" data-role="request-pending">
+                "Resume playback to receive the response."
+            </p>
         </Show>
     }
 }
@@ -159,8 +168,8 @@ fn field(label: &'static str, data_role: &'static str, value: RwSignal<String>) 
     view! {
         <label>
             {label}
-            <input class="field" type="text" data-role=data_role spellcheck="false" autocomplete="off"
-                pattern="[^\"]*" title="Must not contain double quotes"
+            <input class="field" type="text" data-role=data_role spellcheck="false"
+                autocomplete="off" pattern="[^\"]*" title="Must not contain double quotes"
                 prop:value=move || value.get()
                 on:input=move |event: Event| value.set(event_target_value(&event))
                 on:keydown=|event| event.stop_propagation() />
@@ -180,7 +189,9 @@ fn Select(
     let option = move |option: String| {
         let text = if option.is_empty() { "cluster default" } else { &option }.to_owned();
         let option_value = option.clone();
-        view! { <option value=option prop:selected=move || value.read() == option_value>{text}</option> }
+        view! {
+            <option value=option prop:selected=move || value.read() == option_value>{text}</option>
+        }
     };
     view! {
         <label>

@@ -121,7 +121,8 @@ fn write_box(svg: &mut String, style: &CssStyleDeclaration, bounds: Rect) {
     // A CSS border lies inside the bounds, whereas an SVG stroke is centered on the outline.
     let _ = write!(
         svg,
-        "<rect x=\"{}\" y=\"{}\" width=\"{}\" height=\"{}\" rx=\"2\" style=\"fill:{background};stroke:{stroke};stroke-width:{}{dashes}\"/>",
+        "<rect x=\"{}\" y=\"{}\" width=\"{}\" height=\"{}\" rx=\"2\" \
+         style=\"fill:{background};stroke:{stroke};stroke-width:{}{dashes}\"/>",
         format_px(x + border_width / 2.0),
         format_px(y + border_width / 2.0),
         format_px((width - border_width).max(1.0)),
@@ -133,7 +134,8 @@ fn write_box(svg: &mut String, style: &CssStyleDeclaration, bounds: Rect) {
     if has_applied_border {
         let _ = write!(
             svg,
-            "<rect x=\"{}\" y=\"{}\" width=\"{}\" height=\"{APPLIED_BORDER_HEIGHT}\" style=\"fill:{stroke}\"/>",
+            "<rect x=\"{}\" y=\"{}\" width=\"{}\" height=\"{APPLIED_BORDER_HEIGHT}\" \
+             style=\"fill:{stroke}\"/>",
             format_px(x),
             format_px(y + height - APPLIED_BORDER_HEIGHT),
             format_px(width)
@@ -161,7 +163,8 @@ fn write_text(
     let baseline = y + height.min(LINE_HEIGHT) / 2.0 + font_size * BASELINE_FRACTION;
     let _ = write!(
         svg,
-        "<text x=\"{}\" y=\"{}\" text-anchor=\"{anchor}\" style=\"fill:{};font-family:{};font-size:{}px;font-weight:{}\">{text}</text>",
+        "<text x=\"{}\" y=\"{}\" text-anchor=\"{anchor}\" \
+         style=\"fill:{};font-family:{};font-size:{}px;font-weight:{}\">{text}</text>",
         format_px(anchor_x),
         format_px(baseline),
         css_value(style, "color"),

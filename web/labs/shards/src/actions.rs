@@ -51,10 +51,17 @@ pub(crate) fn StoreActions(
             .unwrap_or_default()
     });
     let button = move |Command { data_role, label, statement }| {
-        view! { <button type="button" class="button small" data-role=data_role on:click=move |_| player.inject_statement(&statement)>{label}</button> }
+        view! {
+            <button type="button" class="button small" data-role=data_role
+                on:click=move |_| player.inject_statement(&statement)
+            >
+                {label}
+            </button>
+        }
     };
     view! {
-        <Button label="Add machine" icon="plus" class="small" data_role="add-machine" on_press=add_machine />
+        <Button label="Add machine" icon="plus" class="small" data_role="add-machine"
+            on_press=add_machine />
         {move || commands.get().into_iter().map(button).collect_view()}
         <MoveShard picture groups on_move=Callback::new(on_move) />
     }

@@ -79,7 +79,9 @@ impl HeatMetric {
 fn MetricButtons(metric: RwSignal<HeatMetric>) -> impl IntoView {
     let buttons = METRICS.map(|(option, label)| {
         view! {
-            <Button label=label class="small" pressed=Memo::new(move |_| metric.get() == option) on_press=move |()| metric.set(option) />
+            <Button label=label class="small"
+                pressed=Memo::new(move |_| metric.get() == option)
+                on_press=move |()| metric.set(option) />
         }
     });
     view! { <div class="button-row">{buttons.into_iter().collect_view()}</div> }
@@ -162,7 +164,9 @@ fn ZoomableHeatMap(player: Player, cluster: usize, metric: RwSignal<HeatMetric>)
             <figure class="heat" data-role="heat">
                 {move || name.get().map(|name| view! { <b>{name}</b> })}
                 {selectable_grid(map, metric, selection)}
-                <figcaption>{move || map.read().as_ref().map(|map| caption(map, metric.get()))}</figcaption>
+                <figcaption>
+                    {move || map.read().as_ref().map(|map| caption(map, metric.get()))}
+                </figcaption>
             </figure>
         </Show>
         <SelectionDetails selection />

@@ -26,7 +26,10 @@ pub(crate) fn ConfigurationHistory(player: Player) -> impl IntoView {
         keys.collect::<Vec<_>>()
     });
     view! {
-        {move || labels::compare_strategies(&stores.read()).map(|text| view! { <p data-role="shards-best">{text}</p> })}
+        {move || {
+            labels::compare_strategies(&stores.read())
+                .map(|text| view! { <p data-role="shards-best">{text}</p> })
+        }}
         <ol id="configurations" tabindex="-1" class="configurations" data-role="configurations">
             <For each=move || store_epochs.get() key=|key| *key let((store, epoch))>
                 <Configuration player stores store epoch />
@@ -64,7 +67,8 @@ fn Configuration(
             player.seek(at_micros);
         };
         Some(view! {
-            <b>{labels::with_store_prefix(&store_name, &epoch.to_string())}</b>": "{configuration.reason}" at "
+            <b>{labels::with_store_prefix(&store_name, &epoch.to_string())}</b>": "
+            {configuration.reason}" at "
             <button type="button" class="link" on:click=seek>{unit::timestamp(at_micros)}</button>
         })
     };
@@ -81,11 +85,21 @@ fn Configuration(
             <Show when=has_moves>
                 <Tables title="Migrations">
                     <table class="metrics">
-                        <thead><tr>
-                            <th scope="col">"Shard"</th><th scope="col">"From → to"</th><th scope="col">"Size"</th>
-                            <th scope="col" title="How long the shard was unavailable">"Downtime"</th>
-                            <th scope="col" title="Keys that a client had to wait for, and the longest wait">"Blocked keys"</th>
-                        </tr></thead>
+                        <thead>
+                            <tr>
+                                <th scope="col">"Shard"</th>
+                                <th scope="col">"From → to"</th>
+                                <th scope="col">"Size"</th>
+                                <th scope="col" title="How long the shard was unavailable">
+                                    "Downtime"
+                                </th>
+                                <th scope="col"
+                                    title="Keys that a client had to wait for, and the longest wait"
+                                >
+                                    "Blocked keys"
+                                </th>
+                            </tr>
+                        </thead>
                         <tbody>{moves}</tbody>
                     </table>
                 </Tables>
@@ -110,7 +124,14 @@ fn migration_row(
             player.inject_statement(&statement);
         };
         let accessible_label = format!("{label} migration of {}", migration.shard);
-        view! { " "<button type="button" class="button small" data-role="move-command" aria-label=accessible_label on:click=on_click>{label}</button> }
+        view! {
+            " "
+            <button type="button" class="button small" data-role="move-command"
+                aria-label=accessible_label on:click=on_click
+            >
+                {label}
+            </button>
+        }
     };
     let mut buttons = Vec::new();
     for &MigrationCommand { keyword, label } in labels::migration_commands(migration) {
@@ -125,7 +146,9 @@ fn migration_row(
             <td>{format!("{} → {}", migration.from, migration.to)}</td>
             <td>
                 {labels::migration_summary(migration)}
-                {labels::progress(migration).map(|progress| view! { " "<small data-role="move-progress">{progress}</small> })}
+                {labels::progress(migration).map(
+                    |progress| view! { " "<small data-role="move-progress">{progress}</small> },
+                )}
                 {buttons}
             </td>
             <td>{unit::time(migration.downtime.0 as f64)}</td>

@@ -34,11 +34,19 @@ fn Gauges(player: Player, cluster: usize) -> impl IntoView {
             {move || name.get().map(|name| view! { <b>{name}</b> })}
             <Tables title="Gauges">
                 <table class="metrics gauges">
-                    <thead><tr><th scope="col">"Gauge"</th><th scope="col">"History"</th><th scope="col">"Now"</th></tr></thead>
+                    <thead>
+                        <tr>
+                            <th scope="col">"Gauge"</th>
+                            <th scope="col">"History"</th>
+                            <th scope="col">"Now"</th>
+                        </tr>
+                    </thead>
                     <tbody>{move || gauge_rows(&samples.read())}</tbody>
                 </table>
             </Tables>
-            <ul class="reasons" aria-label="Alerts, newest first" data-role="alerts">{move || alert_items(player, &samples.read())}</ul>
+            <ul class="reasons" aria-label="Alerts, newest first" data-role="alerts">
+                {move || alert_items(player, &samples.read())}
+            </ul>
         </Show>
     }
 }
@@ -55,7 +63,10 @@ fn gauge_rows(samples: &[GaugeSample]) -> impl IntoView + use<> {
             <tr class=last.is_alerting(gauge_index).then_some("fault") data-role="gauge">
                 <th scope="row">{gauge.name}<br/><small>{alert_condition}</small></th>
                 <td>{sparkline(samples, gauge_index)}</td>
-                <td>{value}{last.is_alerting(gauge_index).then(|| view! { <br/><b>"alert"</b> })}</td>
+                <td>
+                    {value}
+                    {last.is_alerting(gauge_index).then(|| view! { <br/><b>"alert"</b> })}
+                </td>
             </tr>
         }
     });
@@ -69,7 +80,14 @@ fn alert_items(player: Player, samples: &[GaugeSample]) -> impl IntoView + use<>
             player.pause();
             player.seek(at_micros);
         };
-        view! { <li><button type="button" class="link" on:click=seek>{unit::timestamp(at_micros)}</button>" "{alert.text}</li> }
+        view! {
+            <li>
+                <button type="button" class="link" on:click=seek>
+                    {unit::timestamp(at_micros)}
+                </button>
+                " "{alert.text}
+            </li>
+        }
     });
     items.collect_view()
 }
@@ -88,7 +106,9 @@ fn sparkline(samples: &[GaugeSample], gauge_index: usize) -> impl IntoView + use
         *path += &format!("M{second} 100v-{}h.9V100z", height(sample.values[gauge_index]));
     }
     view! {
-        <svg viewBox=format!("0 0 {count} 100") preserveAspectRatio="none" role="img" aria-label=format!("maximum {}", (gauge.to_number)(max).format())>
+        <svg viewBox=format!("0 0 {count} 100") preserveAspectRatio="none" role="img"
+            aria-label=format!("maximum {}", (gauge.to_number)(max).format())
+        >
             <path d=normal></path>
             <path class="above" d=alert></path>
             <path class="limit" d=format!("M0 {}h{count}", 100 - height(gauge.threshold))></path>

@@ -119,9 +119,11 @@ pub(crate) fn SelectionDetails(selection: HeatSelection) -> impl IntoView {
     view! {
         <p class="muted" role="status" data-role="heat-selection">{status}</p>
         <div class="button-row">
-            <Button label="Zoom in" class="small" data_role="heat-zoom-in" disabled=Signal::derive(move || area.read().is_none())
+            <Button label="Zoom in" class="small" data_role="heat-zoom-in"
+                disabled=Signal::derive(move || area.read().is_none())
                 on_press=move |()| selection.zoom_to(area.get_untracked()) />
-            <Button label="Zoom out" class="small" data_role="heat-zoom-out" disabled=Signal::derive(move || zoom.read().is_none())
+            <Button label="Zoom out" class="small" data_role="heat-zoom-out"
+                disabled=Signal::derive(move || zoom.read().is_none())
                 on_press=move |()| selection.zoom_to(None) />
         </div>
         <div data-role="heat-operations"><EventList player events /></div>

@@ -27,9 +27,11 @@ pub(crate) fn SelectionActions(cluster: Cluster, picture: Picture) -> impl IntoV
     view! {
         {drain_button(cluster, picture)}
         <Show when=move || picture.selected_shard.read().is_some()>
-            <Button label="Split" class="small" data_role="sql-split" disabled=is_resharding on_press=split />
+            <Button label="Split" class="small" data_role="sql-split" disabled=is_resharding
+                on_press=split />
         </Show>
-        <MoveShard picture groups on_move=Callback::new(move |command: String| cluster.run_command(&command)) />
+        <MoveShard picture groups
+            on_move=Callback::new(move |command: String| cluster.run_command(&command)) />
     }
 }
 
@@ -58,7 +60,9 @@ pub(crate) fn AddMachine(cluster: Cluster) -> impl IntoView {
     };
     let add_shard = move |()| cluster.run_sql(ADMIN_CLIENT, "alter cluster add shard");
     view! {
-        <Button label="Add machine" icon="plus" class="small" data_role="sql-add-machine" on_press=join />
-        <Button label="Add shard" icon="plus" class="small" data_role="add-shard" on_press=add_shard />
+        <Button label="Add machine" icon="plus" class="small" data_role="sql-add-machine"
+            on_press=join />
+        <Button label="Add shard" icon="plus" class="small" data_role="add-shard"
+            on_press=add_shard />
     }
 }

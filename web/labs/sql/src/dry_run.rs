@@ -57,8 +57,8 @@ fn describe_outcome(response: DryRunResponse) -> Option<String> {
                 _ => format!("; {passed} of {total} expectations passed"),
             };
             format!(
-                "{summary}A dry run of the whole scenario took {cost}{expectation_note}. {BLOCKS_PAGE} for \
-                 about as long."
+                "{summary}A dry run of the whole scenario took {cost}{expectation_note}. \
+                 {BLOCKS_PAGE} for about as long."
             )
         }
     })
@@ -89,9 +89,25 @@ fn progress(response: Option<&DryRunResponse>) -> impl IntoView + use<> {
     // The final row count is unknown, so the bar is scaled to `DEFAULT_WORK_LIMIT`, the most rows
     // that one node may process. Several nodes together can exceed it; the bar then starts over.
     Either::Right(view! {
-        <progress aria-label="Rows processed" max=DEFAULT_WORK_LIMIT value=rows % DEFAULT_WORK_LIMIT></progress>
-        <p class="muted" data-role="sql-rows-processed">{format!("{done} rows processed in {time}. The limit is {limit} per node.")}</p>
+        <progress aria-label="Rows processed" max=DEFAULT_WORK_LIMIT
+            value=rows % DEFAULT_WORK_LIMIT
+        ></progress>
+        <p class="muted" data-role="sql-rows-processed">
+            {format!("{done} rows processed in {time}. The limit is {limit} per node.")}
+        </p>
     })
+}
+
+/// Says how the dry run ended, given its `latest` response; `None` while it is running.
+fn describe_ending(worker: Worker, latest: RwSignal<Option<DryRunResponse>>) -> Option<String> {
+    if worker.is_running() {
+        None
+    } else if worker.error().is_some() {
+        Some(format!("{DRY_RUN_UNAVAILABLE} {BLOCKS_PAGE}."))
+    } else {
+        let cancelled = || format!("Cancelled. {BLOCKS_PAGE} until it finishes.");
+        Some(latest.get().and_then(describe_outcome).unwrap_or_else(cancelled))
+    }
 }
 
 /// Starts a dry run of `statement`, or else of the one before which the simulation has halted, and
@@ -109,16 +125,7 @@ pub fn panel(
         }
         latest.set(Some(response));
     });
-    let final_message = Memo::new(move |_| {
-        if worker.is_running() {
-            None
-        } else if worker.error().is_some() {
-            Some(format!("{DRY_RUN_UNAVAILABLE} {BLOCKS_PAGE}."))
-        } else {
-            let cancelled = || format!("Cancelled. {BLOCKS_PAGE} until it finishes.");
-            Some(latest.get().and_then(describe_outcome).unwrap_or_else(cancelled))
-        }
-    });
+    let final_message = Memo::new(move |_| describe_ending(worker, latest));
     // Whether the slow statement is the scenario's own, before which the simulation has halted.
     let is_in_scenario = statement.is_none() && player.halted_at.get_untracked().is_some();
     let (running_text, confirm_label) = if is_in_scenario {
@@ -146,13 +153,34 @@ pub fn panel(
     let can_undo = is_in_scenario && player.read(Session::can_undo);
     view! {
         <div class="sql-long-running" data-role="sql-long-running">
-            <p role="status">{move || final_message.get().unwrap_or_else(|| running_text.to_owned())}</p>
+            <p role="status">
+                {move || final_message.get().unwrap_or_else(|| running_text.to_owned())}
+            </p>
             {move || worker.is_running().then(|| progress(latest.read().as_ref()))}
             <div class="button-row">
-                <button type="button" class="button small" title=cancel_tooltip data-role="sql-cancel"
-                    aria-disabled=move || (is_in_scenario && final_message.with(Option::is_some)).then_some("true") on:click=cancel>"Cancel"</button>
-                {can_undo.then(|| view! { <button type="button" class="button small" data-role="sql-undo" on:click=move |_| on_decision.run(Decision::Withdraw)>"Undo the last edit"</button> })}
-                <button type="button" class="button small" data-role="sql-run-anyway" on:click=move |_| on_decision.run(Decision::Run)>{confirm_label}</button>
+                <button type="button" class="button small" title=cancel_tooltip
+                    data-role="sql-cancel"
+                    aria-disabled=move || {
+                        (is_in_scenario && final_message.with(Option::is_some)).then_some("true")
+                    }
+                    on:click=cancel
+                >
+                    "Cancel"
+                </button>
+                {can_undo.then(|| {
+                    view! {
+                        <button type="button" class="button small" data-role="sql-undo"
+                            on:click=move |_| on_decision.run(Decision::Withdraw)
+                        >
+                            "Undo the last edit"
+                        </button>
+                    }
+                })}
+                <button type="button" class="button small" data-role="sql-run-anyway"
+                    on:click=move |_| on_decision.run(Decision::Run)
+                >
+                    {confirm_label}
+                </button>
             </div>
         </div>
     }

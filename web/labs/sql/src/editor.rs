@@ -288,8 +288,8 @@ pub(crate) fn QueryForm(
 ) -> impl IntoView {
     let SqlEditor { textarea, draft } = editor;
     let state = FormState::new(player, editor);
-    let FormState { error, warnings, completions, client, awaiting_confirmation, .. } = state;
-    let example = Memo::new(move |_| cluster_view.with(example));
+    let FormState { error, warnings, client, awaiting_confirmation, .. } = state;
+    let hint = hint(state, Memo::new(move |_| cluster_view.with(example)));
     let submit = move |event: SubmitEvent| {
         event.prevent_default();
         state.run();
@@ -297,49 +297,91 @@ pub(crate) fn QueryForm(
     let on_keydown = move |event: KeyboardEvent| state.on_keydown(&event);
     let on_input = move |_| state.on_input(cluster_view);
     let on_decision = move |decision: Decision| state.decide_on_slow_sql(decision);
+    let session_option = |name: &'static str| {
+        view! { <option value=name>{format!("Session: {name}")}</option> }
+    };
+    view! {
+        <form class="sql-editor" on:submit=submit>
+            <div class="sql-input">
+                <HighlightedText draft
+                    compute_highlights=Callback::new(|text: String| highlight::spans(&text))
+                    diagnostics=Signal::stored(Vec::new()) current_line=Signal::stored(None) />
+                <textarea aria-label="SQL" spellcheck="false" autocapitalize="off"
+                    autocomplete="off" data-role="sql-text" node_ref=textarea
+                    placeholder="Enter SQL, or paste a schema" on:keydown=on_keydown
+                    on:input=on_input
+                ></textarea>
+            </div>
+            <button type="submit" class="button small main" title="Run (Ctrl+Enter)"
+                data-role="sql-run"
+            >
+                "Run"
+            </button>
+            <select class="field" aria-label="Session" data-role="sql-session"
+                on:change=move |event| client.set(event_target_value(&event))
+            >
+                {CLIENTS.map(session_option).collect_view()}
+            </select>
+            <p class="muted" data-role="sql-example" aria-live="polite">{hint}</p>
+            {move || {
+                awaiting_confirmation.get().map(|submission| {
+                    untrack(|| {
+                        dry_run::panel(player, Some(&submission), Callback::new(on_decision))
+                    })
+                })
+            }}
+            <div role="alert">
+                {move || error.get().map(|error| view! { <pre class="sql-error">{error}</pre> })}
+            </div>
+            <div role="status">{move || import_warnings(warnings.get())}</div>
+        </form>
+    }
+}
+
+/// The line below the text area, which offers completions, or else an example to start from.
+fn hint(state: FormState, example: Memo<Option<String>>) -> impl IntoView {
+    let FormState { editor, completions, .. } = state;
     let completion_button = move |word: String| {
         let label = word.clone();
-        view! { " " <button type="button" class="link" on:click=move |_| state.insert_completion(&word)><code>{label}</code></button> }
+        view! {
+            " "
+            <button type="button" class="link" on:click=move |_| state.insert_completion(&word)>
+                <code>{label}</code>
+            </button>
+        }
     };
-    // The line below the text area offers completions, or else an example to start from.
-    let hint = move || match example.get() {
+    move || match example.get() {
         _ if !completions.read().is_empty() => EitherOf3::A(view! {
             <kbd>"Tab"</kbd>{completions.get().into_iter().map(completion_button).collect_view()}
         }),
         Some(query) => {
             let label = query.clone();
             EitherOf3::B(view! {
-                "Example: " <button type="button" class="link" on:click=move |_| editor.set_text(&query)><code>{label}</code></button>
+                "Example: "
+                <button type="button" class="link" on:click=move |_| editor.set_text(&query)>
+                    <code>{label}</code>
+                </button>
             })
         }
         None => EitherOf3::C(view! {
-            <button type="button" class="link" data-role="sql-example-schema" on:click=move |_| editor.set_text(EXAMPLE_SCHEMA)>"Use an example schema"</button>
+            <button type="button" class="link" data-role="sql-example-schema"
+                on:click=move |_| editor.set_text(EXAMPLE_SCHEMA)
+            >
+                "Use an example schema"
+            </button>
         }),
-    };
-    view! {
-        <form class="sql-editor" on:submit=submit>
-            <div class="sql-input">
-                <HighlightedText draft compute_highlights=Callback::new(|text: String| highlight::spans(&text))
-                    diagnostics=Signal::stored(Vec::new()) current_line=Signal::stored(None) />
-                <textarea aria-label="SQL" spellcheck="false" autocapitalize="off" autocomplete="off" data-role="sql-text" node_ref=textarea
-                    placeholder="Enter SQL, or paste a schema" on:keydown=on_keydown on:input=on_input></textarea>
-            </div>
-            <button type="submit" class="button small main" title="Run (Ctrl+Enter)" data-role="sql-run">"Run"</button>
-            <select class="field" aria-label="Session" data-role="sql-session" on:change=move |event| client.set(event_target_value(&event))>
-                {CLIENTS.iter().map(|name| view! { <option value=*name>{format!("Session: {name}")}</option> }).collect_view()}
-            </select>
-            <p class="muted" data-role="sql-example" aria-live="polite">{hint}</p>
-            {move || awaiting_confirmation.get().map(|submission| untrack(|| dry_run::panel(player, Some(&submission), Callback::new(on_decision))))}
-            <div role="alert">{move || error.get().map(|error| view! { <pre class="sql-error">{error}</pre> })}</div>
-            <div role="status">{move || {
-                let warnings = warnings.get();
-                (!warnings.is_empty()).then(|| view! {
-                    <details open=true data-role="sql-import-warnings">
-                        <summary>"Imported with warnings:"</summary>
-                        <ul>{warnings.iter().map(|warning| view! { <li>{warning.clone()}</li> }).collect_view()}</ul>
-                    </details>
-                })
-            }}</div>
-        </form>
     }
+}
+
+/// `None` if there are no warnings.
+fn import_warnings(warnings: Vec<String>) -> Option<impl IntoView> {
+    let item = |warning: String| view! { <li>{warning}</li> };
+    (!warnings.is_empty()).then(|| {
+        view! {
+            <details open=true data-role="sql-import-warnings">
+                <summary>"Imported with warnings:"</summary>
+                <ul>{warnings.into_iter().map(item).collect_view()}</ul>
+            </details>
+        }
+    })
 }

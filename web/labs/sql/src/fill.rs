@@ -46,12 +46,17 @@ pub(crate) fn fill_button(cluster: Cluster) -> impl IntoView {
         });
     };
     view! {
-        <button type="button" class="button small" data-role="fill-tables" title="Add generated rows to every table"
-            disabled=move || cluster.view.read().tables.is_empty() on:click=on_click>
+        <button type="button" class="button small" data-role="fill-tables"
+            title="Add generated rows to every table"
+            disabled=move || cluster.view.read().tables.is_empty()
+            on:click=on_click
+        >
             {move || if is_filling.get() { "Filling…" } else { "Fill tables" }}
         </button>
         <div role="status" data-role="fill-warnings">
-            {move || warnings.get().into_iter().map(|warning| view! { <p>{warning}</p> }).collect_view()}
+            {move || {
+                warnings.get().into_iter().map(|warning| view! { <p>{warning}</p> }).collect_view()
+            }}
         </div>
     }
 }

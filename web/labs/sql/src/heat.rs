@@ -128,13 +128,15 @@ pub(crate) fn panel(cluster: Cluster) -> AnyView {
         <div class="sql-heat" data-role="sql-heat" hidden=is_hidden>
             <div class="sql-toolbar">
                 <h4>"Statements per shard"</h4>
-                <Button label="Inspect hot spot" class="small" data_role="sql-heat-inspect" on_press=move |()| state.select_hot_cell() />
+                <Button label="Inspect hot spot" class="small" data_role="sql-heat-inspect"
+                    on_press=move |()| state.select_hot_cell() />
             </div>
             {figure(state)}
             <p role="status" data-role="sql-heat-status">{status}</p>
             {move || details.get().map(|details| cures_and_keys(state, &details))}
         </div>
-    }.into_any()
+    }
+    .into_any()
 }
 
 fn figure(state: Heat) -> AnyView {
@@ -187,7 +189,13 @@ fn cures_and_keys(state: Heat, details: &CellDetails) -> AnyView {
     let cures = details.cures.iter().cloned().map(|cure| {
         let (label, trade_off) = (cure.label, cure.trade_off);
         let role = format!("sql-cure-{}", label.to_lowercase());
-        view! { <li><Button label=label class="small" data_role=role on_press=move |()| state.apply(&cure, cell_end) />{trade_off}</li> }
+        view! {
+            <li>
+                <Button label=label class="small" data_role=role
+                    on_press=move |()| state.apply(&cure, cell_end) />
+                {trade_off}
+            </li>
+        }
     });
     let cures = cures.collect_view();
     let keys = details.keys.iter().map(|load| key_entry(load, details.sampled)).collect_view();

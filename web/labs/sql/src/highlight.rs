@@ -47,7 +47,11 @@ pub(crate) fn spans(text: &str) -> Vec<HighlightSpan> {
 
 /// The text as colored `<span>` elements.
 pub(crate) fn code(text: &str) -> impl IntoView + use<> {
-    let token = |highlight: HighlightSpan| view! { <span class=highlight.class>{text[highlight.start..highlight.end].to_owned()}</span> };
+    let token = |highlight: HighlightSpan| {
+        view! {
+            <span class=highlight.class>{text[highlight.start..highlight.end].to_owned()}</span>
+        }
+    };
     spans(text).into_iter().map(token).collect_view()
 }
 

@@ -90,11 +90,19 @@ pub(crate) fn history(selection: Selection) -> impl IntoView {
     view! {
         <div class="sql-history" hidden=move || statements.read().is_empty()>
             <h4>"History"</h4>
-            <ol class="sql-list" reversed=true aria-label="Statements, newest first" data-role="sql-list">
-                <For each=listed key=|statement| (statement.seq, statement.text.clone(), statement.latency.0) children=move |statement| item(selection, statement) />
+            <ol class="sql-list" reversed=true aria-label="Statements, newest first"
+                data-role="sql-list"
+            >
+                <For each=listed
+                    key=|statement| (statement.seq, statement.text.clone(), statement.latency.0)
+                    children=move |statement| item(selection, statement) />
             </ol>
             <Show when=has_more>
-                <button type="button" class="link" on:click=move |_| shows_all.update(|shows_all| *shows_all = !*shows_all)>{label}</button>
+                <button type="button" class="link"
+                    on:click=move |_| shows_all.update(|shows_all| *shows_all = !*shows_all)
+                >
+                    {label}
+                </button>
             </Show>
         </div>
     }
@@ -112,8 +120,12 @@ fn item(selection: Selection, statement: StatementSummary) -> impl IntoView {
     let is_selected = move || (selection.seq() == Some(seq)).to_string();
     view! {
         <li>
-            <button type="button" class="link" aria-pressed=is_selected on:click=move |_| selection.select(seq)>
-                <b>{client}</b><code>{text}</code><span class=status_class(status)>{latency}</span>
+            <button type="button" class="link" aria-pressed=is_selected
+                on:click=move |_| selection.select(seq)
+            >
+                <b>{client}</b>
+                <code>{text}</code>
+                <span class=status_class(status)>{latency}</span>
             </button>
         </li>
     }

@@ -96,13 +96,18 @@ fn ClusterPanel(player: Player, index: usize, is_thumbnail: bool) -> impl IntoVi
                     {statements::execution(selection, index).into_any()}
                 </div>
                 <div class="workbench-input">
-                    {editor.map(|editor| view! { <editor::QueryForm player cluster_view=cluster.view editor /> })}
+                    {editor.map(|editor| {
+                        view! {
+                            <editor::QueryForm player cluster_view=cluster.view editor />
+                        }
+                    })}
                     {history::history(selection).into_any()}
                 </div>
                 {tables::schema_tree(cluster, is_first).into_any()}
             </div>
         </section>
-    }.into_any()
+    }
+    .into_any()
 }
 
 fn thumbnail(cluster: cluster::Cluster, selection: history::Selection) -> impl IntoView {
@@ -134,7 +139,9 @@ fn overview(cluster: cluster::Cluster, has_workload_form: bool) -> impl IntoView
             {regions::map(cluster)}
             <topology::Topology cluster is_thumbnail=false />
             <Show when=move || cluster.view.with(|state| state.shards.len() > state.groups.len())>
-                <p class="muted">"Shards of one color share their machines. Only adding a machine adds capacity."</p>
+                <p class="muted">
+                    "Shards of one color share their machines. Only adding a machine adds capacity."
+                </p>
             </Show>
             <progress::Operations cluster />
             {open_transactions}

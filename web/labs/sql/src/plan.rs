@@ -71,13 +71,21 @@ pub(crate) fn Plans(player: Player, statement: Memo<Option<StatementView>>) -> i
         </Show>
         <PlanTable player title="Plan" statement other />
         <Show when=move || baseline_seq().is_some()>
-            <PlanTable player title=Signal::derive(move || format!("Plan of {}", name())) statement=other other=statement />
+            <PlanTable player
+                title=Signal::derive(move || format!("Plan of {}", name()))
+                statement=other other=statement />
         </Show>
         <Show when=move || !baselines.read().is_empty()>
-            <select class="field" aria-label="Compare with" data-role="sql-baseline" on:change=on_change>
-                <option value="" prop:selected=move || baseline_seq().is_none()>"Compare with…"</option>
+            <select class="field" aria-label="Compare with" data-role="sql-baseline"
+                on:change=on_change
+            >
+                <option value="" prop:selected=move || baseline_seq().is_none()>
+                    "Compare with…"
+                </option>
                 <For each=move || baselines.get() key=Baseline::clone let:option>
-                    <option value=option.seq prop:selected=move || baseline_seq() == Some(option.seq)>
+                    <option value=option.seq
+                        prop:selected=move || baseline_seq() == Some(option.seq)
+                    >
                         {format!("{}: {}", baseline_name(&option), option.text)}
                     </option>
                 </For>
@@ -122,7 +130,9 @@ fn PlanTable(
     let plans = Memo::new(move |_| Some((statement.get()?, other.get())));
     view! {
         <Table role="sql-plan" title columns=["Est. rows", "Rows", "Transferred", "Time"]>
-            {move || plans.get().map(|(statement, other)| plan_rows(player, &statement, other.as_ref()))}
+            {move || {
+                plans.get().map(|(statement, other)| plan_rows(player, &statement, other.as_ref()))
+            }}
         </Table>
     }
 }
@@ -158,7 +168,17 @@ fn plan_rows(
         let bytes = line.cost.map_or(0, |cost| cost.bytes);
         let transfer_percent = format!("{}%", bytes * 100 / max_bytes.max(1));
         let metrics = line_metrics(line);
-        view! { <tr class=line.rejected_join_strategy.map(|_| "other")><th scope="row" style=("--depth", depth) style=("--transfer-share", transfer_percent)>{text}{button}</th>{cells(&metrics)}</tr> }
+        view! {
+            <tr class=line.rejected_join_strategy.map(|_| "other")>
+                <th scope="row" style=("--depth", depth)
+                    style=("--transfer-share", transfer_percent)
+                >
+                    {text}
+                    {button}
+                </th>
+                {cells(&metrics)}
+            </tr>
+        }
     };
     statement.plan.iter().map(row).collect_view()
 }
@@ -191,7 +211,9 @@ fn force_button(player: Player, strategy: &str, query: &str) -> impl IntoView + 
         });
     };
     let label = format!("Force strategy {strategy}");
-    view! { " " <button type="button" class="link" data-role="sql-force" on:click=force>{label}</button> }
+    view! {
+        " "<button type="button" class="link" data-role="sql-force" on:click=force>{label}</button>
+    }
 }
 
 /// One shard's share of an operator's work.
@@ -199,7 +221,9 @@ fn shard_stats(cost: &CostEntry) -> impl IntoView + use<> {
     let scanned = unit::rows(cost.rows_scanned);
     let returned = unit::with_commas(cost.rows);
     let elapsed = unit::time(cost.latency.0 as f64);
-    view! { <li>{format!("s{} scanned {scanned} and returned {returned} in {elapsed}", cost.index)}</li> }
+    view! {
+        <li>{format!("s{} scanned {scanned} and returned {returned} in {elapsed}", cost.index)}</li>
+    }
 }
 
 /// Whether `other` exceeds `cost` by more than 10%.

@@ -20,7 +20,8 @@ pub(crate) fn Operations(cluster: Cluster) -> impl IntoView {
     view! {
         <ul class="sql-operations" aria-label="Operations in progress" data-role="sql-operations">
             <Show when=move || cluster.view.read().resharding.is_some()>{resharding(cluster)}</Show>
-            <For each=move || moving.get() key=|shard| *shard children=move |shard| shard_move(cluster, shard) />
+            <For each=move || moving.get() key=|shard| *shard
+                children=move |shard| shard_move(cluster, shard) />
         </ul>
     }
 }
@@ -30,9 +31,13 @@ fn resharding(cluster: Cluster) -> impl IntoView {
     let cancel = move |()| cluster.run_sql(CANCEL_CLIENT, "alter cluster cancel resharding");
     view! {
         <li>
-            <progress aria-label="Rows copied" max="100" value=move || state.read().percent_copied></progress>
-            <span><code>{move || state.get().statement}</code>" is "{move || state.get().status}</span>
-            <Button label="Cancel" class="small" data_role="sql-cancel-resharding" on_press=cancel />
+            <progress aria-label="Rows copied" max="100" value=move || state.read().percent_copied
+            ></progress>
+            <span>
+                <code>{move || state.get().statement}</code>" is "{move || state.get().status}
+            </span>
+            <Button label="Cancel" class="small" data_role="sql-cancel-resharding"
+                on_press=cancel />
         </li>
     }
 }
@@ -46,7 +51,9 @@ fn shard_move(cluster: Cluster, shard: usize) -> impl IntoView {
         <li>
             <progress aria-label="Rows copied" max="100" value=percent></progress>
             <span>{move || state.with(describe_move)}</span>
-            <Button label="Cancel" class="small" data_role="sql-cancel-move" disabled=Signal::derive(move || !state.read().can_cancel) on_press=cancel />
+            <Button label="Cancel" class="small" data_role="sql-cancel-move"
+                disabled=Signal::derive(move || !state.read().can_cancel)
+                on_press=cancel />
         </li>
     }
 }

@@ -43,7 +43,11 @@ pub(crate) fn result_table(selection: Selection) -> impl IntoView {
             .map(|seq| view_model::result_rows(session, seq, visible_range()))
             .unwrap_or_default()
     });
-    let header = |ResultColumn { name, is_numeric }| view! { <th scope="col" class:number=is_numeric>{name}</th> };
+    let header = |ResultColumn { name, is_numeric }| {
+        view! {
+            <th scope="col" class:number=is_numeric>{name}</th>
+        }
+    };
     let rows = move || {
         let is_numeric: Vec<bool> = columns().into_iter().map(|column| column.is_numeric).collect();
         visible_rows.get().into_iter().map(|cells| row(cells, &is_numeric)).collect_view()
@@ -60,13 +64,19 @@ pub(crate) fn result_table(selection: Selection) -> impl IntoView {
         let turn =
             move |_| chosen.set(ChosenPage { statement_seq: selection.seq(), page: target() });
         view! {
-            <button type="button" class="link" data-page=label aria-disabled=move || (target() == page()).to_string()
-                on:click=turn>{label}</button>
+            <button type="button" class="link" data-page=label
+                aria-disabled=move || (target() == page()).to_string()
+                on:click=turn
+            >
+                {label}
+            </button>
         }
     };
     let has_pages = move || row_count() > PAGE_ROWS;
     view! {
-        <div class="sql-result" tabindex="0" role="group" aria-label="Query result" data-role="sql-result">
+        <div class="sql-result" tabindex="0" role="group" aria-label="Query result"
+            data-role="sql-result"
+        >
             <table>
                 <thead><tr>{move || columns().into_iter().map(header).collect_view()}</tr></thead>
                 <tbody>{rows}</tbody>

@@ -32,8 +32,16 @@ enum Tab {
 }
 
 pub(crate) fn thumbnail(selection: Selection) -> impl IntoView {
-    let summary = |statement: &StatementView| view! { <code>{statement.text.clone()}</code>{status_message(statement)}{latency_bars(&statement.shards)} };
-    view! { <div class="sql-statement">{move || selection.statement.read().as_ref().map(summary)}</div> }
+    let summary = |statement: &StatementView| {
+        view! {
+            <code>{statement.text.clone()}</code>
+            {status_message(statement)}
+            {latency_bars(&statement.shards)}
+        }
+    };
+    view! {
+        <div class="sql-statement">{move || selection.statement.read().as_ref().map(summary)}</div>
+    }
 }
 
 /// With an `editor`, the panel has a button that copies the statement into it.
@@ -41,8 +49,13 @@ pub(crate) fn result(selection: Selection, editor: Option<SqlEditor>) -> impl In
     let Selection { player, statement, .. } = selection;
     let summary = move |statement: &StatementView| {
         view! {
-            <div class="sql-toolbar"><h4>{format!("Statement from client “{}”", statement.client)}</h4>{actions(player, statement, editor)}</div>
-            <code class="sql-source">{highlight::code(&unit::truncate(statement.text.clone(), MAX_SHOWN_CHARS))}</code>
+            <div class="sql-toolbar">
+                <h4>{format!("Statement from client “{}”", statement.client)}</h4>
+                {actions(player, statement, editor)}
+            </div>
+            <code class="sql-source">
+                {highlight::code(&unit::truncate(statement.text.clone(), MAX_SHOWN_CHARS))}
+            </code>
             {status_message(statement)}
         }
     };
@@ -50,10 +63,20 @@ pub(crate) fn result(selection: Selection, editor: Option<SqlEditor>) -> impl In
     // is taken to mean that a statement is running.
     view! {
         <div class="sql-statement" data-role="sql-statement">
-            <p class="state waiting" hidden=move || player.breakpoint.read().is_none()>"Statement running"</p>
-            <p class="muted" hidden=move || statement.read().is_some()>"Run a statement to see its result, its plan and its path through the cluster."</p>
+            <p class="state waiting" hidden=move || player.breakpoint.read().is_none()>
+                "Statement running"
+            </p>
+            <p class="muted" hidden=move || statement.read().is_some()>
+                "Run a statement to see its result, its plan and its path through the cluster."
+            </p>
             {move || statement.read().as_ref().map(summary)}
-            <Show when=move || statement.read().as_ref().is_some_and(|selected| !selected.columns.is_empty())>{result_table(selection)}</Show>
+            <Show
+                when=move || {
+                    statement.read().as_ref().is_some_and(|selected| !selected.columns.is_empty())
+                }
+            >
+                {result_table(selection)}
+            </Show>
         </div>
     }
 }
@@ -68,18 +91,34 @@ pub(crate) fn execution(selection: Selection, cluster: usize) -> impl IntoView {
     let shows_plan = move || current_tab() == Tab::Plan;
     let tab_button = move |label: &'static str, role: &'static str, tab: Tab| {
         view! {
-            <button type="button" class="tab" data-role=role aria-pressed=move || (current_tab() == tab).to_string()
-                on:click=move |_| choice.set(Some(tab))>{label}</button>
+            <button type="button" class="tab" data-role=role
+                aria-pressed=move || (current_tab() == tab).to_string()
+                on:click=move |_| choice.set(Some(tab))
+            >
+                {label}
+            </button>
         }
     };
     view! {
         <Show when=move || statement.read().is_some()>
             <div class="sql-execution">
-                <div class="sql-tabs">{tab_button("Plan", "sql-show-plan", Tab::Plan)}{tab_button("Trace", "sql-show-trace", Tab::Trace)}</div>
+                <div class="sql-tabs">
+                    {tab_button("Plan", "sql-show-plan", Tab::Plan)}
+                    {tab_button("Trace", "sql-show-trace", Tab::Trace)}
+                </div>
                 <Show when=shows_plan fallback=move || waterfall(selection).into_any()>
                     <SchemaChange player cluster />
-                    {move || statement.read().as_ref().map(|selected| latency_bars(&selected.shards))}
-                    <Show when=move || statement.read().as_ref().is_some_and(|selected| !selected.plan.is_empty())>
+                    {move || {
+                        statement.read().as_ref().map(|selected| latency_bars(&selected.shards))
+                    }}
+                    <Show
+                        when=move || {
+                            statement
+                                .read()
+                                .as_ref()
+                                .is_some_and(|selected| !selected.plan.is_empty())
+                        }
+                    >
                         <Plans player statement />
                     </Show>
                 </Show>
@@ -118,9 +157,11 @@ fn status_message(statement: &StatementView) -> impl IntoView + use<> {
     let latency = unit::time(statement.latency.0 as f64);
     let straggler = straggler(&statement.shards).unwrap_or_default();
     let text = format!("{} {preposition} {latency}{straggler}", statement.message);
-    Either::Right(
-        view! { <p class=format!("state {}", status_class(statement.status)) data-role="sql-status">{text}</p> },
-    )
+    Either::Right(view! {
+        <p class=format!("state {}", status_class(statement.status)) data-role="sql-status">
+            {text}
+        </p>
+    })
 }
 
 fn actions(
@@ -137,10 +178,20 @@ fn actions(
     };
     view! {
         <div class="button-row">
-            {editor.map(|editor| view! {
-                <button type="button" class="link" data-role="sql-edit" on:click=move |_| editor.set_text(&text)>"Edit statement"</button>
+            {editor.map(|editor| {
+                view! {
+                    <button type="button" class="link" data-role="sql-edit"
+                        on:click=move |_| editor.set_text(&text)
+                    >
+                        "Edit statement"
+                    </button>
+                }
             })}
-            {(statement.row_count > 0).then(|| view! { <button type="button" class="link" on:click=export_csv>"Export CSV"</button> })}
+            {(statement.row_count > 0).then(|| {
+                view! {
+                    <button type="button" class="link" on:click=export_csv>"Export CSV"</button>
+                }
+            })}
         </div>
     }
 }
@@ -170,9 +221,9 @@ fn latency_bars(shards: &[ShardCostView]) -> impl IntoView + use<> {
     let max_latency = max_latency.unwrap_or(0).max(1);
     let bar = |shard: &ShardCostView| {
         let Some(stats) = shard.cost else {
-            return Either::Left(
-                view! { <li class="idle"><b>{shard.name.clone()}</b><span>"not queried"</span></li> },
-            );
+            return Either::Left(view! {
+                <li class="idle"><b>{shard.name.clone()}</b><span>"not queried"</span></li>
+            });
         };
         let width = format!("{}%", (stats.latency.0 * 100 / max_latency).max(1));
         let time = unit::time(stats.latency.0 as f64);
@@ -189,9 +240,13 @@ fn latency_bars(shards: &[ShardCostView]) -> impl IntoView + use<> {
             Some(false) => format!("{label}; hedged, the original request won"),
             Some(true) => format!("{label}; hedged, the backup request won"),
         };
-        Either::Right(
-            view! { <li class=class><b>{shard.name.clone()}</b><i><i style:width=width></i></i><span>{label}</span></li> },
-        )
+        Either::Right(view! {
+            <li class=class>
+                <b>{shard.name.clone()}</b>
+                <i><i style:width=width></i></i>
+                <span>{label}</span>
+            </li>
+        })
     };
     let mut shown: Vec<&ShardCostView> = shards.iter().collect();
     if shown.len() > MAX_LATENCY_BARS {
@@ -200,7 +255,15 @@ fn latency_bars(shards: &[ShardCostView]) -> impl IntoView + use<> {
     }
     let omitted = shown.len().saturating_sub(MAX_LATENCY_BARS);
     view! {
-        <ul class="sql-lanes" aria-label="Shards" data-role="sql-lanes">{shown.into_iter().take(MAX_LATENCY_BARS).map(bar).collect_view()}</ul>
-        {(omitted > 0).then(|| view! { <p class="muted">{format!("The slowest shards are shown; {omitted} more were queried.")}</p> })}
+        <ul class="sql-lanes" aria-label="Shards" data-role="sql-lanes">
+            {shown.into_iter().take(MAX_LATENCY_BARS).map(bar).collect_view()}
+        </ul>
+        {(omitted > 0).then(|| {
+            view! {
+                <p class="muted">
+                    {format!("The slowest shards are shown; {omitted} more were queried.")}
+                </p>
+            }
+        })}
     }
 }

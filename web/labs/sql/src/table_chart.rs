@@ -44,7 +44,9 @@ pub(crate) fn table_chart(table: &TableView) -> impl IntoView + use<> {
     view! {
         <p>"Rows "{table.sharding.clone()}{balance(partitions)}</p>
         <p data-role="sql-bytes">{format!("{total} total, {max} on the largest shard")}</p>
-        <svg viewBox=format!("0 0 {width} {HEIGHT}") width=width role="img" aria-label=format!("Rows of {} per shard, {}", table.name, describe(partitions))>
+        <svg viewBox=format!("0 0 {width} {HEIGHT}") width=width role="img"
+            aria-label=format!("Rows of {} per shard, {}", table.name, describe(partitions))
+        >
             <path d=bars(partitions, width) />
             {labels}
         </svg>
@@ -123,6 +125,8 @@ fn dense_labels(partitions: &Partitions) -> impl IntoView + use<> {
     view! {
         <text class="start" y=BASELINE - MAX_BAR_HEIGHT - 3>{describe(partitions)}</text>
         <text class="start" y=NAME_BASELINE>"s0"</text>
-        <text class="end" x=DENSE_WIDTH y=NAME_BASELINE>{format!("s{}", partitions.len() - 1)}</text>
+        <text class="end" x=DENSE_WIDTH y=NAME_BASELINE>
+            {format!("s{}", partitions.len() - 1)}
+        </text>
     }
 }

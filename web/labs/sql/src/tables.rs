@@ -18,7 +18,11 @@ use crate::table_chart::table_chart;
 const MAX_EXPANDED_TABLES: usize = 4;
 
 pub(crate) fn thumbnail(cluster: Cluster) -> impl IntoView {
-    let figure = |table: &TableView| view! { <figure><b>{table.name.clone()}</b>{table_chart(table)}</figure> };
+    let figure = |table: &TableView| {
+        view! {
+            <figure><b>{table.name.clone()}</b>{table_chart(table)}</figure>
+        }
+    };
     let figures = move || {
         cluster.view.read().tables.iter().take(MAX_EXPANDED_TABLES).map(figure).collect_view()
     };
@@ -38,7 +42,9 @@ pub(crate) fn schema_tree(cluster: Cluster, can_fill: bool) -> impl IntoView {
     view! {
         <div class="sql-schema">
             <div class="sql-toolbar"><h4>"Tables"</h4>{can_fill.then(|| fill_button(cluster))}</div>
-            <p class="muted" hidden=move || !names.read().is_empty()>"No tables yet. Create some in the editor."</p>
+            <p class="muted" hidden=move || !names.read().is_empty()>
+                "No tables yet. Create some in the editor."
+            </p>
             <div class="sql-tables" data-role="sql-tables">
                 <For each=move || names.get() key=String::clone children=branch />
             </div>
@@ -53,7 +59,9 @@ fn branch(cluster: Cluster, name: String, is_open: bool) -> impl IntoView {
     let index = |text: String| view! { <li><small>{text}</small></li> };
     view! {
         <details class="sql-table" open=is_open>
-            <summary><b>{label}</b>" "<span>{move || unit::rows(table.read().total_rows)}</span></summary>
+            <summary>
+                <b>{label}</b>" "<span>{move || unit::rows(table.read().total_rows)}</span>
+            </summary>
             <ul>
                 {move || table.get().columns.into_iter().map(column).collect_view()}
                 {move || table.get().indexes.into_iter().map(index).collect_view()}
@@ -86,11 +94,14 @@ fn distribution(cluster: Cluster, table: Memo<TableView>) -> impl IntoView {
                 <details data-role="sql-rekey">
                     <summary>"Change shard key"</summary>
                     <fieldset class="button-row" disabled=is_resharding>
-                        <For each=keys key=Option::clone children=move |column| shard_key_button(cluster, table, column) />
+                        <For each=keys key=Option::clone
+                            children=move |column| shard_key_button(cluster, table, column) />
                     </fieldset>
                 </details>
             </Show>
-            <Show when=move || table.read().tenant_column.is_some()>{tenant_form(cluster, table, is_resharding)}</Show>
+            <Show when=move || table.read().tenant_column.is_some()>
+                {tenant_form(cluster, table, is_resharding)}
+            </Show>
         </figure>
     }
 }
@@ -131,7 +142,8 @@ fn tenant_form(
             <form class="button-row" on:submit=isolate>
                 <label>
                     {move || table.read().tenant_column.clone()}" = "
-                    <input class="field" size="6" required=true on:input=move |event| tenant.set(event_target_value(&event)) />
+                    <input class="field" size="6" required=true
+                        on:input=move |event| tenant.set(event_target_value(&event)) />
                 </label>
                 <button class="button small" disabled=is_resharding>"Move to a new shard"</button>
             </form>

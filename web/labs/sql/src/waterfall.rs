@@ -55,13 +55,18 @@ pub(crate) fn waterfall(selection: Selection) -> impl IntoView {
     let total = move || unit::time(axis().end.since(axis().start).0 as f64);
     view! {
         <div class="waterfall" data-role="sql-waterfall">
-            <div class="waterfall-axis"><span>{note}</span><div><span>"0"</span><span>{total}</span></div></div>
+            <div class="waterfall-axis">
+                <span>{note}</span>
+                <div><span>"0"</span><span>{total}</span></div>
+            </div>
             <ol aria-label="Steps of the statement">
-                <For each=move || spans().take(MAX_SPANS) key=Clone::clone children=move |(_, axis, span)| row(selection, axis, span, cursor) />
+                <For each=move || spans().take(MAX_SPANS) key=Clone::clone
+                    children=move |(_, axis, span)| row(selection, axis, span, cursor) />
             </ol>
             <Show when=move || trace.read().spans.iter().any(|span| span.is_detail)>
                 <label>
-                    <input type="checkbox" data-role="sql-all-spans" prop:checked=shows_details on:change=move |event| shows_details.set(event_target_checked(&event)) />
+                    <input type="checkbox" data-role="sql-all-spans" prop:checked=shows_details
+                        on:change=move |event| shows_details.set(event_target_checked(&event)) />
                     "Show every shard and replica"
                 </label>
             </Show>
@@ -82,7 +87,9 @@ fn row(selection: Selection, axis: Axis, span: Span, cursor: Memo<Option<Time>>)
     let micros = end.since(start).0;
     view! {
         <li>
-            <button type="button" data-span=kind_name(kind) data-depth=depth aria-current=aria_current on:click=seek>
+            <button type="button" data-span=kind_name(kind) data-depth=depth
+                aria-current=aria_current on:click=seek
+            >
                 <span>{label}</span>
                 <span class="waterfall-track">
                     <i style:left=offset(start) style:width=axis.percent(micros)></i>

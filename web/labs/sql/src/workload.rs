@@ -38,14 +38,26 @@ pub(crate) fn WorkloadForm(player: Player) -> impl IntoView {
     });
     view! {
         <div class="sql-workload-form">
-            <select class="field" aria-label="Workload to start" data-role="sql-workload-choice" on:change=choose>{options.collect_view()}</select>
-            <button type="button" class="button small" aria-label="Edit workload" aria-expanded=move || is_editing.get().to_string()
-                on:click=move |_| is_editing.update(|is_editing| *is_editing = !*is_editing)>"Edit"</button>
-            <Button label="Start workload" class="small" data_role="sql-workload-start" on_press=start />
+            <select class="field" aria-label="Workload to start" data-role="sql-workload-choice"
+                on:change=choose
+            >
+                {options.collect_view()}
+            </select>
+            <button type="button" class="button small" aria-label="Edit workload"
+                aria-expanded=move || is_editing.get().to_string()
+                on:click=move |_| is_editing.update(|is_editing| *is_editing = !*is_editing)
+            >
+                "Edit"
+            </button>
+            <Button label="Start workload" class="small" data_role="sql-workload-start"
+                on_press=start />
         </div>
         <Show when=move || is_editing.get()>
-            <textarea class="field" rows="3" spellcheck="false" autocapitalize="off" aria-label="Workload command" data-role="sql-workload-text"
-                prop:value=move || command.get() on:input=move |event| command.set(event_target_value(&event))></textarea>
+            <textarea class="field" rows="3" spellcheck="false" autocapitalize="off"
+                aria-label="Workload command" data-role="sql-workload-text"
+                prop:value=move || command.get()
+                on:input=move |event| command.set(event_target_value(&event))
+            ></textarea>
         </Show>
         {move || error.get().map(|error| view! { <p class="sql-error" role="alert">{error}</p> })}
     }
@@ -68,7 +80,8 @@ pub(crate) fn WorkloadStatus(cluster: Cluster) -> impl IntoView {
                 <div class="sql-workload-title">
                     <span class=badge_class>{move || workload().status}</span>
                     <span>{move || workload().summary}</span>
-                    <Button label="Stop" class="small" data_role="sql-workload-stop" disabled=Signal::derive(move || !workload().can_stop)
+                    <Button label="Stop" class="small" data_role="sql-workload-stop"
+                        disabled=Signal::derive(move || !workload().can_stop)
                         on_press=move |()| cluster.run_command("workload off") />
                 </div>
                 {move || metrics(&workload())}
@@ -90,7 +103,11 @@ fn metrics(workload: &WorkloadView) -> impl IntoView + use<> {
     let p99 = workload.p99.map_or_else(|| "–".to_owned(), |p99| unit::time(p99.0 as f64));
     view! {
         <dl data-commits=workload.commits>
-            {entry(&format!("Throughput, {period}"), format!("{}/s", unit::with_commas(rate)), is_stalled)}
+            {entry(
+                &format!("Throughput, {period}"),
+                format!("{}/s", unit::with_commas(rate)),
+                is_stalled,
+            )}
             {metric(&format!("p99, {period}"), p99)}
             {metric("Commits", unit::with_commas(workload.commits))}
             {metric("Retries", unit::with_commas(workload.retries))}

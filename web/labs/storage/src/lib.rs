@@ -44,12 +44,20 @@ fn EnginePanel(player: Player, cluster: usize, is_thumbnail: bool) -> impl IntoV
     view! {
         <section class="sheet engine" data-sheet="engine">
             {move || engine.read().as_ref().map(heading)}
-            {figure::responsive("engine-drawing", move |width| diagram(engine.read().as_ref()?, width))}
+            {figure::responsive("engine-drawing", move |width| {
+                diagram(engine.read().as_ref()?, width)
+            })}
             <Show when=move || !is_thumbnail && engine.read().is_some()>
                 {move || engine.read().as_ref().map(notes)}
                 <Tables title="Costs">
                     <table class="metrics" data-role="engine-costs">
-                        <thead><tr><th scope="col">"Amplification"</th><th scope="col">"Measured"</th><th scope="col">"Expected"</th></tr></thead>
+                        <thead>
+                            <tr>
+                                <th scope="col">"Amplification"</th>
+                                <th scope="col">"Measured"</th>
+                                <th scope="col">"Expected"</th>
+                            </tr>
+                        </thead>
                         <tbody>{move || engine.read().as_ref().map(cost_rows)}</tbody>
                     </table>
                 </Tables>
@@ -84,8 +92,15 @@ fn notes(engine: &EngineView) -> impl IntoView + use<> {
     let legend = legend.iter().map(|(class, label)| view! { <li class=*class>{*label}</li> });
     view! {
         <ul class="figure-legend" aria-label="Legend">{legend.collect_view()}</ul>
-        {engine.versions.map(|(retained, above_watermark)| view! {
-            <p data-role="engine-versions">{format!("Versions retained: {retained}. Writes above the GC watermark: {above_watermark}.")}</p>
+        {engine.versions.map(|(retained, above_watermark)| {
+            view! {
+                <p data-role="engine-versions">
+                    {format!(
+                        "Versions retained: {retained}. \
+                         Writes above the GC watermark: {above_watermark}."
+                    )}
+                </p>
+            }
         })}
     }
 }
@@ -93,7 +108,13 @@ fn notes(engine: &EngineView) -> impl IntoView + use<> {
 fn cost_rows(engine: &EngineView) -> impl IntoView + use<> {
     let rows = labels::AMPLIFICATIONS.iter().enumerate().map(|(index, (name, description))| {
         let labels::Amplification { measured, expected } = labels::amplification(engine, index);
-        view! { <tr><th scope="row" title=*description>{*name}</th><td>{measured}</td><td>{expected}</td></tr> }
+        view! {
+            <tr>
+                <th scope="row" title=*description>{*name}</th>
+                <td>{measured}</td>
+                <td>{expected}</td>
+            </tr>
+        }
     });
     rows.collect_view()
 }

@@ -18,7 +18,13 @@ pub(crate) fn chains(db: &DatabaseView) -> impl IntoView + use<> {
             (0..chain.versions.len()).map(|index| version(db, row, index)).collect_view();
         view! { <li><code>{chain.name.to_string()}</code><ol>{versions}</ol></li> }
     });
-    view! { <ul class="version-chains" aria-label="Row versions, oldest first" data-role="version-chains">{rows.collect_view()}</ul> }
+    view! {
+        <ul class="version-chains" aria-label="Row versions, oldest first"
+            data-role="version-chains"
+        >
+            {rows.collect_view()}
+        </ul>
+    }
 }
 
 /// The index of the newest committed version that a snapshot includes.
@@ -46,13 +52,20 @@ fn version(db: &DatabaseView, row: usize, index: usize) -> impl IntoView + use<>
         .filter(|snapshot| version_in_snapshot(versions, snapshot) == Some(index));
     let snapshots = snapshots.map(|snapshot| {
         let txn = &db.transactions[snapshot.transaction];
-        view! { <span class="snapshot-tag" data-role="snapshot" style=("--hue", hue(txn.session))>{format!("▲ {} snapshot", txn.name)}</span> }
+        view! {
+            <span class="snapshot-tag" data-role="snapshot" style=("--hue", hue(txn.session))>
+                {format!("▲ {} snapshot", txn.name)}
+            </span>
+        }
     });
     let readers = readers(db, VersionPosition { row, version: index });
     view! {
         <li>
-            <span class=format!("row-version {}", status_class(status)) style=("--hue", writer.map(|txn| hue(txn.session)))>
-                <b>{value.map_or_else(|| "deleted".to_owned(), |value| value.to_string())}</b><small>{origin}</small>
+            <span class=format!("row-version {}", status_class(status))
+                style=("--hue", writer.map(|txn| hue(txn.session)))
+            >
+                <b>{value.map_or_else(|| "deleted".to_owned(), |value| value.to_string())}</b>
+                <small>{origin}</small>
             </span>
             {snapshots.collect_view()}
             {(!readers.is_empty()).then(|| view! { <small>{format!("read by {readers}")}</small> })}
@@ -80,7 +93,8 @@ mod tests {
 
     #[test]
     fn snapshot_excludes_later_commits() {
-        let text = "end 6s\ndatabase a: repeatable-read, x = 10\nt1: read x\nt2: write x = 12\nt2: commit\nt3: read x";
+        let text = "end 6s\ndatabase a: repeatable-read, x = 10\n\
+                    t1: read x\nt2: write x = 12\nt2: commit\nt3: read x";
         let mut session = Session::open(LABS, text);
         session.run_to_end();
         session.seek(session.end());

@@ -60,7 +60,11 @@ pub fn chart(db: &DatabaseView) -> impl IntoView + use<> {
     let label = format!("{} transactions on {} rows", db.transactions.len(), db.rows.len());
     let names = db.sessions.iter().chain(db.rows.iter().map(|row| &row.name));
     let names = names.enumerate().map(|(lane, name)| {
-        view! { <text x="0" y=lane_y(lane) + 4>{unit::truncate(name.to_string(), MAX_LABEL_CHARS)}</text> }
+        view! {
+            <text x="0" y=lane_y(lane) + 4>
+                {unit::truncate(name.to_string(), MAX_LABEL_CHARS)}
+            </text>
+        }
     });
     let spans = db.transactions.iter().map(|span| span_view(span, step_count));
     let chains = db.rows.iter().enumerate();
@@ -120,7 +124,9 @@ fn span_view(span: &TxnSpanView, step_count: u32) -> impl IntoView + use<> {
     let top = lane_y(span.session) - SPAN_HEIGHT / 2;
     let class = format!("span {}", status_class(span.status));
     view! {
-        <rect class=class style=("--hue", hue(span.session)) x=left y=top width=width height=SPAN_HEIGHT rx=corner_radius></rect>
+        <rect class=class style=("--hue", hue(span.session)) x=left y=top width=width
+            height=SPAN_HEIGHT rx=corner_radius
+        ></rect>
     }
 }
 
@@ -141,7 +147,9 @@ fn version_chain(
         let top = lane_y(lane) - VERSION_RISE + if is_committed { 0 } else { UNCOMMITTED_DROP };
         let width = right.saturating_sub(left).max(MIN_VERSION_WIDTH);
         view! {
-            <rect class=format!("version {class}") style=("--hue", color) x=left y=top width=width height="18" rx="3"></rect>
+            <rect class=format!("version {class}") style=("--hue", color) x=left y=top
+                width=width height="18" rx="3"
+            ></rect>
             <text class="value" x=left + 4 y=top + 13>{value}</text>
         }
     });

@@ -79,10 +79,22 @@ pub(crate) fn SessionControls(
                     run(player, &format!("{name}: {command}"));
                 }
             };
-            view! { <button type="button" class="button small" data-role=format!("txn-{}", kind.keyword()) disabled=move || command(kind).is_none() on:click=on_click>{kind.label()}</button> }
+            view! {
+                <button type="button" class="button small"
+                    data-role=format!("txn-{}", kind.keyword())
+                    disabled=move || command(kind).is_none() on:click=on_click
+                >
+                    {kind.label()}
+                </button>
+            }
         });
         let (label, title) = (format!("Session {name}"), name.clone());
-        view! { <div role="group" aria-label=label data-session=name><b class="snapshot-tag" style=("--hue", hue(index))>{title}</b>{buttons}</div> }
+        view! {
+            <div role="group" aria-label=label data-session=name>
+                <b class="snapshot-tag" style=("--hue", hue(index))>{title}</b>
+                {buttons}
+            </div>
+        }
     };
     let option = move |name: String| {
         let is_selected = row().as_ref() == Some(&name);
@@ -90,13 +102,24 @@ pub(crate) fn SessionControls(
     };
     view! {
         <div class="session-controls">
-            <For each={move || sessions.get().into_iter().enumerate()} key=Clone::clone children=session_buttons />
+            <For
+                each={move || sessions.get().into_iter().enumerate()}
+                key=Clone::clone children=session_buttons />
             <div>
-                <label>"Row"<select class="field" data-role="txn-row" on:change=move |event| chosen_row.set(event_target_value(&event))>
-                    {move || rows.get().into_iter().map(option).collect_view()}
-                </select></label>
-                <label>"Value to write"<input class="field" type="number" value=value.get_untracked() data-role="txn-value"
-                    on:input=move |event| value.set(event_target_value(&event).parse().ok()) /></label>
+                <label>
+                    "Row"
+                    <select class="field" data-role="txn-row"
+                        on:change=move |event| chosen_row.set(event_target_value(&event))
+                    >
+                        {move || rows.get().into_iter().map(option).collect_view()}
+                    </select>
+                </label>
+                <label>
+                    "Value to write"
+                    <input class="field" type="number" value=value.get_untracked()
+                        data-role="txn-value"
+                        on:input=move |event| value.set(event_target_value(&event).parse().ok()) />
+                </label>
             </div>
         </div>
     }

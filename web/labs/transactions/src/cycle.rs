@@ -35,9 +35,20 @@ fn explanation(db: &DatabaseView, dependency_edges: &[DependencyEdge]) -> AnyVie
         };
         let witness_items = witnesses(db, dependency).into_iter().flatten().map(witness_item);
         let premises = dependency.premises().map(|premises| {
-            view! { <details data-role="premises"><summary>"Follows from"</summary>{explanation(db, &premises)}</details> }
+            view! {
+                <details data-role="premises">
+                    <summary>"Follows from"</summary>
+                    {explanation(db, &premises)}
+                </details>
+            }
         });
-        view! { <li>{labels::dependency(db, dependency)}<ul>{witness_items.collect_view()}</ul>{premises}</li> }
+        view! {
+            <li>
+                {labels::dependency(db, dependency)}
+                <ul>{witness_items.collect_view()}</ul>
+                {premises}
+            </li>
+        }
     });
     view! { <ul>{lines.collect_view()}</ul> }.into_any()
 }
@@ -84,7 +95,12 @@ pub(crate) fn Analysis(database: Memo<Option<DatabaseView>>) -> impl IntoView {
         </For>
         <Show when=move || !dependency_edges.read().is_empty()>
             <Diagram label="Dependencies">
-                {move || database.read().as_ref().map(|db| dependency_graph(db, &dependency_edges.read()))}
+                {move || {
+                    database
+                        .read()
+                        .as_ref()
+                        .map(|db| dependency_graph(db, &dependency_edges.read()))
+                }}
             </Diagram>
         </Show>
         {dependencies_outside_anomalies}

@@ -61,8 +61,13 @@ pub(super) fn graph(
     let center_x = |index: usize| index * NODE_PITCH + NODE_WIDTH / 2 + 1;
     let boxes = nodes.iter().enumerate().map(|(index, GraphNode { name, session })| {
         view! {
-            <rect class="span" style=("--hue", chart::hue(*session)) x=center_x(index) - NODE_WIDTH / 2 y=NODE_TOP width=NODE_WIDTH height=NODE_HEIGHT rx="11"></rect>
-            <text class="symbol" x=center_x(index) y="24">{unit::truncate((*name).to_owned(), MAX_NAME_CHARS)}</text>
+            <rect class="span" style=("--hue", chart::hue(*session))
+                x=center_x(index) - NODE_WIDTH / 2 y=NODE_TOP width=NODE_WIDTH height=NODE_HEIGHT
+                rx="11"
+            ></rect>
+            <text class="symbol" x=center_x(index) y="24">
+                {unit::truncate((*name).to_owned(), MAX_NAME_CHARS)}
+            </text>
         }
     });
     // The depth of the lowest detour so far.
@@ -87,10 +92,16 @@ pub(super) fn graph(
         let class = if edge.highlighted { "dependency highlighted" } else { "dependency" };
         let x = from.min(to) + NODE_PITCH / 2;
         let label = unit::truncate(edge.label.clone(), MAX_LABEL_CHARS);
-        arrows.push(view! { <path class=class d=path></path><text text-anchor="middle" x=x y=label_y>{label}</text> });
+        arrows.push(view! {
+            <path class=class d=path></path>
+            <text text-anchor="middle" x=x y=label_y>{label}</text>
+        });
     }
     let width = nodes.len().saturating_sub(1) * NODE_PITCH + NODE_WIDTH + 2;
     view! {
-        <svg width=width height=detour_y + 4 role="img" aria-label=description data-role="cycle">{arrows}{boxes.collect_view()}</svg>
+        <svg width=width height=detour_y + 4 role="img" aria-label=description data-role="cycle">
+            {arrows}
+            {boxes.collect_view()}
+        </svg>
     }
 }

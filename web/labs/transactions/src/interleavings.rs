@@ -180,7 +180,11 @@ pub(crate) fn InterleavingExplorer(player: Player) -> impl IntoView {
     view! {
         <section class="sheet interleaving" data-sheet="interleavings">
             <Show when=move || total.get().is_some()>
-                <button type="button" class="button small" data-role="interleavings-start" on:click=start>{label}</button>
+                <button type="button" class="button small" data-role="interleavings-start"
+                    on:click=start
+                >
+                    {label}
+                </button>
             </Show>
             <Show when=has_results>
                 <progress
@@ -238,7 +242,13 @@ fn outcome_grid(exploration: &Exploration, database: usize) -> impl IntoView + u
             Some(OutcomeKind::Anomaly) => ("✕", "anomaly"),
             Some(OutcomeKind::NotAllCommitted) | None => ("·", "not all committed"),
         };
-        view! { <a class=class href=href.clone() target="_blank" aria-label=format!("Interleaving {number}: {outcome}")>{symbol}</a> }
+        view! {
+            <a class=class href=href.clone() target="_blank"
+                aria-label=format!("Interleaving {number}: {outcome}")
+            >
+                {symbol}
+            </a>
+        }
     });
     view! {
         <tr><td colspan="2"><details>

@@ -23,7 +23,12 @@ use super::interleavings::OutcomeKind;
 use super::labels;
 
 /// Used when nothing is pasted: the initial rows, then one column of steps per session.
-const EXAMPLE: &str = "x = 10\nalice        | bob\nread x       | read x\nwrite x = 11 | write x = 12\ncommit       | commit";
+const EXAMPLE: &str = "\
+x = 10
+alice        | bob
+read x       | read x
+write x = 11 | write x = 12
+commit       | commit";
 
 #[derive(Clone)]
 struct Cell {
@@ -158,21 +163,37 @@ pub(crate) fn IsolationMatrix(labs: Registry) -> impl IntoView {
         let text = text.filter(|text| !text.trim().is_empty());
         start(Some(text.unwrap_or_else(|| EXAMPLE.to_owned())));
     };
-    let error = move || view! { <p class="state fault" role="status">{move || results.read().error.clone()}</p> };
+    let error = move || {
+        view! {
+            <p class="state fault" role="status">{move || results.read().error.clone()}</p>
+        }
+    };
     view! {
         <section class="sheet interleaving" data-sheet="levels">
             <details>
                 <summary>"Compare all databases and isolation levels"</summary>
-                <textarea class="field pasted" rows="5" spellcheck="false" aria-label="Sessions as columns" data-role="levels-pasted"
-                    placeholder=EXAMPLE node_ref=textarea></textarea>
+                <textarea class="field pasted" rows="5" spellcheck="false"
+                    aria-label="Sessions as columns" data-role="levels-pasted"
+                    placeholder=EXAMPLE node_ref=textarea
+                ></textarea>
                 <div class="button-row">
-                    <button type="button" class="button small" data-role="levels-start" on:click=run_pasted>"Run these sessions"</button>
-                    <button type="button" class="button small" data-role="hermitage-start" on:click=move |_| start(None)>"Compute the Hermitage table"</button>
+                    <button type="button" class="button small" data-role="levels-start"
+                        on:click=run_pasted
+                    >
+                        "Run these sessions"
+                    </button>
+                    <button type="button" class="button small" data-role="hermitage-start"
+                        on:click=move |_| start(None)
+                    >
+                        "Compute the Hermitage table"
+                    </button>
                 </div>
                 <Show when=move || !results.read().rows.is_empty() fallback=error>
                     {move || results.read().pasted_sessions.is_none().then(legend)}
                     <Tables title="Levels">
-                        <table class="metrics" data-role="levels">{move || results.with(table)}</table>
+                        <table class="metrics" data-role="levels">
+                            {move || results.with(table)}
+                        </table>
                     </Tables>
                 </Show>
             </details>
@@ -181,7 +202,9 @@ pub(crate) fn IsolationMatrix(labs: Registry) -> impl IntoView {
 }
 
 fn legend() -> impl IntoView {
-    let mut text = "✓ prevented, — not prevented. In parentheses: the result published in Martin Kleppmann's Hermitage (CC BY 4.0).".to_owned();
+    let mut text = "✓ prevented, — not prevented. In parentheses: the result published in \
+                    Martin Kleppmann's Hermitage (CC BY 4.0)."
+        .to_owned();
     for (_, level, _) in LEVELS {
         // Explain each cell in which the emulation differs from the published result.
         for reason in
@@ -198,9 +221,18 @@ fn table(table: &Table) -> impl IntoView + use<> {
     let columns = columns.iter().map(|name| view! { <th scope="col">{*name}</th> });
     let rows = table.rows.iter().zip(LEVELS).map(|(cells, (product, _, level))| {
         let cells = cells.iter().cloned().map(|Cell { class, label, note, href }| {
-            view! { <td class=class><a class="link" href=href target="_blank">{label}</a>" "<small>{note}</small></td> }
+            view! {
+                <td class=class>
+                    <a class="link" href=href target="_blank">{label}</a>" "<small>{note}</small>
+                </td>
+            }
         });
-        view! { <tr><th scope="row">{format!("{} {}", product.keyword(), level.keyword)}</th>{cells.collect_view()}</tr> }
+        view! {
+            <tr>
+                <th scope="row">{format!("{} {}", product.keyword(), level.keyword)}</th>
+                {cells.collect_view()}
+            </tr>
+        }
     });
     view! {
         <thead><tr><th scope="col">"Level"</th>{columns.collect_view()}</tr></thead>

@@ -53,12 +53,16 @@ fn DatabasePanel(player: Player, cluster: usize, is_thumbnail: bool) -> impl Int
         move || database.read().as_ref().is_some_and(|db| db.client_and_commit_counts.is_none());
     view! {
         <Show when=move || !is_thumbnail && clusters.read().first() == Some(&cluster)>
-            <Show when=move || !has_workload.get() fallback=move || view! { <contention::Sliders player /> }>
+            <Show when=move || !has_workload.get()
+                fallback=move || view! { <contention::Sliders player /> }
+            >
                 <controls::SessionControls player database />
             </Show>
         </Show>
         <section class="sheet database" data-sheet="database">
-            {move || database.read().as_ref().map(|database| overview(player, database, is_thumbnail))}
+            {move || {
+                database.read().as_ref().map(|database| overview(player, database, is_thumbnail))
+            }}
             <Show when=is_scripted>
                 {(!is_thumbnail).then_some(move || database.read().as_ref().map(chains::chains))}
                 <chart::Diagram label="Transactions and versions">
@@ -68,7 +72,11 @@ fn DatabasePanel(player: Player, cluster: usize, is_thumbnail: bool) -> impl Int
             </Show>
             {(!is_thumbnail).then(|| view! { <cycle::Analysis database /> })}
         </section>
-        <Show when=move || !is_thumbnail && !has_workload.get() && clusters.read().last() == Some(&cluster)>
+        <Show
+            when=move || {
+                !is_thumbnail && !has_workload.get() && clusters.read().last() == Some(&cluster)
+            }
+        >
             <table::StepTable player />
             <interleavings::InterleavingExplorer player />
             <levels::IsolationMatrix labs=player.labs.simulation_registry />
@@ -84,8 +92,25 @@ fn overview(player: Player, db: &DatabaseView, is_thumbnail: bool) -> impl IntoV
     view! {
         <h3>{labels::title(db)}</h3>
         <p class=format!("state {class}") data-role="database-verdict">{label}</p>
-        {(!is_thumbnail && !db.weakest_violated_levels.is_empty()).then(|| view! { <p data-role="ruled-out"><small>{format!("Violates {} and all stronger levels, as formally defined.", db.weakest_violated_levels.join(", "))}</small></p> })}
-        {last_abort.map(|conflict| view! { <p class="conflict" data-role="conflict"><small>{format!("Last abort: {conflict}")}</small></p> })}
+        {(!is_thumbnail && !db.weakest_violated_levels.is_empty()).then(|| {
+            view! {
+                <p data-role="ruled-out">
+                    <small>
+                        {format!(
+                            "Violates {} and all stronger levels, as formally defined.",
+                            db.weakest_violated_levels.join(", ")
+                        )}
+                    </small>
+                </p>
+            }
+        })}
+        {last_abort.map(|conflict| {
+            view! {
+                <p class="conflict" data-role="conflict">
+                    <small>{format!("Last abort: {conflict}")}</small>
+                </p>
+            }
+        })}
         {(!db.replicas.is_empty()).then(|| replica_list(player, &db.replicas))}
     }
 }
@@ -105,23 +130,49 @@ fn replica_list(player: Player, replicas: &[DatabaseReplicaView]) -> impl IntoVi
             .map(|_| view! { <small>{format!("applied index {}", replica.applied)}</small> });
         view! {
             <li class=class data-node=replica.name.clone()>
-                <button type="button" class="link" on:click=move |_| player.toggle_selection(SelectedItem::Node(name.clone()), /* extend */ false)>{text}</button>
+                <button type="button" class="link"
+                    on:click=move |_| {
+                        player.toggle_selection(
+                            SelectedItem::Node(name.clone()),
+                            /* extend */ false,
+                        );
+                    }
+                >
+                    {text}
+                </button>
                 {applied_index}
             </li>
         }
     };
-    view! { <ul class="machines" aria-label="Replicas">{replicas.iter().map(item).collect_view()}</ul> }
+    view! {
+        <ul class="machines" aria-label="Replicas">{replicas.iter().map(item).collect_view()}</ul>
+    }
 }
 
 /// The locks that sessions hold or wait for, and the session that holds back the GC watermark.
 fn lock_list(db: &DatabaseView) -> impl IntoView + use<> {
     let locks = db.locks.iter().map(|lock| {
         let (class, verb) = if lock.granted { ("", "holds") } else { ("waiting", "waits for") };
-        view! { <li class=class>{format!("{} {verb} {}", lock.session, lock.target)}<small>{lock.mode}</small></li> }
+        view! {
+            <li class=class>
+                {format!("{} {verb} {}", lock.session, lock.target)}
+                <small>{lock.mode}</small>
+            </li>
+        }
     });
     let watermark = db.watermark.as_ref().map(|watermark| {
         let session = &watermark.session;
-        view! { <li>{format!("{session} holds back the GC watermark")}<small>"versions superseded before the watermark can be garbage-collected"</small></li> }
+        view! {
+            <li>
+                {format!("{session} holds back the GC watermark")}
+                <small>"versions superseded before the watermark can be garbage-collected"</small>
+            </li>
+        }
     });
-    view! { <ul class="machines" aria-label="Locks and watermark" data-role="locks">{locks.collect_view()}{watermark}</ul> }
+    view! {
+        <ul class="machines" aria-label="Locks and watermark" data-role="locks">
+            {locks.collect_view()}
+            {watermark}
+        </ul>
+    }
 }

@@ -79,14 +79,34 @@ fn row(
             player.seek(time_micros);
             player.selection.set(vec![SelectedItem::Event(event_seq)]);
         };
-        let conflict = step.conflict.text.as_ref().map(|conflict| view! { <div><small>{conflict.to_string()}</small></div> });
-        let source = |text: String| view! { <small class="source" data-role="source">{text}</small> };
-        let sources = explain_reads(db, index).into_iter().take(MAX_READ_EXPLANATIONS).map(source).collect_view();
-        Either::Right(view! { <td class=class><button type="button" class="link" on:click=seek>{label}</button>{sources}{conflict}</td> })
+        let conflict = step.conflict.text.as_ref().map(|conflict| {
+            view! {
+                <div><small>{conflict.to_string()}</small></div>
+            }
+        });
+        let source = |text: String| {
+            view! {
+                <small class="source" data-role="source">{text}</small>
+            }
+        };
+        let sources = explain_reads(db, index)
+            .into_iter()
+            .take(MAX_READ_EXPLANATIONS)
+            .map(source)
+            .collect_view();
+        Either::Right(view! {
+            <td class=class>
+                <button type="button" class="link" on:click=seek>{label}</button>
+                {sources}
+                {conflict}
+            </td>
+        })
     });
     view! {
         <tr data-role="step">
-            <th scope="row"><b>{aligned_step.session.to_string()}</b>" "<code>{aligned_step.step.text()}</code></th>
+            <th scope="row">
+                <b>{aligned_step.session.to_string()}</b>" "<code>{aligned_step.step.text()}</code>
+            </th>
             {cells.collect_view()}
         </tr>
     }

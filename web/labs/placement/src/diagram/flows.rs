@@ -60,14 +60,27 @@ pub(super) fn key_flows(
             }
             let (start_radius, end_radius, sideways_shift) = (12.0, 14.0, 3.0);
             let chord = Chord::between(start, start_radius, end, end_radius, sideways_shift);
-            let width = BASE_STROKE_WIDTH + EXTRA_STROKE_WIDTH * f64::from(*count) / f64::from(max_count);
+            let width =
+                BASE_STROKE_WIDTH + EXTRA_STROKE_WIDTH * f64::from(*count) / f64::from(max_count);
             let middle = chord.at(0.5);
             let has_label = has_labels && rank < MAX_FLOW_LABELS && clears_nodes(middle);
-            let title = format!("{} keys from {from} to {to}", unit::with_commas(u64::from(*count)));
+            let title =
+                format!("{} keys from {from} to {to}", unit::with_commas(u64::from(*count)));
             Some(view! {
                 <g class="placement-stream" data-role="placement-stream" data-count=*count>
-                    <path class="stream-track" d=chord.curved_path(center, /* bend */ 0.16) stroke-width=format_px(width)><title>{title}</title></path>
-                    {has_label.then(|| svg_label("placement-count", middle.x, middle.y + BASELINE_OFFSET, unit::count(f64::from(*count))))}
+                    <path class="stream-track" d=chord.curved_path(center, /* bend */ 0.16)
+                        stroke-width=format_px(width)
+                    >
+                        <title>{title}</title>
+                    </path>
+                    {has_label.then(|| {
+                        svg_label(
+                            "placement-count",
+                            middle.x,
+                            middle.y + BASELINE_OFFSET,
+                            unit::count(f64::from(*count)),
+                        )
+                    })}
                 </g>
             })
         })

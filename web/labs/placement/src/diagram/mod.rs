@@ -67,8 +67,11 @@ pub(super) fn draw(
 /// The background of a diagram, which receives pointer gestures and dragged nodes.
 fn drop_target(frame: Rect) -> impl IntoView {
     view! {
-        <rect class="placement-background" data-role="placement-background" x=format_px(frame.x + 8.0) y=format_px(frame.y + 4.0)
-            width=format_px((frame.width - 16.0).max(0.0)) height=format_px((frame.height - 8.0).max(0.0))></rect>
+        <rect class="placement-background" data-role="placement-background"
+            x=format_px(frame.x + 8.0) y=format_px(frame.y + 4.0)
+            width=format_px((frame.width - 16.0).max(0.0))
+            height=format_px((frame.height - 8.0).max(0.0))
+        ></rect>
     }
 }
 
@@ -93,7 +96,13 @@ pub(super) fn node_shape(
 ) -> impl IntoView + use<> {
     let point = frame.center();
     if let DiagramKind::Ring(ring_geometry) = &geometry.diagram {
-        return Either::Left(ring_node(placement, ring_geometry, index, point, geometry.has_labels));
+        return Either::Left(ring_node(
+            placement,
+            ring_geometry,
+            index,
+            point,
+            geometry.has_labels,
+        ));
     }
     let node_view = &placement.nodes[index];
     let keys = unit::count(f64::from(node_view.keys));
@@ -102,9 +111,22 @@ pub(super) fn node_shape(
     let fits_name = fits_labels && frame.width * NAME_OVERHANG > name_width;
     let fits_count = fits_labels && frame.width > MIN_BAR_WIDTH_FOR_COUNT;
     Either::Right(view! {
-        <rect class="node-halo" x=format_px(frame.x - BAR_HALO_WIDTH) y=format_px(frame.y - BAR_HALO_WIDTH) width=format_px(frame.width + 2.0 * BAR_HALO_WIDTH) height=format_px(frame.height + 2.0 * BAR_HALO_WIDTH) rx="3"></rect>
-        <rect class="placement-bar" x=format_px(frame.x) y=format_px(frame.y) width=format_px(frame.width) height=format_px(frame.height)></rect>
-        {fits_name.then(|| svg_label("node-name placement-name", point.x, geometry.baseline + 13.0, node_view.name.clone()))}
+        <rect class="node-halo" x=format_px(frame.x - BAR_HALO_WIDTH)
+            y=format_px(frame.y - BAR_HALO_WIDTH)
+            width=format_px(frame.width + 2.0 * BAR_HALO_WIDTH)
+            height=format_px(frame.height + 2.0 * BAR_HALO_WIDTH) rx="3"
+        ></rect>
+        <rect class="placement-bar" x=format_px(frame.x) y=format_px(frame.y)
+            width=format_px(frame.width) height=format_px(frame.height)
+        ></rect>
+        {fits_name.then(|| {
+            svg_label(
+                "node-name placement-name",
+                point.x,
+                geometry.baseline + 13.0,
+                node_view.name.clone(),
+            )
+        })}
         {fits_count.then(|| svg_label("placement-note strong", point.x, frame.y - 4.0, keys))}
     })
 }
@@ -121,20 +143,36 @@ fn ring_node(
     let keys = unit::count(f64::from(node_view.keys));
     let node_position = &ring_geometry.nodes[index];
     // Lowering the baseline by 0.36 of the font size centers the name vertically.
-    let name = ring_geometry.name_font_size(&node_view.name).map(|size| view! {
-        <text class="node-name" text-anchor="middle" x=format_px(point.x) y=format_px(point.y + size * 0.36) style:font-size=format!("{}px", format_px(size))>{node_view.name.clone()}</text>
+    let name = ring_geometry.name_font_size(&node_view.name).map(|size| {
+        view! {
+            <text class="node-name" text-anchor="middle" x=format_px(point.x)
+                y=format_px(point.y + size * 0.36) style:font-size=format!("{}px", format_px(size))
+            >
+                {node_view.name.clone()}
+            </text>
+        }
     });
     let share = unit::percent(f64::from(node_view.key_space_ppm) / 1e6);
     let show_metrics = has_labels && ring_geometry.show_labels;
     view! {
-        <circle class="node-halo" cx=format_px(point.x) cy=format_px(point.y) r=format_px(ring_geometry.node_radius + RING_HALO_WIDTH)></circle>
-        <circle class="node-disk" cx=format_px(point.x) cy=format_px(point.y) r=format_px(ring_geometry.node_radius)></circle>
+        <circle class="node-halo" cx=format_px(point.x) cy=format_px(point.y)
+            r=format_px(ring_geometry.node_radius + RING_HALO_WIDTH)
+        ></circle>
+        <circle class="node-disk" cx=format_px(point.x) cy=format_px(point.y)
+            r=format_px(ring_geometry.node_radius)
+        ></circle>
         {name}
-        {show_metrics.then(|| view! {
-            <text class="node-metric" text-anchor=node_position.anchor x=format_px(node_position.label.x) y=format_px(node_position.label.y)>
-                <tspan>{format!("{keys} keys")}</tspan>
-                <tspan class="node-status" x=format_px(node_position.label.x) dy="1.25em">{share}</tspan>
-            </text>
+        {show_metrics.then(|| {
+            view! {
+                <text class="node-metric" text-anchor=node_position.anchor
+                    x=format_px(node_position.label.x) y=format_px(node_position.label.y)
+                >
+                    <tspan>{format!("{keys} keys")}</tspan>
+                    <tspan class="node-status" x=format_px(node_position.label.x) dy="1.25em">
+                        {share}
+                    </tspan>
+                </text>
+            }
         })}
     }
 }

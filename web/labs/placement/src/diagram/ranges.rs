@@ -26,9 +26,8 @@ pub(super) fn range_bars(
     geometry: &Geometry,
 ) -> impl IntoView + use<> {
     if stage_state.has_too_many_nodes(placement) {
-        let owner_hue = |index: usize| {
-            placement.ranges.get(index).map(|range| node_hue(range.node))
-        };
+        let owner_hue =
+            |index: usize| placement.ranges.get(index).map(|range| node_hue(range.node));
         let cells = paths_by_hue("placement-cells", &|hue| {
             rects_path(bars, |index| owner_hue(index) == Some(hue))
         });
@@ -50,7 +49,14 @@ pub(super) fn range_bars(
             <g data-role="range" data-start=range.start.clone()>
                 {node_path("placement-cells", range.node, path, title)}
                 {fits_labels.then(|| svg_label("placement-note", x, bottom + 12.0, short_start))}
-                {fits_labels.then(|| svg_label("placement-note strong", x, bar.y - 4.0, unit::count(f64::from(range.keys))))}
+                {fits_labels.then(|| {
+                    svg_label(
+                        "placement-note strong",
+                        x,
+                        bar.y - 4.0,
+                        unit::count(f64::from(range.keys)),
+                    )
+                })}
                 {fits_name.then(|| svg_label("placement-label", x, bottom - 5.0, name.to_owned()))}
             </g>
         }

@@ -59,7 +59,14 @@ pub(super) fn slot_map(
         {drop_target(geometry.frame)}
         {cells}
         {names}
-        {geometry.has_labels.then(|| svg_label("placement-note", frame.center().x, frame.y + frame.height + 13.0, truncate_to_width(caption, frame.width)))}
+        {geometry.has_labels.then(|| {
+            svg_label(
+                "placement-note",
+                frame.center().x,
+                frame.y + frame.height + 13.0,
+                truncate_to_width(caption, frame.width),
+            )
+        })}
     }
 }
 

@@ -70,7 +70,9 @@ impl Editor {
     /// The reason why the last edit was refused, if it was.
     pub(crate) fn feedback(self) -> impl IntoView {
         move || {
-            self.error.get().map(|message| view! { <p class="builder-feedback" role="alert" data-role="builder-feedback">{message}</p> })
+            self.error.get().map(|message| view! {
+                <p class="builder-feedback" role="alert" data-role="builder-feedback">{message}</p>
+            })
         }
     }
 }
@@ -84,7 +86,12 @@ pub(crate) fn sections(player: Player) -> AnyView {
         let part = Memo::new(move |_| all.read().get(index).cloned().unwrap_or_default());
         kind_of(&keyword).map(|kind| section(Editor::new(player), index, kind, part))
     };
-    view! { {crate::regions::matrix::section(player)}<For each=keys key=Clone::clone children=child />{add_section(player)} }.into_any()
+    view! {
+        {crate::regions::matrix::section(player)}
+        <For each=keys key=Clone::clone children=child />
+        {add_section(player)}
+    }
+    .into_any()
 }
 
 fn section(editor: Editor, index: usize, kind: &'static PartKind, part: Memo<Part>) -> AnyView {
@@ -98,7 +105,10 @@ fn section(editor: Editor, index: usize, kind: &'static PartKind, part: Memo<Par
     };
     let options = Options { player: editor.player, index, kind, part };
     view! {
-        <div class="builder-section" role="group" aria-label=move || format!("{} {}", kind.title, part.read().name) data-section=kind.title>
+        <div class="builder-section" role="group"
+            aria-label=move || format!("{} {}", kind.title, part.read().name)
+            data-section=kind.title
+        >
             <div class="builder-heading">
                 <h2>{kind.title}" "<span>{move || part.get().detail}</span></h2>
                 <Button label="Remove" class="small" data_role="part-remove" on_press=remove />
@@ -153,22 +163,42 @@ fn add_section(player: Player) -> AnyView {
             parts::add(&text, &cluster, &example_command(player, kind))
         });
     };
-    let option = move |kind: &PartKind| view! { <option value=kind.command.keyword selected=kind.command.keyword == keyword.get_untracked()>{kind.title}</option> };
+    let option = move |kind: &PartKind| {
+        view! {
+            <option value=kind.command.keyword selected=kind.command.keyword == keyword.get_untracked()>
+                {kind.title}
+            </option>
+        }
+    };
     view! {
         <div class="builder-section" role="group" aria-label="New part" data-section="New part">
-            <div class="builder-heading"><h2>"New part"</h2><Button label="Add" class="small" data_role="part-add" on_press=add /></div>
+            <div class="builder-heading">
+                <h2>"New part"</h2>
+                <Button label="Add" class="small" data_role="part-add" on_press=add />
+            </div>
             {editor.feedback()}
             <label class="builder-control part-option">
                 <span>"Kind"</span>
-                <select class="field" id=KIND_MENU_ID on:change=move |event| keyword.set(event_target_value(&event))>{KINDS.iter().map(option).collect_view()}</select>
-                <small>{move || kind_of(&keyword.read()).map(|kind| kind.command.help.replace('`', ""))}</small>
+                <select class="field" id=KIND_MENU_ID
+                    on:change=move |event| keyword.set(event_target_value(&event))
+                >
+                    {KINDS.iter().map(option).collect_view()}
+                </select>
+                <small>
+                    {move || {
+                        kind_of(&keyword.read()).map(|kind| kind.command.help.replace('`', ""))
+                    }}
+                </small>
             </label>
             <Show when=move || { clusters.read().len() > 1 }>
                 <label class="builder-control part-option">
                     <span>"Cluster"</span>
-                    <select class="field" on:change=move |event| chosen_cluster.set(event_target_value(&event))>
+                    <select class="field"
+                        on:change=move |event| chosen_cluster.set(event_target_value(&event))
+                    >
                         <option value="">"All"</option>
-                        <For each=move || clusters.get() key=String::clone children=|name| view! { <option>{name}</option> } />
+                        <For each=move || clusters.get() key=String::clone
+                            children=|name| view! { <option>{name}</option> } />
                     </select>
                 </label>
             </Show>

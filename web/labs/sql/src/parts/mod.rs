@@ -19,8 +19,20 @@ pub(crate) fn status(cluster: Cluster) -> AnyView {
     let tables = cluster
         .select(|view| Some(Vec::from_iter(view.tables.iter().map(|table| table.name.clone()))));
     view! {
-        {move || parts.get().into_iter().map(|part| card(idle_reason(&part, &tables.read()), part)).collect_view()}
-        {move || errors.get().into_iter().map(|error| view! { <p class="sql-error">{error}</p> }).collect_view()}
+        {move || {
+            parts
+                .get()
+                .into_iter()
+                .map(|part| card(idle_reason(&part, &tables.read()), part))
+                .collect_view()
+        }}
+        {move || {
+            errors
+                .get()
+                .into_iter()
+                .map(|error| view! { <p class="sql-error">{error}</p> })
+                .collect_view()
+        }}
     }
     .into_any()
 }
@@ -45,7 +57,11 @@ fn idle_reason(part: &PartView, tables: &[String]) -> Option<String> {
 }
 
 fn card(note: Option<String>, PartView { title, name, status }: PartView) -> impl IntoView {
-    let value = |(label, value): (&'static str, String)| view! { <div><dt>{label}</dt><dd>{value}</dd></div> };
+    let value = |(label, value): (&'static str, String)| {
+        view! {
+            <div><dt>{label}</dt><dd>{value}</dd></div>
+        }
+    };
     view! {
         <div class="sql-workload sql-part" data-part=title>
             <h4>{title}" "<code>{name}</code></h4>

@@ -59,7 +59,10 @@ impl Options {
     fn list(self) -> AnyView {
         let count = Memo::new(move |_| self.part.read().groups(self.group_words()).len());
         let each = move || 0..=count.get();
-        view! { <For each=each key=Clone::clone children=move |nth: usize| self.group(nth, count) /> }.into_any()
+        view! {
+            <For each=each key=Clone::clone children=move |nth: usize| self.group(nth, count) />
+        }
+        .into_any()
     }
 
     /// Shows only the head's field until the group exists. `count` is the number that do.
@@ -85,8 +88,10 @@ impl Options {
                 <Show when=exists>
                     {fields(&words[1..])}
                     <div class="button-row">
-                        <Button label="Move up" class="small" data_role="option-up" disabled=is_first on_press=move_up />
-                        <Button label="Delete" class="small" data_role="option-delete" on_press=remove />
+                        <Button label="Move up" class="small" data_role="option-up"
+                            disabled=is_first on_press=move_up />
+                        <Button label="Delete" class="small" data_role="option-delete"
+                            on_press=remove />
                     </div>
                 </Show>
                 {editor.feedback()}
@@ -173,7 +178,11 @@ impl Options {
         });
         let hint = (group.unwrap_or(0) == 0).then(|| description.replace('`', ""));
         view! {
-            <label class="builder-control part-option" data-control=word><span>{label}</span>{control}<small>{hint}</small></label>
+            <label class="builder-control part-option" data-control=word>
+                <span>{label}</span>
+                {control}
+                <small>{hint}</small>
+            </label>
             {editor.feedback()}
         }
         .into_any()
@@ -206,10 +215,23 @@ fn control(
     };
     let placeholder = format!("e.g. {}", example.trim_start_matches(word).trim());
     if example == word {
-        view! { <input type="checkbox" prop:checked=move || current.read().is_some() on:click=on_toggle /> }.into_any()
+        view! {
+            <input type="checkbox" prop:checked=move || current.read().is_some()
+                on:click=on_toggle />
+        }
+        .into_any()
     } else if example.contains('"') {
-        view! { <textarea class="field" rows="3" spellcheck="false" placeholder=placeholder prop:value=value on:change=on_text></textarea> }.into_any()
+        view! {
+            <textarea class="field" rows="3" spellcheck="false" placeholder=placeholder
+                prop:value=value on:change=on_text
+            ></textarea>
+        }
+        .into_any()
     } else {
-        view! { <input class="field" autocapitalize="off" placeholder=placeholder prop:value=value on:change=on_text /> }.into_any()
+        view! {
+            <input class="field" autocapitalize="off" placeholder=placeholder prop:value=value
+                on:change=on_text />
+        }
+        .into_any()
     }
 }

@@ -19,7 +19,9 @@ pub(crate) fn section(player: Player) -> AnyView {
     };
     view! {
         <Show when=move || { regions.read().len() > 1 }>
-            <div class="builder-section" role="group" aria-label="Between regions" data-section="Between regions">
+            <div class="builder-section" role="group" aria-label="Between regions"
+                data-section="Between regions"
+            >
                 <div class="builder-heading"><h2>"Between regions"</h2></div>
                 {editor.feedback()}
                 {tables}
@@ -41,8 +43,16 @@ fn table(player: Player, editor: Editor, matrix: Matrix, regions: &[String]) -> 
     };
     view! {
         <table class="region-matrix">
-            <caption>{if matrix == Matrix::Latency { "Latency, one way" } else { "Price in dollars per GB" }}</caption>
-            <thead><tr><th scope="col">"From"</th>{regions.iter().map(heading).collect_view()}</tr></thead>
+            <caption>
+                {if matrix == Matrix::Latency {
+                    "Latency, one way"
+                } else {
+                    "Price in dollars per GB"
+                }}
+            </caption>
+            <thead>
+                <tr><th scope="col">"From"</th>{regions.iter().map(heading).collect_view()}</tr>
+            </thead>
             <tbody>{regions.iter().map(row).collect_view()}</tbody>
         </table>
     }
@@ -63,5 +73,9 @@ fn cell(player: Player, editor: Editor, matrix: Matrix, from: String, to: String
         let value = event_target_value(&event);
         editor.submit(|text| matrix.set(text, &from, &to, value.trim()));
     };
-    view! { <input class="field" autocapitalize="off" aria-label=label placeholder=placeholder prop:value=value on:change=on_change /> }.into_any()
+    view! {
+        <input class="field" autocapitalize="off" aria-label=label placeholder=placeholder
+            prop:value=value on:change=on_change />
+    }
+    .into_any()
 }

@@ -51,7 +51,11 @@ pub(crate) fn map(cluster: Cluster) -> AnyView {
         player.coarse_revision.track();
         player.read(|session| view_model::region_map(session, index))
     });
-    let draw = |map: RegionMapView| view! { <div class="region-map" data-role="region-map">{picture(&map)}{route_table(&map)}</div> };
+    let draw = |map: RegionMapView| {
+        view! {
+            <div class="region-map" data-role="region-map">{picture(&map)}{route_table(&map)}</div>
+        }
+    };
     (move || latest.get().map(draw)).into_any()
 }
 
@@ -71,7 +75,16 @@ fn picture(map: &RegionMapView) -> Option<AnyView> {
         .iter()
         .map(|region| format!("{}: {}", region.name, describe(region, map.is_pinned).join(", ")));
     let label = format!("Map of regions. {}.", Vec::from_iter(summaries).join(". "));
-    Some(view! { <svg viewBox=format!("0 0 360 {height}") role="img" aria-label=label>{lines}{labels}{boxes}</svg> }.into_any())
+    Some(
+        view! {
+            <svg viewBox=format!("0 0 360 {height}") role="img" aria-label=label>
+                {lines}
+                {labels}
+                {boxes}
+            </svg>
+        }
+        .into_any(),
+    )
 }
 
 /// The width shows the pair's share of all traffic between regions.
@@ -85,7 +98,10 @@ fn route_line(map: &RegionMapView, route: &RouteView, centers: &[Point]) -> AnyV
     let total_bytes: u64 = map.routes.iter().map(|other| other.bytes).sum();
     let width = 1 + MAX_EXTRA_LINE_WIDTH * pair_bytes / total_bytes.max(1);
     let (Point { x: x1, y: y1 }, Point { x: x2, y: y2 }) = (centers[route.from], centers[route.to]);
-    view! { <line class:is-broken=route.is_partitioned x1=x1 y1=y1 x2=x2 y2=y2 stroke-width=width /> }.into_any()
+    view! {
+        <line class:is-broken=route.is_partitioned x1=x1 y1=y1 x2=x2 y2=y2 stroke-width=width />
+    }
+    .into_any()
 }
 
 fn round_trip(route: &RouteView) -> String {
@@ -96,7 +112,8 @@ fn route_label(route: &RouteView, centers: &[Point]) -> AnyView {
     let (from, to) = (centers[route.from], centers[route.to]);
     view! {
         <g transform=format!("translate({} {})", from.x.midpoint(to.x), from.y.midpoint(to.y))>
-            <rect x="-28" y="-10" width="56" height="20" rx="10" /><text y="4">{round_trip(route)}</text>
+            <rect x="-28" y="-10" width="56" height="20" rx="10" />
+            <text y="4">{round_trip(route)}</text>
         </g>
     }
     .into_any()
@@ -131,7 +148,9 @@ fn region_box(region: &RegionView, is_pinned: bool, Point { x, y }: Point) -> An
     let is_down = region.nodes.iter().all(|node| !node.is_up);
     let line = |(text, y): (String, i32)| view! { <text y=y>{text}</text> };
     view! {
-        <g class:is-broken=is_down data-region=region.name.clone() transform=format!("translate({x} {y})")>
+        <g class:is-broken=is_down data-region=region.name.clone()
+            transform=format!("translate({x} {y})")
+        >
             <rect x="-64" y="-36" width="128" height="72" rx="16" />
             <text class="region-name" y="-18">{title}</text>
             {describe(region, is_pinned).into_iter().zip(DETAIL_BASELINES).map(line).collect_view()}
@@ -144,7 +163,12 @@ fn route_table(map: &RegionMapView) -> AnyView {
     let row = |route: &RouteView| {
         let name = format!("{} to {}", map.regions[route.from].name, map.regions[route.to].name);
         view! {
-            <tr><th scope="row">{name}</th><td>{round_trip(route)}</td><td>{format!("${}", route.price)}</td><td>{unit::bytes(route.bytes as f64)}</td></tr>
+            <tr>
+                <th scope="row">{name}</th>
+                <td>{round_trip(route)}</td>
+                <td>{format!("${}", route.price)}</td>
+                <td>{unit::bytes(route.bytes as f64)}</td>
+            </tr>
         }
     };
     let cost = map.transfer_cost.as_ref().map(|dollars| {
@@ -153,7 +177,12 @@ fn route_table(map: &RegionMapView) -> AnyView {
     view! {
         <table>
             {cost.map(|text| view! { <caption>{text}</caption> })}
-            <thead><tr>{["Route", "Round trip", "Per GB", "Sent"].map(|heading| view! { <th scope="col">{heading}</th> })}</tr></thead>
+            <thead>
+                <tr>
+                    {["Route", "Round trip", "Per GB", "Sent"]
+                        .map(|heading| view! { <th scope="col">{heading}</th> })}
+                </tr>
+            </thead>
             <tbody>{map.routes.iter().take(MAX_ROUTES).map(row).collect_view()}</tbody>
         </table>
     }
