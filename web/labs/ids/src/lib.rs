@@ -8,7 +8,7 @@ pub mod decoder;
 
 use leptos::prelude::*;
 use shardlab_lab_ids as ids;
-use shardlab_lab_ids::view_model::{self, GeneratorsView};
+use shardlab_lab_ids::view_model::{self, GeneratorsView, LastId};
 use shardlab_layout::point::{format_fixed, format_px};
 use shardlab_layout::unit;
 use shardlab_ui::lab::{LabUi, Panel};
@@ -49,7 +49,9 @@ fn Generators(player: Player, cluster: usize, is_thumbnail: bool) -> impl IntoVi
         <section class="sheet" data-sheet="ids">
             <h3>{text_of(title)}</h3>
             <p class="muted">{text_of(counter_summary)}</p>
-            <svg class="leaves" viewBox="0 0 400 100" preserveAspectRatio="none" role="img" aria-label=text_of(index_summary)>
+            <svg class="leaves" viewBox="0 0 400 100" preserveAspectRatio="none" role="img"
+                aria-label=text_of(index_summary)
+            >
                 <path d=text_of(leaf_bars) />
             </svg>
             {(!is_thumbnail)
@@ -65,15 +67,13 @@ const MAX_LATEST_IDS: usize = 8;
 /// The part of its slot that a bar fills; the rest is the gap to the next bar.
 const BAR_WIDTH_FRACTION: f64 = 0.86;
 
-/// The latest ID of each node, keyed by the node's name.
-fn latest_id_list(latest_ids: Memo<Vec<(String, String)>>) -> impl IntoView {
+/// Lists each node with its latest ID.
+fn latest_id_list(latest_ids: Memo<Vec<LastId>>) -> impl IntoView {
+    let item = |LastId { node_name, id }: LastId| {
+        view! { <li><span>{node_name}", latest"</span><code>{id}</code></li> }
+    };
     view! {
-        <ul class="latest">
-            {move || {
-                let rows = latest_ids.get().into_iter();
-                rows.map(|(node, id)| view! { <li><span>{node}", latest"</span><code>{id}</code></li> }).collect_view()
-            }}
-        </ul>
+        <ul class="latest">{move || latest_ids.get().into_iter().map(item).collect_view()}</ul>
     }
 }
 
@@ -103,7 +103,8 @@ fn counter_summary(ids: &GeneratorsView) -> String {
 
 fn index_summary(ids: &GeneratorsView) -> String {
     format!(
-        "Index (bars show page fill): {} leaf pages of capacity {}, {} splits; 1,000 inserts touch {} leaves",
+        "Index (bars show page fill): {} leaf pages of capacity {}, {} splits; \
+         1,000 inserts touch {} leaves",
         unit::with_commas(ids.leaf_count),
         ids.page_capacity,
         unit::with_commas(ids.splits),

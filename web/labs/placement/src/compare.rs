@@ -211,34 +211,57 @@ pub fn Compare(player: Player) -> impl IntoView {
                 <Button label=label class="small" data_role="compare-start" on_press=move |()| {
                     if table.worker.is_running() { table.worker.stop() } else { table.start() }
                 } />
-                <Button label="Compare all strategies on these keys" class="small" data_role="compare-all"
+                <Button label="Compare all strategies on these keys" class="small"
+                    data_role="compare-all"
                     on_press=move |()| declare_all_strategies(player) />
             </div>
             <Show when=move || table.worker.is_running()>
-                <progress aria-label="Strategies measured" max="200" prop:value=move || table.progress().to_string()></progress>
+                <progress aria-label="Strategies measured" max="200"
+                    prop:value=move || table.progress().to_string()
+                ></progress>
             </Show>
             <p role="status" data-role="compare-status">{move || table.status(is_stale)}</p>
             <Show when=move || !table.rows.with(Vec::is_empty)>
-                <Tables title="Strategies">
-                    <div class="compare-scroll" tabindex="0" role="region" aria-label="Comparison of strategies">
-                        <table class="metrics compare-table">
-                            <thead><tr>
-                                {sortable_header(table, Column::Name, NAME_HEADING)}
-                                {headings().into_iter().enumerate().map(|(index, heading)| sortable_header(table, Column::Metric(index), heading)).collect_view()}
-                            </tr></thead>
-                            <tbody>
-                                {move || table.sorted_rows().into_iter().map(row).collect_view()}
-                            </tbody>
-                        </table>
-                    </div>
-                </Tables>
-                <div class="button-row">
-                    <Button label="Export CSV" class="small" data_role="compare-csv"
-                        on_press=move |()| export::download_text("strategies.csv", "text/csv", &csv(&table.export_rows())) />
-                    <Button label="Export Markdown" class="small" data_role="compare-markdown"
-                        on_press=move |()| export::download_text("strategies.md", "text/markdown", &markdown(&table.export_rows())) />
-                </div>
+                {results(table)}
             </Show>
+        </div>
+    }
+}
+
+/// The sortable table, and the buttons that export it.
+fn results(table: Comparison) -> impl IntoView {
+    let metric_header = move |(index, heading): (usize, Heading)| {
+        sortable_header(table, Column::Metric(index), heading)
+    };
+    view! {
+        <Tables title="Strategies">
+            <div class="compare-scroll" tabindex="0" role="region"
+                aria-label="Comparison of strategies"
+            >
+                <table class="metrics compare-table">
+                    <thead><tr>
+                        {sortable_header(table, Column::Name, NAME_HEADING)}
+                        {headings().into_iter().enumerate().map(metric_header).collect_view()}
+                    </tr></thead>
+                    <tbody>
+                        {move || table.sorted_rows().into_iter().map(row).collect_view()}
+                    </tbody>
+                </table>
+            </div>
+        </Tables>
+        <div class="button-row">
+            <Button label="Export CSV" class="small" data_role="compare-csv"
+                on_press=move |()| {
+                    export::download_text("strategies.csv", "text/csv", &csv(&table.export_rows()));
+                } />
+            <Button label="Export Markdown" class="small" data_role="compare-markdown"
+                on_press=move |()| {
+                    export::download_text(
+                        "strategies.md",
+                        "text/markdown",
+                        &markdown(&table.export_rows()),
+                    );
+                } />
         </div>
     }
 }
@@ -256,10 +279,16 @@ fn sortable_header(table: Comparison, column: Column, heading: Heading) -> impl 
     };
     view! {
         <th scope="col" aria-sort=aria_sort>
-            <button type="button" title=tooltip data-role="compare-sort" on:click=move |_| {
-                let was_ascending = table.sort.get_untracked() == Some(SortOrder { column, descending: false });
-                table.sort.set(Some(SortOrder { column, descending: was_ascending }));
-            }>{name}{arrow}</button>
+            <button type="button" title=tooltip data-role="compare-sort"
+                on:click=move |_| {
+                    let was_ascending =
+                        table.sort.get_untracked() == Some(SortOrder { column, descending: false });
+                    table.sort.set(Some(SortOrder { column, descending: was_ascending }));
+                }
+            >
+                {name}
+                {arrow}
+            </button>
         </th>
     }
 }

@@ -74,11 +74,18 @@ struct CellPosition {
     index: u64,
 }
 
+/// The replica with whose log the others are compared. A deposed leader may still claim the role,
+/// so the highest term decides.
+fn newest_leader(replicas: &[ReplicaView], cluster: usize) -> Option<&ReplicaView> {
+    let members = replicas.iter().filter(|replica| replica.cluster as usize == cluster);
+    members.filter(|replica| replica.is_leader()).max_by_key(|replica| replica.term)
+}
+
 /// The text below the grid about one cell; `None` if the cell no longer exists.
 fn describe_cell(replicas: &[ReplicaView], cluster: usize, cell: CellPosition) -> Option<String> {
     let CellPosition { node_id, index } = cell;
     let replica = replicas.iter().find(|replica| replica.id.0 == node_id)?;
-    let leader = leader_or_most_recent_replica(replicas, cluster);
+    let leader = newest_leader(replicas, cluster);
     let row = replica_log(replica, leader, /* first_index */ index);
     let cell = row.cells.into_iter().find(|cell| cell.index == index)?;
     Some(format!("{}: {}", replica.name, cell.description))
@@ -102,36 +109,12 @@ pub fn Logs(
     let visible_range =
         Memo::new(move |_| replicas(player).with(|replicas| LogWindow::new(replicas, cluster)));
 
-    // Interaction. `hovered` is the cell that was last hovered or focused.
+    // The cell that was last hovered or focused.
     let hovered = RwSignal::new(None::<CellPosition>);
     let hovered_description = Memo::new(move |_| {
         let cell = hovered.get()?;
         replicas(player).with(|replicas| describe_cell(replicas, cluster, cell))
     });
-    let on_hover = move |event: Event| {
-        if let Some(position) = event_cell(&event) {
-            hovered.set(Some(position));
-        }
-    };
-    let select_entry = move |event: &Event| {
-        let Some(CellPosition { node_id: id, index }) = event_cell(event) else { return };
-        event.stop_propagation();
-        let name = replicas(player).with_untracked(|replicas| {
-            replicas.iter().find(|replica| replica.id.0 == id).map(|replica| replica.name.clone())
-        });
-        if let Some(name) = name {
-            let extend_selection = false;
-            player.toggle_selection(SelectedItem::LogEntry { node: name, index }, extend_selection);
-        }
-    };
-    let on_keydown = move |event: KeyboardEvent| {
-        if matches!(event.key().as_str(), "Enter" | " ") {
-            event.prevent_default();
-            select_entry(&event);
-        } else {
-            move_focus(&event);
-        }
-    };
     // Roving tabindex: one cell is a tab stop, and arrow keys reach the others.
     let tab_stop = Memo::new(move |_| {
         hovered.get().or_else(|| {
@@ -142,7 +125,6 @@ pub fn Logs(
         })
     });
 
-    // Layout.
     let grid_frame = move || split_frame(frame.get(), ids.with(Vec::len)).logs;
     let has_room = Memo::new(move |_| grid_frame().height >= 1.0);
     // With few columns, cells are wide enough to show their commands.
@@ -152,33 +134,23 @@ pub fn Logs(
         available.clamp(MIN_CELL_WIDTH, MAX_CELL_WIDTH) as u32
     });
     let show_commands = Memo::new(move |_| column_width.get() >= MIN_CELL_WIDTH_FOR_COMMANDS);
+    let grid = Grid {
+        player,
+        cluster,
+        ids,
+        visible_range,
+        hovered,
+        tab_stop,
+        column_width,
+        show_commands,
+    };
     let window_caption = move || {
-        visible_range.with(|visible_range| {
-            shardlab_layout::replica_group::window_caption(
-                visible_range.first_index,
-                visible_range.last_index,
-                visible_range.longest_log_end,
-            )
-        })
+        let LogWindow { first_index, last_index, longest_log_end } = visible_range.get();
+        shardlab_layout::replica_group::window_caption(first_index, last_index, longest_log_end)
     };
     let drawing_frame = move || split_frame(frame.get(), ids.with(Vec::len)).ring;
-    let is_narrow = move || drawing_frame().width < NARROW_GROUP_WIDTH;
-    let add_button_left = move || drawing_frame().x + if is_narrow() { 4.0 } else { 12.0 };
-    let add_node = move |()| {
-        let name = player.read(|session| session.next_node_name(Some(cluster)));
-        // Adds the command to the scenario's text, at the current playback time.
-        player.inject_statement(&format!("join {name}"));
-    };
     view! {
-        <div
-            class="group-tools"
-            class:narrow=is_narrow
-            style:display=move || if drawing_frame().width < MIN_WIDTH_FOR_ADD_BUTTON { "none" } else { "block" }
-            style:left=move || format!("{}px", format_px(add_button_left()))
-            style:top=move || format!("{}px", format_px(drawing_frame().y + 8.0))
-        >
-            <Button label="Add a node" icon="plus" class="small" data_role="group-add" on_press=add_node />
-        </div>
+        {add_node_button(player, cluster, drawing_frame)}
         <Show when=move || has_room.get()><div
             class="logs"
             data-role="logs"
@@ -188,28 +160,7 @@ pub fn Logs(
             style:height=move || format!("{}px", format_px(grid_frame().height))
         >
             <div class="logs-scroll">
-                <div
-                    class="logs-grid"
-                    role="grid"
-                    aria-label="Logs"
-                    style=("--columns", move || visible_range.get().column_count().to_string())
-                    style=("--column-width", move || format!("{}px", column_width.get()))
-                    on:mouseover=move |event: MouseEvent| on_hover(event.into())
-                    on:focusin=move |event| on_hover(event.into())
-                    on:click=move |event: MouseEvent| select_entry(&event)
-                    on:keydown=on_keydown
-                >
-                    <div class="log-row head" role="row">
-                        <span role="columnheader" class="log-name">"Log"</span>
-                        {move || {
-                            let visible_range = visible_range.get();
-                            (visible_range.first_index..=visible_range.last_index).map(|index| view! { <span role="columnheader">{index.to_string()}</span> }).collect_view()
-                        }}
-                    </div>
-                    <For each=move || ids.get() key=|id| *id let:id>
-                        <LogRow player=player cluster=cluster id=id visible_range=visible_range tab_stop=tab_stop show_commands=show_commands />
-                    </For>
-                </div>
+                {grid.render()}
             </div>
             <p class="logs-detail" data-role="cell-detail">
                 {move || match hovered_description.get() {
@@ -220,6 +171,99 @@ pub fn Logs(
             </p>
         </div></Show>
     }
+}
+
+/// The "Add a node" button, in the top left corner of the drawing of the group's nodes.
+fn add_node_button(
+    player: Player,
+    cluster: usize,
+    drawing_frame: impl Fn() -> Rect + Copy + Send + Sync + 'static,
+) -> impl IntoView {
+    let is_narrow = move || drawing_frame().width < NARROW_GROUP_WIDTH;
+    let add_button_left = move || drawing_frame().x + if is_narrow() { 4.0 } else { 12.0 };
+    let add_node = move |()| {
+        let name = player.read(|session| session.next_node_name(Some(cluster)));
+        // Adds the command to the scenario's text, at the current playback time.
+        player.inject_statement(&format!("join {name}"));
+    };
+    view! {
+        <div class="group-tools" class:narrow=is_narrow
+            style:display=move || {
+                if drawing_frame().width < MIN_WIDTH_FOR_ADD_BUTTON {
+                    "none"
+                } else {
+                    "block"
+                }
+            }
+            style:left=move || format!("{}px", format_px(add_button_left()))
+            style:top=move || format!("{}px", format_px(drawing_frame().y + 8.0))
+        >
+            <Button label="Add a node" icon="plus" class="small" data_role="group-add"
+                on_press=add_node />
+        </div>
+    }
+}
+
+/// The reactive state that the rows of one grid share.
+#[derive(Clone, Copy)]
+struct Grid {
+    player: Player,
+    cluster: usize,
+    /// The node ID of each row.
+    ids: Memo<Vec<u32>>,
+    visible_range: Memo<LogWindow>,
+    hovered: RwSignal<Option<CellPosition>>,
+    tab_stop: Memo<Option<CellPosition>>,
+    column_width: Memo<u32>,
+    show_commands: Memo<bool>,
+}
+
+impl Grid {
+    /// The header row and the replicas' rows, inside the element that handles their events.
+    fn render(self) -> impl IntoView {
+        let Self { player, cluster, ids, visible_range, hovered, .. } = self;
+        let Self { tab_stop, column_width, show_commands, .. } = self;
+        let on_hover = move |event: Event| {
+            if let Some(position) = event_cell(&event) {
+                hovered.set(Some(position));
+            }
+        };
+        let on_keydown = move |event: KeyboardEvent| {
+            if matches!(event.key().as_str(), "Enter" | " ") {
+                event.prevent_default();
+                select_entry(player, &event);
+            } else {
+                move_focus(&event);
+            }
+        };
+        view! {
+            <div
+                class="logs-grid"
+                role="grid"
+                aria-label="Logs"
+                style=("--columns", move || visible_range.get().column_count().to_string())
+                style=("--column-width", move || format!("{}px", column_width.get()))
+                on:mouseover=move |event: MouseEvent| on_hover(event.into())
+                on:focusin=move |event| on_hover(event.into())
+                on:click=move |event: MouseEvent| select_entry(player, &event)
+                on:keydown=on_keydown
+            >
+                <div class="log-row head" role="row">
+                    <span role="columnheader" class="log-name">"Log"</span>
+                    {move || index_headers(&visible_range.get())}
+                </div>
+                <For each=move || ids.get() key=|id| *id let:id>
+                    <LogRow player=player cluster=cluster id=id visible_range=visible_range
+                        tab_stop=tab_stop show_commands=show_commands />
+                </For>
+            </div>
+        }
+    }
+}
+
+fn index_headers(window: &LogWindow) -> impl IntoView + use<> {
+    let header = |index: u64| view! { <span role="columnheader">{index.to_string()}</span> };
+    (window.first_index..=window.last_index).map(header).collect_view()
 }
 
 fn legend() -> impl IntoView {
@@ -251,8 +295,7 @@ fn LogRow(
     let log = Memo::new(move |_| {
         replicas(player).with(|replicas| {
             let replica = replicas.iter().find(|replica| replica.id.0 == id)?;
-            let peers = replicas.iter().filter(|peer| peer.cluster as usize == cluster);
-            let leader = peers.filter(|peer| peer.is_leader()).max_by_key(|peer| peer.term);
+            let leader = newest_leader(replicas, cluster);
             let mut row = replica_log(replica, leader, first_index.get());
             row.cells.retain(|cell| cell.index <= visible_range.get().last_index);
             Some(row)
@@ -289,10 +332,14 @@ fn LogRow(
     });
     view! {
         <div class="log-row" role="row" data-log=name>
-            <span role="rowheader" class="log-name" class:fault=move || is_down.get()>{name}<small>{term}</small></span>
+            <span role="rowheader" class="log-name" class:fault=move || is_down.get()>
+                {name}
+                <small>{term}</small>
+            </span>
             {move || snapshot_block(snapshot_index.get(), first_index.get())}
             <For each=move || indices.get() key=|index| *index let:index>
-                <LogCell id=id index=index log=log first_index=first_index tab_stop=tab_stop selected_index=selected_index show_commands=show_commands />
+                <LogCell id=id index=index log=log first_index=first_index tab_stop=tab_stop
+                    selected_index=selected_index show_commands=show_commands />
             </For>
             {move || progress.get().map(|progress| progress_marks(progress, first_index.get()))}
         </div>
@@ -317,19 +364,22 @@ fn LogCell(
     });
     let description = move || cell.read().description.clone();
     view! {
-        <span
-            role="gridcell"
-            class=move || cell.read().class.clone() + if selected_index.get() == Some(index) { " selected" } else { "" }
-            tabindex=move || if tab_stop.get() == Some(CellPosition { node_id: id, index }) { "0" } else { "-1" }
+        <span role="gridcell"
+            class=move || {
+                cell.read().class.clone()
+                    + if selected_index.get() == Some(index) { " selected" } else { "" }
+            }
+            tabindex=move || {
+                if tab_stop.get() == Some(CellPosition { node_id: id, index }) { "0" } else { "-1" }
+            }
             style:grid-column=move || grid_column(index, first_index.get()).to_string()
             style=("--hue", move || term_color(cell.read().term))
-            data-node=id
-            data-index=index
-            title=description
-            aria-label=description
+            data-node=id data-index=index title=description aria-label=description
         >
             <b>{move || cell.read().term}</b>
-            {move || show_commands.get().then(|| view! { <small>{cell.read().text.clone()}</small> })}
+            {move || {
+                show_commands.get().then(|| view! { <small>{cell.read().text.clone()}</small> })
+            }}
         </span>
     }
 }
@@ -352,7 +402,13 @@ fn snapshot_block(snapshot_index: u64, first_index: u64) -> impl IntoView {
     (snapshot_index >= first_index).then(|| {
         let label = format!("snapshot up to {snapshot_index}");
         let title = label.clone();
-        view! { <span role="gridcell" class="log-snapshot" style:grid-column=columns_through(snapshot_index, first_index) title=title>{label}</span> }
+        view! {
+            <span role="gridcell" class="log-snapshot"
+                style:grid-column=columns_through(snapshot_index, first_index) title=title
+            >
+                {label}
+            </span>
+        }
     })
 }
 
@@ -361,10 +417,19 @@ fn snapshot_block(snapshot_index: u64, first_index: u64) -> impl IntoView {
 fn progress_marks(progress: FollowerProgress, first_index: u64) -> impl IntoView {
     let FollowerProgress { match_index, next_index } = progress;
     let line = (match_index >= first_index).then(|| {
-        view! { <i class="log-match-index" style:grid-column=columns_through(match_index, first_index) aria-hidden="true"></i> }
+        view! {
+            <i class="log-match-index"
+                style:grid-column=columns_through(match_index, first_index) aria-hidden="true"
+            ></i>
+        }
     });
     let marker = (next_index >= first_index && next_index > match_index + 1).then(|| {
-        view! { <i class="log-next-index" style:grid-column=grid_column(next_index, first_index).to_string() aria-hidden="true"></i> }
+        view! {
+            <i class="log-next-index"
+                style:grid-column=grid_column(next_index, first_index).to_string()
+                aria-hidden="true"
+            ></i>
+        }
     });
     (line, marker)
 }
@@ -376,6 +441,19 @@ fn event_cell(event: &Event) -> Option<CellPosition> {
     let element = element.closest("[data-index]").ok()??;
     let index = element.get_attribute("data-index")?.parse().ok()?;
     Some(CellPosition { node_id: element.get_attribute("data-node")?.parse().ok()?, index })
+}
+
+/// Toggles the selection of the entry in the event's target cell.
+fn select_entry(player: Player, event: &Event) {
+    let Some(CellPosition { node_id: id, index }) = event_cell(event) else { return };
+    event.stop_propagation();
+    let name = replicas(player).with_untracked(|replicas| {
+        replicas.iter().find(|replica| replica.id.0 == id).map(|replica| replica.name.clone())
+    });
+    if let Some(name) = name {
+        let extend_selection = false;
+        player.toggle_selection(SelectedItem::LogEntry { node: name, index }, extend_selection);
+    }
 }
 
 /// Moves the focus to the neighboring cell in the direction of an arrow key, if there is one.
@@ -395,5 +473,29 @@ fn move_focus(event: &KeyboardEvent) {
     let cell = row.and_then(|row| row.query_selector(&format!("[data-index='{index}']")).ok()?);
     if let Some(cell) = cell.and_then(|cell| cell.dyn_into::<web_sys::HtmlElement>().ok()) {
         let _ = cell.focus();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::tests::LABS;
+    use shardlab_lab_raft::view_model::{self, RaftRole};
+    use shardlab_ui::player::session::{Session, Time};
+
+    #[test]
+    fn no_entry_differs_from_the_leader_while_there_is_none() {
+        let mut session = Session::open(LABS, "raft a: 3 nodes\nat 1s c1: put x 1\nend 3s\n");
+        session.seek(Time(2_500_000));
+        let mut replicas = view_model::replicas(&session);
+        for replica in &mut replicas {
+            replica.role = Some(RaftRole::Follower);
+        }
+        // The replica with the highest term lacks the entry, but it does not lead.
+        replicas[1].term += 1;
+        replicas[1].entries.clear();
+        let cell = CellPosition { node_id: replicas[0].id.0, index: replicas[0].last_index };
+        let description = describe_cell(&replicas, 0, cell).expect("the entry exists");
+        assert!(!description.contains("differs"), "{description}");
     }
 }

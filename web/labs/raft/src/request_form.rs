@@ -8,7 +8,7 @@ use leptos::prelude::*;
 use web_sys::{Event, SubmitEvent};
 
 use shardlab_lab_raft::{self as raft, view_model};
-use shardlab_ui::player::session::Session;
+use shardlab_ui::player::session::{Session, quote_if_needed};
 use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::views::event::EventList;
 
@@ -18,6 +18,48 @@ const MAX_LISTED_EVENTS: usize = 6;
 const MAX_LISTED_CLIENTS: usize = 20;
 /// The form has no field for the number of keys that a scan returns.
 const SCAN_LIMIT: u32 = 10;
+
+/// The contents of the fields that describe the operation.
+#[derive(Clone, Copy)]
+struct OperationFields {
+    /// One of `OPERATIONS`.
+    verb: RwSignal<String>,
+    key: RwSignal<String>,
+    value: RwSignal<String>,
+    /// The value that a compare-and-set (`cas`) must find.
+    expected: RwSignal<String>,
+    /// Empty for the cluster's default.
+    read_mode: RwSignal<String>,
+}
+
+impl OperationFields {
+    fn new() -> Self {
+        Self {
+            verb: RwSignal::new("put".to_owned()),
+            key: RwSignal::new("x".to_owned()),
+            value: RwSignal::new("1".to_owned()),
+            expected: RwSignal::new("null".to_owned()),
+            read_mode: RwSignal::new(String::new()),
+        }
+    }
+
+    /// The operation as a scenario writes it, such as `put x 1` or `get x by lease`.
+    fn operation(self) -> String {
+        // Quoting fails only on a double quote, which the inputs' `pattern` rejects. A field that
+        // is hidden for this operation escapes that check, but is unused, so a default is harmless.
+        let quote =
+            |field: RwSignal<String>| quote_if_needed(&field.get_untracked()).unwrap_or_default();
+        let [key, expected, value] = [self.key, self.expected, self.value].map(quote);
+        let read_mode = self.read_mode.get_untracked();
+        match self.verb.get_untracked().as_str() {
+            "cas" => format!("cas {key} {expected} {value}"),
+            verb @ ("put" | "append") => format!("{verb} {key} {value}"),
+            "scan" => format!("scan {key} {SCAN_LIMIT}"),
+            "get" if !read_mode.is_empty() => format!("get {key} by {read_mode}"),
+            verb => format!("{verb} {key}"),
+        }
+    }
+}
 
 /// The form shows only the fields that the chosen operation takes.
 #[component]
@@ -36,33 +78,11 @@ pub fn RequestForm(player: Player) -> impl IntoView {
         let dropdown_client = Some(dropdown_client.get()).filter(|name| clients.contains(name));
         stage_selection.or(dropdown_client).or_else(|| clients.first().cloned()).unwrap_or_default()
     });
-    let verb = RwSignal::new("put".to_owned());
-    let key = RwSignal::new("x".to_owned());
-    let value = RwSignal::new("1".to_owned());
-    let expected = RwSignal::new("null".to_owned());
-    let read_mode = RwSignal::new(String::new());
+    let fields = OperationFields::new();
+    let OperationFields { verb, key, value, expected, read_mode } = fields;
     let submit = move |event: SubmitEvent| {
         event.prevent_default();
-        // Quoting fails only on a double quote, which the inputs' `pattern` rejects. A field that
-        // is hidden for this operation escapes that check, but is unused, so a default is harmless.
-        let quote = |field: RwSignal<String>| {
-            shardlab_ui::player::session::quote_if_needed(&field.get_untracked())
-        };
-        let [key, expected, value] =
-            [key, expected, value].map(|field| quote(field).unwrap_or_default());
-        let operation = match verb.get_untracked().as_str() {
-            "cas" => format!("cas {key} {expected} {value}"),
-            verb @ ("put" | "append") => format!("{verb} {key} {value}"),
-            "scan" => format!("scan {key} {SCAN_LIMIT}"),
-            verb => format!("{verb} {key}"),
-        };
-        let mode = read_mode.get_untracked();
-        let has_mode = !mode.is_empty() && verb.with_untracked(|verb| verb == "get");
-        let read_mode_clause = if has_mode { format!(" by {mode}") } else { String::new() };
-        player.inject_statement(&format!(
-            "{}: {operation}{read_mode_clause}",
-            client.get_untracked()
-        ));
+        player.inject_statement(&format!("{}: {}", client.get_untracked(), fields.operation()));
     };
     // `watch_text` reruns only when the scenario's text changes. `coarse_revision` changes a few
     // times a second during playback, so tracking it keeps these current without a rerun per frame.
@@ -83,13 +103,21 @@ pub fn RequestForm(player: Player) -> impl IntoView {
     let verb_is_one_of = move |verbs: &[&str]| verb.with(|verb| verbs.contains(&verb.as_str()));
     view! {
         <form class="request-form" data-role="request-form" on:submit=submit>
-            <Select label="Client" data_role="request-client" options=clients value=client set_value=dropdown_client.write_only() />
-            <Select label="Operation" data_role="request-operation" options=OPERATIONS.map(str::to_owned).to_vec() value=verb set_value=verb.write_only() />
+            <Select label="Client" data_role="request-client" options=clients value=client
+                set_value=dropdown_client.write_only() />
+            <Select label="Operation" data_role="request-operation"
+                options=OPERATIONS.map(str::to_owned).to_vec() value=verb
+                set_value=verb.write_only() />
             {field("Key", "request-key", key)}
-            <Show when=move || verb_is_one_of(&["cas"])>{field("Expected value", "request-expected", expected)}</Show>
-            <Show when=move || verb_is_one_of(&["put", "cas", "append"])>{field("Value", "request-value", value)}</Show>
+            <Show when=move || verb_is_one_of(&["cas"])>
+                {field("Expected value", "request-expected", expected)}
+            </Show>
+            <Show when=move || verb_is_one_of(&["put", "cas", "append"])>
+                {field("Value", "request-value", value)}
+            </Show>
             <Show when=move || verb_is_one_of(&["get"])>
-                <Select label="Read mode" data_role="request-read-mode" options=read_modes() value=read_mode set_value=read_mode.write_only() />
+                <Select label="Read mode" data_role="request-read-mode" options=read_modes()
+                    value=read_mode set_value=read_mode.write_only() />
             </Show>
             <button type="submit" class="button small main" data-role="request-send">"Send"</button>
         </form>
@@ -100,7 +128,9 @@ pub fn RequestForm(player: Player) -> impl IntoView {
             </div>
         </Show>
         <Show when=paused_with_pending_request>
-            <p class="muted" data-role="request-pending">"Resume playback to receive the response."</p>
+            <p class="muted" data-role="request-pending">
+                "Resume playback to receive the response."
+            </p>
         </Show>
     }
 }
@@ -138,8 +168,8 @@ fn field(label: &'static str, data_role: &'static str, value: RwSignal<String>) 
     view! {
         <label>
             {label}
-            <input class="field" type="text" data-role=data_role spellcheck="false" autocomplete="off"
-                pattern="[^\"]*" title="Must not contain double quotes"
+            <input class="field" type="text" data-role=data_role spellcheck="false"
+                autocomplete="off" pattern="[^\"]*" title="Must not contain double quotes"
                 prop:value=move || value.get()
                 on:input=move |event: Event| value.set(event_target_value(&event))
                 on:keydown=|event| event.stop_propagation() />
@@ -159,7 +189,9 @@ fn Select(
     let option = move |option: String| {
         let text = if option.is_empty() { "cluster default" } else { &option }.to_owned();
         let option_value = option.clone();
-        view! { <option value=option prop:selected=move || value.read() == option_value>{text}</option> }
+        view! {
+            <option value=option prop:selected=move || value.read() == option_value>{text}</option>
+        }
     };
     view! {
         <label>
