@@ -73,7 +73,8 @@ fn download_url(name: &str, url: &str) {
 }
 
 /// Matches every kind of drawing that the lab page can export.
-const DRAWING_SELECTOR: &str = ".lab .stage:not(.small) .stage-drawing, .lab .spacetime svg, .lab .history-bars svg, .lab .chart-drawing svg";
+const DRAWING_SELECTOR: &str = ".lab .stage:not(.small) .stage-drawing, .lab .spacetime svg, \
+    .lab .history-bars svg, .lab .chart-drawing svg";
 
 /// A self-contained SVG document.
 #[derive(Clone, Debug)]

@@ -1,5 +1,8 @@
-//! Draws the band of a hash ring, colored by owner, and a tick at each token or partition boundary.
-//! The parent module defines these terms.
+//! Draws the band of a hash ring, which shows the part of the key space that each node owns.
+//!
+//! The band is divided into slices in the colors of their owners. A tick marks each token (a node's
+//! position on the ring) or, for strategies without tokens, each boundary between partitions that
+//! have different owners. Selecting a node dims the slices of the others.
 
 use leptos::either::Either;
 use leptos::prelude::*;
@@ -44,6 +47,7 @@ pub fn Arcs(player: Player, cluster: usize, layout: Memo<ClusterLayout>) -> impl
             }
         })
     };
+    let band_width = move || layout.with(|layout| format_px(layout.geometry.band_width));
     view! {
         <g class="arcs" aria-hidden="true">
             <circle
@@ -51,7 +55,7 @@ pub fn Arcs(player: Player, cluster: usize, layout: Memo<ClusterLayout>) -> impl
                 cx=move || layout.with(|layout| format_px(layout.geometry.center.x))
                 cy=move || layout.with(|layout| format_px(layout.geometry.center.y))
                 r=move || layout.with(|layout| format_px(layout.geometry.radius))
-                style:stroke-width=move || layout.with(|layout| format_px(layout.geometry.band_width))
+                style:stroke-width=band_width
             ></circle>
             {arcs}
             <path class="arc-ticks" d=move || layout.with(ticks_path)></path>
@@ -125,7 +129,8 @@ fn arcs_by_hue(layout: &ClusterLayout) -> impl IntoView + use<> {
     let (inner, outer) = (geometry.inner_radius(), geometry.outer_radius());
     let paths = ring::bands_by_hue(&layout.slices, geometry.center, inner, outer);
     let arc = |(hue, path): (usize, &String)| {
-        view! { <path class="arc dense" d=path.clone() style=("--hue", format!("var(--node-{})", hue + 1))></path> }
+        let color = format!("var(--node-{})", hue + 1);
+        view! { <path class="arc dense" d=path.clone() style=("--hue", color)></path> }
     };
     paths.iter().enumerate().map(arc).collect_view()
 }

@@ -24,21 +24,25 @@ pub fn InnerNodes(player: Player, layout: Memo<ClusterLayout>, thumbnail: bool) 
             layout.client_group.as_ref().map(|group| (group.ids[0], group.ids.len()))
         })
     });
+    let ungrouped_ids = move || {
+        layout.with(|layout| layout.inner_nodes.iter().map(|node| node.id).collect::<Vec<_>>())
+    };
+    let group_mark = move || {
+        let (id, count) = client_group.get()?;
+        Some(view! { <InnerMark player layout id count thumbnail /> })
+    };
     view! {
         <g class="clients">
-            <For
-                each=move || layout.with(|layout| layout.inner_nodes.iter().map(|node| node.id).collect::<Vec<_>>())
-                key=|id| *id
-                let:id
-            >
+            <For each=ungrouped_ids key=|id| *id let:id>
                 <InnerMark player=player layout=layout id=id count=1 thumbnail=thumbnail />
             </For>
-            {move || client_group.get().map(|(id, count)| view! { <InnerMark player=player layout=layout id=id count=count thumbnail=thumbnail /> })}
+            {group_mark}
         </g>
     }
 }
 
-/// The symbol of a controller (a diamond), or of `count` clients (a square).
+/// The symbol of a controller (a diamond), or of `count` clients (a square). The symbol of a
+/// group shows and selects its first client, whose ID is `id`.
 #[component]
 fn InnerMark(
     player: Player,
@@ -60,8 +64,6 @@ fn InnerMark(
         let placeholder = Circle { center: Point::default(), radius: 8.0 };
         layout.with(|layout| layout.node_circles.get(&id).copied().unwrap_or(placeholder))
     });
-    let center = move || circle.get().center;
-    let radius = move || circle.get().radius;
     let selected =
         Memo::new(move |_| name.with(|name| player.is_selected(&SelectedItem::Node(name.clone()))));
     let description = move || {
@@ -69,13 +71,6 @@ fn InnerMark(
             format!("{count} clients; the first is {}", name.get())
         } else {
             state.with(|state| state.as_ref().map(display::describe_node).unwrap_or_default())
-        }
-    };
-    let label = move || {
-        if count > 1 {
-            format!("{count} clients")
-        } else {
-            display::short_name(&name.get()).to_owned()
         }
     };
     let on_click = move |event: MouseEvent| {
@@ -88,45 +83,58 @@ fn InnerMark(
             player.toggle_selection(SelectedItem::Node(name.get_untracked()), event.shift_key());
         }
     };
-    let shape = move || {
-        let radius = radius();
-        if is_controller.get() {
-            Either::Left(controller_shape(radius))
-        } else {
-            Either::Right(client_shape(radius))
-        }
+    let class = move || {
+        let status = state.with(|state| state.as_ref().map_or("", display::status_class));
+        format!("client {status}{}", if selected.get() { " selected" } else { "" })
     };
-    let shows_label = move || !thumbnail && layout.with(has_room_for_labels);
     view! {
         <g
-            class=move || {
-                let status = state.with(|state| state.as_ref().map_or("", display::status_class));
-                format!("client {status}{}", if selected.get() { " selected" } else { "" })
-            }
+            class=class
             data-node=move || name.get()
             data-role=move || if is_controller.get() { "controller" } else { "client" }
             role=(!thumbnail).then_some("button")
             tabindex=(!thumbnail).then_some("0")
             aria-label=move || (!thumbnail).then(description)
             aria-pressed=move || (!thumbnail).then(|| selected.get().to_string())
-            style:transform=move || format!("translate({}px,{}px)", format_px(center().x), format_px(center().y))
+            style:transform=move || super::css_translation(circle.get().center)
             on:click=on_click
             on:keydown=on_keydown
         >
             <title>{description}</title>
-            <circle class="node-halo" r=move || format_px(radius() + 7.0)></circle>
-            {shape}
-            <Show when=shows_label>
-                <text class="client-name" text-anchor="middle" y=move || format_px(radius() + 14.0)>{label}</text>
+            <circle class="node-halo" r=move || format_px(circle.get().radius + 7.0)></circle>
+            {move || shape(circle.get().radius, is_controller.get())}
+            <Show when=move || !thumbnail && layout.with(has_room_for_labels)>
+                {label(name, count, circle)}
             </Show>
         </g>
     }
+}
+
+/// The text below a symbol: the node's name, or the size of a group of clients.
+fn label(name: Memo<String>, count: usize, circle: Memo<Circle>) -> impl IntoView {
+    let content = move || {
+        if count > 1 {
+            format!("{count} clients")
+        } else {
+            display::short_name(&name.get()).to_owned()
+        }
+    };
+    let baseline = move || format_px(circle.get().radius + 14.0);
+    view! { <text class="client-name" text-anchor="middle" y=baseline>{content}</text> }
 }
 
 fn has_room_for_labels(layout: &ClusterLayout) -> bool {
     let is_inside_small_ring =
         !layout.is_replica_group && layout.geometry.radius <= MAX_UNLABELLED_RING_RADIUS;
     layout.geometry.show_labels && !is_inside_small_ring
+}
+
+fn shape(radius: f64, is_controller: bool) -> impl IntoView {
+    if is_controller {
+        Either::Left(controller_shape(radius))
+    } else {
+        Either::Right(client_shape(radius))
+    }
 }
 
 /// A diamond with a dash.

@@ -22,6 +22,8 @@ use shardlab_layout::{placement_analysis, ring};
 pub const MAX_NODE_MARKS: usize = 150;
 /// Bar lengths are quantized so that one more key does not trigger a redraw.
 const BAR_LEVELS: u64 = 24;
+/// Keeps short bars easy to hit with a finger. In pixels.
+const MIN_HIT_AREA_THICKNESS: f64 = 24.0;
 /// The CSS classes that [`display::status_class`] returns. In order, they mean: serving; not a
 /// member; paused or suspected; transferring data; down.
 const STATUS_CLASSES: [&str; 5] = ["good", "neutral", "waiting", "moved", "fault"];
@@ -35,83 +37,87 @@ struct Bar {
     level: u64,
 }
 
+/// The bars of all storage nodes in `layout`. A `thumbnail` takes no input.
 #[component]
 pub fn LoadBars(player: Player, layout: Memo<ClusterLayout>, thumbnail: bool) -> impl IntoView {
     // To save work, this follows `coarse_revision`, which changes only a few times a second.
     let bars = Memo::new(move |_| {
         player.coarse_revision.track();
         let ids = layout.with(|layout| layout.storage_ids.clone());
-        player.snapshot.with_untracked(|snapshot| {
-            let nodes: Vec<&NodeSnapshot> =
-                ids.iter().filter_map(|id| node(snapshot, *id)).collect();
-            let max_keys = nodes.iter().map(|node| node.keys).max().unwrap_or(0).max(1);
-            let bar = |node: &&NodeSnapshot| Bar {
-                status: display::status_class(node),
-                level: node.keys * BAR_LEVELS / max_keys,
-            };
-            nodes.iter().map(bar).collect::<Vec<_>>()
-        })
+        player.snapshot.with_untracked(|snapshot| measure_bars(snapshot, &ids))
     });
     let paths = Memo::new(move |_| {
         layout.with(|layout| {
             bars.with(|bars| STATUS_CLASSES.map(|status| bars_path(layout, bars, status)))
         })
     });
-    let bar_width = move || {
-        layout.with(|layout| {
-            let spacing = layout.geometry.radius * TAU / layout.storage_ids.len().max(1) as f64;
-            format_px((spacing * 0.75).clamp(0.6, 5.0))
-        })
-    };
-    let selected_index = Memo::new(move |_| {
-        let selection = player.selection.get();
-        let is_selected = |node: &NodeSnapshot| {
-            selection.iter().any(|item| *item == SelectedItem::Node(node.name.clone()))
-        };
-        layout.with(|layout| {
-            player.snapshot.with_untracked(|snapshot| {
-                let mut nodes = layout.storage_ids.iter().map(|id| node(snapshot, *id));
-                nodes.position(|node| node.is_some_and(is_selected))
-            })
-        })
+    let width = move || format_px(layout.with(bar_width));
+    let status_paths = STATUS_CLASSES.into_iter().enumerate().map(move |(index, status)| {
+        let path = move || paths.with(|paths| paths[index].clone());
+        view! { <path class=format!("load-bars {status}") d=path stroke-width=width></path> }
     });
-    let name_at = move |index: usize| {
-        let id = layout.with_untracked(|layout| layout.storage_ids.get(index).copied())?;
-        player.snapshot.with_untracked(|snapshot| Some(node(snapshot, id)?.name.clone()))
-    };
-    let select = move |index: usize, extend_selection: bool| {
-        if let Some(name) = name_at(index) {
-            player.toggle_selection(SelectedItem::Node(name), extend_selection);
-        }
-    };
-    let on_click = move |event: MouseEvent| {
-        event.stop_propagation();
-        let Some(pointer) = pointer_position(&event) else { return };
-        if let Some(nearest) = layout.with_untracked(|layout| nearest_node(layout, pointer)) {
-            select(nearest, event.shift_key() || event.ctrl_key() || event.meta_key());
-        }
-    };
-    let on_keydown = move |event: KeyboardEvent| {
-        let count = layout.with_untracked(|layout| layout.storage_ids.len());
-        if let Some(index) = navigate_index(&event, selected_index.get_untracked(), count) {
-            select(index, /* extend_selection */ false);
-        }
-    };
-    let description = move || {
-        player.coarse_revision.track();
-        let id = selected_index
-            .get()
-            .and_then(|index| layout.with(|layout| layout.storage_ids.get(index).copied()));
-        let description = id.and_then(|id| {
-            player
-                .snapshot
-                .with_untracked(|snapshot| node(snapshot, id).map(display::describe_node))
+    let node_count = move || layout.with(|layout| layout.storage_ids.len().to_string());
+    let selection = BarSelection::watch(player, layout);
+    view! {
+        <g class="load-chart" data-role="load-chart" data-count=node_count>
+            {status_paths.collect_view()}
+            <path class="load-selection" d=move || selection.highlight_path()></path>
+            {move || selection.label()}
+            {(!thumbnail).then(|| hit_area(selection))}
+        </g>
+    }
+}
+
+/// The selected bar, with the means to draw and change it.
+#[derive(Clone, Copy)]
+struct BarSelection {
+    player: Player,
+    layout: Memo<ClusterLayout>,
+    /// The index in `ClusterLayout::storage_ids` of the first node that is selected.
+    index: Memo<Option<usize>>,
+}
+
+impl BarSelection {
+    fn watch(player: Player, layout: Memo<ClusterLayout>) -> Self {
+        let index = Memo::new(move |_| {
+            let selection = player.selection.get();
+            let is_selected =
+                |node: &NodeSnapshot| selection.contains(&SelectedItem::Node(node.name.clone()));
+            layout.with(|layout| {
+                player.snapshot.with_untracked(|snapshot| {
+                    let mut nodes = layout.storage_ids.iter().map(|id| node(snapshot, *id));
+                    nodes.position(|node| node.is_some_and(is_selected))
+                })
+            })
         });
-        description.unwrap_or_else(|| "no node selected".to_owned())
-    };
-    let selection_path = move || {
-        let index = selected_index.get()?;
-        layout.with(|layout| {
+        Self { player, layout, index }
+    }
+
+    fn name_at(self, index: usize) -> Option<String> {
+        let id = self.layout.with_untracked(|layout| layout.storage_ids.get(index).copied())?;
+        self.player.snapshot.with_untracked(|snapshot| Some(node(snapshot, id)?.name.clone()))
+    }
+
+    fn toggle(self, index: usize, extend: bool) {
+        if let Some(name) = self.name_at(index) {
+            self.player.toggle_selection(SelectedItem::Node(name), extend);
+        }
+    }
+
+    /// Describes the selected node for screen readers.
+    fn description(self) -> Option<String> {
+        self.player.coarse_revision.track();
+        let index = self.index.get()?;
+        let id = self.layout.with(|layout| layout.storage_ids.get(index).copied())?;
+        self.player
+            .snapshot
+            .with_untracked(|snapshot| node(snapshot, id).map(display::describe_node))
+    }
+
+    /// A radial line through the band and the selected bar.
+    fn highlight_path(self) -> Option<String> {
+        let index = self.index.get()?;
+        self.layout.with(|layout| {
             let geometry = &layout.geometry;
             let angle = geometry.nodes.get(index)?.angle;
             let start = geometry.radius - geometry.band_width;
@@ -119,51 +125,81 @@ pub fn LoadBars(player: Player, layout: Memo<ClusterLayout>, thumbnail: bool) ->
             ring::push_spoke(&mut path, geometry.center, angle, start, tip_radius(layout));
             Some(path)
         })
-    };
-    // The selected node's name, drawn inside the ring.
-    let label = move || {
-        let index = selected_index.get()?;
-        let position = layout.with(|layout| {
+    }
+
+    /// The selected node's name, drawn inside the ring.
+    fn label(self) -> Option<impl IntoView> {
+        let index = self.index.get()?;
+        let position = self.layout.with(|layout| {
             let geometry = &layout.geometry;
             Some(geometry.center.polar(geometry.nodes.get(index)?.angle, geometry.radius * 0.78))
         })?;
-        let name = name_at(index).map(|name| display::short_name(&name).to_owned());
-        Some(
-            view! { <text class="node-name" text-anchor="middle" dy="0.36em" x=format_px(position.x) y=format_px(position.y)>{name}</text> },
-        )
+        let name = self.name_at(index).map(|name| display::short_name(&name).to_owned());
+        let [x, y] = [position.x, position.y].map(format_px);
+        Some(view! {
+            <text class="node-name" text-anchor="middle" dy="0.36em" x=x y=y>{name}</text>
+        })
+    }
+}
+
+/// An invisible circle whose thick stroke covers the bars, and receives their clicks and keys.
+fn hit_area(selection: BarSelection) -> impl IntoView {
+    let BarSelection { layout, index: selected_index, .. } = selection;
+    let on_click = move |event: MouseEvent| {
+        event.stop_propagation();
+        let Some(pointer) = pointer_position(&event) else { return };
+        if let Some(nearest) = layout.with_untracked(|layout| nearest_node(layout, pointer)) {
+            selection.toggle(nearest, event.shift_key() || event.ctrl_key() || event.meta_key());
+        }
+    };
+    let on_keydown = move |event: KeyboardEvent| {
+        let count = layout.with_untracked(|layout| layout.storage_ids.len());
+        if let Some(index) = navigate_index(&event, selected_index.get_untracked(), count) {
+            selection.toggle(index, /* extend */ false);
+        }
+    };
+    let description =
+        move || selection.description().unwrap_or_else(|| "no node selected".to_owned());
+    let radius = move || layout.with(|layout| (layout.geometry.radius + tip_radius(layout)) / 2.0);
+    let thickness = move || {
+        layout
+            .with(|layout| tip_radius(layout) - layout.geometry.radius + layout.geometry.band_width)
     };
     view! {
-        <g class="load-chart" data-role="load-chart" data-count=move || layout.with(|layout| layout.storage_ids.len().to_string())>
-            {STATUS_CLASSES
-                .into_iter()
-                .enumerate()
-                .map(|(index, status)| view! {
-                    <path class=format!("load-bars {status}") d=move || paths.with(|paths| paths[index].clone()) stroke-width=bar_width></path>
-                })
-                .collect_view()}
-            <path class="load-selection" d=selection_path></path>
-            {label}
-            // This circle receives the clicks and key presses for all bars.
-            {(!thumbnail).then(|| view! {
-                <circle
-                    class="load-hit-area"
-                    role="slider"
-                    tabindex="0"
-                    aria-label="Nodes"
-                    aria-valuemin="1"
-                    aria-valuemax=move || layout.with(|layout| layout.storage_ids.len().to_string())
-                    aria-valuenow=move || selected_index.get().map_or(0, |index| index + 1).to_string()
-                    aria-valuetext=description
-                    cx=move || layout.with(|layout| format_px(layout.geometry.center.x))
-                    cy=move || layout.with(|layout| format_px(layout.geometry.center.y))
-                    r=move || layout.with(|layout| format_px((layout.geometry.radius + tip_radius(layout)) / 2.0))
-                    stroke-width=move || layout.with(|layout| format_px((tip_radius(layout) - layout.geometry.radius + layout.geometry.band_width).max(24.0)))
-                    on:click=on_click
-                    on:keydown=on_keydown
-                ></circle>
-            })}
-        </g>
+        <circle
+            class="load-hit-area"
+            role="slider"
+            tabindex="0"
+            aria-label="Nodes"
+            aria-valuemin="1"
+            aria-valuemax=move || layout.with(|layout| layout.storage_ids.len().to_string())
+            aria-valuenow=move || selected_index.get().map_or(0, |index| index + 1).to_string()
+            aria-valuetext=description
+            cx=move || layout.with(|layout| format_px(layout.geometry.center.x))
+            cy=move || layout.with(|layout| format_px(layout.geometry.center.y))
+            r=move || format_px(radius())
+            stroke-width=move || format_px(thickness().max(MIN_HIT_AREA_THICKNESS))
+            on:click=on_click
+            on:keydown=on_keydown
+        ></circle>
     }
+}
+
+/// The bars of the nodes with these IDs, scaled to the one with the most keys.
+fn measure_bars(snapshot: &Snapshot, ids: &[u32]) -> Vec<Bar> {
+    let nodes: Vec<&NodeSnapshot> = ids.iter().filter_map(|id| node(snapshot, *id)).collect();
+    let max_keys = nodes.iter().map(|node| node.keys).max().unwrap_or(0).max(1);
+    let bar = |node: &NodeSnapshot| Bar {
+        status: display::status_class(node),
+        level: node.keys * BAR_LEVELS / max_keys,
+    };
+    nodes.into_iter().map(bar).collect()
+}
+
+/// Most of a node's share of the circumference, which leaves a gap between neighbors.
+fn bar_width(layout: &ClusterLayout) -> f64 {
+    let spacing = layout.geometry.radius * TAU / layout.storage_ids.len().max(1) as f64;
+    (spacing * 0.75).clamp(0.6, 5.0)
 }
 
 /// Snapshot nodes are indexed by ID.

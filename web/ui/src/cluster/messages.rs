@@ -1,5 +1,9 @@
 //! Draws in-flight messages as SVG marks that move with simulated time, and that a user can select.
-//! If there are too many, only the canvas in [`super::trails`] shows them.
+//!
+//! A mark travels in a straight line from the sender to the receiver. For example, a message
+//! that is sent at 10 ms and due at 14 ms is a quarter of the way along at 11 ms.
+//!
+//! If there are too many messages, only the canvas in [`super::trails`] shows them.
 
 use std::collections::BTreeSet;
 
@@ -12,7 +16,7 @@ use crate::player::{Player, SelectedItem};
 use crate::views::display;
 use crate::views::glyph::glyph_path;
 use crate::widgets::keyboard::consume_press;
-use shardlab_layout::chord::{message_radius, transit_fraction};
+use shardlab_layout::chord::{Chord, message_radius, transit_fraction};
 use shardlab_layout::point::format_px;
 
 /// Above this count, messages are painted on the canvas instead.
@@ -29,23 +33,9 @@ pub fn MessageMarks(
         if player.rendering_throttled.get() {
             return Vec::new();
         }
-        player.snapshot.with(|snapshot| {
-            layout.with(|layout| {
-                let in_cluster =
-                    |message: &&InFlightMessageView| layout.has_link(message.from.0, message.to.0);
-                if snapshot.in_flight.iter().filter(in_cluster).count() > MAX_MESSAGE_MARKS {
-                    return Vec::new();
-                }
-                // A duplicated message can coincide with its original, and keys must be unique.
-                let mut keys = BTreeSet::new();
-                let distinct = snapshot
-                    .in_flight
-                    .iter()
-                    .filter(in_cluster)
-                    .filter(|message| keys.insert(message_key(message)));
-                distinct.cloned().collect::<Vec<_>>()
-            })
-        })
+        player
+            .snapshot
+            .with(|snapshot| layout.with(|layout| drawn_messages(&snapshot.in_flight, layout)))
     });
     view! {
         <g class="messages">
@@ -54,6 +44,21 @@ pub fn MessageMarks(
             </For>
         </g>
     }
+}
+
+/// The messages within this cluster, or none if there are more than `MAX_MESSAGE_MARKS`.
+fn drawn_messages(
+    in_flight: &[InFlightMessageView],
+    layout: &ClusterLayout,
+) -> Vec<InFlightMessageView> {
+    let in_cluster =
+        || in_flight.iter().filter(|message| layout.has_link(message.from.0, message.to.0));
+    if in_cluster().count() > MAX_MESSAGE_MARKS {
+        return Vec::new();
+    }
+    // A duplicated message can coincide with its original, and the keys of marks must be unique.
+    let mut keys = BTreeSet::new();
+    in_cluster().filter(|message| keys.insert(message_key(message))).cloned().collect()
 }
 
 /// Identifies a mark. The sequence number alone is not enough: a duplicate shares it with its
@@ -89,12 +94,6 @@ fn MessageMark(
         layout.with(|layout| layout.chord(from, to, PATH_OFFSET_PX).unwrap_or_default())
     });
     let message_class = message.class;
-    // Shrink messages along with the nodes so that they do not cover the names.
-    let radius = move || {
-        let scale = layout
-            .with(|layout| (layout.geometry.node_radius / FULL_SIZE_NODE_RADIUS).clamp(0.6, 1.0));
-        message_radius(u64::from(message.bytes)) * scale
-    };
     let selected = Memo::new(move |_| player.is_selected(&SelectedItem::Message(seq)));
     let label = player.read(|session| {
         display::describe_message(
@@ -121,17 +120,6 @@ fn MessageMark(
         let position = chord.get().at(transit_fraction(sent_at, due, player.render_time()));
         format!("translate({},{})", format_px(position.x), format_px(position.y))
     };
-    // Directional glyphs are turned to point along the message's path.
-    let rotation = move || {
-        if matches!(
-            message_class,
-            MessageClass::Response | MessageClass::Request | MessageClass::Accept
-        ) {
-            format!("rotate({})", format_px(chord.get().angle_degrees()))
-        } else {
-            String::new()
-        }
-    };
     view! {
         <g
             class=format!("message {}", message_class.css_class())
@@ -148,7 +136,32 @@ fn MessageMark(
         >
             <title>{title}</title>
             <circle class="message-hit-area" r="12"></circle>
-            <path class="message-shape" d=move || glyph_path(message_class, radius()) transform=rotation></path>
+            {glyph(layout, chord, message_class, u64::from(message.bytes))}
         </g>
     }
+}
+
+/// The shape of a message of this `class` and size, which travels along `chord`.
+fn glyph(
+    layout: Memo<ClusterLayout>,
+    chord: Memo<Chord>,
+    class: MessageClass,
+    bytes: u64,
+) -> impl IntoView {
+    // Shrink messages along with the nodes so that they do not cover the names.
+    let path = move || {
+        let node_radius = layout.with(|layout| layout.geometry.node_radius);
+        let scale = (node_radius / FULL_SIZE_NODE_RADIUS).clamp(0.6, 1.0);
+        glyph_path(class, message_radius(bytes) * scale)
+    };
+    let points_along_path =
+        matches!(class, MessageClass::Response | MessageClass::Request | MessageClass::Accept);
+    let rotation = move || {
+        if points_along_path {
+            format!("rotate({})", format_px(chord.get().angle_degrees()))
+        } else {
+            String::new()
+        }
+    };
+    view! { <path class="message-shape" d=path transform=rotation></path> }
 }

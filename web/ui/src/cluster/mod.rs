@@ -53,9 +53,10 @@ pub fn ring_layers(ctx: StageContext, overlay: RingOverlay) -> StageLayers {
         background: trail_canvases(ctx).into_any(),
         drawing: view! {
             <For each=move || clusters.get() key=|cluster| *cluster let:cluster>
-                <RingView player=player cluster=cluster frame=ctx.frame(cluster) thumbnail=thumbnail overlay=overlay />
+                <RingView player cluster frame=ctx.frame(cluster) thumbnail overlay />
             </For>
-        }.into_any(),
+        }
+        .into_any(),
         ..StageLayers::default()
     }
 }
@@ -65,7 +66,7 @@ pub fn trail_canvases(ctx: StageContext) -> impl IntoView {
     let StageContext { player, thumbnail, clusters, .. } = ctx;
     view! {
         <For each=move || clusters.get() key=|cluster| *cluster let:cluster>
-            <TrailCanvas player=player cluster=cluster frame=ctx.frame(cluster) thumbnail=thumbnail />
+            <TrailCanvas player cluster frame=ctx.frame(cluster) thumbnail />
         </For>
     }
 }
@@ -135,6 +136,82 @@ impl KeyCounts {
     }
 }
 
+/// The two lines of text above a cluster. A short frame has room only for the first.
+#[derive(Clone, Copy)]
+struct Heading {
+    title: Memo<Option<RingTitle>>,
+    key_counts: Memo<Option<KeyCounts>>,
+    frame: Memo<Rect>,
+    is_short: Memo<bool>,
+    is_narrow: Memo<bool>,
+}
+
+impl Heading {
+    fn watch(player: Player, cluster: usize, frame: Memo<Rect>) -> Self {
+        let title = player.watch_snapshot(move |snapshot| {
+            snapshot.clusters.get(cluster).map(|state| RingTitle {
+                name: state.name.clone(),
+                strategy: state.strategy.clone(),
+                vnodes: state.vnodes,
+                replicas: state.replicas,
+                activity: state.activity.clone(),
+            })
+        });
+        let key_counts = player.watch_snapshot(move |snapshot| {
+            snapshot.clusters.get(cluster).map(|state| KeyCounts {
+                live: state.live_keys,
+                moved: state.moved_keys,
+                unavailable: state.unavailable_keys,
+                lost: state.lost_keys,
+            })
+        });
+        let is_short = Memo::new(move |_| frame.get().height < COMPACT_HEIGHT);
+        let is_narrow = Memo::new(move |_| frame.get().width < NARROW_WIDTH);
+        Self { title, key_counts, frame, is_short, is_narrow }
+    }
+
+    fn title_line(self, layout: Memo<ClusterLayout>) -> impl IntoView {
+        let Self { title, frame, is_short, .. } = self;
+        let title_text =
+            move || title.get().map_or_else(String::new, |title| title.text(frame.get().width));
+        let activity = move || title.get().and_then(|title| title.activity);
+        let height_above_drawing = move || if is_short.get() { 8.0 } else { 28.0 };
+        view! {
+            <text
+                class="ring-title"
+                x=move || format_px(layout.read().geometry.center.x)
+                y=move || format_px(layout.read().geometry.top - height_above_drawing())
+                text-anchor="middle"
+            >
+                {title_text}
+                <tspan class="ring-activity" class:busy=move || activity().is_some()>
+                    {move || activity().map(|activity| format!("  {activity}"))}
+                </tspan>
+            </text>
+        }
+    }
+
+    fn subtitle_line(self, layout: Memo<ClusterLayout>) -> impl IntoView {
+        let Self { key_counts, is_short, is_narrow, .. } = self;
+        let spans = move || {
+            let spans = key_counts.get().unwrap_or_default().subtitle(is_narrow.get());
+            let tspan = |span: SubtitleSpan| view! { <tspan class=span.class>{span.text}</tspan> };
+            spans.into_iter().map(tspan).collect_view()
+        };
+        view! {
+            <text
+                class="ring-subtitle"
+                display=move || is_short.get().then_some("none")
+                x=move || format_px(layout.read().geometry.center.x)
+                y=move || format_px(layout.read().geometry.top - 10.0)
+                text-anchor="middle"
+            >
+                {spans}
+            </text>
+        }
+    }
+}
+
 /// One cluster with its title, drawn as a hash ring or, under modulo hashing, as buckets.
 #[component]
 pub fn RingView(
@@ -147,29 +224,8 @@ pub fn RingView(
     overlay: RingOverlay,
 ) -> impl IntoView {
     let layout = ClusterLayout::watch(player, cluster, frame, thumbnail);
-    let title = player.watch_snapshot(move |snapshot| {
-        snapshot.clusters.get(cluster).map(|state| RingTitle {
-            name: state.name.clone(),
-            strategy: state.strategy.clone(),
-            vnodes: state.vnodes,
-            replicas: state.replicas,
-            activity: state.activity.clone(),
-        })
-    });
-    let key_counts = player.watch_snapshot(move |snapshot| {
-        snapshot.clusters.get(cluster).map(|state| KeyCounts {
-            live: state.live_keys,
-            moved: state.moved_keys,
-            unavailable: state.unavailable_keys,
-            lost: state.lost_keys,
-        })
-    });
-    let is_short = Memo::new(move |_| frame.get().height < COMPACT_HEIGHT);
-    let is_narrow = Memo::new(move |_| frame.get().width < NARROW_WIDTH);
-    let title_text =
-        move || title.get().map_or_else(String::new, |title| title.text(frame.get().width));
-    let activity = move || title.get().and_then(|title| title.activity);
-    let subtitle = move || key_counts.get().unwrap_or_default().subtitle(is_narrow.get());
+    let heading = Heading::watch(player, cluster, frame);
+    let cluster_name = move || heading.title.get().map(|title| title.name);
     // With too many storage nodes to draw individually, each is reduced to a load bar.
     let use_load_bars = Memo::new(move |_| {
         layout.with(|layout| layout.storage_ids.len() > load_bars::MAX_NODE_MARKS)
@@ -182,30 +238,15 @@ pub fn RingView(
         }
     };
     view! {
-        <g class="ring" data-role="ring" data-cluster=move || title.get().map(|title| title.name)>
+        <g class="ring" data-role="ring" data-cluster=cluster_name>
             <Show when=move || !thumbnail>
-                <text
-                    class="ring-title"
-                    x=move || format_px(layout.read().geometry.center.x)
-                    y=move || format_px(layout.read().geometry.top - if is_short.get() { 8.0 } else { 28.0 })
-                    text-anchor="middle"
-                >
-                    {title_text}
-                    <tspan class="ring-activity" class:busy=move || activity().is_some()>
-                        {move || activity().map(|activity| format!("  {activity}"))}
-                    </tspan>
-                </text>
-                <text
-                    class="ring-subtitle"
-                    display=move || is_short.get().then_some("none")
-                    x=move || format_px(layout.read().geometry.center.x)
-                    y=move || format_px(layout.read().geometry.top - 10.0)
-                    text-anchor="middle"
-                >
-                    {move || subtitle().into_iter().map(|span| view! { <tspan class=span.class>{span.text}</tspan> }).collect_view()}
-                </text>
+                {heading.title_line(layout)}
+                {heading.subtitle_line(layout)}
             </Show>
-            <Show when=move || layout.read().bucket_row.is_none() fallback=move || view! { <buckets::Buckets player cluster layout /> }>
+            <Show
+                when=move || layout.read().bucket_row.is_none()
+                fallback=move || view! { <buckets::Buckets player cluster layout /> }
+            >
                 <arcs::Arcs player=player cluster=cluster layout=layout />
                 <keys::Keys player=player cluster=cluster layout=layout />
             </Show>
@@ -213,13 +254,20 @@ pub fn RingView(
             <Show when=move || !thumbnail>{overlay(player, cluster, layout)}</Show>
             <partitions::PartitionLines player=player layout=layout />
             <clients::InnerNodes player=player layout=layout thumbnail=thumbnail />
-            <Show when=move || use_load_bars.get()><load_bars::LoadBars player=player layout=layout thumbnail=thumbnail /></Show>
+            <Show when=move || use_load_bars.get()>
+                <load_bars::LoadBars player=player layout=layout thumbnail=thumbnail />
+            </Show>
             <For each=individual_nodes key=|id| *id let:id>
                 <node::NodeMark player=player layout=layout id=id thumbnail=thumbnail />
             </For>
             <messages::MessageMarks player=player layout=layout thumbnail=thumbnail />
         </g>
     }
+}
+
+/// The CSS transform that moves a mark from the origin to `center`.
+fn css_translation(center: Point) -> String {
+    format!("translate({}px,{}px)", format_px(center.x), format_px(center.y))
 }
 
 /// The pointer position relative to the stage's SVG.

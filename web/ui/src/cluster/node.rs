@@ -7,8 +7,9 @@
 use leptos::prelude::*;
 use web_sys::{KeyboardEvent, MouseEvent};
 
+use super::css_translation;
 use super::layout::ClusterLayout;
-use crate::player::session::{MemberStatus, NodeSnapshot};
+use crate::player::session::{MemberStatus, NodeSnapshot, Snapshot};
 use crate::player::{Player, SelectedItem};
 use crate::views::badge::Badge;
 use crate::views::display;
@@ -16,6 +17,7 @@ use crate::views::gauge::Gauge;
 use crate::widgets::keyboard::consume_press;
 use shardlab_layout::point::{Point, format_px};
 use shardlab_layout::ring;
+use shardlab_layout::ring_layout::NodePosition;
 use shardlab_layout::unit;
 
 /// The mark of the storage node with this `id`.
@@ -29,16 +31,12 @@ pub fn NodeMark(
     let state = player.watch_snapshot(move |snapshot| {
         snapshot.nodes.iter().find(|node| node.id.0 == id).cloned()
     });
-    let max_keys = player.watch_snapshot(move |snapshot| {
-        let cluster = snapshot.nodes.iter().find(|node| node.id.0 == id).map(|node| node.cluster);
-        let peers = snapshot.nodes.iter().filter(|node| Some(node.cluster) == cluster);
-        peers.map(|node| node.keys).max().unwrap_or(0)
-    });
+    let max_keys = player.watch_snapshot(move |snapshot| max_keys_in_cluster_of(snapshot, id));
     let name = Memo::new(move |_| {
         state.with(|state| state.as_ref().map(|node| node.name.clone()).unwrap_or_default())
     });
-    let format_node = move |format: fn(&NodeSnapshot) -> &'static str| {
-        state.with(|state| state.as_ref().map_or("", format))
+    let node_text = move |describe: fn(&NodeSnapshot) -> &'static str| {
+        state.with(|state| state.as_ref().map_or("", describe))
     };
     let description =
         move || state.with(|state| state.as_ref().map(display::describe_node).unwrap_or_default());
@@ -46,13 +44,6 @@ pub fn NodeMark(
         layout.with(|layout| layout.geometry.nodes.get(layout.storage_index(id)?).copied())
     });
     let radius = Memo::new(move |_| layout.with(|layout| layout.geometry.node_radius));
-    // `None` hides a name that would overlap its neighbor's.
-    let font_size = Memo::new(move |_| {
-        let size = |name: &String| {
-            layout.with(|layout| layout.geometry.name_font_size(display::short_name(name)))
-        };
-        name.with(size)
-    });
     let show_labels =
         Memo::new(move |_| !thumbnail && layout.with(|layout| layout.geometry.show_labels));
     // One-based, or 0 if the layout does not include the node.
@@ -72,17 +63,60 @@ pub fn NodeMark(
         }
     };
     let class = move || {
-        let is_non_member = state.with(|state| {
-            state.as_ref().is_some_and(|node| node.member_status == MemberStatus::NonMember)
-        });
-        format!(
-            "node {}{}{}",
-            format_node(display::status_class),
-            if selected.get() { " selected" } else { "" },
-            if is_non_member { " outside" } else { "" }
-        )
+        let is_selected = selected.get();
+        state.with(|state| css_classes(state.as_ref(), is_selected))
     };
-    let key_count_arc = move || {
+    let translation = move || {
+        position.get().map_or_else(String::new, |position| css_translation(position.center))
+    };
+    view! {
+        <g
+            class=class
+            data-node=move || name.get()
+            data-role="storage"
+            data-state=move || node_text(display::status_label)
+            role=(!thumbnail).then_some("button")
+            tabindex=(!thumbnail).then_some("0")
+            aria-pressed=move || (!thumbnail).then(|| selected.get().to_string())
+            style:transform=translation
+            style=("--hue", move || format!("var(--node-{})", palette_index.get().max(1)))
+            on:click=on_click
+            on:keydown=on_keydown
+        >
+            <title>{description}</title>
+            <circle class="node-halo" r=move || format_px(radius.get() + 9.0)></circle>
+            <circle class="node-disk" r=move || format_px(radius.get())></circle>
+            {key_count_arc(state, max_keys, radius)}
+            {name_text(layout, name)}
+            {(!thumbnail).then(|| view! { <Gauge player=player id=id radius=radius /> })}
+            <Badge radius=radius symbol=Memo::new(move |_| node_text(display::status_symbol)) />
+            <Show when=move || show_labels.get()>{label(state, position)}</Show>
+        </g>
+    }
+}
+
+/// The key count of the fullest node in the cluster to which node `id` belongs.
+fn max_keys_in_cluster_of(snapshot: &Snapshot, id: u32) -> u64 {
+    let cluster = snapshot.nodes.iter().find(|node| node.id.0 == id).map(|node| node.cluster);
+    let peers = snapshot.nodes.iter().filter(|node| Some(node.cluster) == cluster);
+    peers.map(|node| node.keys).max().unwrap_or(0)
+}
+
+fn css_classes(node: Option<&NodeSnapshot>, is_selected: bool) -> String {
+    let status = node.map_or("", display::status_class);
+    let selected = if is_selected { " selected" } else { "" };
+    let is_non_member = node.is_some_and(|node| node.member_status == MemberStatus::NonMember);
+    let outside = if is_non_member { " outside" } else { "" };
+    format!("node {status}{selected}{outside}")
+}
+
+/// An arc around the node, which is a full circle if the node holds `max_keys`.
+fn key_count_arc(
+    state: Memo<Option<NodeSnapshot>>,
+    max_keys: Memo<u64>,
+    radius: Memo<f64>,
+) -> impl IntoView {
+    let arc = move || {
         let max = max_keys.get().max(1) as f64;
         let keys = state.with(|state| state.as_ref().map_or(0, |node| node.keys)) as f64;
         let mut path = String::new();
@@ -99,55 +133,51 @@ pub fn NodeMark(
         }
         path
     };
-    let label_offset = move || {
+    view! { <path class="node-load" d=arc></path> }
+}
+
+/// The name inside the node, which is omitted if it would overlap a neighbor's.
+fn name_text(layout: Memo<ClusterLayout>, name: Memo<String>) -> impl IntoView {
+    let font_size = Memo::new(move |_| {
+        let size = |name: &String| {
+            layout.with(|layout| layout.geometry.name_font_size(display::short_name(name)))
+        };
+        name.with(size)
+    });
+    let css_font_size = move || format!("{}px", format_px(font_size.get().unwrap_or_default()));
+    let content =
+        move || font_size.get().map(|_| name.with(|name| display::short_name(name).to_owned()));
+    view! {
+        <text class="node-name" text-anchor="middle" dy="0.36em" style:font-size=css_font_size>
+            {content}
+        </text>
+    }
+}
+
+/// The two lines of text beside the node, positioned relative to its center.
+fn label(state: Memo<Option<NodeSnapshot>>, position: Memo<Option<NodePosition>>) -> impl IntoView {
+    let offset = move || {
         position.get().map_or_else(Point::default, |position| {
             Point::new(position.label.x - position.center.x, position.label.y - position.center.y)
         })
     };
-    let status_text =
-        move || state.with(|state| state.as_ref().map(status_line).unwrap_or_default());
+    let x = move || format_px(offset().x);
+    let y = move || format_px(offset().y);
+    let anchor = move || position.get().map_or("middle", |position| position.anchor);
+    let key_count = move || {
+        state.with(|state| state.as_ref().map(|node| unit::format_value(node.keys as f64, "keys")))
+    };
+    let status = move || state.with(|state| state.as_ref().map(status_line).unwrap_or_default());
     // "!" marks a running node that has an active fault.
-    let is_degraded = move || format_node(display::status_symbol) == "!";
-    let label_text_anchor = move || position.get().map_or("middle", |position| position.anchor);
+    let is_degraded =
+        move || state.with(|state| state.as_ref().map(display::status_symbol) == Some("!"));
     view! {
-        <g
-            class=class
-            data-node=move || name.get()
-            data-role="storage"
-            data-state=move || format_node(display::status_label)
-            role=(!thumbnail).then_some("button")
-            tabindex=(!thumbnail).then_some("0")
-            aria-pressed=move || (!thumbnail).then(|| selected.get().to_string())
-            style:transform=move || {
-                position.get().map_or_else(String::new, |position| format!("translate({}px,{}px)", format_px(position.center.x), format_px(position.center.y)))
-            }
-            style=("--hue", move || format!("var(--node-{})", palette_index.get().max(1)))
-            on:click=on_click
-            on:keydown=on_keydown
-        >
-            <title>{description}</title>
-            <circle class="node-halo" r=move || format_px(radius.get() + 9.0)></circle>
-            <circle class="node-disk" r=move || format_px(radius.get())></circle>
-            <path class="node-load" d=key_count_arc></path>
-            <text class="node-name" text-anchor="middle" dy="0.36em" style:font-size=move || format!("{}px", format_px(font_size.get().unwrap_or_default()))>
-                {move || font_size.get().map(|_| name.with(|name| display::short_name(name).to_owned()))}
-            </text>
-            {(!thumbnail).then(|| view! { <Gauge player=player id=id radius=radius /> })}
-            <Badge radius=radius symbol=Memo::new(move |_| format_node(display::status_symbol)) />
-            <Show when=move || show_labels.get()>
-                <text
-                    class="node-metric"
-                    text-anchor=label_text_anchor
-                    x=move || format_px(label_offset().x)
-                    y=move || format_px(label_offset().y)
-                >
-                    <tspan>{move || state.with(|state| state.as_ref().map(|node| unit::format_value(node.keys as f64, "keys")))}</tspan>
-                    <tspan class="node-status" class:node-degraded=is_degraded x=move || format_px(label_offset().x) dy="1.25em">
-                        {status_text}
-                    </tspan>
-                </text>
-            </Show>
-        </g>
+        <text class="node-metric" text-anchor=anchor x=x y=y>
+            <tspan>{key_count}</tspan>
+            <tspan class="node-status" class:node-degraded=is_degraded x=x dy="1.25em">
+                {status}
+            </tspan>
+        </text>
     }
 }
 

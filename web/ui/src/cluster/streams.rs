@@ -8,6 +8,7 @@ use leptos::prelude::*;
 use web_sys::{KeyboardEvent, MouseEvent};
 
 use super::layout::ClusterLayout;
+use crate::player::session::Snapshot;
 use crate::player::{Player, SelectedItem};
 use crate::widgets::keyboard::consume_press;
 use shardlab_layout::chord::stream_width;
@@ -42,6 +43,30 @@ struct StreamProgress {
     max_bytes_per_second: f64,
 }
 
+impl StreamProgress {
+    /// `None` if there is no stream between these node IDs.
+    fn find(snapshot: &Snapshot, from: u32, to: u32) -> Option<Self> {
+        let streams = || snapshot.streams.iter();
+        let stream = streams().find(|stream| stream.from.0 == from && stream.to.0 == to)?;
+        let max_rate = streams().map(|stream| stream.bytes_per_second).max().unwrap_or(0);
+        Some(Self {
+            transferred_keys: stream.keys as f64,
+            unsent_keys: stream.unsent_keys as f64,
+            bytes_per_second: stream.bytes_per_second as f64,
+            max_bytes_per_second: max_rate as f64,
+        })
+    }
+
+    fn describe(self, Link { from, to }: Link<String>) -> String {
+        format!(
+            "{from} streams keys to {to}: {} transferred, {} remaining, {}/s",
+            unit::count(self.transferred_keys),
+            unit::count(self.unsent_keys),
+            unit::bytes(self.bytes_per_second)
+        )
+    }
+}
+
 #[component]
 pub fn Streams(player: Player, layout: Memo<ClusterLayout>, thumbnail: bool) -> impl IntoView {
     let links = Memo::new(move |_| {
@@ -74,17 +99,7 @@ fn StreamMark(
     to: u32,
     thumbnail: bool,
 ) -> impl IntoView {
-    let progress = player.watch_snapshot(move |snapshot| {
-        let streams = || snapshot.streams.iter();
-        let stream = streams().find(|stream| stream.from.0 == from && stream.to.0 == to)?;
-        let max_rate = streams().map(|stream| stream.bytes_per_second).max().unwrap_or(0);
-        Some(StreamProgress {
-            transferred_keys: stream.keys as f64,
-            unsent_keys: stream.unsent_keys as f64,
-            bytes_per_second: stream.bytes_per_second as f64,
-            max_bytes_per_second: max_rate as f64,
-        })
-    });
+    let progress = player.watch_snapshot(move |snapshot| StreamProgress::find(snapshot, from, to));
     let names = player.watch_snapshot(move |snapshot| {
         let name = |id: u32| {
             let node = snapshot.nodes.iter().find(|node| node.id.0 == id);
@@ -104,16 +119,9 @@ fn StreamMark(
             stream_width(progress.bytes_per_second, progress.max_bytes_per_second)
         })
     };
-    let description = move || {
-        let Some(progress) = progress.get() else { return String::new() };
-        let Link { from, to } = names.get();
-        format!(
-            "{from} streams keys to {to}: {} transferred, {} remaining, {}/s",
-            unit::count(progress.transferred_keys),
-            unit::count(progress.unsent_keys),
-            unit::bytes(progress.bytes_per_second)
-        )
-    };
+    let flow_width = move || (width() * 0.45).clamp(1.5, 3.5);
+    let description =
+        move || progress.get().map_or_else(String::new, |progress| progress.describe(names.get()));
     let selection = move || {
         let Link { from, to } = names.get_untracked();
         SelectedItem::Link { from, to }
@@ -127,20 +135,30 @@ fn StreamMark(
             player.toggle_selection(selection(), event.shift_key());
         }
     };
-    // Animate from simulated time, so that the dashes stop when playback does.
-    let dash_offset = move || {
-        let seconds = (player.clock.get() % DASH_CYCLE_MICROS) as f64 / 1e6;
-        format_px(-seconds * DASH_SPEED_PX_PER_SECOND)
-    };
     view! {
-        <g class="stream" data-role="stream" data-link=move || format!("{}~{}", names.get().from, names.get().to)
+        <g
+            class="stream"
+            data-role="stream"
+            data-link=move || format!("{}~{}", names.get().from, names.get().to)
             role=(!thumbnail).then_some("button")
             tabindex=(!thumbnail).then_some("0")
-            aria-label=move || (!thumbnail).then(description) on:click=on_click on:keydown=on_keydown>
+            aria-label=move || (!thumbnail).then(description)
+            on:click=on_click
+            on:keydown=on_keydown
+        >
             <title>{description}</title>
             <path class="stream-hit-area" d=path></path>
-            <path class="stream-track" d=path style:stroke-width=move || format!("{}px", format_px(width()))></path>
-            <path class="stream-flow" d=path style:stroke-width=move || format!("{}px", format_px((width() * 0.45).clamp(1.5, 3.5))) style:stroke-dashoffset=dash_offset></path>
+            <path class="stream-track" d=path
+                style:stroke-width=move || format!("{}px", format_px(width()))></path>
+            <path class="stream-flow" d=path
+                style:stroke-width=move || format!("{}px", format_px(flow_width()))
+                style:stroke-dashoffset=move || dash_offset(player.clock.get())></path>
         </g>
     }
+}
+
+/// The position of the dashes. It follows simulated time, so that they stop when playback does.
+fn dash_offset(now_micros: u64) -> String {
+    let seconds = (now_micros % DASH_CYCLE_MICROS) as f64 / 1e6;
+    format_px(-seconds * DASH_SPEED_PX_PER_SECOND)
 }

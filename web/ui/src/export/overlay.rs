@@ -12,27 +12,31 @@ const SYMBOL_OFFSET_X: f64 = 15.0;
 
 /// Reproduces the legend's on-screen layout, starting at y = `top`.
 pub(super) fn legend(legend: &Element, top: f64) -> String {
-    let entry = |item: &Element, left: f64| {
-        let (bounds, shape) = (item.get_bounding_client_rect(), item.query_selector("path").ok()??);
-        let style = |element: &Element, name| {
-            window().get_computed_style(element).ok()??.get_property_value(name).ok()
-        };
-        let y =
-            top + bounds.top() - legend.get_bounding_client_rect().top() + bounds.height() / 2.0;
-        Some(format!(
-            r#"<g transform="translate({} {})"><path d="{}" style="fill:{};stroke:{}"/><text x="11" y="4" style="fill:{};font:12px system-ui,sans-serif">{}</text></g>"#,
-            format_px(bounds.left() - left + SYMBOL_OFFSET_X),
-            format_px(y),
-            shape.get_attribute("d")?,
-            style(&shape, "fill")?,
-            style(&shape, "stroke")?,
-            style(item, "color")?,
-            escaped_text(item),
-        ))
+    let bounds = legend.get_bounding_client_rect();
+    let entry = |item: Element| {
+        let item_bounds = item.get_bounding_client_rect();
+        let x = item_bounds.left() - bounds.left() + SYMBOL_OFFSET_X;
+        let y = top + item_bounds.top() - bounds.top() + item_bounds.height() / 2.0;
+        legend_entry(&item, x, y)
     };
-    let left = legend.get_bounding_client_rect().left();
     let visible_items = query_all(legend, "li").into_iter().filter(|item| item.client_width() > 0);
-    visible_items.filter_map(|item| entry(&item, left)).collect()
+    visible_items.filter_map(entry).collect()
+}
+
+/// An SVG group with the item's symbol centered on (`x`, `y`), followed by its text.
+fn legend_entry(item: &Element, x: f64, y: f64) -> Option<String> {
+    let shape = item.query_selector("path").ok()??;
+    let outline = shape.get_attribute("d")?;
+    let (fill, stroke) = (computed_style(&shape, "fill")?, computed_style(&shape, "stroke")?);
+    let symbol = format!(r#"<path d="{outline}" style="fill:{fill};stroke:{stroke}"/>"#);
+    let style = format!("fill:{};font:12px system-ui,sans-serif", computed_style(item, "color")?);
+    let label = format!(r#"<text x="11" y="4" style="{style}">{}</text>"#, escaped_text(item));
+    let [x, y] = [x, y].map(format_px);
+    Some(format!(r#"<g transform="translate({x} {y})">{symbol}{label}</g>"#))
+}
+
+fn computed_style(element: &Element, property: &str) -> Option<String> {
+    window().get_computed_style(element).ok()??.get_property_value(property).ok()
 }
 
 /// The descendants of `root` that match a CSS selector, in document order.

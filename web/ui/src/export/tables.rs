@@ -115,10 +115,11 @@ fn push_bar_part(svg: &mut String, part: &Element, track_x: usize, y: usize) {
 
 impl SvgImage {
     fn with_background(svg: &str, width: usize, height: usize) -> Self {
-        let text = format!(
-            r#"<svg xmlns="{}" width="{width}" height="{height}" font-family="monospace" font-size="13"><rect width="100%" height="100%" fill="white"/>{svg}</svg>"#,
-            super::SVG_NAMESPACE
-        );
+        let namespace = super::SVG_NAMESPACE;
+        let size = format!(r#"width="{width}" height="{height}""#);
+        let font = r#"font-family="monospace" font-size="13""#;
+        let background = r#"<rect width="100%" height="100%" fill="white"/>"#;
+        let text = format!(r#"<svg xmlns="{namespace}" {size} {font}>{background}{svg}</svg>"#);
         Self { text, width: width as f64, height: height as f64 }
     }
 

@@ -25,7 +25,8 @@ pub(super) fn footer(picture: Picture, lab_controls: AnyView) -> AnyView {
         Some(format!("{name}: {}", model.read().shard(&name)?.summary()))
     });
     view! {
-        <p class="picture-partitions" data-role="partitions" hidden=move || partitions.read().is_empty()>{partitions}</p>
+        <p class="picture-partitions" data-role="partitions"
+            hidden=move || partitions.read().is_empty()>{partitions}</p>
         <div class="picture-controls">
             {shard_menu(picture)}
             {fault_buttons(picture)}
@@ -33,7 +34,9 @@ pub(super) fn footer(picture: Picture, lab_controls: AnyView) -> AnyView {
             {lab_controls}
             {legend(picture)}
         </div>
-        <p class="picture-summary" hidden=move || summary.read().is_none()>{move || summary.get()}</p>
+        <p class="picture-summary" hidden=move || summary.read().is_none()>
+            {move || summary.get()}
+        </p>
     }
     .into_any()
 }
@@ -48,10 +51,15 @@ fn shard_menu(Picture { model, chosen_shard, selected_shard, .. }: Picture) -> A
             prop:value=move || selected_shard.get().unwrap_or_default()
             on:change=move |event| chosen_shard.set(Some(event_target_value(&event)))>
             <option value="">"Shard…"</option>
-            <For each=move || names.get() key=String::clone children=|name| view! { <option>{name}</option> } />
+            {options(names)}
         </select>
     }
     .into_any()
+}
+
+fn options(names: Memo<Vec<String>>) -> impl IntoView {
+    let option = |name: String| view! { <option>{name}</option> };
+    view! { <For each=move || names.get() key=String::clone children=option /> }
 }
 
 /// Buttons that crash a leader, crash or restart the selected node, and partition either of them.
@@ -62,7 +70,7 @@ fn fault_buttons(
         let shard = selected_shard.get();
         model.read().leader_of(shard.as_deref()).cloned()
     });
-    let target = Memo::new(move |_| selected_node.get().or_else(|| leader.get()));
+    let partition_target = Memo::new(move |_| selected_node.get().or_else(|| leader.get()));
     let power_verb = Memo::new(move |_| {
         let name = selected_node.get().unwrap_or_default();
         let is_down = nodes.read().iter().any(|node| node.name == name && node.is_down);
@@ -87,13 +95,17 @@ fn fault_buttons(
     };
     view! {
         <Button label=crash_label icon="crash" class="small" data_role="crash-leader"
-            disabled=Signal::derive(move || leader.read().is_none()) on_press=move |()| run("Crash", leader) />
+            disabled=Signal::derive(move || leader.read().is_none())
+            on_press=move |()| run("Crash", leader) />
         <Show when=move || selected_node.read().is_some()>
-            <Button label=Signal::derive(move || label(power_verb.get())) class="small" data_role="picture-power"
+            <Button label=Signal::derive(move || label(power_verb.get()))
+                class="small" data_role="picture-power"
                 on_press=move |()| run(power_verb.get_untracked(), selected_node) />
         </Show>
-        <Button label=Signal::derive(move || label("Partition")) icon="cut" class="small" data_role="picture-partition"
-            disabled=Signal::derive(move || target.read().is_none()) on_press=move |()| run("Partition", target) />
+        <Button label=Signal::derive(move || label("Partition"))
+            icon="cut" class="small" data_role="picture-partition"
+            disabled=Signal::derive(move || partition_target.read().is_none())
+            on_press=move |()| run("Partition", partition_target) />
     }
     .into_any()
 }
@@ -111,10 +123,12 @@ fn repair_buttons(Picture { player, nodes, .. }: Picture) -> AnyView {
     };
     view! {
         <Show when=move || nodes.read().iter().any(|node| node.is_down)>
-            <Button label="Restart crashed" icon="restart" class="small" data_role="picture-restart" on_press=restart />
+            <Button label="Restart crashed" icon="restart" class="small"
+                data_role="picture-restart" on_press=restart />
         </Show>
         <Show when=move || nodes.read().iter().any(|node| node.is_cut_off)>
-            <Button label="Heal network" class="small" data_role="picture-heal" on_press=move |()| repair("heal") />
+            <Button label="Heal network" class="small" data_role="picture-heal"
+                on_press=move |()| repair("heal") />
         </Show>
     }
     .into_any()
@@ -141,7 +155,9 @@ fn legend(Picture { model, .. }: Picture) -> AnyView {
     let entry =
         |(key, label): (&'static str, &'static str)| view! { <li><i data-key=key></i>{label}</li> };
     view! {
-        <ul class="picture-legend" aria-label="Legend">{move || entries.get().into_iter().flatten().map(entry).collect_view()}</ul>
+        <ul class="picture-legend" aria-label="Legend">
+            {move || entries.get().into_iter().flatten().map(entry).collect_view()}
+        </ul>
     }
     .into_any()
 }
@@ -172,7 +188,7 @@ pub fn MoveShard(
         <Show when=move || !destinations.read().is_empty()>
             <Button label="Move to" class="small" data_role="move-shard" on_press />
             <select class="field" aria-label="Destination group" node_ref=menu>
-                <For each=move || destinations.get() key=String::clone children=|name| view! { <option>{name}</option> } />
+                {options(destinations)}
             </select>
         </Show>
     }

@@ -69,12 +69,17 @@ fn node(Picture { player, .. }: Picture, scene: Memo<Scene>, name: String) -> An
     });
     let item = move || SelectedItem::Node(state.read().node.name.clone());
     let select = move |extend| player.toggle_selection(untrack(item), extend);
+    let on_keydown = move |event: KeyboardEvent| {
+        if consume_press(&event) {
+            select(event.shift_key());
+        }
+    };
     view! {
         <g class="picture-node" class:down=move || state.read().node.is_down
             data-role=move || state.read().role data-node=name role="button" tabindex="0"
             aria-pressed=move || player.is_selected(&item()).to_string()
             on:click=move |event: MouseEvent| select(event.shift_key())
-            on:keydown=move |event: KeyboardEvent| if consume_press(&event) { select(event.shift_key()) }>
+            on:keydown=on_keydown>
             {move || state.with(node_shapes)}
         </g>
     }
@@ -164,12 +169,18 @@ fn tile(picture: Picture, scene: Memo<Scene>, key: TileKey) -> AnyView {
         let Tile { key, style, .. } = tile.get_untracked();
         picture.chosen_shard.set((!style.is_selected).then_some(key.shard));
     };
+    let on_keydown = move |event: KeyboardEvent| {
+        if consume_press(&event) {
+            toggle();
+        }
+    };
     view! {
         <g class=move || replica_class("picture-replica", tile.read().style) role="button"
-            data-role=move || tile.read().is_representative.then_some("shard") data-shard=shard data-group=group
+            data-role=move || tile.read().is_representative.then_some("shard")
+            data-shard=shard data-group=group
             tabindex=move || if tile.read().is_representative { "0" } else { "-1" }
             aria-pressed=move || tile.read().style.is_selected.to_string()
-            on:click=move |_| toggle() on:keydown=move |event: KeyboardEvent| if consume_press(&event) { toggle() }>
+            on:click=move |_| toggle() on:keydown=on_keydown>
             {move || tile_shapes(tile.get())}
         </g>
     }

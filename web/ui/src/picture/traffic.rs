@@ -1,9 +1,9 @@
 //! Draws the traffic of a cluster picture: messages in flight, recently used links and transfers.
 //!
 //! A busy cluster has too many messages to draw, so the picture samples one per link, and calls it
-//! a *flight*. Links that delivered messages in the last second are drawn as lines, which shows
-//! where the rest went. Only glyphs move with the clock. A label stays in one place on its route,
-//! where it can be read.
+//! a *flight*. Links that delivered messages in the last simulated second are drawn as lines,
+//! which shows where the rest went. A flight's glyph moves with the clock, but its label stays in
+//! one place on the route, where it can be read.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,6 +24,8 @@ use crate::views::glyph::glyph_path;
 const MAX_FLIGHTS: usize = 16;
 const MAX_LABELS: usize = 8;
 const MAX_RECENT_LINKS: usize = 40;
+/// A link is *recent* if it delivered a message within this much simulated time, counting only the
+/// last `MAX_RECENT_EVENTS` events of the trace.
 const RECENT_MICROS: u64 = 1_000_000;
 const MAX_RECENT_EVENTS: u32 = 4_000;
 /// The simulated time in which a transfer's dashes advance by one pixel.
@@ -215,8 +217,11 @@ impl Traffic {
         let key = |flight: &Flight| (flight.message.seq, flight.message.due.0, flight.route.path());
         view! {
             <g aria-hidden="true">
-                <For each=move || flights.get() key=key children=move |flight| glyph(player, &flight) />
-                <g class="picture-labels">{move || labels.get().into_iter().flat_map(label).collect_view()}</g>
+                <For each=move || flights.get() key=key
+                    children=move |flight| glyph(player, &flight) />
+                <g class="picture-labels">
+                    {move || labels.get().into_iter().flat_map(label).collect_view()}
+                </g>
             </g>
         }
         .into_any()
@@ -239,7 +244,8 @@ fn glyph(player: Player, flight: &Flight) -> AnyView {
         player.toggle_selection(SelectedItem::Message(seq), /* extend */ false);
     };
     view! {
-        <g class=format!("message {}", class.css_class()) data-message=seq transform=transform on:click=select>
+        <g class=format!("message {}", class.css_class()) data-message=seq
+            transform=transform on:click=select>
             <circle class="message-hit-area" r="8"></circle>
             <path class="message-shape" d=glyph_path(class, message_radius(bytes.into()))></path>
         </g>

@@ -100,7 +100,15 @@ pub fn crash_buttons(
             let extend_selection = false;
             player.toggle_selection(SelectedItem::Node(name.clone()), extend_selection);
         };
-        view! { <Button label=format!("Crash {node} {when} {event_label}") icon="crash" class="small" data_role=format!("kill-{when}") on_press=crash /> }
+        view! {
+            <Button label=format!("Crash {node} {when} {event_label}") icon="crash" class="small"
+                data_role=format!("kill-{when}") on_press=crash />
+        }
     };
-    view! { <div class="button-row">{button("before", micros.saturating_sub(1))}{button("after", micros + 1)}</div> }
+    view! {
+        <div class="button-row">
+            {button("before", micros.saturating_sub(1))}
+            {button("after", micros + 1)}
+        </div>
+    }
 }

@@ -13,11 +13,13 @@ pub fn Badge(
 ) -> impl IntoView {
     let badge_radius = move || (radius.get() * 0.45).clamp(5.5, 7.5);
     let offset = move || (radius.get() * 0.76).max(badge_radius() + 4.0);
+    let translation = move || format!("translate({0}px,-{0}px)", format_px(offset()));
+    let font_size = move || format!("{}px", format_px(badge_radius() * 1.4));
     view! {
         <Show when=move || !symbol.get().is_empty()>
-            <g class="node-badge" style:transform=move || format!("translate({0}px,-{0}px)", format_px(offset()))>
+            <g class="node-badge" style:transform=translation>
                 <circle r=move || format_px(badge_radius())></circle>
-                <text text-anchor="middle" dy="0.36em" style:font-size=move || format!("{}px", format_px(badge_radius() * 1.4))>
+                <text text-anchor="middle" dy="0.36em" style:font-size=font_size>
                     {move || symbol.get()}
                 </text>
             </g>

@@ -67,6 +67,25 @@ fn pointer_offset(event: &MouseEvent) -> Option<Point> {
     ))
 }
 
+/// The position to which a key moves the cursor, within the chart; `None` for other keys.
+fn move_cursor(event: &KeyboardEvent, cursor: Point, x_axis: Axis, height: f64) -> Option<Point> {
+    let Axis { start_px: left, end_px: right, .. } = x_axis;
+    let step_count = if event.shift_key() { COARSE_CURSOR_STEPS } else { FINE_CURSOR_STEPS };
+    let step = (right - left) / step_count;
+    let Point { mut x, mut y } = cursor;
+    match event.key().as_str() {
+        "ArrowRight" => x += step,
+        "ArrowLeft" => x -= step,
+        "ArrowDown" => y += VERTICAL_CURSOR_STEP_PX,
+        "ArrowUp" => y -= VERTICAL_CURSOR_STEP_PX,
+        "Home" => x = left,
+        "End" => x = right,
+        _ => return None,
+    }
+    let max_y = (height - 1.0).max(0.0);
+    Some(Point::new(x.clamp(left, right), y.clamp(0.0, max_y)))
+}
+
 /// The common parts of a chart: title, readout, cursor handling and export menu.
 #[component]
 fn ChartFrame(
@@ -91,28 +110,22 @@ fn ChartFrame(
     children: Children,
 ) -> impl IntoView {
     let on_keydown = move |event: KeyboardEvent| {
-        let Axis { start_px: from, end_px: to, .. } = x_axis.get_untracked();
-        let Point { x, y } = cursor.get_untracked().unwrap_or(Point::new(from, 0.0));
-        let step =
-            (to - from) / if event.shift_key() { COARSE_CURSOR_STEPS } else { FINE_CURSOR_STEPS };
-        let (next_x, next_y) = match event.key().as_str() {
-            "ArrowRight" => (x + step, y),
-            "ArrowLeft" => (x - step, y),
-            "ArrowDown" => (x, y + VERTICAL_CURSOR_STEP_PX),
-            "ArrowUp" => (x, y - VERTICAL_CURSOR_STEP_PX),
-            "Home" => (from, y),
-            "End" => (to, y),
-            "Enter" => {
-                event.prevent_default();
-                event.stop_propagation();
-                return on_pick.run(x);
-            }
-            _ => return,
-        };
-        event.prevent_default();
-        event.stop_propagation();
-        let max_y = (height.get_untracked() - 1.0).max(0.0);
-        cursor.set(Some(Point::new(next_x.clamp(from, to), next_y.clamp(0.0, max_y))));
+        let x_axis = x_axis.get_untracked();
+        let position = cursor.get_untracked().unwrap_or(Point::new(x_axis.start_px, 0.0));
+        if event.key() == "Enter" {
+            event.prevent_default();
+            event.stop_propagation();
+            on_pick.run(position.x);
+        } else if let Some(next) = move_cursor(&event, position, x_axis, height.get_untracked()) {
+            event.prevent_default();
+            event.stop_propagation();
+            cursor.set(Some(next));
+        }
+    };
+    let on_click = move |event: MouseEvent| {
+        if let Some(pointer) = pointer_offset(&event) {
+            on_pick.run(pointer.x);
+        }
     };
     let cursor_percent = move || {
         let Axis { start_px: from, end_px: to, .. } = x_axis.get();
@@ -125,8 +138,11 @@ fn ChartFrame(
                 <h3>{move || title.get()}</h3>
                 <ExportMenu title=title drawing=node table=table />
             </figcaption>
-            <p class="chart-readout" aria-hidden="true" title=move || readout.get()>{move || readout.get()}</p>
-            <div class="chart-drawing" node_ref=node style:height=move || format!("{}px", format_px(height.get()))>
+            <p class="chart-readout" aria-hidden="true" title=move || readout.get()>
+                {move || readout.get()}
+            </p>
+            <div class="chart-drawing" node_ref=node
+                style:height=move || format!("{}px", format_px(height.get()))>
                 {children()}
                 <div
                     class="chart-hit-area"
@@ -140,7 +156,7 @@ fn ChartFrame(
                     on:pointermove=move |event: PointerEvent| cursor.set(pointer_offset(&event))
                     on:pointerleave=move |_| cursor.set(None)
                     on:blur=move |_| cursor.set(None)
-                    on:click=move |event: MouseEvent| if let Some(pointer) = pointer_offset(&event) { on_pick.run(pointer.x) }
+                    on:click=on_click
                     on:keydown=on_keydown
                 ></div>
             </div>
@@ -185,16 +201,21 @@ pub fn Chart(
         let x = x_axis().to_pixel(player.render_time() as f64);
         time_axis.then(|| vertical_line("chart-now", x, HEIGHT))
     };
+    let cursor_line = move || {
+        let x = cursor.get()?.x.clamp(MARGIN_LEFT, x_axis().end_px);
+        Some(vertical_line("chart-cursor", x, HEIGHT))
+    };
+    let title = Memo::new(move |_| plot.with(|plot| plot.title.clone()));
+    let width = move || format_px(size.get().width);
     view! {
-        <ChartFrame title=Memo::new(move |_| plot.with(|plot| plot.title.clone())) readout=readout node=node
-            height=HEIGHT cursor=cursor
+        <ChartFrame title=title readout=readout node=node height=HEIGHT cursor=cursor
             x_axis=Memo::new(move |_| axes.get().x) on_pick=seek_to_pixel
             table=move |()| plot.with_untracked(Plot::csv_rows)
         >
-            <svg width=move || format_px(size.get().width) height=format_px(HEIGHT) aria-hidden="true">
+            <svg width=width height=format_px(HEIGHT) aria-hidden="true">
                 {move || plot.with(|plot| plot_body(plot, axes.get()))}
                 {playhead}
-                {move || cursor.get().map(|cursor| vertical_line("chart-cursor", cursor.x.clamp(MARGIN_LEFT, x_axis().end_px), HEIGHT))}
+                {cursor_line}
             </svg>
         </ChartFrame>
     }
@@ -202,7 +223,8 @@ pub fn Chart(
 
 fn vertical_line(class: &'static str, x: f64, height: f64) -> impl IntoView {
     let x = format_px(x);
-    view! { <line class=class x1=x.clone() x2=x y1=format_px(MARGIN_TOP) y2=format_px(height - MARGIN_BOTTOM)></line> }
+    let [top, bottom] = [MARGIN_TOP, height - MARGIN_BOTTOM].map(format_px);
+    view! { <line class=class x1=x.clone() x2=x y1=top y2=bottom></line> }
 }
 
 fn x_tick_labels(
@@ -212,7 +234,8 @@ fn x_tick_labels(
 ) -> impl IntoView + use<> {
     let ticks = x_axis.ticks(MIN_X_TICK_GAP_PX);
     let label = |value: f64| {
-        view! { <text class="chart-tick" x=format_px(x_axis.to_pixel(value)) y=format_px(height - MARGIN_BOTTOM + 14.0) text-anchor="middle">{format_value(value)}</text> }
+        let [x, y] = [x_axis.to_pixel(value), height - MARGIN_BOTTOM + 14.0].map(format_px);
+        view! { <text class="chart-tick" x=x y=y text-anchor="middle">{format_value(value)}</text> }
     };
     ticks.into_iter().map(label).collect_view()
 }
@@ -221,12 +244,13 @@ fn x_tick_labels(
 /// from `start_px` at the bottom to `end_px` at the top.
 fn plot_body(plot: &Plot, axes: Axes) -> impl IntoView + use<> {
     let height = axes.y.start_px + MARGIN_BOTTOM;
+    let [title_x, title_y] = [axes.x.end_px, height - 3.0].map(format_px);
     let x_title = plot.x_axis.title;
     let x_labels = x_tick_labels(axes.x, height, &|value| plot.x_axis.format_value(value));
     view! {
         {fault_shading(plot, axes)}{expected_bands(plot, axes)}{grid_lines(plot, axes)}
         {x_labels}
-        <text class="chart-axis" x=format_px(axes.x.end_px) y=format_px(height - 3.0) text-anchor="end">{x_title}</text>
+        <text class="chart-axis" x=title_x y=title_y text-anchor="end">{x_title}</text>
         {series_lines(plot, axes)}{series_labels(plot, axes)}
     }
 }
@@ -237,7 +261,8 @@ fn fault_shading(plot: &Plot, axes: Axes) -> impl IntoView + use<> {
     let rectangles = plot.shaded_ranges.iter().map(|fault| {
         let (x, end) = (axes.x.to_pixel(fault.start), axes.x.to_pixel(fault.end));
         let width = (end - x).max(1.0);
-        view! { <rect class="chart-shade" x=format_px(x) width=format_px(width) y=format_px(MARGIN_TOP) height=format_px(height)></rect> }
+        let [x, width, y, height] = [x, width, MARGIN_TOP, height].map(format_px);
+        view! { <rect class="chart-shade" x=x width=width y=y height=height></rect> }
     });
     rectangles.collect_view()
 }
@@ -259,7 +284,8 @@ fn expected_bands(plot: &Plot, axes: Axes) -> impl IntoView + use<> {
         });
         let height = (bottom - top).max(2.0);
         view! {
-            <rect class="series-band" x=format_px(left) width=format_px(right - left) y=format_px(top) height=format_px(height)></rect>
+            <rect class="series-band" x=format_px(left) width=format_px(right - left)
+                y=format_px(top) height=format_px(height)></rect>
             {edges.collect_view()}
         }
     });
@@ -272,8 +298,10 @@ fn grid_lines(plot: &Plot, axes: Axes) -> impl IntoView + use<> {
     let lines = axes.y.ticks(MIN_Y_TICK_GAP_PX).into_iter().map(|value| {
         let y = format_px(axes.y.to_pixel(value));
         view! {
-            <line class="chart-gridline" x1=format_px(left) x2=format_px(right) y1=y.clone() y2=y.clone()></line>
-            <text class="chart-tick" x=format_px(left - 6.0) y=y text-anchor="end" dominant-baseline="middle">{plot.y_axis.format_value(value)}</text>
+            <line class="chart-gridline" x1=format_px(left) x2=format_px(right)
+                y1=y.clone() y2=y.clone()></line>
+            <text class="chart-tick" x=format_px(left - 6.0) y=y text-anchor="end"
+                dominant-baseline="middle">{plot.y_axis.format_value(value)}</text>
         }
     });
     lines.collect_view()
@@ -323,7 +351,9 @@ fn series_labels(plot: &Plot, axes: Axes) -> impl IntoView + use<> {
         });
         Some(view! {
             {connector}
-            <text class="chart-name" x=format_px(x) y=format_px(y) dominant-baseline="middle">{series_label(&line.name)}</text>
+            <text class="chart-name" x=format_px(x) y=format_px(y) dominant-baseline="middle">
+                {series_label(&line.name)}
+            </text>
         })
     });
     labels.collect_view()

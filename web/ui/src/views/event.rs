@@ -32,9 +32,9 @@ pub fn EventLine(player: Player, event: EventView) -> impl IntoView {
         player.seek(micros);
         player.selection.set(vec![SelectedItem::Event(seq)]);
     };
-    let is_reached_by_playback = move || player.clock.get() >= micros;
+    let is_upcoming = move || player.clock.get() < micros;
     view! {
-        <li class=format!("event {class}") class:upcoming=move || !is_reached_by_playback() data-event=seq>
+        <li class=format!("event {class}") class:upcoming=is_upcoming data-event=seq>
             <button type="button" on:click=on_click>
                 <span class="event-time">{unit::timestamp(micros)}</span>
                 <span class="event-symbol" aria-hidden="true">{symbol}</span>
@@ -102,10 +102,11 @@ pub fn CausalChain(player: Player, seq: u32) -> impl IntoView {
             _ => String::new(),
         })
     };
+    let events = Signal::derive(move || collapse_repeats(chain.get()));
     view! {
         <div class="causes" data-role="causes">
             <h3>"Causal chain " <span class="muted">{summary}</span></h3>
-            <div class="chain"><EventList player=player events=Signal::derive(move || collapse_repeats(chain.get())) /></div>
+            <div class="chain"><EventList player=player events=events /></div>
         </div>
     }
 }

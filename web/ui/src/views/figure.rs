@@ -23,9 +23,11 @@ pub fn responsive(
         let figure = draw(width)?;
         let (view_box, label) =
             (format!("0 0 {width} {}", figure.height), figure.description.clone());
-        Some(
-            view! { <svg viewBox=view_box role="img" aria-label=label data-role=data_role>{shapes(figure)}</svg> },
-        )
+        Some(view! {
+            <svg viewBox=view_box role="img" aria-label=label data-role=data_role>
+                {shapes(figure)}
+            </svg>
+        })
     };
     view! { <div class="figure-frame" node_ref=container>{drawing}</div> }.into_any()
 }
@@ -33,13 +35,17 @@ pub fn responsive(
 /// The figure as a group within an existing drawing.
 pub fn shapes(figure: Figure) -> AnyView {
     let shapes = figure.shapes.into_iter().map(|StyledShape { class, shape }| match shape {
-        Shape::Rect { bounds, corner_radius } => view! {
-            <rect class=class x=format_px(bounds.x) y=format_px(bounds.y) rx=format_px(corner_radius)
-                width=format_px(bounds.width.max(0.0)) height=format_px(bounds.height.max(0.0))></rect>
-        }.into_any(),
+        Shape::Rect { bounds, corner_radius } => {
+            let [x, y, rx] = [bounds.x, bounds.y, corner_radius].map(format_px);
+            let [width, height] = [bounds.width.max(0.0), bounds.height.max(0.0)].map(format_px);
+            view! { <rect class=class x=x y=y rx=rx width=width height=height></rect> }.into_any()
+        }
         Shape::Path(path) => view! { <path class=class d=path></path> }.into_any(),
-        // SVG positions text by its baseline, which lies about 4 px below its middle.
-        Shape::Text { x, y, text } => view! { <text class=class x=format_px(x) y=format_px(y + 4.0)>{text}</text> }.into_any(),
+        Shape::Text { x, y, text } => {
+            // SVG positions text by its baseline, which lies about 4 px below its middle.
+            let [x, baseline] = [x, y + 4.0].map(format_px);
+            view! { <text class=class x=x y=baseline>{text}</text> }.into_any()
+        }
     });
     view! { <g class="mechanism">{shapes.collect_view()}</g> }.into_any()
 }

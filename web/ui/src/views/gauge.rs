@@ -46,11 +46,13 @@ pub fn Gauge(player: Player, id: u32, radius: Memo<f64>) -> impl IntoView {
         }
         path
     };
+    let utilization = move || load.get().map(|load| load.utilization_percent);
     view! {
         <Show when=move || load.with(Option::is_some)>
-            <g class="node-gauge" data-role="gauge" data-busy=move || load.get().map(|load| load.utilization_percent.to_string())>
+            <g class="node-gauge" data-role="gauge"
+                data-busy=move || utilization().map(|percent| percent.to_string())>
                 <path class="gauge-track" d=move || bar_path(100)></path>
-                <path class="gauge-busy" d=move || bar_path(load.get().map_or(0, |load| load.utilization_percent))></path>
+                <path class="gauge-busy" d=move || bar_path(utilization().unwrap_or(0))></path>
                 <path class="gauge-queue" d=queue_path></path>
             </g>
         </Show>

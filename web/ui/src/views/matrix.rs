@@ -51,20 +51,26 @@ fn table(title: &str, matrix: &TransferMatrix) -> impl IntoView + use<> {
         view! { <td style=("--share", fraction_of_max)>{text}</td> }
     };
     let row = |(source, counts): (&String, &Vec<u32>)| {
-        view! { <tr><th scope="row">{source.clone()}</th>{counts.iter().map(cell).collect_view()}</tr> }
+        let cells = counts.iter().map(cell).collect_view();
+        view! { <tr><th scope="row">{source.clone()}</th>{cells}</tr> }
     };
     let headers = matrix
         .destinations
         .iter()
         .map(|destination| view! { <th scope="col">{destination.clone()}</th> });
-    let omitted_note = (matrix.omitted > 0)
-        .then(|| view! { <p class="muted">{format!("{} more keys moved between other nodes.", unit::with_commas(u64::from(matrix.omitted)))}</p> });
+    let omitted_note = (matrix.omitted > 0).then(|| {
+        let count = unit::with_commas(u64::from(matrix.omitted));
+        let note = format!("{count} more keys moved between other nodes.");
+        view! { <p class="muted">{note}</p> }
+    });
     let table = view! {
-        <div class="compare-scroll" use:focusable role="group" aria-label=title.to_owned()><table class="matrix" data-role="moves">
-            <caption>{title.to_owned()}</caption>
-            <thead><tr><td></td>{headers.collect_view()}</tr></thead>
-            <tbody>{matrix.sources.iter().zip(&matrix.rows).map(row).collect_view()}</tbody>
-        </table></div>
+        <div class="compare-scroll" use:focusable role="group" aria-label=title.to_owned()>
+            <table class="matrix" data-role="moves">
+                <caption>{title.to_owned()}</caption>
+                <thead><tr><td></td>{headers.collect_view()}</tr></thead>
+                <tbody>{matrix.sources.iter().zip(&matrix.rows).map(row).collect_view()}</tbody>
+            </table>
+        </div>
         {omitted_note}
     };
     // `Tables` adds a title and an export menu.

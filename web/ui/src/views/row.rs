@@ -7,9 +7,6 @@ pub use crate::player::session::Field;
 /// A description list with one entry per field.
 #[component]
 pub fn Rows(#[prop(into)] rows: Signal<Vec<Field>>) -> impl IntoView {
-    view! {
-        <dl class="rows">
-            {move || rows.get().into_iter().map(|Field { label, value }| view! { <div><dt>{label}</dt><dd>{value}</dd></div> }).collect_view()}
-        </dl>
-    }
+    let row = |Field { label, value }: Field| view! { <div><dt>{label}</dt><dd>{value}</dd></div> };
+    view! { <dl class="rows">{move || rows.get().into_iter().map(row).collect_view()}</dl> }
 }

@@ -57,7 +57,8 @@ impl TableSort {
         view! {
             <th scope="col" aria-sort=aria_sort>
                 {content}
-                <button type="button" class="sort-button" data-role="metrics-sort" aria-label=format!("Sort by {name}")
+                <button type="button" class="sort-button" data-role="metrics-sort"
+                    aria-label=format!("Sort by {name}")
                     on:click=move |_| sort_by_column()>{arrow}</button>
             </th>
         }

@@ -27,7 +27,8 @@ pub fn Collapsible(
         <section class="collapsible" data-role=format!("section-{name}")>
             <h2 class="collapsible-head">
                 <button type="button" aria-expanded=move || open.get().to_string() on:click=toggle>
-                    <svg class="collapsible-arrow" class:open=move || open.get() viewBox="0 0 16 16" aria-hidden="true">
+                    <svg class="collapsible-arrow" class:open=move || open.get()
+                        viewBox="0 0 16 16" aria-hidden="true">
                         <path d="M6 4l4 4-4 4"></path>
                     </svg>
                     <span class="collapsible-title">{move || title.get()}</span>

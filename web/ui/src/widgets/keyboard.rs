@@ -37,22 +37,15 @@ pub fn ShortcutHelp(open: RwSignal<bool>, shortcuts: Vec<Shortcut>) -> impl Into
                         <Icon name="cross" />
                     </button>
                 </div>
-                <dl>
-                    {shortcuts
-                        .iter()
-                        .map(|&Shortcut { keys, description }| {
-                            view! {
-                                <div>
-                                    <dt>{keys.split(' ').map(|key_name| view! { <kbd>{key_name}</kbd> " " }).collect_view()}</dt>
-                                    <dd>{description}</dd>
-                                </div>
-                            }
-                        })
-                        .collect_view()}
-                </dl>
+                <dl>{shortcuts.iter().copied().map(shortcut_row).collect_view()}</dl>
             </aside>
         </Show>
     }
+}
+
+fn shortcut_row(Shortcut { keys, description }: Shortcut) -> impl IntoView {
+    let key_caps = keys.split(' ').map(|key_name| view! { <kbd>{key_name}</kbd> " " });
+    view! { <div><dt>{key_caps.collect_view()}</dt><dd>{description}</dd></div> }
 }
 
 /// Whether the key presses a button, as Enter and Space do. If so, the event is consumed, so that

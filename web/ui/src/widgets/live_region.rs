@@ -32,5 +32,9 @@ pub fn LiveRegion(#[prop(into)] announcement: Signal<String>) -> impl IntoView {
             COOLDOWN,
         );
     });
-    view! { <div class="visually-hidden" role="log" aria-live="polite" data-role="narration">{move || announced.get()}</div> }
+    view! {
+        <div class="visually-hidden" role="log" aria-live="polite" data-role="narration">
+            {move || announced.get()}
+        </div>
+    }
 }

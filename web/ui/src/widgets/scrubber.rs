@@ -10,6 +10,8 @@ use web_sys::{KeyboardEvent, PointerEvent};
 const FINE_STEP: f64 = 0.01;
 /// The same with Shift, or for Page Up and Page Down.
 const COARSE_STEP: f64 = 0.1;
+/// The value of `PointerEvent::button` for the only button that drags.
+const PRIMARY_BUTTON: i16 = 0;
 
 /// The position of the playhead and the length of the run, in simulated milliseconds.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -56,16 +58,7 @@ pub fn Scrubber(
         }
     };
     let on_pointer_down = move |event: PointerEvent| {
-        // Only the primary button drags.
-        if event.button() != 0 {
-            return;
-        }
-        // Event markers on the timeline handle their own clicks.
-        let on_mark = event
-            .target()
-            .and_then(|target| target.dyn_into::<web_sys::Element>().ok())
-            .is_some_and(|element| element.closest("[data-mark]").ok().flatten().is_some());
-        if on_mark {
+        if event.button() != PRIMARY_BUTTON || is_on_event_marker(&event) {
             return;
         }
         if let Some(element) = node.get_untracked() {
@@ -80,23 +73,6 @@ pub fn Scrubber(
             on_scrub.run(ScrubAction::EndDrag);
         }
     };
-    let on_keydown = move |event: KeyboardEvent| {
-        let step = if event.shift_key() { COARSE_STEP } else { FINE_STEP };
-        let action = match event.key().as_str() {
-            "ArrowLeft" | "ArrowDown" => ScrubAction::SeekBy(-step),
-            "ArrowRight" | "ArrowUp" => ScrubAction::SeekBy(step),
-            "PageDown" => ScrubAction::SeekBy(-COARSE_STEP),
-            "PageUp" => ScrubAction::SeekBy(COARSE_STEP),
-            "Home" => ScrubAction::SeekToStart,
-            "End" => ScrubAction::SeekToEnd,
-            _ => return,
-        };
-        event.prevent_default();
-        event.stop_propagation();
-        on_scrub.run(action);
-    };
-    let current_ms = move || times.get().now_ms;
-    let end_ms = move || times.get().end_ms;
     view! {
         <div
             class="scrubber"
@@ -109,21 +85,62 @@ pub fn Scrubber(
             on:pointercancel=release
         >
             {children()}
-            <div
-                class="playhead"
-                role="slider"
-                tabindex="0"
-                aria-label="Simulated time, in milliseconds"
-                aria-valuemin="0"
-                aria-valuemax=move || three_decimals(end_ms())
-                aria-valuenow=move || three_decimals(current_ms())
-                aria-valuetext=move || time_label.get()
-                data-role="playhead"
-                on:keydown=on_keydown
-                style:transform=move || format!("translateX({}cqw)", three_decimals(fraction.get() * 100.0))
-                style:display=move || if (0.0..=1.0).contains(&fraction.get()) { "block" } else { "none" }
-            ></div>
+            {playhead(fraction, time_label, times, on_scrub)}
         </div>
+    }
+}
+
+/// Event markers on the timeline handle their own clicks, so a press on one starts no drag.
+fn is_on_event_marker(event: &PointerEvent) -> bool {
+    let target = event.target().and_then(|target| target.dyn_into::<web_sys::Element>().ok());
+    target.is_some_and(|element| element.closest("[data-mark]").ok().flatten().is_some())
+}
+
+/// The slider's handle, which takes the keyboard focus. [`Scrubber`] describes the arguments.
+fn playhead(
+    fraction: Signal<f64>,
+    time_label: Signal<String>,
+    times: Signal<ScrubberTimes>,
+    on_scrub: Callback<ScrubAction>,
+) -> impl IntoView {
+    let on_keydown = move |event: KeyboardEvent| {
+        if let Some(action) = key_action(&event) {
+            event.prevent_default();
+            event.stop_propagation();
+            on_scrub.run(action);
+        }
+    };
+    // The CSS unit `cqw` is one percent of the container's width.
+    let translation = move || format!("translateX({}cqw)", three_decimals(fraction.get() * 100.0));
+    let display = move || if (0.0..=1.0).contains(&fraction.get()) { "block" } else { "none" };
+    view! {
+        <div
+            class="playhead"
+            role="slider"
+            tabindex="0"
+            aria-label="Simulated time, in milliseconds"
+            aria-valuemin="0"
+            aria-valuemax=move || three_decimals(times.get().end_ms)
+            aria-valuenow=move || three_decimals(times.get().now_ms)
+            aria-valuetext=move || time_label.get()
+            data-role="playhead"
+            on:keydown=on_keydown
+            style:transform=translation
+            style:display=display
+        ></div>
+    }
+}
+
+fn key_action(event: &KeyboardEvent) -> Option<ScrubAction> {
+    let step = if event.shift_key() { COARSE_STEP } else { FINE_STEP };
+    match event.key().as_str() {
+        "ArrowLeft" | "ArrowDown" => Some(ScrubAction::SeekBy(-step)),
+        "ArrowRight" | "ArrowUp" => Some(ScrubAction::SeekBy(step)),
+        "PageDown" => Some(ScrubAction::SeekBy(-COARSE_STEP)),
+        "PageUp" => Some(ScrubAction::SeekBy(COARSE_STEP)),
+        "Home" => Some(ScrubAction::SeekToStart),
+        "End" => Some(ScrubAction::SeekToEnd),
+        _ => None,
     }
 }
 

@@ -17,5 +17,8 @@ pub fn NewSeed(
         Ok(seed) => player.apply_edit(&Edit::Seed(seed.into())),
         Err(error) => leptos::logging::error!("could not draw a random seed: {error}"),
     };
-    view! { <Button label="New random seed" icon="dice" icon_only=true class="plain" data_role="new-seed" on_press=reseed /> }
+    view! {
+        <Button label="New random seed" icon="dice" icon_only=true class="plain"
+            data_role="new-seed" on_press=reseed />
+    }
 }

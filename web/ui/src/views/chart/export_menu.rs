@@ -19,31 +19,19 @@ pub(super) fn ExportMenu(
     #[prop(into)]
     table: Callback<(), Vec<Vec<String>>>,
 ) -> impl IntoView {
-    let link = move || {
-        let base = crate::url::current();
-        crate::url::absolute(&base)
-    };
-    let capture = move || {
+    let capture_image = move || {
         let drawing = drawing.get_untracked()?;
-        let (title, footer, link) = (title.get_untracked(), document().title(), link());
-        let Some(chart) = drawing.query_selector(".chart-drawing svg").ok()? else {
-            return Some(SvgImage::from_tables(
-                &drawing,
-                Captions { title: &title, footer: &footer, link: &link },
-            ));
-        };
-        // The preceding element is the readout line, which shows the legend.
-        let legend = drawing.previous_element_sibling()?.text_content()?;
-        let extra_height = 0.0;
-        SvgImage::capture(
-            &chart,
-            Captions { title: &title, footer: &footer, link: &link },
-            extra_height,
-            &legend,
-        )
+        capture(&drawing, &title.get_untracked())
+    };
+    let export_svg =
+        move |()| export::download_svg(capture_image().as_ref(), &title.get_untracked());
+    let export_png = move |()| {
+        // A PNG cannot hold a hyperlink.
+        let image = capture_image().map(|image| image.with_printed_link(&replay_link()));
+        export::download_png(image.as_ref(), &title.get_untracked());
     };
     let export_csv = move |()| {
-        let text = csv_with_source(table.run(()), title.get_untracked(), link());
+        let text = csv_with_source(table.run(()), title.get_untracked(), replay_link());
         export::download_text(
             &(export::file_stem(&title.get_untracked()) + ".csv"),
             "text/csv",
@@ -53,10 +41,26 @@ pub(super) fn ExportMenu(
     view! {
         <Menu label="Export this chart" icon="export">
             <Button label="Export CSV" data_role="chart-csv" on_press=export_csv />
-            <Button label="Export SVG" data_role="chart-svg" on_press=move |()| export::download_svg(capture().as_ref(), &title.get_untracked()) />
-            <Button label="Export PNG" data_role="chart-png" on_press=move |()| export::download_png(capture().map(|image| image.with_printed_link(&link())).as_ref(), &title.get_untracked()) />
+            <Button label="Export SVG" data_role="chart-svg" on_press=export_svg />
+            <Button label="Export PNG" data_role="chart-png" on_press=export_png />
         </Menu>
     }
+}
+
+fn replay_link() -> String {
+    crate::url::absolute(&crate::url::current())
+}
+
+/// An image of the chart in `drawing` or, if it has none, of its tables.
+fn capture(drawing: &web_sys::Element, title: &str) -> Option<SvgImage> {
+    let (footer, link) = (document().title(), replay_link());
+    let captions = Captions { title, footer: &footer, link: &link };
+    let Some(chart) = drawing.query_selector(".chart-drawing svg").ok()? else {
+        return Some(SvgImage::from_tables(drawing, captions));
+    };
+    // A chart is preceded by its readout, the line of text that shows the legend.
+    let legend = drawing.previous_element_sibling()?.text_content()?;
+    SvgImage::capture(&chart, captions, /* extra_height */ 0.0, &legend)
 }
 
 /// Formats a header and data rows as CSV. CSV has no comments, so the title and the link to the
@@ -90,7 +94,10 @@ pub fn Tables(#[prop(into)] title: Signal<String>, children: Children) -> impl I
         })
     };
     view! {
-        <div class="chart-head" data-role="tables-head"><h3>{move || title.get()}</h3><ExportMenu title=title drawing=node table=table /></div>
+        <div class="chart-head" data-role="tables-head">
+            <h3>{move || title.get()}</h3>
+            <ExportMenu title=title drawing=node table=table />
+        </div>
         <div node_ref=node>{children()}</div>
     }
 }

@@ -46,6 +46,21 @@ impl HeatMapData {
         self.rows.iter().flatten().max().copied().unwrap_or(0)
     }
 
+    /// The readout while there is no cursor.
+    fn legend(&self) -> String {
+        let log_note = if self.scale.log { "; each fainter shade halves the value" } else { "" };
+        format!("Strongest shade: {}{log_note}", self.format_value(self.max_value()))
+    }
+
+    /// The readout for the bucket that contains `micros`. A `row` past the end means the last one.
+    fn describe_cell(&self, row: usize, micros: f64) -> String {
+        let row = row.min(self.rows.len().saturating_sub(1));
+        let column = (micros / self.bucket_micros.max(1.0)) as usize;
+        let amount = self.rows.get(row).and_then(|row| row.get(column)).copied().unwrap_or(0);
+        let name = self.row_names.get(row).map_or("", String::as_str);
+        format!("{name} at {}: {}", unit::time(micros), self.format_value(amount))
+    }
+
     /// A header, and then one row per time bucket with its totals rather than rates.
     fn csv_rows(&self) -> Vec<Vec<String>> {
         let unit = self.scale.unit.trim_end_matches("/s");
@@ -80,11 +95,18 @@ fn heat_cells(heat: &HeatMapData, x_axis: Axis, row_height: f64) -> impl IntoVie
     let names = heat.row_names.iter().enumerate().step_by(stride).map(|(index, name)| {
         let y = MARGIN_TOP + (index as f64 + 0.5) * row_height;
         let name = truncate(name, MAX_NAME_CHARS);
-        view! { <text class="chart-tick" x=format_px(x_axis.start_px - 6.0) y=format_px(y) text-anchor="end" dominant-baseline="middle">{name}</text> }
+        view! {
+            <text class="chart-tick" x=format_px(x_axis.start_px - 6.0) y=format_px(y)
+                text-anchor="end" dominant-baseline="middle">{name}</text>
+        }
     });
     let (shades, names) = (shades.collect_view(), names.collect_view());
     let position = format!("translate({} {})", format_px(x_axis.start_px), format_px(MARGIN_TOP));
     view! { <g transform=position>{shades}</g>{names} }
+}
+
+fn format_tick(micros: f64) -> String {
+    if micros == 0.0 { "0".to_owned() } else { unit::time(micros) }
 }
 
 /// A heat map over simulated time. Clicking it seeks to that time.
@@ -111,24 +133,11 @@ pub fn HeatMap(player: Player, #[prop(into)] heat: Signal<HeatMapData>) -> impl 
             end_px,
         }
     });
-    let cell_readout = move |x: f64, y: f64| {
+    let readout = Memo::new(move |_| {
+        let Some(Point { x, y }) = cursor.get() else { return heat.with(HeatMapData::legend) };
         let row = ((y - MARGIN_TOP) / row_height.get()) as usize;
-        let time = x_axis.get().to_value(x);
-        heat.with(|heat| {
-            let row = row.min(heat.rows.len().saturating_sub(1));
-            let column = (time / heat.bucket_micros.max(1.0)) as usize;
-            let amount = heat.rows.get(row).and_then(|row| row.get(column)).copied().unwrap_or(0);
-            let name = heat.row_names.get(row).map_or("", String::as_str);
-            format!("{name} at {}: {}", unit::time(time), heat.format_value(amount))
-        })
-    };
-    let readout = Memo::new(move |_| match cursor.get() {
-        None => heat.with(|heat| {
-            let log_note =
-                if heat.scale.log { "; each fainter shade halves the value" } else { "" };
-            format!("Strongest shade: {}{log_note}", heat.format_value(heat.max_value()))
-        }),
-        Some(Point { x, y }) => cell_readout(x, y),
+        let micros = x_axis.get().to_value(x);
+        heat.with(|heat| heat.describe_cell(row, micros))
     });
     let seek_to_pixel = move |x: f64| {
         player.pause();
@@ -139,15 +148,25 @@ pub fn HeatMap(player: Player, #[prop(into)] heat: Signal<HeatMapData>) -> impl 
         let (x_axis, row_height) = (x_axis.get(), row_height.get());
         heat.with(|heat| heat_cells(heat, x_axis, row_height))
     };
+    let playhead = move || {
+        let x = x_axis.get().to_pixel(player.render_time() as f64);
+        vertical_line("chart-now", x, height.get())
+    };
+    let cursor_line = move || {
+        let x = cursor.get()?.x.max(x_axis.get().start_px);
+        Some(vertical_line("chart-cursor", x, height.get()))
+    };
+    let title = Memo::new(move |_| heat.with(|heat| heat.title.to_owned()));
     view! {
-        <ChartFrame title=Memo::new(move |_| heat.with(|heat| heat.title.to_owned())) readout=readout node=node height=height cursor=cursor
+        <ChartFrame title=title readout=readout node=node height=height cursor=cursor
             x_axis=x_axis on_pick=seek_to_pixel table=table
         >
-            <svg width=move || format_px(size.get().width) height=move || format_px(height.get()) aria-hidden="true">
+            <svg width=move || format_px(size.get().width) height=move || format_px(height.get())
+                aria-hidden="true">
                 {cells}
-                {move || x_tick_labels(x_axis.get(), height.get(), &|value| if value == 0.0 { "0".to_owned() } else { unit::time(value) })}
-                {move || vertical_line("chart-now", x_axis.get().to_pixel(player.render_time() as f64), height.get())}
-                {move || cursor.get().map(|cursor| vertical_line("chart-cursor", cursor.x.max(x_axis.get().start_px), height.get()))}
+                {move || x_tick_labels(x_axis.get(), height.get(), &format_tick)}
+                {playhead}
+                {cursor_line}
             </svg>
         </ChartFrame>
     }
