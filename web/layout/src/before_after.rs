@@ -40,7 +40,7 @@ pub struct ChangeRow {
     pub worse: Option<bool>,
 }
 
-/// Describes how to compute, format and judge one row.
+/// Describes how to compute and format one row, and when its change counts as a regression.
 struct MetricSpec {
     name: &'static str,
     /// A unit that `unit::format_value` understands.

@@ -226,7 +226,7 @@ pub(super) fn rank_cells(cells: &mut [MetricCell], higher_is_better: bool) {
 /// 9 ms if the ranges are 7 to 10 ms and 8 to 11 ms. A cluster without a range loses its own rank,
 /// but does not affect the others.
 pub fn retain_robust_ranks(cells: &mut [MetricCell], ranges: &[Option<ValueRange>]) {
-    // Each rank is judged against the original ranks of the others.
+    // Each rank is checked against the original ranks of the others.
     let original = cells.to_vec();
     for (cell, range) in cells.iter_mut().zip(ranges) {
         let Some(range) = range else {

@@ -43,7 +43,7 @@ pub struct CurveSpec {
     pub scale: f64,
 }
 
-/// The facts from which `ComparisonSpec::summarize` writes its sentence.
+/// The results from which `ComparisonSpec::summarize` writes its sentence.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct SummaryInput<'a> {
     /// The values of `ComparisonSpec::primary_metrics` in each cluster.

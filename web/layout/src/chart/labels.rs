@@ -1,10 +1,16 @@
 //! Places the labels of a chart's series so that they do not overlap.
+//!
+//! The labels of lines share one column beside the chart, so [`spread_labels`] only moves them up
+//! or down. For example, with a gap of 10, labels that prefer 5, 5 and 6 end up at 5, 15 and 25.
+//! The labels of a scatter plot must stay near their points, so [`place_scatter_labels`] tries a
+//! few positions around each point, and omits the label if none is free.
 
 use std::ops::Range;
 
 use crate::point::Point;
 
 /// Shifts labels so that they are at least `gap` apart within `low..=high`, preserving order.
+/// If they do not all fit, the gap is kept and the first ones end up below `low`.
 #[must_use]
 pub fn spread_labels(preferred: &[f64], gap: f64, low: f64, high: f64) -> Vec<f64> {
     let mut order: Vec<usize> = (0..preferred.len()).collect();

@@ -9,6 +9,8 @@ use std::f64::consts::TAU;
 /// Moves the `preferred` angles until neighbors are at least `gap` radians apart, preserving their
 /// cyclic order. The gap is capped just below even spacing, so that a solution exists. The number
 /// of passes is limited, so a large crowd may remain somewhat closer.
+///
+/// The input must lie in `0..TAU`, in any order. A result may lie outside that range.
 #[must_use]
 pub fn spread_angles(preferred: &[f64], gap: f64) -> Vec<f64> {
     const MAX_ITERATIONS: usize = 200;

@@ -1,5 +1,13 @@
-//! Fills in the templates of metrics and invariants, whose syntax
-//! [`shardlab_base::text::metric`] describes.
+//! Builds the sentence that reports the result of an `expect` statement, by filling in a template.
+//!
+//! Each metric and invariant defines its own templates, so that its result reads naturally. For
+//! example, `{subject} lost {count} key[s]` becomes "n1 lost 1 key" or "n1 lost no keys". Braces
+//! mark a placeholder, and brackets mark an ending that depends on the number.
+//! [`shardlab_base::text::metric`] describes the full syntax.
+//!
+//! An [`Operand`] is a metric or invariant together with its *subject*, the cluster, node or row
+//! that it is about. A template may name only part of the subject, or none of it. The rest is the
+//! clause's *scope*, which opens the sentence: "For the ring, n1 lost 1 key."
 
 use super::subject::is_numbered;
 use super::{Definition, Operand};

@@ -1,8 +1,12 @@
 //! Turns the result of an `expect` statement into a sentence: "Modulo moved 80 % of the keys."
 //!
-//! A sentence reports what happened in the run. It mentions what was expected only after a failure.
-//! Its core is a template from the [`Definition`] of the metric or invariant, and this module adds
-//! the subject, the quantifier and the unmet bound.
+//! An expectation asserts either an invariant or a [`Condition`] on a metric, at the times that its
+//! [`Quantifier`] selects. The core of its sentence is a template from the [`Definition`] of the
+//! metric or invariant. This module chooses the value to fill in, and adds words for the
+//! quantifier, such as "in the end".
+//!
+//! A sentence reports what happened in the run. After a failure it also says what was expected: if
+//! `moved < 20%` fails, the sentence above continues with a semicolon and that bound.
 
 mod clause;
 pub mod subject;
@@ -98,7 +102,8 @@ impl Check<'_> {
         clause.into_sentence()
     }
 
-    /// Whether the assertion was true, before negation.
+    /// Whether the assertion was true, before negation. Meaningful only if the status is
+    /// `AsExpected` or `Failed`.
     fn is_true(&self) -> bool {
         (self.status == Status::AsExpected) != self.negated
     }
@@ -123,16 +128,16 @@ impl Check<'_> {
     }
 
     fn invariant_result(&self) -> Clause {
-        let fact = Clause::invariant(&self.operand, self.is_true(), self.measured);
+        let observation = Clause::invariant(&self.operand, self.is_true(), self.measured);
         let clause = match self.quantifier {
-            Quantifier::AtEnd | Quantifier::Always => fact,
+            Quantifier::AtEnd | Quantifier::Always => observation,
             // The checker's finding describes the end of the run, which may contradict the claim.
             Quantifier::Sometimes => self.sometimes_result(),
             Quantifier::Eventually => match self.deadline() {
                 Some(deadline) if !self.is_true() => {
-                    fact.prefix(&format!("past the deadline of {deadline},"))
+                    observation.prefix(&format!("past the deadline of {deadline},"))
                 }
-                _ => fact.prefix("in the end"),
+                _ => observation.prefix("in the end"),
             },
         };
         if self.negated && self.is_true() {
@@ -148,18 +153,18 @@ impl Check<'_> {
     /// `measured` is the final value, or the first violation of `always`. It is therefore no
     /// evidence for `sometimes` or a satisfied `always`, which are stated by their bound.
     fn metric_result(&self, condition: &Condition<'_>) -> Clause {
-        let fact = match condition.other.as_ref().zip(self.measured.split_once(" vs ")) {
+        let observation = match condition.other.as_ref().zip(self.measured.split_once(" vs ")) {
             Some((other, (value, other_value))) => {
                 Clause::comparison(&self.operand, value, other, other_value)
             }
             None => Clause::metric(&self.operand, self.measured),
         };
         match self.quantifier {
-            Quantifier::AtEnd => fact,
-            Quantifier::Eventually => fact.prefix("in the end"),
-            Quantifier::Always if !self.is_true() => fact.prefix("at one point"),
+            Quantifier::AtEnd => observation,
+            Quantifier::Eventually => observation.prefix("in the end"),
+            Quantifier::Always if !self.is_true() => observation.prefix("at one point"),
             // A comparison of two metrics has no constant bound to state.
-            _ if condition.other.is_some() => fact.prefix("in the end"),
+            _ if condition.other.is_some() => observation.prefix("in the end"),
             Quantifier::Always => self.claim().suffix(" throughout the run"),
             Quantifier::Sometimes => self.sometimes_result(),
         }

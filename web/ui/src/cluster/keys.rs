@@ -1,4 +1,8 @@
-//! Draws a sample of keys as ticks inside the ring, at their hash positions and colored by owner.
+//! Draws a sample of keys as ticks inside the ring, colored by owner.
+//!
+//! Under consistent hashing, a tick lies at its key's hash, and hence beside the arc that owns it.
+//! Other strategies have no tokens (positions of nodes on the ring), so a hash says nothing about
+//! the arc. A key is then drawn within its owner's arcs, and the hash only spreads the keys out.
 
 use leptos::prelude::*;
 

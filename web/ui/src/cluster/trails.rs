@@ -66,7 +66,8 @@ pub fn TrailCanvas(
     }
 }
 
-/// The smallest square around the ring's center that covers all ends of messages.
+/// The smallest square around the drawing's center that covers the storage nodes or replicas, and
+/// the clients of a Raft group.
 fn canvas_bounds(layout: &ClusterLayout) -> Rect {
     let geometry = &layout.geometry;
     let extent = |point: Point| geometry.center.distance(point) + geometry.node_radius;

@@ -1,8 +1,12 @@
 //! Automatic speed: decides how far each animation frame advances the playhead.
 //!
-//! [`shardlab_layout::pacing`] chooses the speeds. This module supplies it with the periods in
-//! which messages travel and with the key moments, both read from the trace. It also holds playback
-//! at each caption for as long as the caption takes to read.
+//! At a constant speed, either the idle parts of a run are tedious or its messages are too fast to
+//! see. [`shardlab_layout::pacing`] therefore skips idle periods, stretches those in which messages
+//! travel, and slows down after a *key moment*, such as a crash or an election. This module reads
+//! the periods and the key moments from the trace, ignoring background traffic such as heartbeats.
+//!
+//! It also holds playback at each *caption*, a line of narration that the scenario shows at a given
+//! time, for as long as the caption takes to read.
 
 use std::ops::Range;
 

@@ -62,7 +62,7 @@ pub struct FrameState {
     lookahead_done: bool,
     /// The fraction of a simulated microsecond carried over to the next frame.
     fractional_micros: f64,
-    /// Another player drives the clock.
+    /// Another player drives the clock, through [`Player::follow`].
     is_follower: bool,
     /// Subtracted from the look-ahead budget after late frames.
     lookahead_backoff_ms: f64,
