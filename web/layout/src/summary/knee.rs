@@ -21,13 +21,15 @@ pub fn describe_knee(latencies: &[SweepLatency], parameter: &str) -> Option<Stri
     let min = latencies.iter().map(|step| step.p99_micros).fold(f64::MAX, f64::min);
     let index = latencies.iter().position(|step| step.p99_micros > min * KNEE_FACTOR)?;
     let (previous, knee) = (&latencies[index.checked_sub(1)?], &latencies[index]);
+    // Latency need not rise steadily, so the last step before the knee may not be the slowest.
+    let max_before_knee = latencies[..index].iter().map(|step| step.p99_micros).fold(0.0, f64::max);
     let with_unit = |value: &str| match value.parse::<f64>() {
         Ok(_) => format!("{value} {parameter}"),
         Err(_) => value.to_owned(),
     };
     Some(format!(
         "The p99 latency stays within {} up to {}; at {} it rises to {}.",
-        unit::time(previous.p99_micros),
+        unit::time(max_before_knee),
         with_unit(&previous.value),
         with_unit(&knee.value),
         unit::time(knee.p99_micros),
@@ -37,6 +39,14 @@ pub fn describe_knee(latencies: &[SweepLatency], parameter: &str) -> Option<Stri
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn bound_covers_every_step_before_the_knee() {
+        let times = [("100/s", 8e3), ("200/s", 4e3), ("400/s", 90e3)]
+            .map(|(rate, p99_micros)| SweepLatency { value: rate.to_owned(), p99_micros });
+        let expected = "The p99 latency stays within 8 ms up to 200/s; at 400/s it rises to 90 ms.";
+        assert_eq!(describe_knee(&times, "rate").as_deref(), Some(expected));
+    }
 
     #[test]
     fn finds_latency_knee() {
