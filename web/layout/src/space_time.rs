@@ -35,7 +35,8 @@ pub fn message_segment(
     shortfall: f64,
 ) -> MessageSegment {
     let (x1, x2) = (scale.x(send.time), scale.x(arrival.time));
-    let omitted_fraction = shortfall / (arrival.y - send.y).abs().max(1.0);
+    // If the lifelines are closer than `shortfall`, omit the whole segment instead of reversing it.
+    let omitted_fraction = (shortfall / (arrival.y - send.y).abs().max(1.0)).min(1.0);
     MessageSegment {
         x1,
         y1: send.y,
@@ -52,6 +53,14 @@ mod tests {
     fn lifelines_are_evenly_spaced() {
         assert_eq!(lifeline_y(0, 2, 100.0), 25.0);
         assert_eq!(lifeline_y(1, 2, 100.0), 75.0);
+    }
+
+    #[test]
+    fn a_lost_message_never_runs_backward_in_time() {
+        let scale = TimeScale::new(/* start */ 0, /* end */ 100, /* width */ 100.0);
+        let (send, arrival) = (Endpoint { time: 50, y: 10.0 }, Endpoint { time: 100, y: 15.0 });
+        let segment = message_segment(scale, send, arrival, /* shortfall */ 10.0);
+        assert_eq!((segment.x2, segment.y2), (segment.x1, segment.y1));
     }
 
     #[test]
