@@ -226,15 +226,19 @@ fn wrap(text: &str, max_chars: usize) -> Vec<&str> {
     lines
 }
 
+/// Whether an exported element needs this computed style. Omitting `none` keeps the file small, but
+/// would make a hidden element visible, and a paint would be inherited or default to black.
+fn is_inlined(property: &str, value: &str) -> bool {
+    let is_set = !value.is_empty() && value != "none";
+    is_set || matches!(property, "fill" | "stroke" | "display")
+}
+
 /// Copies the computed styles of `source` and its descendants to their clones under `copy`.
 fn inline_styles(source: &Element, copy: &Element) {
     if let Ok(Some(style)) = window().get_computed_style(source) {
         let declaration = |name: &&str| {
             let value = style.get_property_value(name).ok()?;
-            let is_set = !value.is_empty() && value != "none";
-            // Keep `none` for paints, which would otherwise be inherited or default to black.
-            let is_paint = matches!(*name, "fill" | "stroke");
-            (is_set || is_paint).then(|| format!("{name}:{value};"))
+            is_inlined(name, &value).then(|| format!("{name}:{value};"))
         };
         let css: String = INLINED_STYLES.iter().filter_map(declaration).collect();
         set_style(copy, &css);
@@ -300,4 +304,15 @@ pub fn copy_to_clipboard(text: &str) -> bool {
         let _ = window().navigator().clipboard().write_text(text);
     }
     available
+}
+
+#[cfg(test)]
+mod tests {
+    use super::is_inlined;
+
+    #[test]
+    fn hidden_elements_stay_hidden() {
+        assert!(is_inlined("display", "none"));
+        assert!(!is_inlined("transform", "none"));
+    }
 }
