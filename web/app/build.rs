@@ -40,7 +40,8 @@ fn main() -> std::io::Result<()> {
         // Writing to a string cannot fail.
         let _ = writeln!(
             headers,
-            "    ScenarioHeader {{ name: {name:?}, title: {title:?}, summary: {summary:?}, tags: {tags:?}, estimated_seconds: {seconds}, text: {text:?} }},"
+            "    ScenarioHeader {{ name: {name:?}, title: {title:?}, summary: {summary:?}, \
+             tags: {tags:?}, estimated_seconds: {seconds}, text: {text:?} }},"
         );
     }
     let out = std::env::var_os("OUT_DIR").map(PathBuf::from).unwrap_or_default();

@@ -106,49 +106,50 @@ pub fn App(
         set_url_state.set(next);
     });
     move || match route.get() {
-        Route::Start => {
-            document()
-                .set_title("Shardlab: build, run, break and measure distributed data systems");
-            // A link to the examples scrolls to them instead of to the previous position.
-            let scroll =
-                if gallery::is_examples_route() { None } else { gallery_scroll.get_value() };
-            if let Some(offset) = scroll {
-                request_animation_frame(move || scroll_to(offset, SCROLL_RETRIES));
-            }
-            EitherOf7::A(view! { <Gallery is_return_visit=scroll.is_some() state=gallery_state /> })
-        }
+        Route::Start => EitherOf7::A(start_page(gallery_state, gallery_scroll.get_value())),
         Route::Advisor => {
-            document().set_title("Advisor · Shardlab");
-            scroll_to(0.0, /* retries */ 0);
-            EitherOf7::B(
-                advisor_page
-                    .get()
-                    .map_or_else(|| loading.run(), |page| untrack(|| page(url_state))),
-            )
+            enter_page("Advisor");
+            let page = advisor_page.get();
+            EitherOf7::B(page.map_or_else(|| loading.run(), |page| untrack(|| page(url_state))))
         }
         Route::Planner => {
-            document().set_title("Capacity planner · Shardlab");
-            scroll_to(0.0, /* retries */ 0);
-            EitherOf7::F(view! { <Planner /> })
+            enter_page("Capacity planner");
+            EitherOf7::C(view! { <Planner /> })
         }
         Route::Playground => {
-            document().set_title("Playground · Shardlab");
-            scroll_to(0.0, /* retries */ 0);
-            EitherOf7::E(view! { <Playground /> })
+            enter_page("Playground");
+            EitherOf7::D(view! { <Playground /> })
         }
         Route::Learn => match all_labs.get().zip(learn_page.get()) {
             Some((labs, page)) => {
-                EitherOf7::G(view! { <Provider value=labs>{page(url_state)}</Provider> })
+                EitherOf7::E(view! { <Provider value=labs>{page(url_state)}</Provider> })
             }
-            None => EitherOf7::D(loading.run()),
+            None => EitherOf7::G(loading.run()),
         },
         Route::Lab => match all_labs.get() {
-            Some(labs) => EitherOf7::C(
+            Some(labs) => EitherOf7::F(
                 view! { <Provider value=labs><LabRoute url_state=url_state /></Provider> },
             ),
-            None => EitherOf7::D(loading.run()),
+            None => EitherOf7::G(loading.run()),
         },
     }
+}
+
+/// The start page. `previous_scroll` is the position at which the user last left it, if they have.
+fn start_page(state: GalleryState, previous_scroll: Option<f64>) -> impl IntoView {
+    document().set_title("Shardlab: build, run, break and measure distributed data systems");
+    // A link to the examples scrolls to them instead of to the previous position.
+    let scroll = if gallery::is_examples_route() { None } else { previous_scroll };
+    if let Some(offset) = scroll {
+        request_animation_frame(move || scroll_to(offset, SCROLL_RETRIES));
+    }
+    view! { <Gallery is_return_visit=scroll.is_some() state=state /> }
+}
+
+/// Names the browser tab after a page, and scrolls to the top.
+fn enter_page(name: &str) {
+    document().set_title(&format!("{name} · Shardlab"));
+    scroll_to(0.0, /* retries */ 0);
 }
 
 /// Mounts a fresh lab page for each scenario that the user navigates to.
@@ -219,8 +220,11 @@ fn OpenScenario(url_state: ReadSignal<UrlState>, on_other_scenario: Callback<()>
         URL_SYNC_MS,
     );
 
+    let placeholder = || {
+        view! { <main class="shell-body"><p role="status">"Opening the lab …"</p></main> }
+    };
     view! {
-        <Show when=move || ready.get() fallback=|| view! { <main class="shell-body"><p role="status">"Opening the lab …"</p></main> }>
+        <Show when=move || ready.get() fallback=placeholder>
             <Lab player=player initial_notice=notice.clone() embed=is_embedded opens_builder=initial.builder />
         </Show>
     }

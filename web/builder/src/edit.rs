@@ -2,7 +2,7 @@
 //!
 //! The text is rewritten first, and then both versions are parsed and their diagnostics compared.
 //! Only a new error rejects the change, so the form stays usable while the scenario has an
-//! unrelated mistake.
+//! unrelated error.
 
 use shardlab_runtime::lab::Registry;
 use shardlab_runtime::scenario::{Diagnostic, parse};

@@ -4,7 +4,10 @@
 //! example, in `at 1s crash a.n1` followed by `after 2s heal`, the network heals at 3s. If the
 //! crash is deleted, the second statement must therefore become `at 3s heal`.
 //!
-//! The times come from the parser, because only it knows which statements are commands.
+//! A *command* is a statement that runs at some moment, unlike a declaration or an expectation. The
+//! times come from the parser, because only it knows which statements are commands. A command's
+//! *anchor* is the timing of the command before it. An `after` clause is rewritten only if the
+//! deletions change its anchor.
 
 use shardlab_base::Duration;
 use shardlab_runtime::lab::Registry;

@@ -62,12 +62,17 @@ impl Prose {
     fn node(&mut self, node: &Node) -> AnyView {
         match node {
             Node::Text(text) => self.text(text),
-            Node::Link(url, children) => view! { <a href=url.clone() rel="noreferrer">{self.without_terms(children)}</a> }.into_any(),
+            Node::Link(url, children) => {
+                let content = self.without_terms(children);
+                view! { <a href=url.clone() rel="noreferrer">{content}</a> }.into_any()
+            }
             // The scrolling container would clip a definition.
             Node::Element("table", rows) => view! {
                 <div class="prose-table" tabindex="0" role="group" aria-label="Table"><table>{self.without_terms(rows)}</table></div>
             }.into_any(),
-            Node::Element(name @ ("code" | "pre" | "h2"), children) => custom(*name).child(self.without_terms(children)).into_any(),
+            Node::Element(name @ ("code" | "pre" | "h2"), children) => {
+ custom(*name).child(self.without_terms(children)).into_any()
+}
             Node::Element(name, children) => custom(*name).child(self.nodes(children)).into_any(),
         }
     }

@@ -17,7 +17,8 @@ use crate::model::progress::Progress;
 
 const KEY: &str = "shardlab.course";
 const CORRUPT: &str = "Your saved progress could not be read. Import a copy, or start again.";
-const NOT_SAVED: &str = "Browser storage is full or blocked. Export your progress from the Learn page before you close this tab.";
+const NOT_SAVED: &str = "Browser storage is full or blocked. Export your progress from the \
+    Learn page before you close this tab.";
 
 /// This tab's copy of the progress. Change it through `update`, which also saves it.
 pub(crate) static PROGRESS: LazyLock<ArcRwSignal<Progress>> =

@@ -103,20 +103,7 @@ pub fn BeforeAfter(
             unit::timestamp(split_time.get() / 2)
         )
     });
-    let button = move |choice: Split, label: String| {
-        let pressed = Memo::new(move |_| split.get() == choice);
-        let press = move |()| selected.set(Some(choice));
-        view! { <Button label=label class="small" pressed=pressed on_press=press /> }
-    };
-    let buttons = move || {
-        let mut buttons = Vec::new();
-        for SplitChoice { micros, label } in split_choices.get() {
-            let label = format!("{}: {label}", unit::timestamp(micros));
-            buttons.push(button(Split::At { micros }, label));
-        }
-        buttons.push(button(Split::Playhead, "Current time".to_owned()));
-        buttons
-    };
+    let buttons = move || split_buttons(split_choices.get(), split, selected);
     let tables = move || {
         comparisons.with(|clusters| {
             let show_cluster_name = clusters.len() > 1;
@@ -131,6 +118,27 @@ pub fn BeforeAfter(
             </Tables>
         </section>
     }
+}
+
+/// A button for each of `choices` and one for the playhead. The button of `split` is shown as
+/// pressed, and pressing another sets `selected`.
+fn split_buttons(
+    choices: Vec<SplitChoice>,
+    split: Memo<Split>,
+    selected: RwSignal<Option<Split>>,
+) -> impl IntoView {
+    let button = move |choice: Split, label: String| {
+        let pressed = Memo::new(move |_| split.get() == choice);
+        let press = move |()| selected.set(Some(choice));
+        view! { <Button label=label class="small" pressed=pressed on_press=press /> }
+    };
+    let mut buttons = Vec::new();
+    for SplitChoice { micros, label } in choices {
+        let label = format!("{}: {label}", unit::timestamp(micros));
+        buttons.push(button(Split::At { micros }, label));
+    }
+    buttons.push(button(Split::Playhead, "Current time".to_owned()));
+    buttons
 }
 
 fn table(comparison: &BeforeAfterView, show_cluster_name: bool) -> impl IntoView + use<> {

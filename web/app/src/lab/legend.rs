@@ -31,18 +31,21 @@ pub fn Legend(player: Player) -> impl IntoView {
             <li><svg class="node-gauge" viewBox="-8 -8 16 16" width="14" height="14" aria-hidden="true"><path class=class d=path></path></svg>{label}</li>
         }
     };
+    let message_entry = |(message_class, labels): (MessageClass, Vec<&'static str>)| {
+        let class = format!("message {}", message_class.css_class());
+        let shape = glyph_path(message_class, /* radius */ 4.5);
+        view! {
+            <li>
+                <svg class=class viewBox="-8 -8 16 16" width="14" height="14" aria-hidden="true">
+                    <path class="message-shape" d=shape></path>
+                </svg>
+                {labels.join(" / ")}
+            </li>
+        }
+    };
     view! {
         <ul class="legend" hidden=move || entries.with(Vec::is_empty) aria-label="Message types">
-            {move || entries.get().into_iter().map(|(message_class, labels)| {
-                view! {
-                    <li>
-                        <svg class=format!("message {}", message_class.css_class()) viewBox="-8 -8 16 16" width="14" height="14" aria-hidden="true">
-                            <path class="message-shape" d=glyph_path(message_class, /* radius */ 4.5)></path>
-                        </svg>
-                        {labels.join(" / ")}
-                    </li>
-                }
-            }).collect_view()}
+            {move || entries.get().into_iter().map(message_entry).collect_view()}
             <Show when=move || has_gauges.get()>
                 {gauge("gauge-busy", "M-7 0h14", "busy")}
                 {gauge("gauge-queue", "M-4-4h8m0 4h-8m0 4h8", "queue")}

@@ -115,6 +115,8 @@ pub fn RunUntil(
         });
         player.run_until(&query.get_untracked(), &event_kinds);
     };
+    let option = |suggestion: &'static str| view! { <option value=suggestion></option> };
+    let is_running = move || player.breakpoint.get().is_some() && player.playing.get();
     view! {
         <form class="until" class:until-log=narrow on:submit=submit>
             <label class="visually-hidden" for=id>"Run until an event matches"</label>
@@ -131,11 +133,11 @@ pub fn RunUntil(
                 on:keydown=|event| event.stop_propagation()
             />
             <datalist id=list_id>
-                {move || suggestions.get().into_iter().map(|suggestion| view! { <option value=suggestion></option> }).collect_view()}
+                {move || suggestions.get().into_iter().map(option).collect_view()}
             </datalist>
             <button type="submit" class="button small" disabled=move || query.with(|query| query.trim().is_empty())>
                 <Icon name="next" />
-                <span>{move || if player.breakpoint.get().is_some() && player.playing.get() { "Running" } else { "Run" }}</span>
+                <span>{move || if is_running() { "Running" } else { "Run" }}</span>
             </button>
         </form>
     }

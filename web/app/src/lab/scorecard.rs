@@ -143,7 +143,8 @@ fn scale_notice(session: &Session) -> Option<String> {
     let scale = session.scenario().scale.as_ref()?;
     let factor = unit::with_commas(scale.factor);
     Some(format!(
-        "This run is a 1:{factor} model of {}. Figures marked ≈ are not measured, but multiplied by {factor}.",
+        "This run is a 1:{factor} model of {}. Figures marked ≈ are not measured, but \
+         multiplied by {factor}.",
         scale.subject
     ))
 }
@@ -192,7 +193,8 @@ mod tests {
 
     #[test]
     fn measures_every_cluster_and_marks_extrapolations() {
-        let text = "sql a: 1 shard\nsql b: 4 shards\nscale 100x \"a fleet\", shard-count\nend 1s\nexpect shard-count(a) = 1";
+        let text = "sql a: 1 shard\nsql b: 4 shards\nscale 100x \"a fleet\", shard-count\n\
+                    end 1s\nexpect shard-count(a) = 1";
         let mut session = Session::open(shardlab::LABS, text);
         while !session.compute(10_000) {}
         let rows = rows(&session);

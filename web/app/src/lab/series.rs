@@ -131,22 +131,27 @@ pub fn SeriesChart(
         })
     };
     let unit = move || series.with(|series| series.unit);
+    let description =
+        move || series.with(|series| format!("{} over time, in {}", series.name, series.unit));
+    let area = move || series.with(|series| area_path(&points(series), scale.get(), y_scale.get()));
+    let line = move || series.with(|series| step_path(&points(series), scale.get(), y_scale.get()));
+    let max_label = move || {
+        // An empty series has no scale to label.
+        let has_values = series.with(|series| !series.values.is_empty());
+        if has_values { unit::format_value(y_scale.get().high, unit()) } else { String::new() }
+    };
     view! {
         <svg
             class="series"
             role="img"
-            aria-label=move || series.with(|series| format!("{} over time, in {}", series.name, series.unit))
+            aria-label=description
             width=move || format_px(scale.get().width)
             height=format_px(height)
         >
             {band}
-            <path class="series-area" d=move || series.with(|series| area_path(&points(series), scale.get(), y_scale.get()))></path>
-            <path class="series-line" d=move || series.with(|series| step_path(&points(series), scale.get(), y_scale.get()))></path>
-            <text class="series-max" x="4" y="10">{move || {
-                // An empty series has no scale to label.
-                let has_values = series.with(|series| !series.values.is_empty());
-                if has_values { unit::format_value(y_scale.get().high, unit()) } else { String::new() }
-            }}</text>
+            <path class="series-area" d=area></path>
+            <path class="series-line" d=line></path>
+            <text class="series-max" x="4" y="10">{max_label}</text>
         </svg>
     }
 }

@@ -83,8 +83,6 @@ pub fn Timeline(
 ) -> impl IntoView {
     let lanes_element = NodeRef::<html::Div>::new();
     let size = use_element_size(lanes_element);
-    // The data of the built-in lanes, whereas a `TimelineLane` draws a lab-specific one.
-    let lane_data = player.timeline_lanes;
     let end = player.watch_whole_run(|session| session.end().0);
     let computed_until = player.watch_whole_run(|session| session.frontier_time().0);
     let series = Memo::new(move |_| {
@@ -104,51 +102,21 @@ pub fn Timeline(
         now_ms: player.render_time() as f64 / 1e3,
         end_ms: end.get() as f64 / 1e3,
     });
-    let scrub = move |action: ScrubAction| {
-        let scale = scale.get_untracked();
-        let now = player.clock.get_untracked() as f64;
-        match action {
-            ScrubAction::SeekTo(fraction) => player.seek(scale.time(fraction * scale.width)),
-            ScrubAction::SeekBy(fraction) => {
-                player.seek((now + fraction * (scale.end - scale.start)).max(0.0) as u64);
-            }
-            ScrubAction::SeekToStart => player.seek(0),
-            ScrubAction::SeekToEnd => player.seek(end.get_untracked()),
-            ScrubAction::EndDrag => {}
-        }
-    };
+    let scrub =
+        move |action: ScrubAction| seek(player, action, scale.get_untracked(), end.get_untracked());
     let zoom_on_wheel = move |event: WheelEvent| {
         // Without a modifier key, the wheel scrolls the page as usual.
-        if !(event.ctrl_key() || event.meta_key() || event.shift_key()) {
-            return;
+        if event.ctrl_key() || event.meta_key() || event.shift_key() {
+            event.prevent_default();
+            let (scale, run_end) = (scale.get_untracked(), end.get_untracked());
+            zoom_range.set(zoom(&event, lanes_element, scale, run_end));
         }
-        event.prevent_default();
-        let current_scale = scale.get_untracked();
-        // Browsers report the wheel as horizontal while Shift is held.
-        let delta = if event.delta_y() == 0.0 { event.delta_x() } else { event.delta_y() };
-        let x = lanes_element.get_untracked().map_or(0.0, |element| {
-            f64::from(event.client_x()) - element.get_bounding_client_rect().left()
-        });
-        let run_end = end.get_untracked();
-        let zoomed = current_scale.zoom(x, f64::exp(-delta / WHEEL_DELTA_PER_ZOOM), run_end);
-        let shows_whole_run = zoomed.start == 0 && zoomed.end >= run_end;
-        let range = ZoomRange { start: zoomed.start, end: zoomed.end };
-        zoom_range.set((!shows_whole_run).then_some(range));
     };
     let lane_clusters = player.watch_text(move |session| {
         let lanes = cluster_lanes(player.labs, session);
         lanes.into_iter().map(|lane| lane.cluster).collect::<Vec<_>>()
     });
-    let cluster_lane = move |cluster: usize| {
-        let lanes = player.read(|session| cluster_lanes(player.labs, session));
-        let ClusterLane { lane, .. } = lanes.into_iter().find(|lane| lane.cluster == cluster)?;
-        Some(untrack(|| (lane.view)(player, cluster, scale, computed_until)))
-    };
     let has_many_lanes = move || lane_clusters.with(Vec::len) > MAX_FULL_HEIGHT_LANES;
-    let faults = Memo::new(move |_| lane_data.with(|lanes| lanes.faults.clone()));
-    let annotations = Memo::new(move |_| lane_data.with(annotation_markers));
-    let bucket_micros = Memo::new(move |_| lane_data.with(|lanes| lanes.bucket_width.0));
-    let bars = Memo::new(move |_| lane_data.with(|lanes| lanes.operations.clone()));
     let current_value = move || {
         player.coarse_revision.track();
         series.with(|series| describe_value(series, player.clock.get_untracked()))
@@ -162,15 +130,7 @@ pub fn Timeline(
             <div class="lanes" node_ref=lanes_element on:wheel=zoom_on_wheel>
                 <Scrubber fraction=playhead_fraction time_label=time_label times=scrubber_times
                     on_scrub=scrub>
-                    <Axis scale=scale />
-                    <Marks player=player scale=scale class="fault" marks=faults />
-                    <Marks player=player scale=scale class="note" marks=annotations />
-                    <For each=move || lane_clusters.get() key=|index| *index children=cluster_lane />
-                    <Operations scale=scale bucket_micros=bucket_micros bars=bars />
-                    <div class="lane lane-series">
-                        <SeriesChart series=series scale=scale height=SERIES_HEIGHT />
-                    </div>
-                    <VerdictMarks player=player scale=scale lanes=lane_data />
+                    <Lanes player scale lane_clusters computed_until series />
                     <UncomputedShade scale computed_until end />
                 </Scrubber>
             </div>
@@ -180,6 +140,72 @@ pub fn Timeline(
             </Show>
             <p class="visually-hidden">{current_value}</p>
         </section>
+    }
+}
+
+/// Moves the playhead as the scrubber asks. Its fractions are of the visible range, `scale`.
+fn seek(player: Player, action: ScrubAction, scale: TimeScale, run_end: u64) {
+    let now = player.clock.get_untracked() as f64;
+    match action {
+        ScrubAction::SeekTo(fraction) => player.seek(scale.time(fraction * scale.width)),
+        ScrubAction::SeekBy(fraction) => {
+            player.seek((now + fraction * (scale.end - scale.start)).max(0.0) as u64);
+        }
+        ScrubAction::SeekToStart => player.seek(0),
+        ScrubAction::SeekToEnd => player.seek(run_end),
+        ScrubAction::EndDrag => {}
+    }
+}
+
+/// The range to show after a turn of the wheel, which zooms around the pointer. Returns `None` if
+/// that range is the whole run.
+fn zoom(
+    event: &WheelEvent,
+    lanes_element: NodeRef<html::Div>,
+    scale: TimeScale,
+    run_end: u64,
+) -> Option<ZoomRange> {
+    // Browsers report the wheel as horizontal while Shift is held.
+    let delta = if event.delta_y() == 0.0 { event.delta_x() } else { event.delta_y() };
+    let pointer_x = lanes_element.get_untracked().map_or(0.0, |element| {
+        f64::from(event.client_x()) - element.get_bounding_client_rect().left()
+    });
+    let zoomed = scale.zoom(pointer_x, f64::exp(-delta / WHEEL_DELTA_PER_ZOOM), run_end);
+    let shows_whole_run = zoomed.start == 0 && zoomed.end >= run_end;
+    (!shows_whole_run).then_some(ZoomRange { start: zoomed.start, end: zoomed.end })
+}
+
+/// The time axis and the lanes, from top to bottom. `LaneNames` must list them in the same order.
+#[component]
+fn Lanes(
+    player: Player,
+    scale: Memo<TimeScale>,
+    /// The indices of the clusters that have a lane of their own.
+    lane_clusters: Memo<Vec<usize>>,
+    computed_until: Memo<u64>,
+    series: Memo<SeriesView>,
+) -> impl IntoView {
+    // The data of the built-in lanes, whereas a `TimelineLane` draws a lab-specific one.
+    let lane_data = player.timeline_lanes;
+    let faults = Memo::new(move |_| lane_data.with(|lanes| lanes.faults.clone()));
+    let annotations = Memo::new(move |_| lane_data.with(annotation_markers));
+    let bucket_micros = Memo::new(move |_| lane_data.with(|lanes| lanes.bucket_width.0));
+    let bars = Memo::new(move |_| lane_data.with(|lanes| lanes.operations.clone()));
+    let cluster_lane = move |cluster: usize| {
+        let lanes = player.read(|session| cluster_lanes(player.labs, session));
+        let ClusterLane { lane, .. } = lanes.into_iter().find(|lane| lane.cluster == cluster)?;
+        Some(untrack(|| (lane.view)(player, cluster, scale, computed_until)))
+    };
+    view! {
+        <Axis scale=scale />
+        <Marks player=player scale=scale class="fault" marks=faults />
+        <Marks player=player scale=scale class="note" marks=annotations />
+        <For each=move || lane_clusters.get() key=|index| *index children=cluster_lane />
+        <Operations scale=scale bucket_micros=bucket_micros bars=bars />
+        <div class="lane lane-series">
+            <SeriesChart series=series scale=scale height=SERIES_HEIGHT />
+        </div>
+        <VerdictMarks player=player scale=scale lanes=lane_data />
     }
 }
 
@@ -270,19 +296,15 @@ fn describe_value(series: &SeriesView, now: u64) -> String {
 
 #[component]
 fn Axis(scale: Memo<TimeScale>) -> impl IntoView {
-    view! {
-        <div class="lane lane-axis" aria-hidden="true">
-            {move || {
-                let scale = scale.get();
-                ticks(scale, MIN_TICK_GAP)
-                    .into_iter()
-                    .map(|tick| {
-                        // The class `last` keeps a label near the right edge inside the lane.
-                        let class = if tick.x > scale.width - LAST_TICK_MARGIN { "tick last" } else { "tick" };
-                        view! { <span class=class style:left=format!("{}px", format_px(tick.x))>{tick.label}</span> }
-                    })
-                    .collect_view()
-            }}
-        </div>
-    }
+    let labels = move || {
+        let scale = scale.get();
+        let labels = ticks(scale, MIN_TICK_GAP).into_iter().map(|tick| {
+            // The class `last` keeps a label near the right edge inside the lane.
+            let class = if tick.x > scale.width - LAST_TICK_MARGIN { "tick last" } else { "tick" };
+            let left = format!("{}px", format_px(tick.x));
+            view! { <span class=class style:left=left>{tick.label}</span> }
+        });
+        labels.collect_view()
+    };
+    view! { <div class="lane lane-axis" aria-hidden="true">{labels}</div> }
 }

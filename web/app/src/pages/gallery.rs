@@ -172,6 +172,10 @@ fn learning_path_card(path: &'static LearningPath) -> impl IntoView {
         let title = scenarios::header(name).map_or(*name, |header| header.title);
         view! { <li><a href=url::gallery_fragment(name)>{title}</a></li> }
     };
+    let own_data_link = path.own_data_link.map(|PageLink { label, route }| {
+        let href = format!("#{route}");
+        view! { <p><a class="button small" data-role="path-own" href=href>{label}</a></p> }
+    });
     view! {
         <li class="path">
             <h3>{path.title}</h3>
@@ -179,7 +183,7 @@ fn learning_path_card(path: &'static LearningPath) -> impl IntoView {
             <details>
                 <summary>{format!("{} examples in order", path.scenario_names.len())}</summary>
                 <ol>{path.scenario_names.iter().map(step).collect_view()}</ol>
-                {path.own_data_link.map(|PageLink { label, route }| view! { <p><a class="button small" data-role="path-own" href=format!("#{route}")>{label}</a></p> })}
+                {own_data_link}
             </details>
         </li>
     }

@@ -65,6 +65,8 @@ pub fn Hero(
     let moved_before = RwSignal::new(0_u64);
     // The clock is in microseconds; show only whole milliseconds.
     let shown_time = move || unit::precise_timestamp(player.clock.get() / 1000 * 1000);
+    let questions =
+        QUESTIONS.map(|(question, route)| view! { <li><a href=route>{question}</a></li> });
     view! {
         <section class="hero" aria-label="A running example">
             <div class="hero-text">
@@ -90,7 +92,7 @@ pub fn Hero(
                 </p>
                 <nav class="hero-questions" aria-label="Common questions">
                     <h2>"Common questions"</h2>
-                    <ul>{QUESTIONS.map(|(question, route)| view! { <li><a href=route>{question}</a></li> }).into_iter().collect_view()}</ul>
+                    <ul>{questions.into_iter().collect_view()}</ul>
                 </nav>
             </div>
             <div class="hero-stage">

@@ -35,13 +35,20 @@ fn lookup_section(lookup: KeyLookupView) -> impl IntoView {
     // `system` is the heading for either kind, and `steps` lists the routing's intermediate values.
     let is_cluster = lookup.cluster.is_some();
     let row = |label: String, value: String| view! { <div><dt>{label}</dt><dd>{value}</dd></div> };
+    let steps =
+        lookup.steps.into_iter().map(|(label, value)| row(label.to_owned(), value)).collect_view();
+    let owner = (is_cluster && !lookup.owner.is_empty()).then(|| {
+        view! { <div><dt>"owner"</dt><dd><strong>{lookup.owner.clone()}</strong></dd></div> }
+    });
+    let replicas = (!lookup.other_replicas.is_empty())
+        .then(|| row("replicas".to_owned(), lookup.other_replicas.join(", ")));
     view! {
         <section class="lookup-result" data-role="lookup-result" data-strategy=lookup.system.clone() data-owner=lookup.owner.clone()>
             <h3>{lookup.system.clone()}</h3>
             <dl class="rows">
-                {lookup.steps.into_iter().map(|(label, value)| row(label.to_owned(), value)).collect_view()}
-                {(is_cluster && !lookup.owner.is_empty()).then(|| view! { <div><dt>"owner"</dt><dd><strong>{lookup.owner.clone()}</strong></dd></div> })}
-                {(!lookup.other_replicas.is_empty()).then(|| row("replicas".to_owned(), lookup.other_replicas.join(", ")))}
+                {steps}
+                {owner}
+                {replicas}
             </dl>
         </section>
     }

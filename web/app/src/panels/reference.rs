@@ -46,6 +46,14 @@ pub fn LanguageReference(player: Player) -> impl IntoView {
             </section>
         }
     };
+    let results = move || {
+        let sections = search_results.get();
+        if sections.is_empty() {
+            let text = format!("No keywords match “{}”.", query.get().trim());
+            return Either::Left(view! { <p class="muted">{text}</p> });
+        }
+        Either::Right(sections.into_iter().map(section).collect_view())
+    };
     view! {
         <div class="reference" data-role="reference">
             <input class="field" type="search" data-role="reference-search" aria-label="Search keywords" placeholder="Search keywords: crash, p99, lease …"
@@ -53,13 +61,7 @@ pub fn LanguageReference(player: Player) -> impl IntoView {
                 prop:value=move || query.get()
                 on:input=move |event: Event| query.set(event_target_value(&event)) />
             <p class="visually-hidden" role="status">{move || status.get()}</p>
-            {move || {
-                let sections = search_results.get();
-                if sections.is_empty() {
-                    return Either::Left(view! { <p class="muted">{format!("No keywords match “{}”.", query.get().trim())}</p> });
-                }
-                Either::Right(sections.into_iter().map(section).collect_view())
-            }}
+            {results}
         </div>
     }
 }

@@ -78,10 +78,13 @@ impl Shrink {
 /// The progress and result of a shrink job.
 #[component]
 pub fn ShrinkPanel(shrink: Shrink) -> impl IntoView {
+    let title = move || {
+        format!("Minimal failing scenario for seed {}", shrink.seed.get().unwrap_or_default())
+    };
     view! {
         <Show when=move || shrink.seed.with(Option::is_some)>
             <section class="shrink" data-role="shrink" aria-label="Minimal failing scenario">
-                <h3>{move || format!("Minimal failing scenario for seed {}", shrink.seed.get().unwrap_or_default())}</h3>
+                <h3>{title}</h3>
                 <p><code>{move || format!("expect {}", shrink.expectation.get())}</code></p>
                 <WorkerBoundary worker=shrink.worker>
                     <div class="button-row">

@@ -152,26 +152,7 @@ pub fn SweepPanel(player: Player) -> impl IntoView {
             <p class="muted">"Run the scenario with many seeds to find failures that depend on timing."</p>
             <Nemesis player=player />
             <div class="button-row">
-                <label class="sweep-count">
-                    "Seeds"
-                    <input
-                        class="field"
-                        type="number"
-                        min="1"
-                        max=MAX_SEEDS.to_string()
-                        prop:value=move || count.get().to_string()
-                        on:input=move |event| {
-                            if let Ok(number) = event_target_value(&event).parse::<u64>() {
-                                count.set(number.clamp(1, MAX_SEEDS));
-                            }
-                        }
-                        on:change=move |event| {
-                            // Replace invalid input with the value in effect.
-                            event_target::<HtmlInputElement>(&event).set_value(&count.get_untracked().to_string());
-                        }
-                        on:keydown=|event| event.stop_propagation()
-                    />
-                </label>
+                <SeedCountField count />
                 <button type="button" class="button small" data-role="sweep-start" on:click=start_or_cancel>
                     {move || if sweep.worker.is_running() { "Cancel" } else { "Run" }}
                 </button>
@@ -189,6 +170,29 @@ pub fn SweepPanel(player: Player) -> impl IntoView {
             <Failures sweep=sweep />
             <ShrinkPanel shrink=sweep.shrink />
         </div>
+    }
+}
+
+/// The field for the number of seeds, which keeps `count` between 1 and `MAX_SEEDS`.
+#[component]
+fn SeedCountField(count: RwSignal<u64>) -> impl IntoView {
+    let on_input = move |event: web_sys::Event| {
+        if let Ok(number) = event_target_value(&event).parse::<u64>() {
+            count.set(number.clamp(1, MAX_SEEDS));
+        }
+    };
+    // Replace invalid input with the value in effect.
+    let on_change = move |event: web_sys::Event| {
+        event_target::<HtmlInputElement>(&event).set_value(&count.get_untracked().to_string());
+    };
+    view! {
+        <label class="sweep-count">
+            "Seeds"
+            <input class="field" type="number" min="1" max=MAX_SEEDS.to_string()
+                prop:value=move || count.get().to_string()
+                on:input=on_input on:change=on_change
+                on:keydown=|event| event.stop_propagation() />
+        </label>
     }
 }
 
@@ -386,12 +390,14 @@ fn Failures(sweep: Sweep) -> impl IntoView {
             </li>
         }
     };
+    let tally_row = |FailureCount { expectation, count }: FailureCount| {
+        let text = format!(" failing seeds: {}", unit::with_commas(count as u64));
+        view! { <li><code>{expectation}</code>{text}</li> }
+    };
     view! {
         <Show when=move || counts.with(|counts| !counts.is_empty())>
             <ul class="tally" aria-label="Failures per expectation" data-role="sweep-tally">
-                {move || counts.get().into_iter().map(|FailureCount { expectation, count }| view! {
-                    <li><code>{expectation}</code>{format!(" failing seeds: {}", unit::with_commas(count as u64))}</li>
-                }).collect_view()}
+                {move || counts.get().into_iter().map(tally_row).collect_view()}
             </ul>
             <ul class="failing" aria-label="Failing seeds">
                 <For each=move || failing.get() key=|report| report.seed let:report>

@@ -91,7 +91,9 @@ fn ledger(first: Step) -> AnyView {
 fn glossary(first: Step) -> AnyView {
     let mut terms = Vec::from_iter(first.siblings());
     terms.sort_by_cached_key(|term| term.section().title.to_lowercase());
-    let entry = |term: Step| view! { <div><dt>{link(term)}</dt><dd>{inline(summary(term.section()))}</dd></div> };
+    let entry = |term: Step| {
+        view! { <div><dt>{link(term)}</dt><dd>{inline(summary(term.section()))}</dd></div> }
+    };
     view! { <dl class="learn-glossary">{terms.into_iter().map(entry).collect_view()}</dl> }
         .into_any()
 }

@@ -40,10 +40,11 @@ pub(super) fn picture(step: Step, run: Run, questions: Questions) -> AnyView {
             shortcuts::handle_key(run.player, &event);
         }
     };
+    let held_picture = move || untrack(|| held(step, run.player));
     view! {
         <section class="lab learn-picture stage-side" id="stage" tabindex="-1" aria-label="Simulation" on:keydown=on_keydown>
             <h2 class="visually-hidden">"Simulation"</h2>
-            <Show when=move || !questions.are_pending() fallback=move || untrack(|| held(step, run.player))>{untrack(|| live(run))}</Show>
+            <Show when=move || !questions.are_pending() fallback=held_picture>{untrack(|| live(run))}</Show>
         </section>
     }.into_any()
 }

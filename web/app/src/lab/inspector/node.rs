@@ -54,18 +54,6 @@ pub fn NodePanel(player: Player, name: String) -> impl IntoView {
             lab_details.with(|details| details.as_ref().map(|details| details.status_badge));
         lab_badge.unwrap_or_else(|| node_snapshot.with(|node| generic_badge(node.as_ref())))
     });
-    let show_causes = RwSignal::new(false);
-    let toggle_causes = move |_| show_causes.update(|shown| *shown = !*shown);
-    let recent_events = Memo::new(move |_| {
-        // Refresh only a few times a second during playback.
-        player.coarse_revision.track();
-        let id = node_snapshot.with(|node_snapshot| node_snapshot.as_ref().map(|node| node.id));
-        id.map_or_else(Vec::new, |id| player.read(|session| recent_events_of(session, id)))
-    });
-    let explained_seq = Memo::new(move |_| {
-        let seq = recent_events.with(|recent_events| event_to_explain(recent_events))?;
-        show_causes.get().then_some(seq)
-    });
     view! {
         <article class="panel-section" data-role="node-panel" data-node=name.clone()>
             <header class="panel-section-head">
@@ -80,15 +68,39 @@ pub fn NodePanel(player: Player, name: String) -> impl IntoView {
                 <h4>"Local state"</h4>
                 <Rows rows=state_rows />
             </Show>
-            <Show when=move || !recent_events.with(Vec::is_empty)>
-                <h4>"Recent events"</h4>
-                <EventList player=player events=recent_events />
-                <button type="button" class="link" data-role="causes" on:click=toggle_causes>
-                    {move || if show_causes.get() { "Hide causes" } else { "Show causes of the latest event" }}
-                </button>
-                {move || explained_seq.get().map(|seq| view! { <CausalChain player=player seq=seq /> })}
-            </Show>
+            <RecentEvents player node_snapshot />
         </article>
+    }
+}
+
+/// The node's latest events, and a button that shows the causal chain of one of them.
+#[component]
+fn RecentEvents(player: Player, node_snapshot: Memo<Option<NodeSnapshot>>) -> impl IntoView {
+    let show_causes = RwSignal::new(false);
+    let toggle_causes = move |_| show_causes.update(|shown| *shown = !*shown);
+    let recent_events = Memo::new(move |_| {
+        // Refresh only a few times a second during playback.
+        player.coarse_revision.track();
+        let id = node_snapshot.with(|node_snapshot| node_snapshot.as_ref().map(|node| node.id));
+        id.map_or_else(Vec::new, |id| player.read(|session| recent_events_of(session, id)))
+    });
+    let explained_seq = Memo::new(move |_| {
+        let seq = recent_events.with(|recent_events| event_to_explain(recent_events))?;
+        show_causes.get().then_some(seq)
+    });
+    let toggle_label = move || {
+        if show_causes.get() { "Hide causes" } else { "Show causes of the latest event" }
+    };
+    let causes = move || explained_seq.get().map(|seq| view! { <CausalChain player seq /> });
+    view! {
+        <Show when=move || !recent_events.with(Vec::is_empty)>
+            <h4>"Recent events"</h4>
+            <EventList player=player events=recent_events />
+            <button type="button" class="link" data-role="causes" on:click=toggle_causes>
+                {toggle_label}
+            </button>
+            {causes}
+        </Show>
     }
 }
 

@@ -1,7 +1,7 @@
 //! Overlays: a second run, drawn in the same charts as the current one.
 //!
 //! The user chooses a saved branch, to see the effect of an edit, or another seed, to see how much
-//! is due to chance. The chosen scenario is simulated by a player of its own, which is never shown.
+//! is random noise. The chosen scenario is simulated by a player of its own, which is never shown.
 
 use leptos::prelude::*;
 use serde::Serialize;

@@ -7,6 +7,7 @@ use leptos::ev;
 use leptos::prelude::*;
 use leptos_use_event_listener::use_event_listener;
 use wasm_bindgen::JsCast;
+use web_sys::KeyboardEvent;
 
 use super::url_state_of;
 use crate::lab::branches::SavedBranch;
@@ -99,25 +100,26 @@ impl PageState {
     }
 
     pub(super) fn listen_for_shortcuts(self) {
-        let _ =
-            use_event_listener(window(), ev::keydown, move |event| {
-                match shortcuts::handle_key(self.player, &event) {
-                    Some(PageCommand::ToggleMessages) => self.toggle_mode(StageMode::Messages),
-                    Some(PageCommand::ToggleHistory) => self.toggle_mode(StageMode::History),
-                    Some(PageCommand::ToggleResults) => self.toggle_mode(StageMode::Results),
-                    Some(PageCommand::ToggleHelp) => self.toggle_help(),
-                    Some(PageCommand::Share) => self.share(),
-                    Some(PageCommand::Close) => {
-                        self.help_open.set(false);
-                        self.notice.set(None);
-                    }
-                    Some(PageCommand::FocusEditor) => {
-                        event.prevent_default();
-                        self.focus_editor();
-                    }
-                    None => {}
-                }
-            });
+        let _ = use_event_listener(window(), ev::keydown, move |event| self.handle_key(&event));
+    }
+
+    fn handle_key(self, event: &KeyboardEvent) {
+        let Some(command) = shortcuts::handle_key(self.player, event) else { return };
+        match command {
+            PageCommand::ToggleMessages => self.toggle_mode(StageMode::Messages),
+            PageCommand::ToggleHistory => self.toggle_mode(StageMode::History),
+            PageCommand::ToggleResults => self.toggle_mode(StageMode::Results),
+            PageCommand::ToggleHelp => self.toggle_help(),
+            PageCommand::Share => self.share(),
+            PageCommand::Close => {
+                self.help_open.set(false);
+                self.notice.set(None);
+            }
+            PageCommand::FocusEditor => {
+                event.prevent_default();
+                self.focus_editor();
+            }
+        }
     }
 
     pub(super) fn show_inspector_tab_on_selection(self) {

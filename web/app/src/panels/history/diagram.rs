@@ -32,6 +32,16 @@ const MAX_SHORT_HISTORY_BARS: usize = 8;
 const MIN_SHORT_HISTORY_WIDTH: f64 = 200.0;
 const MIN_LONG_HISTORY_WIDTH: f64 = 420.0;
 const MIN_TICK_GAP: f64 = 110.0;
+/// The part of the right margin that lies inside the SVG element.
+const PLOT_OVERHANG: f64 = 8.0;
+/// The distances of a client's name from the plot, and of its baseline from the row's `y`.
+const CLIENT_NAME_GAP: f64 = 10.0;
+const CLIENT_NAME_BASELINE: f64 = 4.0;
+/// The distance from a bar up to the baseline of its label.
+const LABEL_GAP: f64 = 5.0;
+/// The clickable area of a bar includes the label above it, and is wide enough for a finger.
+const LABEL_HEIGHT: f64 = 14.0;
+const MIN_HIT_WIDTH: f64 = 24.0;
 
 pub(super) fn history_diagram(
     state: HistoryState,
@@ -45,40 +55,76 @@ pub(super) fn history_diagram(
         let width = plot_width(bars.len(), size.get().width);
         lay_out(&bars, width, AXIS_HEIGHT)
     });
+    let width = move || {
+        let plot_width = layout.with(|layout| layout.scale.width);
+        format_px(CLIENT_COLUMN_WIDTH + plot_width + PLOT_OVERHANG)
+    };
+    let event_order_note = || {
+        view! {
+            <text class="spacetime-time" x=format_px(CLIENT_COLUMN_WIDTH) y="14">
+                "in the order of calls and returns →"
+            </text>
+        }
+    };
     view! {
         <div class="history-bars" node_ref=node>
             <svg
-                width=move || format_px(CLIENT_COLUMN_WIDTH + layout.with(|layout| layout.scale.width) + 8.0)
+                width=width
                 height=move || format_px(layout.with(|layout| layout.height))
                 role="group"
                 aria-label="Operations by client over time"
             >
-                {move || layout.with(|layout| layout.rows.iter().map(|row| view! {
-                    <line class="history-line" x1="0" x2="100%" y1=format_px(row.top) y2=format_px(row.top)></line>
-                    <text class="spacetime-name" x=format_px(CLIENT_COLUMN_WIDTH - 10.0) y=format_px(row.y + 4.0) text-anchor="end">{row.client.clone()}</text>
-                }).collect_view())}
-                <Show when=move || !state.is_imported()
-                    fallback=|| view! { <text class="spacetime-time" x=format_px(CLIENT_COLUMN_WIDTH) y="14">"in the order of calls and returns →"</text> }
-                >
-                    {move || ticks(layout.read().scale, MIN_TICK_GAP).into_iter().map(|tick| {
-                        let x = format_px(CLIENT_COLUMN_WIDTH + tick.x);
-                        view! {
-                            <line class="spacetime-tick" x1=x.clone() x2=x.clone() y1="20" y2="100%"></line>
-                            <text class="spacetime-time" x=x y="14" text-anchor="middle">{tick.label}</text>
-                        }
-                    }).collect_view()}
+                {move || layout.with(client_rows)}
+                <Show when=move || !state.is_imported() fallback=event_order_note>
+                    {move || layout.with(time_axis)}
                     {move || faults(state, layout)}
                 </Show>
-                {move || {
-                    let (layout, bars) = (layout.read(), bars.read());
-                    let pairs = || layout.positions.iter().zip(bars.iter());
-                    // The points follow all of the bars, so that they are drawn on top.
-                    let bar_views = pairs().map(|(geometry, bar)| operation_bar(state, geometry, bar)).collect_view();
-                    (bar_views, pairs().filter_map(|(geometry, bar)| linearization_point(geometry, bar)).collect_view())
-                }}
+                {move || operations(state, &layout.read(), &bars.read())}
             </svg>
         </div>
     }
+}
+
+/// The name of each client, and the line above its row.
+fn client_rows(layout: &HistoryLayout) -> impl IntoView + use<> {
+    let rows = layout.rows.iter().map(|row| {
+        let name_x = format_px(CLIENT_COLUMN_WIDTH - CLIENT_NAME_GAP);
+        let name_y = format_px(row.y + CLIENT_NAME_BASELINE);
+        view! {
+            <line class="history-line" x1="0" x2="100%" y1=format_px(row.top)
+                y2=format_px(row.top)></line>
+            <text class="spacetime-name" x=name_x y=name_y text-anchor="end">
+                {row.client.clone()}
+            </text>
+        }
+    });
+    rows.collect_view()
+}
+
+fn time_axis(layout: &HistoryLayout) -> impl IntoView + use<> {
+    let views = ticks(layout.scale, MIN_TICK_GAP).into_iter().map(|tick| {
+        let x = format_px(CLIENT_COLUMN_WIDTH + tick.x);
+        view! {
+            <line class="spacetime-tick" x1=x.clone() x2=x.clone() y1="20" y2="100%"></line>
+            <text class="spacetime-time" x=x y="14" text-anchor="middle">{tick.label}</text>
+        }
+    });
+    views.collect_view()
+}
+
+/// All bars, followed by their linearization points, so that no bar covers a point.
+fn operations(
+    state: HistoryState,
+    layout: &HistoryLayout,
+    bars: &[OperationBar],
+) -> impl IntoView + use<> {
+    let mut bar_views = Vec::new();
+    let mut points = Vec::new();
+    for (geometry, bar) in layout.positions.iter().zip(bars) {
+        bar_views.push(operation_bar(state, geometry, bar));
+        points.extend(linearization_point(geometry, bar));
+    }
+    (bar_views, points)
 }
 
 /// The width of the area that holds the bars. It fills the container, and grows beyond it, with a
@@ -141,9 +187,14 @@ fn operation_bar(
         // An operation that never returned has no right edge.
         format!("M{right} {top}H{left}V{bottom}H{right}")
     };
-    // The clickable area includes the label above the bar, and is wide enough for a finger.
-    let (hit_top, hit_width) = (format_px(y - 14.0), format_px(width.max(24.0)));
+    let hit_top = format_px(y - LABEL_HEIGHT);
+    let hit_width = format_px(width.max(MIN_HIT_WIDTH));
     let label_x = format_px(if geometry.align_end { end } else { x });
+    let cross = bar.is_unlinearizable.then(|| {
+        let [middle_x, middle_y] = [x + width / 2.0, y + BAR_HEIGHT / 2.0].map(format_px);
+        let middle = format!("translate({middle_x},{middle_y})");
+        view! { <path class="operation-cross" d="M-5 -5L5 5M5 -5L-5 5" transform=middle></path> }
+    });
     let (for_focus, for_click) = (bar.clone(), bar.clone());
     view! {
         <g class=class use:focusable role="button" aria-label=description.clone() data-role="operation"
@@ -154,11 +205,9 @@ fn operation_bar(
             <title>{description.clone()}</title>
             <rect class="operation-hit-area" x=format_px(x) y=hit_top width=hit_width height="34"></rect>
             <path class="operation-bar" d=path></path>
-            <text class="operation-label" x=label_x y=format_px(y - 5.0)
+            <text class="operation-label" x=label_x y=format_px(y - LABEL_GAP)
                 text-anchor=geometry.align_end.then_some("end")>{label}</text>
-            {bar.is_unlinearizable.then(|| view! {
-                <path class="operation-cross" d="M-5 -5L5 5M5 -5L-5 5" transform=format!("translate({},{})", format_px(x + width / 2.0), format_px(y + BAR_HEIGHT / 2.0))></path>
-            })}
+            {cross}
         </g>
     }
 }

@@ -2,7 +2,12 @@
 //! current run or an imported history.
 //!
 //! A history is *linearizable* if its operations can be put in one order, a *linearization*, that
-//! explains every result and respects real time. `diagram` draws the operations of one key.
+//! explains every result and respects real time. For example, if `put x 1` returns and
+//! a later `get x` still finds the old value, no such order exists. A *counterexample* is a minimal
+//! set of operations that shows this.
+//!
+//! The session checks the run's history, and `import` has a web worker check an imported one. Both
+//! yield a `HistoryReport`, whose operations `diagram` draws.
 //!
 //! In a `HistoryReport`, `key` names the displayed key, or several if atomic batches connect them,
 //! and `key_operations` counts their operations. `keys` and `operations` count the whole history.
@@ -13,7 +18,7 @@ mod import;
 use leptos::html;
 use leptos::prelude::*;
 use serde::Serialize;
-use web_sys::{DragEvent, Event, HtmlInputElement};
+use web_sys::{DragEvent, Event, FileList, HtmlInputElement};
 
 use diagram::history_diagram;
 use import::Import;
@@ -55,6 +60,38 @@ impl HistoryState {
     fn is_imported(self) -> bool {
         // An import is open while a file or pasted text is loaded, whatever the state of the form.
         self.import.is_open()
+    }
+
+    /// The report to show, or `None` if there is none yet.
+    fn report(self) -> Option<HistoryReport> {
+        if self.is_imported() {
+            return self.import.report.get();
+        }
+        if self.is_awaiting_import.get() {
+            return None;
+        }
+        self.player.run_revision.track();
+        let key = self.key.get();
+        let counterexample_only = self.counterexample_only.get();
+        let cluster = self.cluster.get();
+        self.player
+            .read(|session| session.history(cluster, key.as_deref(), counterexample_only))
+            .map(to_history_report)
+    }
+
+    /// Falls back to the first of `clusters` if the selected cluster is not among them.
+    fn keep_cluster_valid(self, clusters: &[ClusterChoice]) {
+        let current = self.cluster.get_untracked();
+        let selected = clusters.iter().find(|cluster| cluster.index == current);
+        self.cluster.set(selected.or(clusters.first()).map_or(0, |cluster| cluster.index));
+    }
+
+    /// Imports the first of the dropped or chosen files, if there is one.
+    fn import_file(self, files: Option<FileList>) {
+        if let Some(file) = files.and_then(|files| files.get(0)) {
+            self.reset_selection();
+            self.import.open_file(file);
+        }
     }
 
     fn select(self, key: Option<String>, counterexample_only: bool) {
@@ -109,71 +146,77 @@ pub fn HistoryView(player: Player) -> impl IntoView {
         is_awaiting_import: RwSignal::new(open_import),
     };
     let clusters = player.watch_whole_run(cluster_choices);
-    Effect::new(move || {
-        // Fall back to the first cluster that has a history.
-        let selected = clusters.with(|clusters| {
-            let current = state.cluster.get_untracked();
-            let indices = || clusters.iter().map(|cluster| cluster.index);
-            indices().find(|index| *index == current).or_else(|| indices().next())
-        });
-        state.cluster.set(selected.unwrap_or(0));
-    });
-    let report = Memo::new(move |_| {
-        if state.is_imported() {
-            return state.import.report.get();
-        }
-        if state.is_awaiting_import.get() {
-            return None;
-        }
-        player.run_revision.track();
-        let key = state.key.get();
-        let counterexample_only = state.counterexample_only.get();
-        let cluster = state.cluster.get();
-        player
-            .read(|session| session.history(cluster, key.as_deref(), counterexample_only))
-            .map(to_history_report)
-    });
-    let is_checked = player.watch_whole_run(Session::is_history_check_complete);
+    Effect::new(move || clusters.with(|clusters| state.keep_cluster_valid(clusters)));
+    let report = Memo::new(move |_| state.report());
+    let on_drop = move |event: DragEvent| {
+        event.prevent_default();
+        state.import_file(event.data_transfer().and_then(|data| data.files()));
+    };
+    let header = move || report.read().as_ref().map(|history| verdict_header(state, history));
+    let details = move || {
+        let is_multi_key =
+            report.read().as_ref().is_some_and(|history| history.displayed_key_count > 1);
+        state.focused.get().map(|bar| operation_details(state, &bar, is_multi_key))
+    };
     view! {
         <div class="history" data-role="history" tabindex="-1"
-            on:dragover=move |event: DragEvent| event.prevent_default()
-            on:drop=move |event: DragEvent| {
-                event.prevent_default();
-                let files = event.data_transfer().and_then(|data| data.files());
-                if let Some(file) = files.and_then(|files| files.get(0)) {
-                    state.reset_selection();
-                    state.import.open_file(file);
-                }
-            }
-        >
+            on:dragover=move |event: DragEvent| event.prevent_default() on:drop=on_drop>
             <Show when=move || state.is_imported()><ImportStatus state /></Show>
             {move || state.import.error().map(import_error)}
-            {move || report.with(|report| report.as_ref().map(|history| verdict_header(state, history)))}
-            <Show when=move || clusters.with(|all| all.len() > 1) && !state.is_imported()>
-                <div class="switch history-clusters" role="group" aria-label="Cluster">
-                    {move || clusters.get().into_iter().map(|ClusterChoice { index, name }| view! {
-                        <button type="button" aria-pressed=move || (state.cluster.get() == index).to_string()
-                            on:click=move |_| { state.cluster.set(index); state.reset_selection(); }>{name}</button>
-                    }).collect_view()}
-                </div>
+            {header}
+            <ClusterSwitch state clusters />
+            <Show when=move || report.with(Option::is_some)>
+                {untrack(|| history_diagram(state, report))}
             </Show>
-            <Show when=move || report.with(Option::is_some)>{untrack(|| history_diagram(state, report))}</Show>
-            <Show when=move || report.with(Option::is_none) && !state.is_imported() && !state.is_awaiting_import.get()>
-                <p class="muted history-empty" data-role="history-empty">{move || if is_checked.get() {
-                    "This run has no client operations. Add a statement such as “traffic” or \
-                     “c1: put \"x\" 1”, or import a history."
-                } else {
-                    "The history is checked once the simulation has finished."
-                }}</p>
-            </Show>
+            <NoHistoryNote state report />
             <div class="history-detail" aria-live="polite" data-role="history-detail">
-                {move || {
-                    let is_multi_key = report.with(|history| history.as_ref().is_some_and(|history| history.displayed_key_count > 1));
-                    state.focused.get().map(|bar| operation_details(state, &bar, is_multi_key))
-                }}
+                {details}
             </div>
             <ImportForm state=state />
         </div>
+    }
+}
+
+/// The buttons that choose among the simulated clusters, if several have a history.
+#[component]
+fn ClusterSwitch(state: HistoryState, clusters: Memo<Vec<ClusterChoice>>) -> impl IntoView {
+    let button = move |ClusterChoice { index, name }: ClusterChoice| {
+        let is_pressed = move || (state.cluster.get() == index).to_string();
+        let choose = move |_| {
+            state.cluster.set(index);
+            state.reset_selection();
+        };
+        view! { <button type="button" aria-pressed=is_pressed on:click=choose>{name}</button> }
+    };
+    let has_choice = move || clusters.with(|all| all.len() > 1) && !state.is_imported();
+    view! {
+        <Show when=has_choice>
+            <div class="switch history-clusters" role="group" aria-label="Cluster">
+                {move || clusters.get().into_iter().map(button).collect_view()}
+            </div>
+        </Show>
+    }
+}
+
+/// Explains why the run has no history to show.
+#[component]
+fn NoHistoryNote(state: HistoryState, report: Memo<Option<HistoryReport>>) -> impl IntoView {
+    let is_checked = state.player.watch_whole_run(Session::is_history_check_complete);
+    let is_missing = move || {
+        report.with(Option::is_none) && !state.is_imported() && !state.is_awaiting_import.get()
+    };
+    let reason = move || {
+        if is_checked.get() {
+            "This run has no client operations. Add a statement such as “traffic” or \
+             “c1: put \"x\" 1”, or import a history."
+        } else {
+            "The history is checked once the simulation has finished."
+        }
+    };
+    view! {
+        <Show when=is_missing>
+            <p class="muted history-empty" data-role="history-empty">{reason}</p>
+        </Show>
     }
 }
 
@@ -206,9 +249,14 @@ fn ImportStatus(state: HistoryState) -> impl IntoView {
 
 /// `line` is 0 if the error concerns the history as a whole.
 fn import_error(ImportError { line, excerpt, message }: ImportError) -> impl IntoView {
+    let text = if line > 0 {
+        format!("Line {line}: {message}.")
+    } else {
+        format!("Cannot check this history: {message}.")
+    };
     view! {
         <div class="history-error" role="alert" data-role="history-error">
-            <p class="state fault">{if line > 0 { format!("Line {line}: {message}.") } else { format!("Cannot check this history: {message}.") }}</p>
+            <p class="state fault">{text}</p>
             {(!excerpt.is_empty()).then(|| view! { <pre><b>{line.to_string()}</b><mark>{excerpt}</mark></pre> })}
         </div>
     }
@@ -227,13 +275,14 @@ fn verdict_header(state: HistoryState, history: &HistoryReport) -> impl IntoView
     let is_counterexample = state.counterexample_only.get()
         && history.counterexample_len > 0
         && bar_count == history.counterexample_len;
-    let key = history.key.clone();
+    let key = &history.key;
     let key_operations = unit::with_commas(history.key_operations.into());
     let count_label = if is_counterexample {
         format!("Counterexample: {bar_count} of {key_operations} operations on {key}")
     } else if bar_count < history.key_operations {
         format!(
-            "Showing {bar_count} of {key_operations} operations on {key} (limit: {MAX_HISTORY_BARS})"
+            "Showing {bar_count} of {key_operations} operations on {key} \
+             (limit: {MAX_HISTORY_BARS})"
         )
     } else {
         format!("All {bar_count} operations on {key}")
@@ -243,26 +292,46 @@ fn verdict_header(state: HistoryState, history: &HistoryReport) -> impl IntoView
     } else {
         ""
     };
+    let summary = format!("{count_label}. {multi_key_note}{}.", totals_label(history));
+    let toggle = (history.counterexample_len > 0).then(|| {
+        let label = if is_counterexample { "Show all" } else { "Show counterexample" };
+        let press = move |()| state.select(state.key.get_untracked(), !is_counterexample);
+        view! { <Button label=label class="small" data_role="history-all" on_press=press /> }
+    });
     view! {
         <div class="history-head">
-            <p><span class=class data-role="history-verdict">{format!("{symbol} {}", history.verdict)}</span>
-                " "<span data-role="history-reason">{history.reason.clone()}</span></p>
-            <p class="muted" data-role="history-summary">{format!("{count_label}. {multi_key_note}{}.", totals_label(history))}</p>
+            <p>
+                <span class=class data-role="history-verdict">
+                    {format!("{symbol} {}", history.verdict)}
+                </span>
+                " "
+                <span data-role="history-reason">{history.reason.clone()}</span>
+            </p>
+            <p class="muted" data-role="history-summary">{summary}</p>
             <div class="button-row">
-                {(history.busiest_keys.len() > 1).then(|| view! {
-                    <label class="history-key">"Key "<select class="field" data-role="history-key"
-                        on:change=move |event: Event| state.select(Some(event_target_value(&event)), state.counterexample_only.get_untracked())>
-                        {history.busiest_keys.iter().map(|(name, count)| view! {
-                            <option value=name.clone() prop:selected=*name == key>{format!("{name} ({count})")}</option>
-                        }).collect_view()}
-                    </select></label>
-                })}
-                {(history.counterexample_len > 0).then(|| view! {
-                    <Button label=if is_counterexample { "Show all" } else { "Show counterexample" } class="small" data_role="history-all"
-                        on_press=move |()| state.select(state.key.get_untracked(), !is_counterexample) />
-                })}
+                {(history.busiest_keys.len() > 1).then(|| key_menu(state, history))}
+                {toggle}
             </div>
         </div>
+    }
+}
+
+/// The menu of the keys with the most operations.
+fn key_menu(state: HistoryState, history: &HistoryReport) -> impl IntoView + use<> {
+    let choose = move |event: Event| {
+        state.select(Some(event_target_value(&event)), state.counterexample_only.get_untracked());
+    };
+    let options = history.busiest_keys.iter().map(|(name, count)| {
+        let is_selected = *name == history.key;
+        let label = format!("{name} ({count})");
+        view! { <option value=name.clone() prop:selected=is_selected>{label}</option> }
+    });
+    let options = options.collect_view();
+    view! {
+        <label class="history-key">
+            "Key "
+            <select class="field" data-role="history-key" on:change=choose>{options}</select>
+        </label>
     }
 }
 
@@ -327,21 +396,23 @@ fn ImportForm(state: HistoryState) -> impl IntoView {
         state.reset_selection();
         state.import.open_text(&field.value());
     };
+    let on_file = move |event: Event| {
+        let input = event_target::<HtmlInputElement>(&event);
+        state.import_file(input.files());
+        // Otherwise, choosing the same file again would fire no `change` event.
+        input.set_value("");
+    };
     view! {
         <details class="history-import" data-role="history-import" open=state.is_awaiting_import.get_untracked()>
             <summary on:click=move |_| state.is_awaiting_import.set(false)>"Check your own history"</summary>
             <p class="muted">"Accepts Jepsen logs, Porcupine or Knossos EDN, and Jepsen or Elle \
              JSON. Transactions are checked for isolation anomalies. Nothing is uploaded."</p>
             <div class="button-row">
-                <label class="button small">"Choose a file"<input class="visually-hidden" type="file" data-role="history-input"
-                    on:change=move |event: Event| {
-                        let input = event_target::<HtmlInputElement>(&event);
-                        if let Some(file) = input.files().and_then(|files| files.get(0)) {
-                            state.reset_selection();
-                            state.import.open_file(file);
-                        }
-                        input.set_value("");
-                    } /></label>
+                <label class="button small">
+                    "Choose a file"
+                    <input class="visually-hidden" type="file" data-role="history-input"
+                        on:change=on_file />
+                </label>
             </div>
             <label class="lookup-field">"Or paste it"
                 <textarea class="field pasted" rows="4" spellcheck="false" data-role="history-pasted" node_ref=pasted

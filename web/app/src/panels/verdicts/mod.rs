@@ -143,8 +143,12 @@ pub fn Verdicts(player: Player) -> impl IntoView {
         }
         listed.into_iter().map(row).collect_view()
     };
+    let can_reveal = move || {
+        let is_hiding = all_hidden.get() || hidden_from.get().is_some();
+        is_hiding && verdicts.with(|all| !all.is_empty())
+    };
     view! {
-        <Show when=move || (all_hidden.get() || hidden_from.get().is_some()) && verdicts.with(|all| !all.is_empty())>
+        <Show when=can_reveal>
             <Show when=move || all_hidden.get()><p class="muted">"Verdicts are shown when playback ends."</p></Show>
             <div class="button-row"><Button label="Show verdicts now" class="small" data_role="reveal" on_press=move |()| player.verdicts_revealed.set(true) /></div>
         </Show>
