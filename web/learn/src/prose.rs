@@ -68,11 +68,14 @@ impl Prose {
             }
             // The scrolling container would clip a definition.
             Node::Element("table", rows) => view! {
-                <div class="prose-table" tabindex="0" role="group" aria-label="Table"><table>{self.without_terms(rows)}</table></div>
-            }.into_any(),
+                <div class="prose-table" tabindex="0" role="group" aria-label="Table">
+                    <table>{self.without_terms(rows)}</table>
+                </div>
+            }
+            .into_any(),
             Node::Element(name @ ("code" | "pre" | "h2"), children) => {
- custom(*name).child(self.without_terms(children)).into_any()
-}
+                custom(*name).child(self.without_terms(children)).into_any()
+            }
             Node::Element(name, children) => custom(*name).child(self.nodes(children)).into_any(),
         }
     }

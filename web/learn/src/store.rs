@@ -89,7 +89,11 @@ pub(crate) fn export_and_import() -> impl IntoView {
         <p>"Progress is stored only in this browser. An imported file adds to it."</p>
         <div class="button-row">
             <Button label="Export progress" data_role="export-progress" on_press=export />
-            <label class="button">"Import progress"<input class="visually-hidden" type="file" accept=".json" data-role="import-progress" on:change=on_file /></label>
+            <label class="button">
+                "Import progress"
+                <input class="visually-hidden" type="file" accept=".json"
+                    data-role="import-progress" on:change=on_file />
+            </label>
         </div>
         <p role="status" data-role="import-status">{status}</p>
     }

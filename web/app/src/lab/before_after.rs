@@ -111,7 +111,8 @@ pub fn BeforeAfter(
         })
     };
     view! {
-        <section class="before-after" node_ref=node data-role="before-after" aria-label="Before and after">
+        <section class="before-after" node_ref=node data-role="before-after"
+            aria-label="Before and after">
             <Tables title=title>
                 <div class="button-row" role="group" aria-label="Split time">{buttons}</div>
                 <div class="bars">{tables}</div>
@@ -161,7 +162,14 @@ fn table(comparison: &BeforeAfterView, show_cluster_name: bool) -> impl IntoView
     view! {
         <table class="metrics" data-cluster=comparison.name.clone()>
             {show_cluster_name.then(|| view! { <caption>{comparison.name.clone()}</caption> })}
-            <thead><tr><td></td><th scope="col">"before"</th><th scope="col">"after"</th><th scope="col">"change"</th></tr></thead>
+            <thead>
+                <tr>
+                    <td></td>
+                    <th scope="col">"before"</th>
+                    <th scope="col">"after"</th>
+                    <th scope="col">"change"</th>
+                </tr>
+            </thead>
             <tbody>{changes.into_iter().map(change_row).collect_view()}</tbody>
         </table>
     }

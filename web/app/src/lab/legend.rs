@@ -28,7 +28,13 @@ pub fn Legend(player: Player) -> impl IntoView {
         .watch_snapshot(|snapshot| snapshot.nodes.iter().any(|node| node.cpu_queue_len.is_some()));
     let gauge = |class: &'static str, path: &'static str, label: &'static str| {
         view! {
-            <li><svg class="node-gauge" viewBox="-8 -8 16 16" width="14" height="14" aria-hidden="true"><path class=class d=path></path></svg>{label}</li>
+            <li>
+                <svg class="node-gauge" viewBox="-8 -8 16 16" width="14" height="14"
+                    aria-hidden="true">
+                    <path class=class d=path></path>
+                </svg>
+                {label}
+            </li>
         }
     };
     let message_entry = |(message_class, labels): (MessageClass, Vec<&'static str>)| {

@@ -276,7 +276,9 @@ fn cluster_row(name: String, index: usize, primary: &[ComparedMetric]) -> impl I
         };
         view! {
             <td class=class data-metric=metric.name.clone()>
-                <span class="rank" aria-hidden="true">{symbol}</span>{cell.formatted}<span class="visually-hidden">{label}</span>
+                <span class="rank" aria-hidden="true">{symbol}</span>
+                {cell.formatted}
+                <span class="visually-hidden">{label}</span>
             </td>
         }
     });
@@ -287,8 +289,12 @@ fn cluster_row(name: String, index: usize, primary: &[ComparedMetric]) -> impl I
 fn metric_row(metric: ComparedMetric) -> impl IntoView {
     view! {
         <tr data-metric=metric.name.clone()>
-            <th scope="row"><Term term=metric_label(&metric.name) definition=metric.description /></th>
-            {metric.cells.into_iter().map(|cell| view! { <td>{cell.formatted}</td> }).collect_view()}
+            <th scope="row">
+                <Term term=metric_label(&metric.name) definition=metric.description />
+            </th>
+            {metric.cells.into_iter().map(|cell| view! {
+                <td>{cell.formatted}</td>
+            }).collect_view()}
         </tr>
     }
 }

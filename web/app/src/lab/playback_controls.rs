@@ -19,26 +19,36 @@ pub fn PlaybackControls(player: Player) -> impl IntoView {
     view! {
         <div class="playback" role="toolbar" aria-label="Playback controls" data-role="playback">
             <div class="playback-group">
-                <Button label="Go to start" icon="to-start" icon_only=true class="plain" shortcut="Home" data_role="to-start"
+                <Button label="Go to start" icon="to-start" icon_only=true class="plain"
+                    shortcut="Home" data_role="to-start"
                     on_press=move |()| { player.pause(); player.seek(0); } />
-                <Button label="Step back" icon="step-back" icon_only=true class="plain" shortcut="," data_role="step-back"
+                <Button label="Step back" icon="step-back" icon_only=true class="plain" shortcut=","
+                    data_role="step-back"
                     on_press=move |()| player.step_back() />
-                <Button label=label icon=icon icon_only=true class="main" shortcut="Space" data_role="play" id="play"
+                <Button label=label icon=icon icon_only=true class="main" shortcut="Space"
+                    data_role="play" id="play"
                     on_press=move |()| player.toggle_playback() />
-                <Button label="Step one event" icon="step" icon_only=true class="plain" shortcut="." data_role="step-event"
+                <Button label="Step one event" icon="step" icon_only=true class="plain" shortcut="."
+                    data_role="step-event"
                     on_press=move |()| player.step_event() />
-                <Button label="Step one message" icon="message" icon_only=true class="plain" shortcut="M" data_role="step-message"
+                <Button label="Step one message" icon="message" icon_only=true class="plain"
+                    shortcut="M" data_role="step-message"
                     on_press=move |()| player.step_message() />
             </div>
-            <p class="playback-clock" data-role="clock" data-at=move || player.clock.get().to_string()>
+            <p class="playback-clock" data-role="clock"
+                data-at=move || player.clock.get().to_string()>
                 <span class="mono">{move || unit::precise_timestamp(player.render_time())}</span>
-                <span class="muted wide-only">{move || format!(" of {}", unit::time(end_micros.get() as f64))}</span>
+                <span class="muted wide-only">
+                    {move || format!(" of {}", unit::time(end_micros.get() as f64))}
+                </span>
             </p>
             <SpeedSlider player=player />
             <button type="button" class="button plain small auto-speed" data-role="auto-speed"
                 title="Skip idle time, slow down at key moments and wait at captions"
                 aria-pressed=move || player.auto_speed.get().to_string()
-                on:click=move |_| player.auto_speed.update(|is_on| *is_on = !*is_on)>"Auto speed"</button>
+                on:click=move |_| player.auto_speed.update(|is_on| *is_on = !*is_on)>
+                "Auto speed"
+            </button>
             <RunUntil player=player />
         </div>
     }
@@ -66,7 +76,9 @@ fn SpeedSlider(player: Player) -> impl IntoView {
                 }
                 on:keydown=|event| event.stop_propagation()
             />
-            <output hidden=player.auto_speed>{move || speed::label(player.speed_index.get())}</output>
+            <output hidden=player.auto_speed>
+                {move || speed::label(player.speed_index.get())}
+            </output>
         </label>
     }
 }
@@ -135,7 +147,8 @@ pub fn RunUntil(
             <datalist id=list_id>
                 {move || suggestions.get().into_iter().map(option).collect_view()}
             </datalist>
-            <button type="submit" class="button small" disabled=move || query.with(|query| query.trim().is_empty())>
+            <button type="submit" class="button small"
+                disabled=move || query.with(|query| query.trim().is_empty())>
                 <Icon name="next" />
                 <span>{move || if is_running() { "Running" } else { "Run" }}</span>
             </button>

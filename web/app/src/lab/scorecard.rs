@@ -169,20 +169,31 @@ pub fn Scorecard(player: Player) -> impl IntoView {
     };
     let row = move |Row { label, description, cells }| {
         view! {
-            <tr><th scope="row"><Term term=label definition=description /></th>{cells.into_iter().map(cell).collect_view()}</tr>
+            <tr>
+                <th scope="row"><Term term=label definition=description /></th>
+                {cells.into_iter().map(cell).collect_view()}
+            </tr>
         }
     };
     view! {
         <Show when=move || !rows.read().is_empty()>
             <Tables title=title>
-                <div class="scorecard" data-role="scorecard" role="group" aria-label="Measurements" tabindex="0">
+                <div class="scorecard" data-role="scorecard" role="group" aria-label="Measurements"
+                    tabindex="0">
                     <table>
-                        <thead><tr><th scope="col">"Metric"</th>{move || names.get().into_iter().map(heading).collect_view()}</tr></thead>
+                        <thead>
+                            <tr>
+                                <th scope="col">"Metric"</th>
+                                {move || names.get().into_iter().map(heading).collect_view()}
+                            </tr>
+                        </thead>
                         <tbody>{move || rows.get().into_iter().map(row).collect_view()}</tbody>
                     </table>
                 </div>
             </Tables>
-            {move || notice.get().map(|text| view! { <p class="muted" data-role="scaled">{text}</p> })}
+            {move || notice.get().map(|text| view! {
+                <p class="muted" data-role="scaled">{text}</p>
+            })}
         </Show>
     }
 }

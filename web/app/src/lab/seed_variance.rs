@@ -126,8 +126,11 @@ pub fn RunSeedsButton(
     view! {
         <Show when=move || variance.is_seed_dependent.get()>
             <div class="button-row seed-variance">
-                <Button label=label class="small" data_role=role_name disabled=Memo::new(move |_| runs.is_pending()) on_press=start />
-                <Show when=move || !runs.results.with(Vec::is_empty)><span class="muted">{explanation}</span></Show>
+                <Button label=label class="small" data_role=role_name
+                    disabled=Memo::new(move |_| runs.is_pending()) on_press=start />
+                <Show when=move || !runs.results.with(Vec::is_empty)>
+                    <span class="muted">{explanation}</span>
+                </Show>
             </div>
             <WorkerBoundary worker=runs.worker />
         </Show>

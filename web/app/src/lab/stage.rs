@@ -173,7 +173,10 @@ pub fn SimulationProgress(player: Player) -> impl IntoView {
             <div class="preparing" role="status" data-role="preparing">
                 <p>"Simulating …"</p>
                 <progress aria-label="Simulation progress" max="100" value=percent></progress>
-                <button type="button" class="button small" title="Cancel (Esc)" data-role="preparing-cancel" on:click=move |_| player.cancel_pending_work()>"Cancel"</button>
+                <button type="button" class="button small" title="Cancel (Esc)"
+                    data-role="preparing-cancel" on:click=move |_| player.cancel_pending_work()>
+                    "Cancel"
+                </button>
             </div>
         </Show>
     }
@@ -200,7 +203,8 @@ pub fn HaltNotice(player: Player) -> impl IntoView {
 fn PatternDefs() -> impl IntoView {
     view! {
         <defs>
-            <pattern id="hatch" width="6" height="6" patternUnits="userSpaceOnUse" patternTransform="rotate(45)">
+            <pattern id="hatch" width="6" height="6" patternUnits="userSpaceOnUse"
+                patternTransform="rotate(45)">
                 <rect width="6" height="6" class="hatch-background"></rect>
                 <line x1="0" y1="0" x2="0" y2="6" class="hatch-line"></line>
             </pattern>

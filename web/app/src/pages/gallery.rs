@@ -90,7 +90,9 @@ pub fn Gallery(
             <SiteHeader />
             <main>
                 <Hero text=scenarios::START_PAGE_SCENARIO />
-                <p class="muted gallery-loading" role="status" hidden=move || ready.get()>"Loading the examples …"</p>
+                <p class="muted gallery-loading" role="status" hidden=move || ready.get()>
+                    "Loading the examples …"
+                </p>
                 <Show when=move || ready.get()><Catalog state=state /></Show>
             </main>
             <footer class="footer muted">
@@ -120,12 +122,16 @@ fn Catalog(state: GalleryState) -> impl IntoView {
             <SearchForm filter=state.filter results=results />
             <TopicLinks filter=state.filter />
             <ErrorBoundary fallback=|_| view! {
-                <p class="muted previews-failed" role="status">"The previews could not be loaded. Every card still opens its scenario."</p>
+                <p class="muted previews-failed" role="status">
+                    "The previews could not be loaded. Every card still opens its scenario."
+                </p>
             }>{move || resource.get().map(|loaded| loaded.map(drop))}</ErrorBoundary>
             <Show when=move || results.with(Option::is_some) fallback=topics>
-                <section class="topic" data-role="search-results" hidden=move || matches.with(Vec::is_empty)>
+                <section class="topic" data-role="search-results"
+                    hidden=move || matches.with(Vec::is_empty)>
                     <h2>"Best matches"</h2>
-                    <CardList examples=matches initial_count=INITIAL_RESULT_COUNT expanded=state.results_expanded previews=previews />
+                    <CardList examples=matches initial_count=INITIAL_RESULT_COUNT
+                        expanded=state.results_expanded previews=previews />
                 </section>
             </Show>
         </section>
@@ -157,9 +163,12 @@ fn TopicSection(index: usize, state: GalleryState, previews: LoadedPreviews) -> 
                 <h2 id=format!("topic-{index}") tabindex="-1">{topic.title}</h2>
                 <p class="muted">{topic.description}</p>
             </div>
-            <CardList examples=examples initial_count=FEATURED_PER_TOPIC expanded=expanded previews=previews />
+            <CardList examples=examples initial_count=FEATURED_PER_TOPIC expanded=expanded
+                previews=previews />
             {(index == 0).then(|| view! {
-                <ul class="paths" data-role="paths">{scenarios::LEARNING_PATHS.iter().map(learning_path_card).collect_view()}</ul>
+                <ul class="paths" data-role="paths">
+                    {scenarios::LEARNING_PATHS.iter().map(learning_path_card).collect_view()}
+                </ul>
             })}
         </section>
     }
@@ -197,7 +206,10 @@ fn ImportHistoryLink() -> impl IntoView {
     // gallery scenario named `one-order`.
     let address = format!("{}&view=history", url::gallery_fragment("one-order"));
     view! {
-        <a class="button small" data-role="own-history" href=address on:click=move |_| open.set(true)>"Check your own operation history"</a>
+        <a class="button small" data-role="own-history" href=address
+            on:click=move |_| open.set(true)>
+            "Check your own operation history"
+        </a>
     }
 }
 

@@ -83,7 +83,8 @@ pub fn Hero(
                 <HeroButtons player totals moved_before />
                 <HeroMetrics player totals moved_before />
                 <p class="hero-clock muted">
-                    <button type="button" class="link" data-role="hero-play" on:click=move |_| player.toggle_playback()>
+                    <button type="button" class="link" data-role="hero-play"
+                        on:click=move |_| player.toggle_playback()>
                         {move || if player.playing.get() { "Pause" } else { "Play" }}
                     </button>
                     " at "

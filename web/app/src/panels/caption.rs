@@ -90,13 +90,20 @@ pub fn CaptionSteps(
     view! {
         <Show when=move || times.with(|times| !times.is_empty())>
             <div class="steps" role="group" aria-label="Caption steps" data-role="steps">
-                <Button label="Previous step" icon="back" icon_only=true class="plain small" shortcut="<" data_role="step-previous"
-                    disabled=at_start on_press=move |()| seek_adjacent_caption(player, Direction::Backward) />
-                <span class="steps-position" data-role="steps-position" class:muted=move || !player.shows_captions.get()>{position}</span>
-                <Button label="Next step" icon="next" icon_only=true class="plain small" shortcut=">" data_role="step-next"
-                    disabled=at_end on_press=move |()| seek_adjacent_caption(player, Direction::Forward) />
-                <Button label="Edit from here" icon="branch" class="plain small" data_role="edit-from-here" on_press=edit_from_here />
-                <Button label=toggle_label class="plain small" data_role="hide-steps" on_press=move |()| player.shows_captions.update(|shown| *shown = !*shown) />
+                <Button label="Previous step" icon="back" icon_only=true class="plain small"
+                    shortcut="<" data_role="step-previous" disabled=at_start
+                    on_press=move |()| seek_adjacent_caption(player, Direction::Backward) />
+                <span class="steps-position" data-role="steps-position"
+                    class:muted=move || !player.shows_captions.get()>
+                    {position}
+                </span>
+                <Button label="Next step" icon="next" icon_only=true class="plain small"
+                    shortcut=">" data_role="step-next" disabled=at_end
+                    on_press=move |()| seek_adjacent_caption(player, Direction::Forward) />
+                <Button label="Edit from here" icon="branch" class="plain small"
+                    data_role="edit-from-here" on_press=edit_from_here />
+                <Button label=toggle_label class="plain small" data_role="hide-steps"
+                    on_press=move |()| player.shows_captions.update(|shown| *shown = !*shown) />
             </div>
         </Show>
     }

@@ -254,7 +254,8 @@ fn FileField(import: KeyImport, label: &'static str) -> impl IntoView {
     view! {
         <label class="button small">
             {label}
-            <input class="visually-hidden" type="file" accept=".csv,.tsv,.txt,text/*" data-role="file"
+            <input class="visually-hidden" type="file" accept=".csv,.tsv,.txt,text/*"
+                data-role="file"
                 on:change=move |event: Event| {
                     let input = event_target::<HtmlInputElement>(&event);
                     if let Some(file) = input.files().and_then(|files| files.get(0)) {
@@ -274,7 +275,10 @@ fn ReadProgress(import: KeyImport) -> impl IntoView {
     view! {
         <p role="status" data-role="import-progress">{move || import.status.get()}</p>
         <Show when=move || import.status.with(|status| !status.is_empty())>
-            <div class="button-row"><Button label="Cancel" class="small" data_role="cancel-import" on_press=move |()| { import.cancel_read(); } /></div>
+            <div class="button-row">
+                <Button label="Cancel" class="small" data_role="cancel-import"
+                    on_press=move |()| { import.cancel_read(); } />
+            </div>
         </Show>
         {move || {
             let columns = import.columns.get();
@@ -329,9 +333,13 @@ pub fn KeyImportPanel(player: Player, notice: RwSignal<Option<Notice>>) -> impl 
             <ReadProgress import=import />
             <label class="lookup-field">
                 "Or paste keys, one per line"
-                <textarea class="field pasted" rows="4" spellcheck="false" data-role="pasted" node_ref=list></textarea>
+                <textarea class="field pasted" rows="4" spellcheck="false" data-role="pasted"
+                    node_ref=list></textarea>
             </label>
-            <div class="button-row"><Button label="Place these keys" class="small" data_role="place-keys" on_press=submit /></div>
+            <div class="button-row">
+                <Button label="Place these keys" class="small" data_role="place-keys"
+                    on_press=submit />
+            </div>
         </div>
     }
 }

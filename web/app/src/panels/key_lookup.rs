@@ -21,7 +21,8 @@ pub fn KeyLookup(player: Player) -> impl IntoView {
         <div class="lookup" data-role="lookup">
             <label class="lookup-field">
                 "Key"
-                <input class="field" type="text" data-role="lookup-key" placeholder="user:42" spellcheck="false" autocomplete="off"
+                <input class="field" type="text" data-role="lookup-key" placeholder="user:42"
+                    spellcheck="false" autocomplete="off"
                     prop:value=move || player.lookup_key.get()
                     on:input=move |event: Event| player.lookup_key.set(event_target_value(&event)) />
             </label>
@@ -43,7 +44,8 @@ fn lookup_section(lookup: KeyLookupView) -> impl IntoView {
     let replicas = (!lookup.other_replicas.is_empty())
         .then(|| row("replicas".to_owned(), lookup.other_replicas.join(", ")));
     view! {
-        <section class="lookup-result" data-role="lookup-result" data-strategy=lookup.system.clone() data-owner=lookup.owner.clone()>
+        <section class="lookup-result" data-role="lookup-result" data-strategy=lookup.system.clone()
+            data-owner=lookup.owner.clone()>
             <h3>{lookup.system.clone()}</h3>
             <dl class="rows">
                 {steps}

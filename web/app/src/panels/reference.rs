@@ -31,7 +31,8 @@ pub fn LanguageReference(player: Player) -> impl IntoView {
                 <dt>{entry.keyword}</dt>
                 <dd>
                     <p>{entry.description}</p>
-                    <button type="button" class="reference-example" title="Add this line to the script" on:click=move |_| add(&line)>
+                    <button type="button" class="reference-example"
+                        title="Add this line to the script" on:click=move |_| add(&line)>
                         {entry.example}
                     </button>
                 </dd>
@@ -56,7 +57,8 @@ pub fn LanguageReference(player: Player) -> impl IntoView {
     };
     view! {
         <div class="reference" data-role="reference">
-            <input class="field" type="search" data-role="reference-search" aria-label="Search keywords" placeholder="Search keywords: crash, p99, lease …"
+            <input class="field" type="search" data-role="reference-search"
+                aria-label="Search keywords" placeholder="Search keywords: crash, p99, lease …"
                 spellcheck="false" autocomplete="off"
                 prop:value=move || query.get()
                 on:input=move |event: Event| query.set(event_target_value(&event)) />

@@ -90,11 +90,14 @@ pub fn ShrinkPanel(shrink: Shrink) -> impl IntoView {
                     <div class="button-row">
                         <p role="status" data-role="shrink-progress">{move || shrink.status()}</p>
                         <Show when=move || shrink.worker.is_running()>
-                            <Button label="Stop" class="small" data_role="shrink-stop" on_press=move |()| shrink.worker.stop() />
+                            <Button label="Stop" class="small" data_role="shrink-stop"
+                                on_press=move |()| shrink.worker.stop() />
                         </Show>
                     </div>
                 </WorkerBoundary>
-                {move || shrink.minimized.get().map(|scenario| view! { <Minimized scenario=scenario /> })}
+                {move || shrink.minimized.get().map(|scenario| view! {
+                    <Minimized scenario=scenario />
+                })}
             </section>
         </Show>
     }
@@ -110,7 +113,9 @@ fn Minimized(scenario: String) -> impl IntoView {
         copy_status.set(if copied { "Copied." } else { "The browser blocked copying." });
     };
     view! {
-        <pre class="shrunk" data-role="shrunk" tabindex="0" role="region" aria-label="Scenario">{scenario}</pre>
+        <pre class="shrunk" data-role="shrunk" tabindex="0" role="region" aria-label="Scenario">
+            {scenario}
+        </pre>
         <div class="button-row">
             <a class="button small" data-role="shrink-open" href=link>"Open in the lab"</a>
             <Button label="Copy" class="small" data_role="shrink-copy" on_press=copy />

@@ -149,11 +149,14 @@ pub fn SweepPanel(player: Player) -> impl IntoView {
     };
     view! {
         <div class="sweep" data-role="sweep">
-            <p class="muted">"Run the scenario with many seeds to find failures that depend on timing."</p>
+            <p class="muted">
+                "Run the scenario with many seeds to find failures that depend on timing."
+            </p>
             <Nemesis player=player />
             <div class="button-row">
                 <SeedCountField count />
-                <button type="button" class="button small" data-role="sweep-start" on:click=start_or_cancel>
+                <button type="button" class="button small" data-role="sweep-start"
+                    on:click=start_or_cancel>
                     {move || if sweep.worker.is_running() { "Cancel" } else { "Run" }}
                 </button>
             </div>
@@ -265,7 +268,8 @@ fn SeedGrid(sweep: Sweep) -> impl IntoView {
                 let text = describe_seed(&report);
                 Either::Right(view! {
                     <li class=format!("seed {class}")>
-                        <a role="link" tabindex=if index == 0 { "0" } else { "-1" } data-seed=report.seed.to_string()
+                        <a role="link" tabindex=if index == 0 { "0" } else { "-1" }
+                            data-seed=report.seed.to_string()
                             title=text.clone() aria-label=text>{symbol}</a>
                     </li>
                 })
@@ -385,7 +389,8 @@ fn Failures(sweep: Sweep) -> impl IntoView {
             <li class="failing-seed">
                 <a href=format!("#{}", encode_link(&text))>{format!("Seed {seed}")}</a>
                 <span class="muted">{details}</span>
-                <button type="button" class="button small" data-role="shrink-start" aria-label=format!("Shrink seed {seed}")
+                <button type="button" class="button small" data-role="shrink-start"
+                    aria-label=format!("Shrink seed {seed}")
                     on:click=move |_| sweep.start_shrink(&report)>"Shrink"</button>
             </li>
         }

@@ -20,14 +20,22 @@ const LEVELS: [(&str, Option<&str>); 4] = [
 
 pub(super) fn interview(library: &'static Library) -> AnyView {
     let level = RwSignal::new(None::<&'static str>);
-    let buttons = LEVELS.map(|(label, value)| view! {
-        <button type="button" aria-pressed=move || (level.get() == value).to_string() on:click=move |_| level.set(value)>{label}</button>
+    let buttons = LEVELS.map(|(label, value)| {
+        view! {
+            <button type="button" aria-pressed=move || (level.get() == value).to_string()
+                on:click=move |_| level.set(value)>
+                {label}
+            </button>
+        }
     });
     let topics = move || {
         library.ids_in("interview/").iter().map(|id| topic(library, id, level.get())).collect_view()
     };
     let content = view! {
-        <p>"Answer each question aloud. Then compare with our answer, and watch the run that shows it."</p>
+        <p>
+            "Answer each question aloud. Then compare with our answer, and watch the run that \
+             shows it."
+        </p>
         <div><div class="switch" role="group" aria-label="Level">{buttons}</div></div>
         {topics}
     };
@@ -42,9 +50,15 @@ fn topic(library: &'static Library, id: &str, level: Option<&str>) -> Option<Any
     };
     let matches = |step: &Step| level.is_none() || step.section().meta.level.as_deref() == level;
     let rows = Vec::from_iter(first.siblings().filter(matches).map(row));
-    (!rows.is_empty()).then(|| view! {
-        <section class="learn-group"><h2>{library.title(id)}</h2><ul class="learn-list">{rows}</ul></section>
-    }.into_any())
+    (!rows.is_empty()).then(|| {
+        view! {
+            <section class="learn-group">
+                <h2>{library.title(id)}</h2>
+                <ul class="learn-list">{rows}</ul>
+            </section>
+        }
+        .into_any()
+    })
 }
 
 /// The index page of the document that begins with the step `first`.
@@ -78,14 +92,27 @@ fn row(step: Step) -> impl IntoView {
 fn ledger(first: Step) -> AnyView {
     let row = |step: Step| {
         let source = step.section().meta.source.as_deref().map(inline);
-        view! { <tr><th scope="row">{link(step)}</th><td>{source}</td><td>{tag(step.section())}</td></tr> }
+        view! {
+            <tr>
+                <th scope="row">{link(step)}</th>
+                <td>{source}</td>
+                <td>{tag(step.section())}</td>
+            </tr>
+        }
     };
     view! {
         <table class="learn-ledger">
-            <thead><tr><th scope="col">"Claim"</th><th scope="col">"Source"</th><th scope="col">"Verdict"</th></tr></thead>
+            <thead>
+                <tr>
+                    <th scope="col">"Claim"</th>
+                    <th scope="col">"Source"</th>
+                    <th scope="col">"Verdict"</th>
+                </tr>
+            </thead>
             <tbody>{first.siblings().map(row).collect_view()}</tbody>
         </table>
-    }.into_any()
+    }
+    .into_any()
 }
 
 fn glossary(first: Step) -> AnyView {

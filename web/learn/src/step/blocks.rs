@@ -35,7 +35,10 @@ pub(super) fn prediction(
             if is_correct { Some("correct") } else { (chosen == choice).then_some("wrong") }
         };
         view! {
-            <button type="button" class="learn-choice" data-result=result aria-disabled=move || chosen.get().map(|_| "true") on:click=choose>{inline(&choice.text)}</button>
+            <button type="button" class="learn-choice" data-result=result
+                aria-disabled=move || chosen.get().map(|_| "true") on:click=choose>
+                {inline(&choice.text)}
+            </button>
         }
     };
     let feedback = move || {
@@ -64,9 +67,13 @@ pub(super) fn reveal(on_answer: Callback<()>) -> AnyView {
     view! {
         <div class="learn-box" hidden=is_revealed>
             <p>"Answer aloud first, as you would in an interview."</p>
-            <p><Button label="Show the answer" class="main" data_role="show-answer" on_press=reveal /></p>
+            <p>
+                <Button label="Show the answer" class="main" data_role="show-answer"
+                    on_press=reveal />
+            </p>
         </div>
-    }.into_any()
+    }
+    .into_any()
 }
 
 /// A toggle that reloads the scenario with or without a mistake, above the run's verdicts.
@@ -79,9 +86,13 @@ pub(super) fn switch(switch: &'static Switch, run: Run) -> AnyView {
     };
     view! {
         <div class="learn-box">
-            <label class="learn-switch"><input type="checkbox" role="switch" data-role="mistake" on:change=toggle /><span>{inline(&switch.label)}</span></label>
+            <label class="learn-switch">
+                <input type="checkbox" role="switch" data-role="mistake" on:change=toggle />
+                <span>{inline(&switch.label)}</span>
+            </label>
             <small class="muted">"Over the whole run:"</small>
             <div aria-live="polite"><Verdicts player /></div>
         </div>
-    }.into_any()
+    }
+    .into_any()
 }

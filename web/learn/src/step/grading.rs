@@ -162,16 +162,20 @@ impl Grading {
             })
         };
         view! {
-            <ul>{(0..self.task.goals.len()).map(|index| self.goal(index, prose)).collect_view()}</ul>
+            <ul>
+                {(0..self.task.goals.len()).map(|index| self.goal(index, prose)).collect_view()}
+            </ul>
             <div class="button-row">
-                <Button label class="main" data_role="check" on_press=move |()| untrack(|| self.start_or_cancel()) />
+                <Button label class="main" data_role="check"
+                    on_press=move |()| untrack(|| self.start_or_cancel()) />
                 <Show when=move || self.worker.is_running()>
                     <progress aria-label="Grading progress" max=total value=finished></progress>
                     <small>{move || format!("Run {} of {total}", finished() + 1)}</small>
                 </Show>
             </div>
             <div role="status">{outcome}</div>
-        }.into_any()
+        }
+        .into_any()
     }
 
     /// The seed and the result to show for a goal once grading has finished: the first seed that
@@ -204,16 +208,20 @@ impl Grading {
                 <small class="muted">{format!("Measured in run {seed}: {measurement}")}</small>
                 {(!is_met).then(|| view! {
                     <p>{inline(&goal.failure)}</p>
-                    <Button label class="small" data_role="show-moment" on_press=move |()| self.show_moment(seed, at_micros) />
+                    <Button label class="small" data_role="show-moment"
+                        on_press=move |()| self.show_moment(seed, at_micros) />
                 })}
             })
         };
         view! {
             <li class=move || style().class>
-                <span class="verdict-symbol" role="img" aria-label=move || style().label>{move || style().symbol}</span>
+                <span class="verdict-symbol" role="img" aria-label=move || style().label>
+                    {move || style().symbol}
+                </span>
                 <div><p>{prose.inline(&goal.text)}</p>{details}</div>
             </li>
-        }.into_any()
+        }
+        .into_any()
     }
 
     /// Loads the graded run with this seed into the picture, paused at the given time.

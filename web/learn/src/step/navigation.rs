@@ -19,7 +19,10 @@ pub(super) fn position(step: Step) -> impl IntoView {
     let link = |other: Step| {
         let label = format!("Step {}: {}", other.index + 1, other.section().title);
         let current = (other.index == step.index).then_some("step");
-        view! { <a href=href(&other.path()) title=label.clone() aria-label=label aria-current=current class:done=move || PROGRESS.read().is_done(other)></a> }
+        view! {
+            <a href=href(&other.path()) title=label.clone() aria-label=label aria-current=current
+                class:done=move || PROGRESS.read().is_done(other)></a>
+        }
     };
     let folder = match step.id.split_once('/') {
         Some((path @ "interview", _)) => Some((path, "Interview questions")),
@@ -31,7 +34,9 @@ pub(super) fn position(step: Step) -> impl IntoView {
             <a href=href("")>"Learn"</a>" / "
             {folder.map(|(path, label)| view! { <a href=href(path)>{label}</a>" / " })}
             <a href=href(step.id)>{step.library.title(step.id)}</a>
-            {step.is_sequential().then(|| view! { <div class="learn-steps">{step.siblings().map(link).collect_view()}</div> })}
+            {step.is_sequential().then(|| view! {
+                <div class="learn-steps">{step.siblings().map(link).collect_view()}</div>
+            })}
         </nav>
     }
 }
@@ -91,7 +96,12 @@ fn watch_button(run: Run, is_primary: Memo<bool>) -> impl IntoView {
         run.replay();
         picture::bring_into_view(run.player);
     };
-    view! { <button type="button" class="button" class:main=is_primary data-role="watch" on:click=watch><Icon name="play" />"Watch the run"</button> }
+    view! {
+        <button type="button" class="button" class:main=is_primary data-role="watch" on:click=watch>
+            <Icon name="play" />
+            "Watch the run"
+        </button>
+    }
 }
 
 /// Links to the next lesson, or to the home page if there is none. The challenges follow the last
@@ -105,7 +115,12 @@ fn next_lesson(step: Step) -> impl IntoView {
         Some(id) => (href(&id), format!("Next: {}", library.title(&id))),
         None => (href(""), "Return to the course".to_owned()),
     };
-    view! { <a class="button" class:main=move || PROGRESS.read().is_done(step) data-role="next-lesson" href=path>{label}</a> }
+    view! {
+        <a class="button" class:main=move || PROGRESS.read().is_done(step) data-role="next-lesson"
+            href=path>
+            {label}
+        </a>
+    }
 }
 
 fn playground_link(run: Run) -> impl IntoView {
@@ -131,8 +146,12 @@ fn share(step: Step) -> impl IntoView {
         status.set(format!("{label}: {text}"));
     };
     view! {
-        <button type="button" data-role="copy-link" on:click=move |_| copy(link(/* embed */ false))>"Copy link"</button>
-        <button type="button" data-role="copy-embed" on:click=move |_| copy(embed_code())>"Copy embed code"</button>
+        <button type="button" data-role="copy-link" on:click=move |_| copy(link(/* embed */ false))>
+            "Copy link"
+        </button>
+        <button type="button" data-role="copy-embed" on:click=move |_| copy(embed_code())>
+            "Copy embed code"
+        </button>
         <p role="status">{status}</p>
     }
 }

@@ -42,11 +42,15 @@ pub(super) fn picture(step: Step, run: Run, questions: Questions) -> AnyView {
     };
     let held_picture = move || untrack(|| held(step, run.player));
     view! {
-        <section class="lab learn-picture stage-side" id="stage" tabindex="-1" aria-label="Simulation" on:keydown=on_keydown>
+        <section class="lab learn-picture stage-side" id="stage" tabindex="-1"
+            aria-label="Simulation" on:keydown=on_keydown>
             <h2 class="visually-hidden">"Simulation"</h2>
-            <Show when=move || !questions.are_pending() fallback=held_picture>{untrack(|| live(run))}</Show>
+            <Show when=move || !questions.are_pending() fallback=held_picture>
+                {untrack(|| live(run))}
+            </Show>
         </section>
-    }.into_any()
+    }
+    .into_any()
 }
 
 /// Scrolls to the picture and focuses it. The results view is replaced by the nodes, so that the
@@ -82,9 +86,12 @@ fn held(step: Step, player: Player) -> AnyView {
         "The run starts when you have made your prediction."
     };
     view! {
-        <Show when=move || is_shown.get()><div class="stage-view" inert=true><div class="stages"><Stage player /></div></div></Show>
+        <Show when=move || is_shown.get()>
+            <div class="stage-view" inert=true><div class="stages"><Stage player /></div></div>
+        </Show>
         <p class="learn-held" data-role="held">{note}</p>
-    }.into_any()
+    }
+    .into_any()
 }
 
 /// Whether a predicted metric has a value before the run, as the imbalance of a ring does. The
@@ -113,24 +120,32 @@ fn live(run: Run) -> AnyView {
         error.map(|error| error.message)
     });
     view! {
-        <div class="lab-footer collapsed"><PlaybackControls player /><Timeline player selected_series /></div>
-        {move || first_error.get().map(|message| view! { <p class="learn-note fault">"The scenario has an error: "{message}</p> })}
+        <div class="lab-footer collapsed">
+            <PlaybackControls player />
+            <Timeline player selected_series />
+        </div>
+        {move || first_error.get().map(|message| view! {
+            <p class="learn-note fault">"The scenario has an error: "{message}</p>
+        })}
         <Show when=move || run.is_modified()>
             <p class="learn-note" role="status">
                 "You changed this run. The text and the checks refer to the original. "
-                <Button label="Restore" class="small" data_role="restore" on_press=move |()| { run.restore(); focus("stage"); } />
+                <Button label="Restore" class="small" data_role="restore"
+                    on_press=move |()| { run.restore(); focus("stage"); } />
             </p>
         </Show>
         {stage(player)}
         <div class="narration" hidden=move || !has_captions.get()><Caption player /></div>
         <Show when=move || !player.selection.read().is_empty()>
             <div class="learn-inspector collapsible-body">
-                <Button label="Close" class="small" on_press=move |()| { player.clear_selection(); focus("stage"); } />
+                <Button label="Close" class="small"
+                    on_press=move |()| { player.clear_selection(); focus("stage"); } />
                 <Inspector player />
             </div>
         </Show>
         <LiveRegion announcement=screen_reader_announcement(player) />
-    }.into_any()
+    }
+    .into_any()
 }
 
 fn stage(player: Player) -> AnyView {
@@ -141,15 +156,20 @@ fn stage(player: Player) -> AnyView {
     });
     view! {
         <div class="stage-view">
-            <Show when=move || mode.get() == StageMode::Nodes><div class="stages"><Stage player /></div></Show>
+            <Show when=move || mode.get() == StageMode::Nodes>
+                <div class="stages"><Stage player /></div>
+            </Show>
             <Show when=move || mode.get() == StageMode::Messages><SpaceTime player /></Show>
             <Show when=move || mode.get() == StageMode::History><HistoryView player /></Show>
             <Show when=move || mode.get() == StageMode::Results><Results player variance /></Show>
             <HaltNotice player />
             <div class="stage-tools">
-                <Show when=move || mode.get() == StageMode::Nodes && has_machines.get()><Legend player /></Show>
+                <Show when=move || mode.get() == StageMode::Nodes && has_machines.get()>
+                    <Legend player />
+                </Show>
                 <StageSwitch player has_machines />
             </div>
         </div>
-    }.into_any()
+    }
+    .into_any()
 }

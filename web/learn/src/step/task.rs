@@ -64,13 +64,20 @@ fn radio_group(
         };
         view! {
             <label class="learn-choice">
-                <input type="radio" name=control.name.as_str() value=setting.label.as_str() prop:checked=is_chosen on:change=choose />
+                <input type="radio" name=control.name.as_str() value=setting.label.as_str()
+                    prop:checked=is_chosen on:change=choose />
                 <span>{inline(&setting.label)}</span>
                 {has_costs.then(|| view! { <small>{format!("(cost {})", setting.cost)}</small> })}
             </label>
         }
     };
-    view! { <fieldset><legend>{prose.inline(&control.label)}</legend>{control.options.iter().map(radio).collect_view()}</fieldset> }.into_any()
+    view! {
+        <fieldset>
+            <legend>{prose.inline(&control.label)}</legend>
+            {control.options.iter().map(radio).collect_view()}
+        </fieldset>
+    }
+    .into_any()
 }
 
 fn budget(task: &'static Task, answer: RwSignal<Answer>) -> Option<impl IntoView> {
@@ -80,9 +87,9 @@ fn budget(task: &'static Task, answer: RwSignal<Answer>) -> Option<impl IntoView
         let label = if is_over() { "Over budget" } else { "Budget" };
         format!("{label}: {} of {budget} {}", task.cost(&answer.read()), task.unit)
     };
-    Some(
-        view! { <p class="learn-note" class:fault=is_over role="status" data-role="budget">{text}</p> },
-    )
+    Some(view! {
+        <p class="learn-note" class:fault=is_over role="status" data-role="budget">{text}</p>
+    })
 }
 
 /// How much help the learner has asked for.
@@ -131,8 +138,17 @@ fn hints(task: &'static Task, answer: RwSignal<Answer>) -> impl IntoView {
 fn solution(task: &'static Task) -> impl IntoView {
     let setting = |control: &Control| {
         view! {
-            <li>{inline(&control.label)}": "<strong>{inline(&control.chosen(&task.solution).label)}</strong></li>
+            <li>
+                {inline(&control.label)}
+                ": "
+                <strong>{inline(&control.chosen(&task.solution).label)}</strong>
+            </li>
         }
     };
-    view! { <div class="learn-note"><ul>{task.controls.iter().map(setting).collect_view()}</ul>{Prose::default().blocks(&task.explanation)}</div> }
+    view! {
+        <div class="learn-note">
+            <ul>{task.controls.iter().map(setting).collect_view()}</ul>
+            {Prose::default().blocks(&task.explanation)}
+        </div>
+    }
 }

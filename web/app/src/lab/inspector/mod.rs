@@ -44,7 +44,8 @@ pub fn Inspector(player: Player) -> impl IntoView {
                         <ItemPanel player=player item=item />
                     </For>
                 </div>
-                <Button label="Deselect" class="plain small" shortcut="Esc" on_press=move |()| player.clear_selection() />
+                <Button label="Deselect" class="plain small" shortcut="Esc"
+                    on_press=move |()| player.clear_selection() />
             </Show>
         </div>
     }

@@ -60,9 +60,12 @@ pub(super) fn Operations(
     });
     view! {
         <div class="lane lane-operations">
-            <svg width=move || format_px(scale.get().width) height=format_px(BARS_HEIGHT) role="img" aria-label="Successful and failed client operations over time">
-                <path class="operations-good" d=move || paths.with(|paths| paths.succeeded.clone())></path>
-                <path class="operations-bad" d=move || paths.with(|paths| paths.failed.clone())></path>
+            <svg width=move || format_px(scale.get().width) height=format_px(BARS_HEIGHT) role="img"
+                aria-label="Successful and failed client operations over time">
+                <path class="operations-good"
+                    d=move || paths.with(|paths| paths.succeeded.clone())></path>
+                <path class="operations-bad"
+                    d=move || paths.with(|paths| paths.failed.clone())></path>
             </svg>
         </div>
     }

@@ -75,8 +75,10 @@ pub(super) fn VerdictMarks(
         let class = format!("mark {class}");
         let VerdictMarker { x, micros, seq, label, .. } = marker;
         view! {
-            <button type="button" class=class data-mark="verdict" data-at=micros tabindex="-1" title=label.clone()
-                style:left=format!("{}px", format_px(x)) on:click=move |_| jump_to(player, micros, seq)>
+            <button type="button" class=class data-mark="verdict" data-at=micros tabindex="-1"
+                title=label.clone()
+                style:left=format!("{}px", format_px(x))
+                on:click=move |_| jump_to(player, micros, seq)>
                 <span class="mark-symbol" aria-hidden="true">{symbol}</span>
                 <span class="visually-hidden">{label.clone()}</span>
             </button>

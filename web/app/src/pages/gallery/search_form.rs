@@ -43,11 +43,15 @@ pub(super) fn SearchForm(
     );
     view! {
         <form class="gallery-filters" role="search" on:submit=open_best_match>
-            <input class="field" type="search" data-role="gallery-search" aria-label="Search the examples"
-                placeholder="Search: hot key, 2PC vs saga, Cassandra …" spellcheck="false" autocomplete="off"
+            <input class="field" type="search" data-role="gallery-search"
+                aria-label="Search the examples"
+                placeholder="Search: hot key, 2PC vs saga, Cassandra …" spellcheck="false"
+                autocomplete="off"
                 prop:value=move || filter.read().query.clone() on:input=set_query />
-            <FilterMenu label="Level" any="Any level" role="gallery-level" options=&LEVELS value=level set_value=set_level />
-            <FilterMenu label="Time to read" any="Any length" role="gallery-time" options=&DURATION_FILTERS value=seconds set_value=set_seconds />
+            <FilterMenu label="Level" any="Any level" role="gallery-level" options=&LEVELS
+                value=level set_value=set_level />
+            <FilterMenu label="Time to read" any="Any length" role="gallery-time"
+                options=&DURATION_FILTERS value=seconds set_value=set_seconds />
             <span class="muted" role="status" data-role="gallery-count">{count}</span>
         </form>
     }

@@ -40,7 +40,10 @@ pub fn Planner() -> impl IntoView {
             <SiteHeader />
             <main class="planner">
                 <h1>"How many shards do you need?"</h1>
-                <p class="muted">"The machine and its price are placeholders: enter figures from your own benchmark. Numbers can end in k, M or bn."</p>
+                <p class="muted">
+                    "The machine and its price are placeholders: enter figures from your own \
+                     benchmark. Numbers can end in k, M or bn."
+                </p>
                 <nav class="button-row" aria-label="Example plans">{examples}</nav>
                 <div class="planner-columns">
                     {form.view()}

@@ -17,12 +17,18 @@ pub fn Playground() -> impl IntoView {
             <SiteHeader />
             <main class="playground">
                 <h1>"Playground"</h1>
-                <p>"Pick a starting point. Then set its nodes, replicas, data and traffic, and break it while it runs."</p>
+                <p>
+                    "Pick a starting point. Then set its nodes, replicas, data and traffic, and \
+                     break it while it runs."
+                </p>
                 <YourWork />
                 <h2>"Start from a system"</h2>
                 <ul class="presets">{SYSTEMS.iter().map(preset_card).collect_view()}</ul>
                 <h2>"Start from a product"</h2>
-                <p>"Each is one of the systems above, configured to resemble the product. None runs the product's code or predicts its performance."</p>
+                <p>
+                    "Each is one of the systems above, configured to resemble the product. None \
+                     runs the product's code or predicts its performance."
+                </p>
                 <ul class="presets">{PRODUCTS.iter().map(preset_card).collect_view()}</ul>
             </main>
         </div>
@@ -32,7 +38,9 @@ pub fn Playground() -> impl IntoView {
 fn preset_card(preset: &'static Preset) -> impl IntoView {
     view! {
         <li>
-            <h3><a href=builder_link(&preset.scenario()) data-preset=preset.id>{preset.name}</a></h3>
+            <h3>
+                <a href=builder_link(&preset.scenario()) data-preset=preset.id>{preset.name}</a>
+            </h3>
             <p>{preset.models}</p>
             <p class="muted"><b>"Not modelled: "</b>{preset.omits}</p>
         </li>

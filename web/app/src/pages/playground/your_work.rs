@@ -23,7 +23,9 @@ pub fn YourWork() -> impl IntoView {
         <h2>"Your work"</h2>
         <p>"Scenarios that you edit are saved in this browser. Type over a name to rename it."</p>
         {list(recent)}
-        {(!older.is_empty()).then(|| view! { <details><summary>{summary}</summary>{list(older)}</details> })}
+        {(!older.is_empty()).then(|| view! {
+            <details><summary>{summary}</summary>{list(older)}</details>
+        })}
     })
 }
 
@@ -65,9 +67,13 @@ fn row(saved: SavedScenario) -> impl IntoView {
     };
     view! {
         <li data-role="saved">
-            <input class="field" aria-label="Name" placeholder="Untitled" prop:value=name disabled=move || is_deleted.get() on:change=rename />
+            <input class="field" aria-label="Name" placeholder="Untitled" prop:value=name
+                disabled=move || is_deleted.get() on:change=rename />
             <span class="muted" role="status">{status}</span>
-            <a class="button small" href=link aria-label=move || format!("Open {}", name()) data-role="saved-open">"Open"</a>
+            <a class="button small" href=link aria-label=move || format!("Open {}", name())
+                data-role="saved-open">
+                "Open"
+            </a>
             <Button label=toggle_label class="small" data_role="saved-delete" on_press=toggle />
         </li>
     }

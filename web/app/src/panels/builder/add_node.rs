@@ -38,10 +38,12 @@ pub fn AddNode(player: Player) -> impl IntoView {
     view! {
         <div class="stage-add-node">
             <Show when=move || is_drawn() && kinds.read().contains(&Kind::Ring)>
-                <Button label="Add a node" icon="plus" class="small" data_role="ring-add" on_press=join />
+                <Button label="Add a node" icon="plus" class="small" data_role="ring-add"
+                    on_press=join />
             </Show>
             <Show when=move || is_drawn() && *kinds.read() == [Kind::Quorum]>
-                <Button label="Add a node and rerun" icon="plus" class="small" data_role="quorum-add" on_press=grow />
+                <Button label="Add a node and rerun" icon="plus" class="small"
+                    data_role="quorum-add" on_press=grow />
                 {form.feedback_view(QUORUM, Origin::Control(NODES))}
             </Show>
         </div>

@@ -26,7 +26,11 @@ pub(super) fn control_row(
     };
     let option = move |Choice { value, label }| {
         let own_value = value.clone();
-        view! { <option value=value prop:selected=move || control.read().value == own_value>{label}</option> }
+        view! {
+            <option value=value prop:selected=move || control.read().value == own_value>
+                {label}
+            </option>
+        }
     };
     // `aria-disabled` keeps the keyboard focus on a button that reaches the last choice.
     let stepper = move |verb: &'static str, icon: &'static str, steps: isize| {
@@ -35,11 +39,15 @@ pub(super) fn control_row(
                 set(&value);
             }
         };
-        control.get_untracked().is_ordered.then(|| view! {
-            <button type="button" class="button small icon" data-role=icon aria-label=format!("{verb}: {label}")
-                aria-disabled=move || control.read().step(steps).is_none().to_string() on:click=press>
-                <Icon name=icon />
-            </button>
+        control.get_untracked().is_ordered.then(|| {
+            view! {
+                <button type="button" class="button small icon" data-role=icon
+                    aria-label=format!("{verb}: {label}")
+                    aria-disabled=move || control.read().step(steps).is_none().to_string()
+                    on:click=press>
+                    <Icon name=icon />
+                </button>
+            }
         })
     };
     view! {

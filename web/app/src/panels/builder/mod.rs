@@ -104,9 +104,16 @@ pub fn Builder(player: Player) -> impl IntoView {
             </For>
             {lab_sections}
             <div class="builder-notes">
-                <p>"A change here reruns the scenario from its start. To crash or add a node mid-run, use the diagram."</p>
-                <p role="status" data-role="save-status">{move || autosave.map(Autosave::status)}</p>
-                <a class="button small" href=format!("#{NEW_ROUTE}")>"Start another or open your work"</a>
+                <p>
+                    "A change here reruns the scenario from its start. To crash or add a node \
+                     mid-run, use the diagram."
+                </p>
+                <p role="status" data-role="save-status">
+                    {move || autosave.map(Autosave::status)}
+                </p>
+                <a class="button small" href=format!("#{NEW_ROUTE}")>
+                    "Start another or open your work"
+                </a>
             </div>
         </div>
     }
@@ -131,14 +138,20 @@ fn FormSection(form: Form, id: SectionId, section: Memo<Option<Section>>) -> imp
                 focus(PANEL_ID);
             }
         };
-        view! { <Button label=label class="small" data_role=format!("builder-{}", label.to_lowercase()) on_press=press /> }
+        view! {
+            <Button label=label class="small" data_role=format!("builder-{}", label.to_lowercase())
+                on_press=press />
+        }
     };
     view! {
-        <div class="builder-section" role="group" aria-label=move || format!("{title} {}", detail()) data-section=title>
+        <div class="builder-section" role="group" aria-label=move || format!("{title} {}", detail())
+            data-section=title>
             <div class="builder-heading">
                 <h2>{title}" "<span>{detail}</span></h2>
                 <Show when=move || controls().is_empty()>{button("Add", Change::Add)}</Show>
-                <Show when=move || section.get().is_some_and(|section| section.can_remove)>{button("Remove", Change::Remove)}</Show>
+                <Show when=move || section.get().is_some_and(|section| section.can_remove)>
+                    {button("Remove", Change::Remove)}
+                </Show>
                 {id.kind.is_cluster().then(|| button("Duplicate", Change::Duplicate))}
             </div>
             {form.feedback_view(id, Origin::Buttons)}
@@ -146,7 +159,9 @@ fn FormSection(form: Form, id: SectionId, section: Memo<Option<Section>>) -> imp
                 {control_row(form, id, initial.label, control(initial.label))}
             </For>
             {(id.kind == Kind::Regions).then(|| view! {
-                <p class="muted">"Spreads the nodes over regions 15 ms apart. Clients stay close to all of them."</p>
+                <p class="muted">
+                    "Spreads the nodes over regions 15 ms apart. Clients stay close to all of them."
+                </p>
             })}
         </div>
     }

@@ -257,7 +257,9 @@ fn import_error(ImportError { line, excerpt, message }: ImportError) -> impl Int
     view! {
         <div class="history-error" role="alert" data-role="history-error">
             <p class="state fault">{text}</p>
-            {(!excerpt.is_empty()).then(|| view! { <pre><b>{line.to_string()}</b><mark>{excerpt}</mark></pre> })}
+            {(!excerpt.is_empty()).then(|| view! {
+                <pre><b>{line.to_string()}</b><mark>{excerpt}</mark></pre>
+            })}
         </div>
     }
 }
@@ -403,8 +405,11 @@ fn ImportForm(state: HistoryState) -> impl IntoView {
         input.set_value("");
     };
     view! {
-        <details class="history-import" data-role="history-import" open=state.is_awaiting_import.get_untracked()>
-            <summary on:click=move |_| state.is_awaiting_import.set(false)>"Check your own history"</summary>
+        <details class="history-import" data-role="history-import"
+            open=state.is_awaiting_import.get_untracked()>
+            <summary on:click=move |_| state.is_awaiting_import.set(false)>
+                "Check your own history"
+            </summary>
             <p class="muted">"Accepts Jepsen logs, Porcupine or Knossos EDN, and Jepsen or Elle \
              JSON. Transactions are checked for isolation anomalies. Nothing is uploaded."</p>
             <div class="button-row">
@@ -415,7 +420,8 @@ fn ImportForm(state: HistoryState) -> impl IntoView {
                 </label>
             </div>
             <label class="lookup-field">"Or paste it"
-                <textarea class="field pasted" rows="4" spellcheck="false" data-role="history-pasted" node_ref=pasted
+                <textarea class="field pasted" rows="4" spellcheck="false"
+                    data-role="history-pasted" node_ref=pasted
                     disabled=move || state.import.is_checking()></textarea>
             </label>
             <Button label="Check" class="small" data_role="history-check" on_press=check />

@@ -105,5 +105,12 @@ fn sentence(Finding { verdict, sentence, role, .. }: Finding) -> impl IntoView {
     let has_failed = verdict.outcome() == Outcome::Failed;
     let warning = has_failed.then(|| view! { <span class="answer-fault">"Unexpected: "</span> });
     let label = role.map(|role| view! { <b>{role}": "</b> });
-    view! { <span data-outcome=class class:design-finding=role.is_some()>{label}{warning}{sentence}</span>" " }
+    view! {
+        <span data-outcome=class class:design-finding=role.is_some()>
+            {label}
+            {warning}
+            {sentence}
+        </span>
+        " "
+    }
 }

@@ -149,8 +149,13 @@ pub fn Verdicts(player: Player) -> impl IntoView {
     };
     view! {
         <Show when=can_reveal>
-            <Show when=move || all_hidden.get()><p class="muted">"Verdicts are shown when playback ends."</p></Show>
-            <div class="button-row"><Button label="Show verdicts now" class="small" data_role="reveal" on_press=move |()| player.verdicts_revealed.set(true) /></div>
+            <Show when=move || all_hidden.get()>
+                <p class="muted">"Verdicts are shown when playback ends."</p>
+            </Show>
+            <div class="button-row">
+                <Button label="Show verdicts now" class="small" data_role="reveal"
+                    on_press=move |()| player.verdicts_revealed.set(true) />
+            </div>
         </Show>
         {move || errors_notice(error_count.get()).map(|text| view! {
             <p class="verdict-errors" data-role="verdict-errors">{text}</p>
@@ -164,7 +169,11 @@ pub fn Verdicts(player: Player) -> impl IntoView {
         <Show when=move || verdicts.with(Vec::is_empty)>
             <p class="muted">
                 "This scenario has no expectations."
-                {move || suggestion.get().map(|suggestion| view! { " Add a line such as "<code>{suggestion}</code>"." })}
+                {move || suggestion.get().map(|suggestion| view! {
+                    " Add a line such as "
+                    <code>{suggestion}</code>
+                    "."
+                })}
             </p>
         </Show>
     }
@@ -212,7 +221,10 @@ fn VerdictRow(
         <li class=format!("verdict {class}") data-verdict=class>
             <span class="verdict-symbol" aria-hidden="true">{symbol}</span>
             <div>
-                <p class="verdict-text">{sentence}<span class=label_class>{format!(" ({outcome_label})")}</span></p>
+                <p class="verdict-text">
+                    {sentence}
+                    <span class=label_class>{format!(" ({outcome_label})")}</span>
+                </p>
                 {note.map(|text| view! { <p class="muted">{text}</p> })}
                 <div class="verdict-actions">
                     <details data-role="assertion">
