@@ -74,7 +74,7 @@ impl KeyImport {
     /// Reads the file's header. A single-column file is imported immediately.
     fn open_file(self, file: File) {
         // A read of the previous file must not finish while the user picks a column of this one.
-        self.cancel_read();
+        let generation = self.cancel_read();
         self.columns.set(Vec::new());
         if file.size() == 0.0 {
             return self.report(NoticeLevel::Error, format!("{} is empty.", file.name()));
@@ -83,7 +83,8 @@ impl KeyImport {
             let Some(prefix) = read_chunk(&file, 0.0, HEADER_PROBE_BYTES).await else {
                 return self.report(NoticeLevel::Error, format!("Could not read {}.", file.name()));
             };
-            if self.file.is_disposed() {
+            // The panel was closed or another file was selected.
+            if self.generation.try_get_value() != Some(generation) {
                 return;
             }
             if looks_binary(&prefix) {
