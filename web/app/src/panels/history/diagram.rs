@@ -197,13 +197,15 @@ fn operation_bar(
     });
     let (for_focus, for_click) = (bar.clone(), bar.clone());
     view! {
-        <g class=class use:focusable role="button" aria-label=description.clone() data-role="operation"
+        <g class=class use:focusable role="button" aria-label=description.clone()
+            data-role="operation"
             on:focus=move |_| state.focused.set(Some(for_focus.clone()))
             on:click=move |_| state.focused.set(Some(for_click.clone()))
             on:keydown=move_focus
         >
             <title>{description.clone()}</title>
-            <rect class="operation-hit-area" x=format_px(x) y=hit_top width=hit_width height="34"></rect>
+            <rect class="operation-hit-area" x=format_px(x) y=hit_top width=hit_width
+                height="34"></rect>
             <path class="operation-bar" d=path></path>
             <text class="operation-label" x=label_x y=format_px(y - LABEL_GAP)
                 text-anchor=geometry.align_end.then_some("end")>{label}</text>
