@@ -17,7 +17,8 @@ use crate::model::progress::Progress;
 
 const KEY: &str = "shardlab.course";
 const CORRUPT: &str = "Your saved progress could not be read. Import a copy, or start again.";
-const NOT_SAVED: &str = "Browser storage is full or blocked. Export your progress from the Learn page before you close this tab.";
+const NOT_SAVED: &str = "Browser storage is full or blocked. Export your progress from the \
+    Learn page before you close this tab.";
 
 /// This tab's copy of the progress. Change it through `update`, which also saves it.
 pub(crate) static PROGRESS: LazyLock<ArcRwSignal<Progress>> =
@@ -88,7 +89,11 @@ pub(crate) fn export_and_import() -> impl IntoView {
         <p>"Progress is stored only in this browser. An imported file adds to it."</p>
         <div class="button-row">
             <Button label="Export progress" data_role="export-progress" on_press=export />
-            <label class="button">"Import progress"<input class="visually-hidden" type="file" accept=".json" data-role="import-progress" on:change=on_file /></label>
+            <label class="button">
+                "Import progress"
+                <input class="visually-hidden" type="file" accept=".json"
+                    data-role="import-progress" on:change=on_file />
+            </label>
         </div>
         <p role="status" data-role="import-status">{status}</p>
     }

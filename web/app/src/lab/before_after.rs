@@ -103,20 +103,7 @@ pub fn BeforeAfter(
             unit::timestamp(split_time.get() / 2)
         )
     });
-    let button = move |choice: Split, label: String| {
-        let pressed = Memo::new(move |_| split.get() == choice);
-        let press = move |()| selected.set(Some(choice));
-        view! { <Button label=label class="small" pressed=pressed on_press=press /> }
-    };
-    let buttons = move || {
-        let mut buttons = Vec::new();
-        for SplitChoice { micros, label } in split_choices.get() {
-            let label = format!("{}: {label}", unit::timestamp(micros));
-            buttons.push(button(Split::At { micros }, label));
-        }
-        buttons.push(button(Split::Playhead, "Current time".to_owned()));
-        buttons
-    };
+    let buttons = move || split_buttons(split_choices.get(), split, selected);
     let tables = move || {
         comparisons.with(|clusters| {
             let show_cluster_name = clusters.len() > 1;
@@ -124,13 +111,35 @@ pub fn BeforeAfter(
         })
     };
     view! {
-        <section class="before-after" node_ref=node data-role="before-after" aria-label="Before and after">
+        <section class="before-after" node_ref=node data-role="before-after"
+            aria-label="Before and after">
             <Tables title=title>
                 <div class="button-row" role="group" aria-label="Split time">{buttons}</div>
                 <div class="bars">{tables}</div>
             </Tables>
         </section>
     }
+}
+
+/// A button for each of `choices` and one for the playhead. The button of `split` is shown as
+/// pressed, and pressing another sets `selected`.
+fn split_buttons(
+    choices: Vec<SplitChoice>,
+    split: Memo<Split>,
+    selected: RwSignal<Option<Split>>,
+) -> impl IntoView {
+    let button = move |choice: Split, label: String| {
+        let pressed = Memo::new(move |_| split.get() == choice);
+        let press = move |()| selected.set(Some(choice));
+        view! { <Button label=label class="small" pressed=pressed on_press=press /> }
+    };
+    let mut buttons = Vec::new();
+    for SplitChoice { micros, label } in choices {
+        let label = format!("{}: {label}", unit::timestamp(micros));
+        buttons.push(button(Split::At { micros }, label));
+    }
+    buttons.push(button(Split::Playhead, "Current time".to_owned()));
+    buttons
 }
 
 fn table(comparison: &BeforeAfterView, show_cluster_name: bool) -> impl IntoView + use<> {
@@ -153,7 +162,14 @@ fn table(comparison: &BeforeAfterView, show_cluster_name: bool) -> impl IntoView
     view! {
         <table class="metrics" data-cluster=comparison.name.clone()>
             {show_cluster_name.then(|| view! { <caption>{comparison.name.clone()}</caption> })}
-            <thead><tr><td></td><th scope="col">"before"</th><th scope="col">"after"</th><th scope="col">"change"</th></tr></thead>
+            <thead>
+                <tr>
+                    <td></td>
+                    <th scope="col">"before"</th>
+                    <th scope="col">"after"</th>
+                    <th scope="col">"change"</th>
+                </tr>
+            </thead>
             <tbody>{changes.into_iter().map(change_row).collect_view()}</tbody>
         </table>
     }

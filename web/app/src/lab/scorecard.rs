@@ -143,7 +143,8 @@ fn scale_notice(session: &Session) -> Option<String> {
     let scale = session.scenario().scale.as_ref()?;
     let factor = unit::with_commas(scale.factor);
     Some(format!(
-        "This run is a 1:{factor} model of {}. Figures marked ≈ are not measured, but multiplied by {factor}.",
+        "This run is a 1:{factor} model of {}. Figures marked ≈ are not measured, but \
+         multiplied by {factor}.",
         scale.subject
     ))
 }
@@ -168,20 +169,31 @@ pub fn Scorecard(player: Player) -> impl IntoView {
     };
     let row = move |Row { label, description, cells }| {
         view! {
-            <tr><th scope="row"><Term term=label definition=description /></th>{cells.into_iter().map(cell).collect_view()}</tr>
+            <tr>
+                <th scope="row"><Term term=label definition=description /></th>
+                {cells.into_iter().map(cell).collect_view()}
+            </tr>
         }
     };
     view! {
         <Show when=move || !rows.read().is_empty()>
             <Tables title=title>
-                <div class="scorecard" data-role="scorecard" role="group" aria-label="Measurements" tabindex="0">
+                <div class="scorecard" data-role="scorecard" role="group" aria-label="Measurements"
+                    tabindex="0">
                     <table>
-                        <thead><tr><th scope="col">"Metric"</th>{move || names.get().into_iter().map(heading).collect_view()}</tr></thead>
+                        <thead>
+                            <tr>
+                                <th scope="col">"Metric"</th>
+                                {move || names.get().into_iter().map(heading).collect_view()}
+                            </tr>
+                        </thead>
                         <tbody>{move || rows.get().into_iter().map(row).collect_view()}</tbody>
                     </table>
                 </div>
             </Tables>
-            {move || notice.get().map(|text| view! { <p class="muted" data-role="scaled">{text}</p> })}
+            {move || notice.get().map(|text| view! {
+                <p class="muted" data-role="scaled">{text}</p>
+            })}
         </Show>
     }
 }
@@ -192,7 +204,8 @@ mod tests {
 
     #[test]
     fn measures_every_cluster_and_marks_extrapolations() {
-        let text = "sql a: 1 shard\nsql b: 4 shards\nscale 100x \"a fleet\", shard-count\nend 1s\nexpect shard-count(a) = 1";
+        let text = "sql a: 1 shard\nsql b: 4 shards\nscale 100x \"a fleet\", shard-count\n\
+                    end 1s\nexpect shard-count(a) = 1";
         let mut session = Session::open(shardlab::LABS, text);
         while !session.compute(10_000) {}
         let rows = rows(&session);

@@ -65,6 +65,8 @@ pub fn Hero(
     let moved_before = RwSignal::new(0_u64);
     // The clock is in microseconds; show only whole milliseconds.
     let shown_time = move || unit::precise_timestamp(player.clock.get() / 1000 * 1000);
+    let questions =
+        QUESTIONS.map(|(question, route)| view! { <li><a href=route>{question}</a></li> });
     view! {
         <section class="hero" aria-label="A running example">
             <div class="hero-text">
@@ -81,7 +83,8 @@ pub fn Hero(
                 <HeroButtons player totals moved_before />
                 <HeroMetrics player totals moved_before />
                 <p class="hero-clock muted">
-                    <button type="button" class="link" data-role="hero-play" on:click=move |_| player.toggle_playback()>
+                    <button type="button" class="link" data-role="hero-play"
+                        on:click=move |_| player.toggle_playback()>
                         {move || if player.playing.get() { "Pause" } else { "Play" }}
                     </button>
                     " at "
@@ -90,7 +93,7 @@ pub fn Hero(
                 </p>
                 <nav class="hero-questions" aria-label="Common questions">
                     <h2>"Common questions"</h2>
-                    <ul>{QUESTIONS.map(|(question, route)| view! { <li><a href=route>{question}</a></li> }).into_iter().collect_view()}</ul>
+                    <ul>{questions.into_iter().collect_view()}</ul>
                 </nav>
             </div>
             <div class="hero-stage">

@@ -74,7 +74,7 @@ impl KeyImport {
     /// Reads the file's header. A single-column file is imported immediately.
     fn open_file(self, file: File) {
         // A read of the previous file must not finish while the user picks a column of this one.
-        self.cancel_read();
+        let generation = self.cancel_read();
         self.columns.set(Vec::new());
         if file.size() == 0.0 {
             return self.report(NoticeLevel::Error, format!("{} is empty.", file.name()));
@@ -83,7 +83,8 @@ impl KeyImport {
             let Some(prefix) = read_chunk(&file, 0.0, HEADER_PROBE_BYTES).await else {
                 return self.report(NoticeLevel::Error, format!("Could not read {}.", file.name()));
             };
-            if self.file.is_disposed() {
+            // The panel was closed or another file was selected.
+            if self.generation.try_get_value() != Some(generation) {
                 return;
             }
             if looks_binary(&prefix) {
@@ -254,7 +255,8 @@ fn FileField(import: KeyImport, label: &'static str) -> impl IntoView {
     view! {
         <label class="button small">
             {label}
-            <input class="visually-hidden" type="file" accept=".csv,.tsv,.txt,text/*" data-role="file"
+            <input class="visually-hidden" type="file" accept=".csv,.tsv,.txt,text/*"
+                data-role="file"
                 on:change=move |event: Event| {
                     let input = event_target::<HtmlInputElement>(&event);
                     if let Some(file) = input.files().and_then(|files| files.get(0)) {
@@ -274,7 +276,10 @@ fn ReadProgress(import: KeyImport) -> impl IntoView {
     view! {
         <p role="status" data-role="import-progress">{move || import.status.get()}</p>
         <Show when=move || import.status.with(|status| !status.is_empty())>
-            <div class="button-row"><Button label="Cancel" class="small" data_role="cancel-import" on_press=move |()| { import.cancel_read(); } /></div>
+            <div class="button-row">
+                <Button label="Cancel" class="small" data_role="cancel-import"
+                    on_press=move |()| { import.cancel_read(); } />
+            </div>
         </Show>
         {move || {
             let columns = import.columns.get();
@@ -329,9 +334,13 @@ pub fn KeyImportPanel(player: Player, notice: RwSignal<Option<Notice>>) -> impl 
             <ReadProgress import=import />
             <label class="lookup-field">
                 "Or paste keys, one per line"
-                <textarea class="field pasted" rows="4" spellcheck="false" data-role="pasted" node_ref=list></textarea>
+                <textarea class="field pasted" rows="4" spellcheck="false" data-role="pasted"
+                    node_ref=list></textarea>
             </label>
-            <div class="button-row"><Button label="Place these keys" class="small" data_role="place-keys" on_press=submit /></div>
+            <div class="button-row">
+                <Button label="Place these keys" class="small" data_role="place-keys"
+                    on_press=submit />
+            </div>
         </div>
     }
 }

@@ -21,7 +21,8 @@ pub fn KeyLookup(player: Player) -> impl IntoView {
         <div class="lookup" data-role="lookup">
             <label class="lookup-field">
                 "Key"
-                <input class="field" type="text" data-role="lookup-key" placeholder="user:42" spellcheck="false" autocomplete="off"
+                <input class="field" type="text" data-role="lookup-key" placeholder="user:42"
+                    spellcheck="false" autocomplete="off"
                     prop:value=move || player.lookup_key.get()
                     on:input=move |event: Event| player.lookup_key.set(event_target_value(&event)) />
             </label>
@@ -35,13 +36,21 @@ fn lookup_section(lookup: KeyLookupView) -> impl IntoView {
     // `system` is the heading for either kind, and `steps` lists the routing's intermediate values.
     let is_cluster = lookup.cluster.is_some();
     let row = |label: String, value: String| view! { <div><dt>{label}</dt><dd>{value}</dd></div> };
+    let steps =
+        lookup.steps.into_iter().map(|(label, value)| row(label.to_owned(), value)).collect_view();
+    let owner = (is_cluster && !lookup.owner.is_empty()).then(|| {
+        view! { <div><dt>"owner"</dt><dd><strong>{lookup.owner.clone()}</strong></dd></div> }
+    });
+    let replicas = (!lookup.other_replicas.is_empty())
+        .then(|| row("replicas".to_owned(), lookup.other_replicas.join(", ")));
     view! {
-        <section class="lookup-result" data-role="lookup-result" data-strategy=lookup.system.clone() data-owner=lookup.owner.clone()>
+        <section class="lookup-result" data-role="lookup-result" data-strategy=lookup.system.clone()
+            data-owner=lookup.owner.clone()>
             <h3>{lookup.system.clone()}</h3>
             <dl class="rows">
-                {lookup.steps.into_iter().map(|(label, value)| row(label.to_owned(), value)).collect_view()}
-                {(is_cluster && !lookup.owner.is_empty()).then(|| view! { <div><dt>"owner"</dt><dd><strong>{lookup.owner.clone()}</strong></dd></div> })}
-                {(!lookup.other_replicas.is_empty()).then(|| row("replicas".to_owned(), lookup.other_replicas.join(", ")))}
+                {steps}
+                {owner}
+                {replicas}
             </dl>
         </section>
     }

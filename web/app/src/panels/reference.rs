@@ -33,7 +33,8 @@ pub fn LanguageReference(player: Player) -> impl IntoView {
                 <dt>{entry.keyword}</dt>
                 <dd>
                     <p>{entry.description}</p>
-                    <button type="button" class="reference-example" title="Add this line to the script" on:click=move |_| add(&line)>
+                    <button type="button" class="reference-example"
+                        title="Add this line to the script" on:click=move |_| add(&line)>
                         {entry.example}
                     </button>
                 </dd>
@@ -48,20 +49,23 @@ pub fn LanguageReference(player: Player) -> impl IntoView {
             </section>
         }
     };
+    let results = move || {
+        let sections = search_results.get();
+        if sections.is_empty() {
+            let text = format!("No keywords match “{}”.", query.get().trim());
+            return Either::Left(view! { <p class="muted">{text}</p> });
+        }
+        Either::Right(sections.into_iter().map(section).collect_view())
+    };
     view! {
         <div class="reference" data-role="reference">
-            <input class="field" type="search" data-role="reference-search" aria-label="Search keywords" placeholder="Search keywords: crash, p99, lease …"
+            <input class="field" type="search" data-role="reference-search"
+                aria-label="Search keywords" placeholder="Search keywords: crash, p99, lease …"
                 spellcheck="false" autocomplete="off"
                 prop:value=move || query.get()
                 on:input=move |event: Event| query.set(event_target_value(&event)) />
             <p class="visually-hidden" role="status">{move || status.get()}</p>
-            {move || {
-                let sections = search_results.get();
-                if sections.is_empty() {
-                    return Either::Left(view! { <p class="muted">{format!("No keywords match “{}”.", query.get().trim())}</p> });
-                }
-                Either::Right(sections.into_iter().map(section).collect_view())
-            }}
+            {results}
         </div>
     }
 }
