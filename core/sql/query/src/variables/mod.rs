@@ -75,10 +75,15 @@ impl Variables {
         self.database.as_deref().unwrap_or("postgres")
     }
 
-    /// The isolation level that the session has chosen for its transactions, if any.
+    /// The isolation level that the session has chosen for its transactions. `None` leaves the
+    /// choice to the cluster.
     pub fn default_isolation(&self) -> Option<IsolationLevel> {
         let name = "default_transaction_isolation";
         let value = self.session.get(name).or_else(|| self.defaults.get(name))?;
+        // As in PostgreSQL, READ UNCOMMITTED behaves as READ COMMITTED.
+        if value == "read uncommitted" {
+            return Some(IsolationLevel::ReadCommitted);
+        }
         ISOLATION_LEVELS.into_iter().find(|level| level.name() == value)
     }
 
@@ -138,3 +143,16 @@ pub fn display_name(name: &str) -> &str {
 /// The session variables that control the gateway instead of the meaning of SQL.
 pub const OPTION_NAMES: [&str; 5] =
     ["scatter", "join_strategy", "semi_join", "eager_aggregate", "follower_reads"];
+
+#[cfg(test)]
+mod tests {
+    use super::{IsolationLevel, Variables};
+
+    #[test]
+    fn read_uncommitted_selects_read_committed() {
+        let mut variables = Variables::default();
+        let name = "default_transaction_isolation";
+        variables.set(name, Some("read uncommitted"), /* is_local */ false).unwrap();
+        assert!(matches!(variables.default_isolation(), Some(IsolationLevel::ReadCommitted)));
+    }
+}
