@@ -109,10 +109,15 @@ fn delete_element(args: &[Value]) -> SqlResult<Value> {
 /// Applies `edit` to the document in the first argument, at the path in the second.
 fn edit(args: &[Value], edit: Edit<'_>) -> SqlResult<Value> {
     let (json, path) = (document(args, 0)?, list_arg(args, 1)?);
+    let is_empty = match json {
+        Json::Object(members) => members.is_empty(),
+        Json::Array(items) => items.is_empty(),
+        _ => false,
+    };
     match edit {
         _ if json.is_scalar() => Err(invalid("cannot change a path in a scalar")),
         // As in PostgreSQL, an empty document is returned before the path is even checked.
-        Edit::Delete | Edit::Replace(_) if json.as_elements().is_empty() => Ok(args[0].clone()),
+        Edit::Delete | Edit::Replace(_) if is_empty => Ok(args[0].clone()),
         _ => edit.apply(json, path)?.into_value(),
     }
 }
@@ -173,4 +178,19 @@ fn assign(args: &[Value]) -> SqlResult<Value> {
     };
     let value = if args[1].is_null() { &Json::Null } else { document(args, 1)? };
     Edit::Assign(value).apply(json, &path)?.into_value()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Edit, Json, Type, Value, edit};
+    use shardlab_sql_value::Array;
+
+    #[test]
+    fn deleting_from_empty_document_does_not_check_path() {
+        for text in ["{}", "[]"] {
+            let document = Json::parse(text).unwrap().into_value().unwrap();
+            let path = Value::from(Array::new(Type::Text, alloc::vec![Value::Null]));
+            assert_eq!(edit(&[document.clone(), path], Edit::Delete).unwrap(), document);
+        }
+    }
 }
