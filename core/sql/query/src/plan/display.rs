@@ -98,7 +98,9 @@ fn write(expr: &PlanExpr, columns: &[ColumnInfo], text: &mut String) {
         Expr::Like(operands, options) => {
             let (subject, pattern, _escape) = &**operands;
             let not = not_prefix(options.negated);
-            format!("{} {not}LIKE {}", format_operand(subject), format_operand(pattern))
+            // SQLite's LIKE ignores case, so it is shown as ILIKE too.
+            let keyword = if options.case_insensitive { "ILIKE" } else { "LIKE" };
+            format!("{} {not}{keyword} {}", format_operand(subject), format_operand(pattern))
         }
         Expr::Case { .. } => "CASE".to_string(),
         Expr::Cast(inner, data_type) => format!("{}::{}", format_operand(inner), data_type.name()),
@@ -111,4 +113,19 @@ fn write(expr: &PlanExpr, columns: &[ColumnInfo], text: &mut String) {
         Expr::ScalarSubquery(_) => "(SubPlan)".to_string(),
         Expr::Exists(_) => "EXISTS (SubPlan)".to_string(),
     };
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Expr, PlanExpr, Value, format_expr};
+    use alloc::boxed::Box;
+    use shardlab_sql_syntax::ast::LikeOptions;
+
+    #[test]
+    fn ilike_is_not_shown_as_like() {
+        let literal = |text: &str| -> PlanExpr { Expr::Literal(Value::text(text)) };
+        let options = LikeOptions { negated: false, case_insensitive: true };
+        let ilike = Expr::Like(Box::new((literal("a"), literal("A%"), None)), options);
+        assert_eq!(format_expr(&ilike, &[]), "'a' ILIKE 'A%'");
+    }
 }
