@@ -1,5 +1,9 @@
-//! Evaluates expressions on single rows outside any statement, for checkers that predict the
-//! effect of a schema change.
+//! Evaluates expressions on single rows, outside any statement.
+//!
+//! A checker keeps its own copy of the rows that a table should hold, and must follow schema
+//! changes without running them. For `ALTER COLUMN price TYPE integer USING price * 100`, for
+//! example, it compiles the USING expression once and computes the new value of each row. For a
+//! dropped partition, it asks which rows that partition held.
 
 use crate::Settings;
 use crate::bind::Binder;
@@ -16,7 +20,8 @@ impl Catalog {
 }
 
 impl Table {
-    /// Evaluates `expr` on `row`, and converts the result as an assignment to a column would.
+    /// Evaluates `expr` on `row`, and converts the result as an assignment to the column at
+    /// `position` would.
     pub fn column_value(
         &self,
         position: usize,
@@ -28,7 +33,8 @@ impl Table {
         self.coerce_value(position, &value, Dialect::Postgres, &meter)
     }
 
-    /// Whether `row` belongs to the declarative partition `name` or to one of its descendants.
+    /// Whether `row` belongs to the declarative partition `name` or to one of its descendants. A
+    /// row whose partition key cannot be evaluated belongs to none.
     #[must_use]
     pub fn is_in_partition(&self, row: &[Value], name: &str) -> bool {
         let meter = ResourceMeter::for_accepted_row();

@@ -1,7 +1,12 @@
-//! Which session may see a temporary table, view or sequence.
+//! Decides which session may see a temporary table, view or sequence.
 //!
-//! All relations share one catalog. A temporary one is identified by the transaction that created
-//! it, and is visible only to the session that ran that transaction.
+//! A temporary relation belongs to one session, but all relations share one catalog. The catalog
+//! therefore records the timestamp of the transaction that created the relation, called its
+//! *temporary ID*. Each session keeps the temporary IDs of its own transactions, and any other
+//! temporary relation is hidden from it.
+//!
+//! For example, Alice creates the temporary table `t` in a transaction with the timestamp 7. Bob's
+//! list does not contain 7, so his `SELECT * FROM t` fails as if `t` did not exist.
 
 use crate::catalog::Catalog;
 use crate::sequence::SequenceOwner;
@@ -12,7 +17,8 @@ use shardlab_sql_value::logical_time::Timestamp;
 use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 
 impl Catalog {
-    /// The transaction that created the relation, if that is temporary.
+    /// The temporary ID of the relation `name`, or `None` if it is permanent or does not exist. An
+    /// index has the ID of its table.
     #[must_use]
     pub fn temporary_id(&self, name: &str) -> Option<Timestamp> {
         if let Some(table) = self.table(name).or_else(|| self.table_of_index(name).cloned()) {
@@ -45,6 +51,7 @@ impl Catalog {
 
     /// Fails if the statement being planned names a temporary relation of another session.
     pub(crate) fn check_visible(&self, name: &Ident) -> SqlResult<()> {
+        // Without a session's list of temporary IDs, nothing is hidden.
         let Some(own) = &self.own_temporaries else { return Ok(()) };
         self.check_owned(&name.text, own).map_err(|error| error.with_span(name.span))
     }

@@ -11,6 +11,7 @@ use shardlab_sql_value::{Dialect, SqlResult, Type, Value, cast};
 
 pub(super) static BUILTINS: &[Builtin] = &[
     Builtin::new("random", &[], FLOAT8, Body::Volatile(random)),
+    // Calls resolve to `gen_random_uuid`. This entry only adds the alias to the list of names.
     Builtin::new("uuid_generate_v4", &[], Param::Of(Type::Uuid), Body::Volatile(uuid)),
     Builtin::new("gen_random_uuid", &[], Param::Of(Type::Uuid), Body::Volatile(uuid)),
 ];

@@ -4,7 +4,7 @@
 //! The binder folds each node as it builds it, from the leaves up. Folding must not lose a type
 //! that binding still needs, so `'5'::bigint` becomes `5::bigint`, because a bare 5 is an INTEGER.
 //! If the evaluation fails, as for `1 / 0`, the expression stays, since execution may never reach
-//! it.
+//! it. A volatile call such as `random()` stays too, because it fails at planning time.
 
 use crate::executor::{ColumnSlot, PhysicalExpr, SubPlan, evaluate_for_folding};
 use crate::plan::{ColumnId, Expr, ExprRewriter, LogicalPlan, PlanExpr};

@@ -87,6 +87,8 @@ fn filterable_inputs(plan: &LogicalPlan) -> &[LogicalPlan] {
     }
 }
 
+/// The conditions that the ORs of `plan` imply: first the terms that all branches share, and then,
+/// for each join input, the part of each OR that concerns only that input.
 fn implied_by_disjunctions(plan: &LogicalPlan, context: RewriteContext<'_>) -> Vec<PlanExpr> {
     let mut common = common_conjuncts(plan.conditions());
     common.retain(|term| context.try_grow(expr_bytes(term)));
@@ -129,11 +131,11 @@ fn implied_by_equalities(
     implied.assume_equalities(plan.conditions());
     let mut conditions = Vec::new();
     for &column in columns {
+        // `narrow` succeeds only if the list is shorter than any that is already enforced.
         if let Some(values) = implied.get(column)
             && stated.narrow(column, Some(values.clone()))
             && context.try_grow(NODE_BYTES * values.len() as u64)
         {
-            // `narrow` has succeeded, so this list is shorter than any that is already enforced.
             conditions.push(membership(column, values));
         }
     }

@@ -17,6 +17,9 @@ pub(crate) const MAX_UNHASHED_KEYS: usize = 32;
 
 /// An `InKeys` condition that accepts the same rows as `condition`; `None` if `condition` is not a
 /// list of literal keys, or is too short to gain from hashing.
+///
+/// The result may exchange false and NULL, as in `5 IN (…, NULL)`. It is therefore valid only where
+/// both reject the row, such as in a filter, and not under NOT or in a select list.
 pub(super) fn as_key_list(condition: &PlanExpr) -> Option<PlanExpr> {
     match condition {
         Expr::In { operand, list, negated } if list.len() > MAX_UNHASHED_KEYS => {

@@ -140,6 +140,7 @@ impl KnownValues {
                 let values = self.values_of(operand)?;
                 let converted: Vec<_> = values.iter().map(convert).collect();
                 let converted = value_list(converted.iter().map(Option::as_ref))?;
+                // An unchanged list is shared instead of copied, so it may have any length.
                 let is_unchanged = converted.len() == values.len()
                     && converted.iter().zip(&*values).all(|(new, old)| new.is_identical(old));
                 if is_unchanged {
@@ -156,7 +157,8 @@ impl KnownValues {
         Self::of_output(query).lists.remove(query.columns.first()?)
     }
 
-    /// Adds the values that `conditions` spell out.
+    /// Narrows the columns that `conditions` compare with literals, as in `k = 5` or `k IN (5, 6)`.
+    /// The lists then describe only the rows that satisfy all the conditions.
     pub(super) fn assume_literals(&mut self, conditions: &[PlanExpr]) {
         for condition in conditions {
             if let Some(ColumnComparison { column, op: Comparison::Equal, value }) =
@@ -227,6 +229,8 @@ impl KnownValues {
         }
     }
 
+    /// Narrows the columns that one condition equates with an expression or with the rows of a
+    /// subquery, through `=`, IN or EXISTS.
     fn assume_equality(&mut self, condition: &PlanExpr) {
         match condition {
             Expr::Compare(Comparison::Equal, operands) => {

@@ -15,9 +15,12 @@
 //! The condition on `region` removes whole groups, so it may run first. The one on the sum can be
 //! evaluated only afterwards.
 //!
-//! Two hazards recur. A volatile condition, such as `random() < 0.5`, stays where it was written,
-//! because moving it would change how often it is evaluated. And a condition may pass an operator
-//! that groups equal rows only if it keeps or removes each group whole: see `treats_equals_alike`.
+//! A volatile condition, such as `random() < 0.5`, is never pushed. Below a join, for example, it
+//! would be evaluated once per input row instead of once per joined row. Other conditions may still
+//! move past it, just as they could be evaluated before it within one WHERE clause.
+//!
+//! A condition may pass an operator that groups equal rows only if it keeps or removes each group
+//! whole: see `treats_equals_alike`.
 
 use super::RewriteContext;
 use super::disjunctions::{is_plain_comparison, reads_only};
@@ -26,7 +29,7 @@ use super::is_volatile;
 use crate::plan::size::{NODE_BYTES, expr_bytes};
 use crate::plan::{
     Aggregation, ColumnId, ColumnInfo, ColumnSet, Expr, LateralJoin, LogicalOp, LogicalPlan,
-    OuterJoin, PlanExpr, RecursiveCte,
+    OuterJoin, PlanExpr, RecursiveCte, WindowCall,
 };
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -69,6 +72,7 @@ pub(crate) fn push_conditions(
     let push_into =
         |input: Box<LogicalPlan>, pushed| Box::new(push_conditions(*input, pushed, context));
     let Rewritten { operation, retained } = match operation {
+        // A filter dissolves into the collected conditions, except for its volatile ones.
         LogicalOp::Filter(input, predicates) if predicates.iter().any(is_volatile) => {
             let (volatile, mut pushed): (Vec<_>, Vec<_>) =
                 predicates.into_iter().partition(is_volatile);
@@ -115,22 +119,8 @@ pub(crate) fn push_conditions(
             let DividedConditions { pushed, retained } = divide_by_group_keys(conditions, &keys);
             Rewritten { operation: LogicalOp::DistinctOn(push_into(input, pushed), keys), retained }
         }
-        // Removing anything but whole partitions would change the window frames.
-        LogicalOp::Window(input, calls) => {
-            let mut keys = input.columns.clone();
-            keys.retain(|id| {
-                calls.iter().all(|call| call.partition_by.contains(&Expr::Column(*id)))
-            });
-            let DividedConditions { pushed, retained } = divide_by_group_keys(conditions, &keys);
-            Rewritten { operation: LogicalOp::Window(push_into(input, pushed), calls), retained }
-        }
-        // Filtering one iteration would also drop the rows derived from it.
-        LogicalOp::Recursive(cte) => {
-            let base_term = push_conditions(cte.base_term, Vec::new(), context);
-            let recursive_term = push_conditions(cte.recursive_term, Vec::new(), context);
-            let cte = RecursiveCte { base_term, recursive_term, ..*cte };
-            Rewritten { operation: LogicalOp::Recursive(cte.into()), retained: conditions }
-        }
+        LogicalOp::Window(input, calls) => push_into_window(*input, calls, conditions, context),
+        LogicalOp::Recursive(cte) => push_within_recursion(*cte, conditions, context),
         operation @ (LogicalOp::Scan(_)
         | LogicalOp::Values(_)
         | LogicalOp::FunctionScan { .. }
@@ -144,6 +134,34 @@ pub(crate) fn push_conditions(
         columns: plan.columns.clone(),
         operation: LogicalOp::Filter(plan.into(), retained),
     }
+}
+
+/// Pushes only conditions on the columns by which every call is partitioned. Removing anything but
+/// whole partitions would change the window frames.
+fn push_into_window(
+    input: LogicalPlan,
+    calls: Vec<WindowCall>,
+    conditions: Vec<PlanExpr>,
+    context: RewriteContext<'_>,
+) -> Rewritten {
+    let mut keys = input.columns.clone();
+    keys.retain(|id| calls.iter().all(|call| call.partition_by.contains(&Expr::Column(*id))));
+    let DividedConditions { pushed, retained } = divide_by_group_keys(conditions, &keys);
+    let input = push_conditions(input, pushed, context);
+    Rewritten { operation: LogicalOp::Window(Box::new(input), calls), retained }
+}
+
+/// Pushes down the CTE's own filters, but retains all `conditions`. Filtering one iteration would
+/// also drop the rows that later iterations derive from it.
+fn push_within_recursion(
+    cte: RecursiveCte,
+    conditions: Vec<PlanExpr>,
+    context: RewriteContext<'_>,
+) -> Rewritten {
+    let base_term = push_conditions(cte.base_term, Vec::new(), context);
+    let recursive_term = push_conditions(cte.recursive_term, Vec::new(), context);
+    let cte = RecursiveCte { base_term, recursive_term, ..cte };
+    Rewritten { operation: LogicalOp::Recursive(cte.into()), retained: conditions }
 }
 
 /// Only conditions on grouping keys commute with aggregation. Without keys nothing is pushed,

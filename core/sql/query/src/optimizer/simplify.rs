@@ -40,6 +40,7 @@ fn take(expr: &mut PlanExpr) -> PlanExpr {
     core::mem::replace(expr, Expr::Literal(Value::Null))
 }
 
+/// Whether `expr` contains neither a column nor a subquery.
 fn is_constant(expr: &PlanExpr) -> bool {
     let mut result = !matches!(expr, Expr::Column(_)) && expr.subquery().is_none();
     expr.for_each_child(&mut |child| result = result && is_constant(child));
@@ -109,18 +110,29 @@ impl Simplifier<'_> {
         }
     }
 
-    /// Preserves the rows for which `condition` is true, but may exchange false and NULL.
+    /// Simplifies `terms`, and joins them by `connective` if several remain.
+    fn simplify_and_join(&self, mut terms: Vec<PlanExpr>, connective: Connective) -> PlanExpr {
+        self.simplify_terms(&mut terms, connective);
+        if terms.len() < 2 {
+            let neutral = Expr::Literal(Value::Boolean(connective.neutral_truth()));
+            return terms.pop().unwrap_or(neutral);
+        }
+        match connective {
+            Connective::And => Expr::And(terms),
+            Connective::Or => Expr::Or(terms),
+        }
+    }
+
+    /// Preserves the rows for which `condition` is true, but may exchange false and NULL. That would
+    /// be wrong under NOT, so this function does not descend into a negation.
     fn simplify_condition(&self, condition: &mut PlanExpr) {
         self.simplify_value(condition);
-        let connective =
-            if matches!(condition, Expr::And(_)) { Connective::And } else { Connective::Or };
         match condition {
-            Expr::And(terms) | Expr::Or(terms) => {
-                self.simplify_terms(terms, connective);
-                if terms.len() < 2 {
-                    let neutral = Expr::Literal(Value::Boolean(connective.neutral_truth()));
-                    *condition = terms.pop().unwrap_or(neutral);
-                }
+            Expr::And(terms) => {
+                *condition = self.simplify_and_join(core::mem::take(terms), Connective::And);
+            }
+            Expr::Or(terms) => {
+                *condition = self.simplify_and_join(core::mem::take(terms), Connective::Or);
             }
             Expr::IsTruth { operand, truth: true, negated: false } => {
                 *condition = take(operand);
@@ -199,7 +211,8 @@ impl Simplifier<'_> {
     }
 
     /// Replaces a constant expression by its value. Errors are deferred to execution, which may
-    /// never reach the expression.
+    /// never reach the expression. A volatile call such as `random()` is kept for the same reason:
+    /// its evaluation fails here.
     fn fold(&self, expr: &mut PlanExpr) {
         if expr.literal().is_none()
             && is_constant(expr)

@@ -1,7 +1,9 @@
-//! Formats expressions as SQL-like text for EXPLAIN. The text is meant for people: it is
-//! abbreviated, and cannot always be parsed again.
+//! Formats expressions as SQL-like text for EXPLAIN, such as `(t.a + 1) > (SubPlan)`.
+//!
+//! The text is meant for people, and cannot always be parsed again. It leaves out the bodies of
+//! subqueries, the arms of CASE, the ESCAPE clause of LIKE and the members of a hashed IN list.
 
-use super::{ColumnInfo, Expr, PlanExpr};
+use super::{ColumnId, ColumnInfo, Expr, PlanExpr};
 use crate::functions::is_operator;
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -23,6 +25,17 @@ pub fn format_expr(expr: &PlanExpr, columns: &[ColumnInfo]) -> String {
     text
 }
 
+/// The name of a column, or its ID if `columns` does not describe it.
+fn column_name(id: ColumnId, columns: &[ColumnInfo]) -> String {
+    match columns.get(id as usize) {
+        // One character beyond the limit makes `format_expr` add its ellipsis.
+        Some(info) => info.name.chars().take(MAX_CHARS + 1).collect(),
+        None => format!("#{id}"),
+    }
+}
+
+/// Appends `expr` to `text`. Compound operands get parentheses whatever their precedence. A list
+/// is cut off after `MAX_CHARS` items, since later ones could not be shown anyway.
 fn write(expr: &PlanExpr, columns: &[ColumnInfo], text: &mut String) {
     // Skip output that would be truncated anyway.
     if text.len() > MAX_UTF8_BYTES_PER_CHAR * MAX_CHARS {
@@ -44,16 +57,7 @@ fn write(expr: &PlanExpr, columns: &[ColumnInfo], text: &mut String) {
         Expr::Literal(Value::Null) => "NULL".to_string(),
         Expr::Literal(Value::Text(string)) => format!("'{}'", string.replace('\'', "''")),
         Expr::Literal(value) => value.to_text(shardlab_sql_value::Dialect::Postgres),
-        Expr::Column(id) => {
-            let info = columns.get(*id as usize);
-            info.map_or_else(
-                || format!("#{id}"),
-                |info| {
-                    // One character beyond the limit makes `format_expr` add its ellipsis.
-                    info.name.chars().take(MAX_CHARS + 1).collect()
-                },
-            )
-        }
+        Expr::Column(id) => column_name(*id, columns),
         Expr::Chain { first, rest } => {
             let rest = rest.iter().take(MAX_CHARS);
             let rest =

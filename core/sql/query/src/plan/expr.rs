@@ -120,14 +120,6 @@ impl<C, Q> Expr<C, Q> {
         if let Some(replacement) = rewriter.replace_subtree(self) {
             return Ok(replacement);
         }
-        let rewrite_pair = |(left, right): &(Self, Self),
-                            rewriter: &mut dyn ExprRewriter<C, Q, C2, Q2>|
-         -> SqlResult<_> {
-            Ok((left.rewrite(rewriter)?, right.rewrite(rewriter)?))
-        };
-        let rewrite_boxed = |expr: &Self, rewriter: &mut dyn ExprRewriter<C, Q, C2, Q2>| {
-            expr.rewrite(rewriter).map(Box::new)
-        };
         Ok(match self {
             Self::Literal(value) => Expr::Literal(value.clone()),
             Self::Column(column) => return rewriter.column(column),
@@ -294,6 +286,23 @@ impl<C, Q> Expr<C, Q> {
     pub fn literal(&self) -> Option<&Value> {
         if let Self::Literal(value) = self { Some(value) } else { None }
     }
+}
+
+/// The operands of a comparison, or the WHEN and THEN of a CASE arm.
+type ExprPair<C, Q> = (Expr<C, Q>, Expr<C, Q>);
+
+fn rewrite_pair<C, Q, C2, Q2>(
+    (left, right): &ExprPair<C, Q>,
+    rewriter: &mut dyn ExprRewriter<C, Q, C2, Q2>,
+) -> SqlResult<ExprPair<C2, Q2>> {
+    Ok((left.rewrite(rewriter)?, right.rewrite(rewriter)?))
+}
+
+fn rewrite_boxed<C, Q, C2, Q2>(
+    expr: &Expr<C, Q>,
+    rewriter: &mut dyn ExprRewriter<C, Q, C2, Q2>,
+) -> SqlResult<Box<Expr<C2, Q2>>> {
+    expr.rewrite(rewriter).map(Box::new)
 }
 
 fn rewrite_all<C, Q, C2, Q2>(

@@ -4,6 +4,10 @@
 //! Reports can be repeated or arrive out of order. Each row count therefore carries a version from
 //! its shard, and the higher version wins. For example, a gateway that knows of 90 rows at version
 //! 7 ignores a report of 100 rows at version 5.
+//!
+//! Column statistics are stored by position, which has a meaning only under one schema. Two sets of
+//! estimates are therefore combined only if they describe the same version of the catalog.
+//! Otherwise, the set for the later version wins as a whole.
 
 use super::Statistics;
 use crate::catalog::{Catalog, Table};
@@ -38,7 +42,8 @@ pub struct Estimates {
     pub schema_version: Timestamp,
     /// For each table name, the number of rows on each shard.
     pub row_counts: BTreeMap<String, Vec<u64>>,
-    /// For each table name and shard, the `RowCounts::version` that reported its count.
+    /// For each table name and shard, the `RowCounts::version` that reported its count. Every key
+    /// here has a count in `row_counts`.
     count_versions: BTreeMap<(Rc<str>, usize), u64>,
     /// The column statistics for each table name.
     pub sketches: BTreeMap<String, Statistics>,
@@ -59,6 +64,7 @@ impl Estimates {
         }
     }
 
+    /// Ignores a table or a shard that the schema of these estimates does not have.
     fn record_count(&mut self, table: &Rc<str>, shard: usize, version: u64, count: u64) {
         let counts = self.row_counts.get_mut(&**table);
         let Some(known_count) = counts.and_then(|by_shard| by_shard.get_mut(shard)) else { return };

@@ -32,6 +32,9 @@ pub struct Chunk {
 }
 
 /// A table's chunks in row ID order.
+///
+/// **Invariant:** each chunk holds exactly the table's rows from its first row ID to its last. The
+/// table must therefore call `invalidate` for every row that it inserts, updates or deletes.
 #[derive(Clone, Debug, Default)]
 pub struct ChunkCache {
     chunks: Vec<Rc<Chunk>>,

@@ -8,7 +8,8 @@
 //! For example, a cluster starts with s0 and s1, and then splits s1 at the key 100. If the rule
 //! puts the keys 70 and 150 on s1, then 70 stays there and 150 moves to the new shard s2.
 //!
-//! A split is a function of the shard key alone, so co-located tables stay co-located.
+//! Tables with equal rules are *co-located*: they keep equal keys on the same shard. A split looks
+//! only at the rule and the key, so such tables stay co-located.
 
 use super::ShardingRule;
 use super::sharding::hash_key;
@@ -29,7 +30,8 @@ pub struct Layout {
 /// that have that rule, and compares the first column of their shard key.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Split {
-    /// An equal share of every shard, as in jump consistent hashing. Isolated tenants stay.
+    /// An equal share of every shard, as in jump consistent hashing (Lamping and Veach, 2014). The
+    /// keys that a `Tenant` split has isolated do not move.
     Rebalance,
     /// Half of this shard, by hash.
     Half(usize),
@@ -108,8 +110,12 @@ impl SplitRule {
         shard
     }
 
-    /// The shards that now hold the keys of the initial `shards` whose first column is within the
-    /// inclusive bounds. A bound of `None` leaves that side open.
+    /// Follows a range of keys through the splits, so that a query can still skip shards.
+    ///
+    /// `low` and `high` are inclusive bounds on the first key column, and `None` leaves a side open.
+    /// `shards` lists the initial shards that the declared rule gives those keys. The result has
+    /// every shard that may hold one of them now. In the example of the module header, the keys 120
+    /// to 130 start on s1 and are now on s2 alone, while the keys 90 to 130 are on s1 and s2.
     pub(crate) fn successors(
         &self,
         mut shards: Vec<usize>,

@@ -9,6 +9,9 @@
 //! - *Range* keeps neighboring keys together. With the split points 10 and 20 on three shards, the
 //!   key 15 is on the second shard, and `key < 20` need not visit the third.
 //! - *List* names the values of each shard, such as the countries of a region.
+//!
+//! The other variants of [`ShardingRule`] imitate another database's hash, combine two rules, adapt
+//! a rule to added shards, or do not divide the table at all.
 
 use super::{SplitRule, VendorHash};
 use alloc::rc::Rc;
@@ -205,6 +208,8 @@ impl ShardingRule {
         // Range `i` ends just before split point `i`, so counting split points gives a range's
         // index.
         let first_range = bounds.partition_point(|bound| **bound <= *low);
+        // The last range is the last one that starts below `high`. If `high` is inclusive, a range
+        // that starts with that prefix counts too: `a <= 5` must visit a range that starts at (5, 9).
         let last_range = bounds.partition_point(|bound| {
             **bound < *high || (!high_exclusive && bound.starts_with(high))
         });

@@ -33,8 +33,9 @@ impl Refinement {
         meter: &ResourceMeter,
     ) -> SqlResult<Value> {
         match (self, target.element()) {
-            // A domain over an array converts the whole array. `UserArray` reaches this case once
-            // the next one has descended to the elements.
+            // A user type converts the whole value, even if it is a domain over an array. An array
+            // of a user type first takes the next arm, which calls this function for each element
+            // with the element type as `target`. Those calls then end here.
             (Self::User(user_type), _) | (Self::UserArray(user_type), None) => {
                 user_type.convert(value, context, meter)
             }

@@ -1,10 +1,11 @@
 //! A session's configuration parameters, called variables here to tell them from `$1`.
 //!
 //! A value is looked up in four layers: SET LOCAL, SET, the settings with which the client
-//! connected, and the built-in defaults. A name with a dot, such as `app.tenant`, is a *custom
-//! variable*, which needs no definition and accepts any text.
+//! connected, and the built-in defaults. For example, after `SET lock_timeout = '1s'` and
+//! `SET LOCAL lock_timeout = '5s'`, the value is `5s` until the transaction ends, and then `1s`.
 //!
-//! SET refuses any value under which PostgreSQL would return different results than this engine.
+//! `definitions` lists the built-in variables and validates their values. A name with a dot, such
+//! as `app.tenant`, is a *custom variable*, which needs no definition and accepts any text.
 
 mod definitions;
 
@@ -105,6 +106,7 @@ impl Variables {
             (None, Some(default)) => default.clone(),
             (None, None) => find(&name)?.default.into(),
         };
+        // A SET also overrides an earlier SET LOCAL of the same transaction.
         self.local.remove(&name);
         let layer = if is_local { &mut self.local } else { &mut self.session };
         layer.insert(name, value);
@@ -116,7 +118,8 @@ impl Variables {
         self.local.insert(name.into(), value.into());
     }
 
-    /// Restores earlier values. As in PostgreSQL, custom variables remain defined.
+    /// Returns to the values in `saved`, as a rollback does. `defaults` is kept, so that custom
+    /// variables remain defined, as in PostgreSQL.
     pub fn restore(&mut self, saved: &Self) {
         self.session.clone_from(&saved.session);
         self.local.clone_from(&saved.local);

@@ -20,7 +20,8 @@ pub(crate) static OBJECTS: Builtin =
     Builtin::set("json_objects", &[Any, BOOL], &[column("value", Any)], objects).non_strict();
 
 /// The input text of a column. Takes an object, a key, an empty array of the column's scalar type,
-/// and whether the column is an array.
+/// and whether the column is an array. A builtin can receive only values, so the empty array serves
+/// to pass a type.
 pub(crate) static FIELD: Builtin =
     Builtin::scalar("json_field", &[Any, TEXT, Any, BOOL], TEXT, field);
 

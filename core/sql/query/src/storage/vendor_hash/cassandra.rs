@@ -44,6 +44,7 @@ fn encode(value: &Value, key_type: Type) -> Vec<u8> {
         }
         // CQL counts the time of day in nanoseconds.
         (Value::Time(micros), _) => (micros * 1_000).to_be_bytes().into(),
+        // Only NULL gets here, since `VendorHash::key_type` refuses keys of all other types.
         _ => Vec::new(),
     }
 }

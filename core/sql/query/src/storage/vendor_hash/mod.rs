@@ -134,7 +134,10 @@ impl VendorHash {
             }
             Self::MongoDb => token_range(mongodb_hash(first, *first_type), shards),
             Self::Cassandra => token_range(cassandra::token(&key), shards),
-            _ => self.vitess_shard(first, shards),
+            Self::VitessHash
+            | Self::VitessXxhash
+            | Self::VitessNumeric
+            | Self::VitessReverseBits => self.vitess_shard(first, shards),
         }
     }
 
@@ -148,6 +151,7 @@ impl VendorHash {
             (Self::VitessHash, Value::Integer(key)) => vitess_hash(*key),
             (Self::VitessNumeric, Value::Integer(key)) => *key as u64,
             (Self::VitessReverseBits, Value::Integer(key)) => key.reverse_bits() as u64,
+            // NULL. These three vindexes take only integers: see `key_type`.
             _ => 0,
         };
         // Vitess routes by the vindex's output, the keyspace ID, of which only the first one or two

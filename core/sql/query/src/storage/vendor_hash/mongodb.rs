@@ -61,6 +61,7 @@ fn encode(key: &Value, key_type: Type) -> Encoded {
         Value::Boolean(truth) => encoded(BOOLEAN, vec![u8::from(*truth)]),
         Value::Date(day) => date(i64::from(*day).saturating_mul(MICROS_PER_DAY)),
         Value::Timestamp(micros) | Value::TimestampTz(micros) => date(*micros),
+        // NULL, or a type that `VendorHash::key_type` refuses as a shard key.
         _ => encoded(NULL, Vec::new()),
     }
 }

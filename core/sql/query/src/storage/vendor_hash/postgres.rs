@@ -37,6 +37,9 @@ fn combine(row_hash: u64, column_hash: u64) -> u64 {
 }
 
 /// PostgreSQL's 64-bit hash of a value. With the seed 0, its low half is the 32-bit hash.
+///
+/// The value must be of a type that `VendorHash::key_type` accepts. CREATE TABLE refuses keys of
+/// other types, such as arrays, so they need no hash here.
 pub(super) fn hash(key: &Value, key_type: Type, seed: u64) -> u64 {
     match key {
         Value::Integer(number)
