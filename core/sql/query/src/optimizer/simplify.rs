@@ -123,8 +123,8 @@ impl Simplifier<'_> {
         }
     }
 
-    /// Preserves the rows for which `condition` is true, but may exchange false and NULL. That would
-    /// be wrong under NOT, so this function does not descend into a negation.
+    /// Preserves the rows for which `condition` is true, but may exchange false and NULL. That
+    /// would be wrong under NOT, so this function does not descend into a negation.
     fn simplify_condition(&self, condition: &mut PlanExpr) {
         self.simplify_value(condition);
         match condition {

@@ -112,7 +112,7 @@ impl SplitRule {
 
     /// Follows a range of keys through the splits, so that a query can still skip shards.
     ///
-    /// `low` and `high` are inclusive bounds on the first key column, and `None` leaves a side open.
+    /// `low` and `high` are inclusive bounds on the first key column; `None` leaves a side open.
     /// `shards` lists the initial shards that the declared rule gives those keys. The result has
     /// every shard that may hold one of them now. In the example of the module header, the keys 120
     /// to 130 start on s1 and are now on s2 alone, while the keys 90 to 130 are on s1 and s2.

@@ -209,7 +209,7 @@ impl ShardingRule {
         // index.
         let first_range = bounds.partition_point(|bound| **bound <= *low);
         // The last range is the last one that starts below `high`. If `high` is inclusive, a range
-        // that starts with that prefix counts too: `a <= 5` must visit a range that starts at (5, 9).
+        // that starts with that prefix counts too: `a <= 5` must visit the range from (5, 9) on.
         let last_range = bounds.partition_point(|bound| {
             **bound < *high || (!high_exclusive && bound.starts_with(high))
         });
