@@ -39,7 +39,9 @@ impl Catalog {
     pub fn not_a(&self, kind: &str, name: &str) -> SqlError {
         match self.relation_kind(name) {
             Some(_) => {
-                SqlError::new(SqlState::WrongObjectType, format!("\"{name}\" is not a {kind}"))
+                let article = if kind == "index" { "an" } else { "a" };
+                let message = format!("\"{name}\" is not {article} {kind}");
+                SqlError::new(SqlState::WrongObjectType, message)
             }
             None => SqlError::new(
                 SqlState::UndefinedTable,
