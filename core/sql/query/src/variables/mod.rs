@@ -1,10 +1,11 @@
 //! A session's configuration parameters, called variables here to tell them from `$1`.
 //!
 //! A value is looked up in four layers: SET LOCAL, SET, the settings with which the client
-//! connected, and the built-in defaults. A name with a dot, such as `app.tenant`, is a *custom
-//! variable*, which needs no definition and accepts any text.
+//! connected, and the built-in defaults. For example, after `SET lock_timeout = '1s'` and
+//! `SET LOCAL lock_timeout = '5s'`, the value is `5s` until the transaction ends, and then `1s`.
 //!
-//! SET refuses any value under which PostgreSQL would return different results than this engine.
+//! `definitions` lists the built-in variables and validates their values. A name with a dot, such
+//! as `app.tenant`, is a *custom variable*, which needs no definition and accepts any text.
 
 mod definitions;
 
@@ -75,10 +76,15 @@ impl Variables {
         self.database.as_deref().unwrap_or("postgres")
     }
 
-    /// The isolation level that the session has chosen for its transactions, if any.
+    /// The isolation level that the session has chosen for its transactions. `None` leaves the
+    /// choice to the cluster.
     pub fn default_isolation(&self) -> Option<IsolationLevel> {
         let name = "default_transaction_isolation";
         let value = self.session.get(name).or_else(|| self.defaults.get(name))?;
+        // As in PostgreSQL, READ UNCOMMITTED behaves as READ COMMITTED.
+        if value == "read uncommitted" {
+            return Some(IsolationLevel::ReadCommitted);
+        }
         ISOLATION_LEVELS.into_iter().find(|level| level.name() == value)
     }
 
@@ -100,6 +106,7 @@ impl Variables {
             (None, Some(default)) => default.clone(),
             (None, None) => find(&name)?.default.into(),
         };
+        // A SET also overrides an earlier SET LOCAL of the same transaction.
         self.local.remove(&name);
         let layer = if is_local { &mut self.local } else { &mut self.session };
         layer.insert(name, value);
@@ -111,7 +118,8 @@ impl Variables {
         self.local.insert(name.into(), value.into());
     }
 
-    /// Restores earlier values. As in PostgreSQL, custom variables remain defined.
+    /// Returns to the values in `saved`, as a rollback does. `defaults` is kept, so that custom
+    /// variables remain defined, as in PostgreSQL.
     pub fn restore(&mut self, saved: &Self) {
         self.session.clone_from(&saved.session);
         self.local.clone_from(&saved.local);
@@ -138,3 +146,16 @@ pub fn display_name(name: &str) -> &str {
 /// The session variables that control the gateway instead of the meaning of SQL.
 pub const OPTION_NAMES: [&str; 5] =
     ["scatter", "join_strategy", "semi_join", "eager_aggregate", "follower_reads"];
+
+#[cfg(test)]
+mod tests {
+    use super::{IsolationLevel, Variables};
+
+    #[test]
+    fn read_uncommitted_selects_read_committed() {
+        let mut variables = Variables::default();
+        let name = "default_transaction_isolation";
+        variables.set(name, Some("read uncommitted"), /* is_local */ false).unwrap();
+        assert!(matches!(variables.default_isolation(), Some(IsolationLevel::ReadCommitted)));
+    }
+}
